@@ -163,6 +163,8 @@ class FileStorage implements Storage {
     this.#assertUsable();
     const writer = this.#attempt(writingSnapshot, () => {
       this.#writer?.abandon();
+      // Old snapshots go at a sync, and a node without new entries has no other reason for one.
+      if (this.#hasGarbage) this.#syncNow();
       return new SnapshotWriter(this.#fs, this.#options, name);
     });
     this.#writer = writer;

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { type FileSystem, nodeFileSystem, type OpenFile } from '../../src/storage/file-system.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
+import { listSnapshots } from '../../src/storage/snapshot-files.js';
 import { testConformance } from './conformance.js';
 
 const root = mkdtempSync(join(tmpdir(), 'balsa-file-'));
@@ -45,4 +46,15 @@ testConformance('file', (limits) => {
       return last;
     },
   };
+});
+
+test('snapshots do not pile up while nobody syncs the log', (t) => {
+  const directory = join(root, 'snapshots');
+  const storage = openFileStorage({ directory, directoryId: 7 });
+  t.teardown(() => storage.close());
+
+  for (const index of [1, 2, 3, 4, 5]) storage.beginSnapshot({ index, term: 1 }).finish();
+
+  const indexes = listSnapshots(nodeFileSystem, directory).map(({ index }) => index);
+  t.deepEqual(indexes, [5, 4, 3]);
 });
