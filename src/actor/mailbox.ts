@@ -119,11 +119,13 @@ export class Mailbox {
     const bytesBefore = this.#counters.bytes;
     this.#counters.drains += 1;
     const links = this.#links;
-    for (const link of links) this.#drainLane(link, 'control', handler, controlFramesMax);
+    for (const link of links) {
+      if (!link.control.isEmpty) this.#drainLane(link, 'control', handler, controlFramesMax);
+    }
     const count = links.length;
     for (let step = 0; step < count; step += 1) {
       const link = links[(this.#next + step) % count];
-      if (link === undefined || link.isHeld) continue;
+      if (link === undefined || link.isHeld || link.bulk.isEmpty) continue;
       const framesLeft = framesMax - (this.#counters.frames - before);
       const bytesLeft = bytesMax - (this.#counters.bytes - bytesBefore);
       if (framesLeft <= 0 || bytesLeft <= 0) break;

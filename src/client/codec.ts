@@ -28,10 +28,10 @@ export const codecs: Readonly<Record<CodecName, Codec>> = {
   json: { encode: encodeJson, decode: decodeJson },
   bytes: {
     encode: (value) => {
-      if (isUint8Array(value)) return Uint8Array.from(value);
+      if (isUint8Array(value)) return new Uint8Array(value);
       throw invalidValue('value', value, "a Uint8Array, because the codec is 'bytes'");
     },
-    decode: (bytes) => Uint8Array.from(bytes),
+    decode: (bytes) => new Uint8Array(bytes),
   },
 };
 

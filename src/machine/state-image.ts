@@ -44,7 +44,7 @@ const lengthBytes = 4;
 export function bytesOf(image: StateImage): Uint8Array {
   const pieces: Uint8Array[] = [];
   for (let piece = image.next(); piece !== undefined; piece = image.next()) {
-    pieces.push(Uint8Array.from(piece));
+    pieces.push(new Uint8Array(piece));
   }
   return Buffer.concat(pieces);
 }

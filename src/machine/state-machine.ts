@@ -235,7 +235,7 @@ export abstract class StateMachine {
     if (firstSerial < session.floor) return this.#refuse(batch, index, outcome.answeredLongAgo);
     const first = session.recall(firstSerial);
     if (first !== undefined) return first;
-    const answer = Uint8Array.from(this.#applyBatch(batch, index));
+    const answer = new Uint8Array(this.#applyBatch(batch, index));
     // A batch without commands has no serial number.
     if (batch.count > 0) this.#sessions.keep(session, firstSerial, answer);
     return answer;

@@ -44,14 +44,19 @@ export function takeReady(state: RaftState): Ready {
   if (hardState !== undefined || entries.length > 0) {
     handed.writes.push({ batch: handed.batch, firstIndex: entries[0]?.index, hardState });
   }
-  return {
+  // Written out: every write takes several of these, and a spread is slow.
+  const ready: Ready = {
     batch: handed.batch,
     entries,
-    ...outbox,
+    messages: outbox.messages,
+    messagesAfterDurable: outbox.messagesAfterDurable,
+    snapshotParts: outbox.snapshotParts,
+    reads: outbox.reads,
+    readsAborted: outbox.readsAborted,
     commitIndex: state.commitIndex,
-    ...(hardState === undefined ? undefined : { hardState }),
-    ...(leadership === undefined ? undefined : { leadership }),
   };
+  if (hardState === undefined && leadership === undefined) return ready;
+  return { ...ready, ...(hardState && { hardState }), ...(leadership && { leadership }) };
 }
 
 /** What the caller reports as stored. */

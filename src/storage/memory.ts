@@ -206,7 +206,17 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
 
   /** Changes the bounds, all at once. */
   #change(change: Partial<Bounds>): void {
-    this.#bounds.save({ ...this.#bounds.current, ...change });
+    const now = this.#bounds.current;
+    // Written out: every entry changes the bounds, and a spread is slow.
+    this.#bounds.save({
+      firstIndex: change.firstIndex ?? now.firstIndex,
+      lastIndex: change.lastIndex ?? now.lastIndex,
+      termBeforeFirst: change.termBeforeFirst ?? now.termBeforeFirst,
+      snapshotIndex: change.snapshotIndex ?? now.snapshotIndex,
+      snapshotTerm: change.snapshotTerm ?? now.snapshotTerm,
+      snapshotSlot: change.snapshotSlot ?? now.snapshotSlot,
+      snapshotBytes: change.snapshotBytes ?? now.snapshotBytes,
+    });
   }
 
   /** The slot for the next snapshot. Neither the current bounds nor a reader uses it. */

@@ -174,7 +174,7 @@ class QueuedFile implements OpenFile {
   }
 
   write(bytes: Uint8Array, at: number): void {
-    const kept = this.#disk.isIdle ? bytes : Uint8Array.from(bytes);
+    const kept = this.#disk.isIdle ? bytes : new Uint8Array(bytes);
     this.#disk.run(() => this.#file?.write(kept, at));
   }
 

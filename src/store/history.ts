@@ -139,7 +139,7 @@ export class History {
     const { first } = this;
     const isCompacted = this.oldest < compacted;
     if (this.#bytes <= keptBytes && !isCompacted) return [first, first];
-    const pinned = Math.min(...this.#pins.values());
+    const pinned = lowestOf(this.#pins.values());
     const needed = Math.min(pinned, this.#readRevision());
     let change = first;
     for (; change < this.end; change += 1) {
@@ -162,7 +162,7 @@ export class History {
     for (const [revision, total] of this.#readers) {
       if (this.#total - total > readerBytes) this.#readers.delete(revision);
     }
-    return Math.min(...this.#readers.keys());
+    return lowestOf(this.#readers.keys());
   }
 
   #word(change: ChangeNumber, at: number): number {
@@ -180,4 +180,11 @@ export class History {
     this.#revisions = wide;
     this.#words = new Int32Array(wide.buffer);
   }
+}
+
+/** As `Math.min(...revisions)`, which is too slow to run after every batch. */
+function lowestOf(revisions: Iterable<number>): number {
+  let lowest = Number.POSITIVE_INFINITY;
+  for (const revision of revisions) lowest = Math.min(lowest, revision);
+  return lowest;
 }
