@@ -10,16 +10,22 @@ import { spreadOf } from './spread.js';
 
 interface Case {
   readonly what: string;
-  readonly clusters: number;
-  readonly options: ClusterOptions;
-  readonly targetMs: number;
+  /** A module that prints how many ms it took. */
+  readonly program: string;
+  readonly targetMs?: number;
 }
 
+const importBalsa = `await import(${JSON.stringify(builtFile('src/index.js').href)})`;
+
 const cases: readonly Case[] = [
-  { what: '3 nodes', clusters: 1, options: {}, targetMs: 80 },
-  { what: '1 node', clusters: 1, options: { size: 1 }, targetMs: 40 },
-  { what: '3 nodes, threads: 0', clusters: 1, options: { threads: 0 }, targetMs: 10 },
-  { what: '10 clusters at once', clusters: 10, options: {}, targetMs: 600 },
+  { what: "import 'balsa'", program: timed(importBalsa), targetMs: 50 },
+  { what: '3 nodes, threads: 0', program: firstWrites(1, { threads: 0 }), targetMs: 10 },
+  { what: '1 node', program: firstWrites(1, { size: 1 }), targetMs: 40 },
+  { what: '1 bare thread', program: bareThreads(1) },
+  { what: '3 nodes', program: firstWrites(1, {}), targetMs: 80 },
+  { what: '3 bare threads', program: bareThreads(3) },
+  { what: '10 clusters at once', program: firstWrites(10, {}), targetMs: 600 },
+  { what: '30 bare threads', program: bareThreads(30) },
 ];
 
 export const start: Benchmark = benchmark({
@@ -27,46 +33,58 @@ export const start: Benchmark = benchmark({
   question: 'How long does a new cluster need until its first write?',
   method:
     'Starts a fresh process, which imports balsa, creates clusters in memory and writes one key ' +
-    'to each. The time is from the call of `createCluster` until all writes are acknowledged.',
+    'to each. The time is from the call of `createCluster` until all writes are acknowledged. ' +
+    'A bare thread loads nothing and sends one message: no node can start faster.',
   options: { rounds: setting('how often each', whole({ min: 1, max: 1_000, default: 9 })) },
   examples: { 'in a fresh process': '' },
   tiny: '--rounds 1',
   run: async ({ rounds }, { signal, tell }) => {
     const starts = [];
-    for (const [at, { what, targetMs, ...program }] of cases.entries()) {
+    for (const [at, { what, targetMs, program }] of cases.entries()) {
       tell(at / cases.length, what);
-      const firstWriteMs: number[] = [];
-      while (firstWriteMs.length < rounds) firstWriteMs.push(await measure(program, signal));
-      starts.push({ what, firstWriteMs, spread: spreadOf(firstWriteMs), targetMs });
+      const timesMs: number[] = [];
+      while (timesMs.length < rounds) timesMs.push(await measure(program, signal));
+      starts.push({ what, timesMs, spread: spreadOf(timesMs), targetMs });
     }
     return { starts };
   },
   rows: ({ starts }) => starts,
   columns: [
-    { head: 'cluster', of: ({ what }) => what },
-    { head: 'first write after', show: ms, hasRange: true, of: ({ spread }) => spread.median },
+    { head: 'what', of: ({ what }) => what },
+    { head: 'time', show: ms, hasRange: true, of: ({ spread }) => spread.median },
     { head: 'target', show: ms, of: ({ targetMs }) => targetMs },
   ],
 });
 
 const run = promisify(execFile);
 
-async function measure(
-  { clusters, options }: Pick<Case, 'clusters' | 'options'>,
-  signal: AbortSignal,
-): Promise<number> {
-  const program = `
-    const { createCluster } = await import(${JSON.stringify(builtFile('src/index.js').href)});
-    const began = performance.now();
-    const clusters = await Promise.all(Array.from({ length: ${clusters} }, async () => {
+async function measure(program: string, signal: AbortSignal): Promise<number> {
+  const args = ['--input-type=module', '-e', program];
+  const { stdout } = await run(process.execPath, args, { signal });
+  return Number(stdout);
+}
+
+function timed(statement: string): string {
+  return `const began = performance.now(); ${statement}; console.log(performance.now() - began);`;
+}
+
+function firstWrites(clusters: number, options: ClusterOptions): string {
+  return `
+    const { createCluster } = ${importBalsa};
+    async function serve() {
       const cluster = await createCluster(${JSON.stringify(options)});
       await cluster.set('key', 1);
       return cluster;
-    }));
-    console.log(performance.now() - began);
-    for (const cluster of clusters) await cluster.close();`;
-  const { stdout } = await run(process.execPath, ['--input-type=module', '-e', program], {
-    signal,
-  });
-  return Number(stdout);
+    }
+    ${timed(`const all = await Promise.all(Array.from({ length: ${clusters} }, serve))`)}
+    for (const cluster of all) await cluster.close();`;
+}
+
+function bareThreads(threads: number): string {
+  const source = `import { parentPort } from 'node:worker_threads'; parentPort.postMessage(1)`;
+  return `
+    import { once } from 'node:events';
+    import { Worker } from 'node:worker_threads';
+    const answer = () => once(new Worker(new URL("data:text/javascript,${source}")), 'message');
+    ${timed(`await Promise.all(Array.from({ length: ${threads} }, answer))`)}`;
 }
