@@ -151,8 +151,8 @@ async function run({ calls }: ValuesOf<typeof options>, { signal, tell }: Contex
 type Times = Awaited<ReturnType<typeof measure>>;
 
 const rounds = 5;
-/** At most so many calls follow each other in one round. */
-const inTurnMax = 500;
+/** At most so many calls follow each other in one round. The compiler needs a few thousand. */
+const inTurnMax = 4_000;
 
 async function measure(calls: number, signal: AbortSignal, call: (key: string) => unknown) {
   const keys = Array.from({ length: calls }, (_, at) => `key ${at}`);
