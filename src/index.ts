@@ -26,6 +26,7 @@ export type {
   Lock,
   RangeOptions,
   ReadOptions,
+  ReadRange,
   RevisionChanges,
   SetOptions,
   SetResult,

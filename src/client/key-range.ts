@@ -46,14 +46,19 @@ export function spanOfKey(key: Uint8Array): KeySpan {
   return { start: key, end: after(key) };
 }
 
-/** The span of a range. If no key can be in it, it ends where it starts. */
-export function spanOfRange(range: unknown = {}, keyBytesMax?: number): KeySpan {
+/** Throws unless the range is an ordinary object. */
+export function fieldsOfRange(range: unknown): Record<string, unknown> {
   // A list or a map without fields would otherwise stand for all keys.
   if (Object.prototype.toString.call(range) !== '[object Object]') {
     throw invalidValue('range', range, expectedRange);
   }
+  return range as Record<string, unknown>;
+}
+
+/** The span of a range. If no key can be in it, it ends where it starts. */
+export function spanOfRange(range: unknown = {}, keyBytesMax?: number): KeySpan {
   const given: Partial<Record<End, Uint8Array>> = {};
-  for (const [name, key] of Object.entries(range as object)) {
+  for (const [name, key] of Object.entries(fieldsOfRange(range))) {
     if (!isEnd(name)) throw invalidOption(name, 'does not exist', expectedRange);
     // An `undefined` by mistake is refused for the same reason.
     given[name] = bytesOf(key, { name, keyBytesMax });

@@ -30,6 +30,9 @@ export type KeyRange =
       readonly lte?: Key;
     };
 
+/** A range to read. It may bring these options along; those of the call come first. */
+export type ReadRange = KeyRange & Pick<RangeOptions, 'limit' | 'reverse' | 'revision'>;
+
 /** The options of every call. Calls that are made together share a batch if these are equal. */
 export interface CallOptions {
   /** The call settles within this time. Whole ms > 0, default 5,000 (an option of the cluster). */
@@ -302,15 +305,15 @@ export interface Store extends AsyncDisposable {
    * for await (const { key, value } of store.entries({ prefix: 'user/' })) console.log(key, value);
    */
   entries<T = Value>(
-    range?: KeyRange,
+    range?: ReadRange,
     options?: RangeOptions,
   ): AsyncIterableIterator<StoreEntry<T>>;
 
   /** The same, without the values. */
-  keys(range?: KeyRange, options?: RangeOptions): AsyncIterableIterator<string>;
+  keys(range?: ReadRange, options?: RangeOptions): AsyncIterableIterator<string>;
 
-  /** Counts the keys in a range. */
-  count(range?: KeyRange, options?: ReadOptions): Promise<number>;
+  /** Counts the keys that `keys` would give. */
+  count(range?: ReadRange, options?: RangeOptions): Promise<number>;
 
   /**
    * Sets a key to a value.

@@ -12,7 +12,7 @@ import type { Clock } from '../clock.js';
 import { anyList, checkOption, type Option } from '../options.js';
 import { AtomicWrite } from './atomic.js';
 import type { Codec } from './codec.js';
-import { keyBytes, keyText, spanOfKey, spanOfRange } from './key-range.js';
+import { fieldsOfRange, keyBytes, keyText, spanOfKey, spanOfRange } from './key-range.js';
 import { type LockEngine, takeLock } from './lock.js';
 import { Nesting } from './nesting.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from './operation.js';
@@ -146,7 +146,7 @@ export abstract class StoreVerbs implements api.Store {
   }
 
   async *entries<T = Value>(
-    range?: KeyRange,
+    range?: api.ReadRange,
     options?: api.RangeOptions,
   ): AsyncIterableIterator<api.StoreEntry<T>> {
     for await (const { entries } of this.#pages(range, options, 'entries')) {
@@ -154,18 +154,17 @@ export abstract class StoreVerbs implements api.Store {
     }
   }
 
-  async *keys(range?: KeyRange, options?: api.RangeOptions): AsyncIterableIterator<string> {
+  async *keys(range?: api.ReadRange, options?: api.RangeOptions): AsyncIterableIterator<string> {
     for await (const { entries } of this.#pages(range, options, 'keys')) {
       for (const { key } of entries) yield key;
     }
   }
 
-  async count(range?: KeyRange, options?: api.ReadOptions): Promise<number> {
-    const call = checkOption(this.common.options.read, '', options);
-    const span = spanOfRange(range, this.common.keyBytesMax);
+  async count(range?: api.ReadRange, options?: api.RangeOptions): Promise<number> {
+    const { span, call } = this.#rangeRead(range, options);
     const { revision } = call;
     const query = { ...span, limit: 1, isReverse: false, revision, what: 'count' } as const;
-    return (await this.readPage(query, call)).count;
+    return Math.min(call.limit, (await this.readPage(query, call)).count);
   }
 
   async setMany(
@@ -207,13 +206,21 @@ export abstract class StoreVerbs implements api.Store {
   }
 
   #pages(
-    range: KeyRange | undefined,
+    range: api.ReadRange | undefined,
     options: api.RangeOptions | undefined,
     what: 'entries' | 'keys',
   ): AsyncGenerator<Page> {
-    const call = checkOption(this.common.options.range, '', options);
-    const span = spanOfRange(range, this.common.keyBytesMax);
+    const { span, call } = this.#rangeRead(range, options);
     return pagesOf(this.#engine.readPage, span, call, what);
+  }
+
+  #rangeRead(range: api.ReadRange = {}, options: api.RangeOptions = {}) {
+    const { limit, reverse, revision, ...ends } = fieldsOfRange(range);
+    const known = this.common.options.range;
+    // Spreading would hide options that are no object.
+    checkOption(known, '', options);
+    const call = checkOption(known, '', { limit, reverse, revision, ...options });
+    return { span: spanOfRange(ends, this.common.keyBytesMax), call };
   }
 }
 

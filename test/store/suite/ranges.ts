@@ -80,6 +80,19 @@ export function testRanges(fact: Fact): void {
     }
   });
 
+  fact('a range to read may have its limit, direction and revision', async (t, { store }) => {
+    const { revision } = await store.atomic().set('a1', 1).set('a2', 2).set('a3', 3).commit();
+    await store.set('a4', 4);
+    const range = { prefix: 'a', limit: 2, reverse: true, revision };
+
+    t.deepEqual(await all(store.keys(range)), ['a3', 'a2']);
+    t.deepEqual(await all(store.entries(range, { limit: 1 })), [await store.entry('a3')]);
+    t.is(await store.count(range), 2);
+    t.is(await store.count({ revision }), 3);
+    t.is(await codeOf(() => store.count({ limit: 0 })), 'RAFT_INVALID_OPTION');
+    t.is(await codeOf(() => store.delete(range)), 'RAFT_INVALID_OPTION');
+  });
+
   fact('a delete of a range deletes its keys, and no others', async (t, { store }) => {
     for (const { range, has } of parts.filter((_, at) => at % 5 === 0)) {
       await store.setMany(keys.map((key, at) => [key, at] as const));
