@@ -14,6 +14,7 @@ import { Ending } from './ending.js';
 import { keyBytes, spanOfKey, spanOfRange } from './key-range.js';
 import type { CommitResult, KeySpan, StoreOperation } from './operation.js';
 import { oneEntry, pagesOf, type ReadPage } from './pages.js';
+import { leaseEnded } from './refusal.js';
 import type { Lease, LeaseOptions, Lock, Store } from './store.js';
 import type { CheckedCall, VerbOptions } from './verb-options.js';
 
@@ -58,7 +59,9 @@ export async function takeLock(
     const set = { kind: 'set', key, value: new Uint8Array(0), leaseId: lease.id } as const;
     const { revision } = await engine.commit([{ ...set, ttlMs: undefined }], waiting);
     for (;;) {
-      const before = await lastBefore(engine, span, revision, waiting);
+      const { before, isInLine } = await lookAtLine(engine, span, revision, waiting);
+      // Those behind it do not wait for a key that is gone, so two would have the lock.
+      if (!isInLine) throw leaseEnded(lease.id);
       if (before === undefined) break;
       await isGone(engine, before, waiting);
     }
@@ -110,23 +113,25 @@ interface Place {
   readonly seenAt: number;
 }
 
-/** The newest key under the span that is older than `token`: the one to wait for. */
-async function lastBefore(
+/** Whether the key of `token` is still there, and the newest older key: the one to wait for. */
+async function lookAtLine(
   { readPage }: LockEngine,
   span: KeySpan,
   token: number,
   call: CheckedCall,
-): Promise<Place | undefined> {
+): Promise<{ readonly before: Place | undefined; readonly isInLine: boolean }> {
   const all = { limit: Number.MAX_SAFE_INTEGER, reverse: false, revision: 0 } as const;
   const read = { ...call, ...all, consistency: 'linearizable' } as const;
   let last: Place | undefined;
+  let isInLine = false;
   for await (const { entries, revision: seenAt } of pagesOf(readPage, span, read, 'keys')) {
     for (const { key, createRevision } of entries) {
+      isInLine ||= createRevision === token;
       const isBefore = createRevision < token && createRevision > (last?.createRevision ?? 0);
       if (isBefore) last = { key, createRevision, seenAt };
     }
   }
-  return last;
+  return { before: last, isInLine };
 }
 
 /** Waits until the key is deleted. */

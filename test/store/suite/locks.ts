@@ -134,6 +134,21 @@ export function testLocks(fact: Fact): void {
     t.true(next.token > lock.token);
   });
 
+  fact('who has lost its key while it waited does not get the lock', async (t, { store }) => {
+    const first = await store.lock('l');
+    const watch = store.watch({});
+    const second = codeOf(() => store.lock('l'));
+    const { value } = await watch.next();
+    const { lock: third } = await queueUp(store, 'l');
+
+    await store.delete(value.changes[0].key);
+    await first.release();
+
+    await using _held = await third;
+    t.is(await second, 'RAFT_LEASE_ENDED');
+    await watch.return?.();
+  });
+
   fact('a lock has a name', async (t, { store }) => {
     for (const name of ['', 1, undefined, 'half \ud800']) {
       t.is(await codeOf(() => store.lock(name as string)), 'RAFT_INVALID_OPTION');
