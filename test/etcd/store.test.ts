@@ -9,9 +9,11 @@ import { etcdOfFile, isEtcdInstalled, urlOf } from './members.js';
 const etcd = etcdOfFile();
 const register = isEtcdInstalled ? soak : test.serial.skip;
 const supports = { peek: false, namedWrites: false, ttlMsMin: 2_000, clock: systemClock };
+/** The last of 200 transactions waits for all others, also on a slow disk. */
+const patient = { requestTimeoutMs: 60_000 };
 
 testStore('etcd', {
-  open: async () => await openEtcdStore(urlOf(await etcd())),
+  open: async () => await openEtcdStore(urlOf(await etcd()), patient),
   supports: { ...supports, anyValue: true, visibleRevisions: true, operationsMax: 128 },
   register,
 });
@@ -19,7 +21,11 @@ testStore('etcd', {
 // The mark of a write takes a revision, and a place among the operations.
 testStore('etcd, json, exactly once', {
   open: async () => {
-    return await openEtcdStore(urlOf(await etcd()), { codec: 'json', exactlyOnce: true });
+    return await openEtcdStore(urlOf(await etcd()), {
+      ...patient,
+      codec: 'json',
+      exactlyOnce: true,
+    });
   },
   supports: { ...supports, anyValue: false, visibleRevisions: false, operationsMax: 127 },
   register,

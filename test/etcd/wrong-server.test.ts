@@ -30,7 +30,8 @@ async function refusal(t: ExecutionContext, url: string, options?: EtcdOptions) 
 /** The port of a server that ends with the test. */
 async function listen(t: ExecutionContext, server: Server): Promise<number> {
   const sockets = new Set<Socket>();
-  server.on('connection', (socket) => sockets.add(socket));
+  // A client that gives up may reset its connection.
+  server.on('connection', (socket) => sockets.add(socket.on('error', () => undefined)));
   t.teardown(() => {
     server.close();
     for (const socket of sockets) socket.destroy();
@@ -71,11 +72,8 @@ async function fakeEtcd(
 type Reply = (error: null, answer: Buffer) => void;
 
 test.serial('an address where nobody listens is named', async (t) => {
-  const server = createServer();
-  const port = await listen(t, server);
-  await new Promise((resolve) => server.close(resolve));
-
-  const told = await refusal(t, `etcd://127.0.0.1:${port}`, soon);
+  // A port that was free a moment ago may be given to another test. This one never is.
+  const told = await refusal(t, 'etcd://127.0.0.1:1', soon);
 
   t.regex(told, /^RAFT_TIMEOUT no answer within 2000 ms; 127.0.0.1:\d+: no connection: .*REFUSED/);
 });

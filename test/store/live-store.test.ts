@@ -15,7 +15,7 @@ const supports = {
 };
 
 for (const codec of ['balsa', 'json'] as const) {
-  const cluster = createCluster({ name: codec, codec });
+  const cluster = createCluster({ name: codec, codec, requestTimeoutMs: 60_000 });
   test.after.always(async () => (await cluster).close());
   testStore(`live, ${codec}`, {
     open: async () => {

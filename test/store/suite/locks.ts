@@ -88,9 +88,7 @@ export function testLocks(fact: Fact): void {
     const first = await store.lock('l');
     const watch = store.watch({});
     const aborted = store.lock('l', { signal: controller.signal });
-    const [request] = await Promise.all([watch.next(), undefined]);
-    const late = store.lock('l', { timeoutMs: 1_000 });
-    await watch.next();
+    const request = await watch.next();
     const { lock: last } = await queueUp(store, 'l');
     await watch.next();
 
@@ -98,8 +96,11 @@ export function testLocks(fact: Fact): void {
 
     t.is(await t.throwsAsync(aborted), reason);
     t.deepEqual((await watch.next()).value.changes[0]?.key, request.value.changes[0]?.key);
+    const late = store.lock('l', { timeoutMs: 1_000 });
     const error = await t.throwsAsync(late, { code: 'RAFT_TIMEOUT' });
     t.like(error, { details: { outcome: 'rejected', timeoutMs: 1_000 } });
+    // Its key came and went.
+    await watch.next();
     await watch.next();
     t.is(await store.count(), 2);
     await first.release();
