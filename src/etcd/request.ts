@@ -36,7 +36,7 @@ export function sumOf(
 ): Sum | undefined {
   const bytes = Buffer.from(value ?? []);
   const number = value ? numberAt(bytes, 0, bytes.length) : 0;
-  if (number === undefined) return undefined;
+  if (number === undefined || !Number.isFinite(number + by)) return undefined;
   const total = number + by;
   const like = value ? bytes[0] : isText ? digit : undefined;
   return { key, revision, total, value: numberLike(like, total) };

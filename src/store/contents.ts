@@ -201,7 +201,7 @@ export class Contents {
     const start = valueStartOf(version);
     const end = start + valueBytesOf(records.memory, version);
     const number = numberAt(records.memory.bytes, start, end);
-    return number === undefined ? undefined : number + by;
+    return number !== undefined && Number.isFinite(number + by) ? number + by : undefined;
   }
 
   #increment(command: BatchReader): Outcome {

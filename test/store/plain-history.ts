@@ -146,7 +146,7 @@ export class PlainHistory {
 
   #sum(old: Change | undefined, by: number): Uint8Array {
     const number = old?.value ? this.codec.decode(old.value) : 0;
-    if (typeof number !== 'number')
+    if (typeof number !== 'number' || !Number.isFinite(number + by))
       throw notANumber(keyText(Buffer.from(old?.key ?? '', 'latin1')));
     return this.codec.encode(number + by);
   }

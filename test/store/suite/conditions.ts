@@ -114,6 +114,13 @@ export function testConditions(fact: Fact): void {
     t.is(await store.get('n'), 100);
   });
 
+  fact('an increment that would reach infinity is refused', async (t, { store }) => {
+    await store.set('n', Number.MAX_VALUE);
+
+    t.is(await codeOf(() => store.increment('n', Number.MAX_VALUE)), 'RAFT_NOT_A_NUMBER');
+    t.is(await store.get('n'), Number.MAX_VALUE);
+  });
+
   fact('only a number can be incremented, and only by a number', async (t, { store }) => {
     await store.set('a', '1');
 
