@@ -46,15 +46,22 @@ export class EtcdMember {
 
   constructor(grpc: GrpcPackage, address: string, options: ResolvedEtcdOptions) {
     const { credentials: given } = options;
+    // grpc-js sends the host as the name of the server, and newer versions of Node.js refuse an IP
+    // address there. So another name is sent, and the certificate is checked against the host.
+    const host = address.replace(/^\[|\]?:\d+$/g, '');
+    const isIp = process.getBuiltinModule('node:net').isIP(host) > 0;
+    const name = given && isIp ? { 'grpc.ssl_target_name_override': 'etcd.invalid' } : {};
+    const { checkServerIdentity } = process.getBuiltinModule('node:tls');
     const credentials = given
       ? grpc.credentials.createSsl(
           given.rootCertificate ?? null,
           given.privateKey ?? null,
           given.certChain ?? null,
+          { checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate) },
         )
       : grpc.credentials.createInsecure();
     this.address = address;
-    this.#client = new grpc.Client(address, credentials, channelOptions);
+    this.#client = new grpc.Client(address, credentials, { ...channelOptions, ...name });
     this.#readyState = grpc.connectivityState.READY;
   }
 

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { createServer as createHttp2Server } from 'node:http2';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
+import { createServer as createTlsServer } from 'node:tls';
 import { promisify } from 'node:util';
 import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
@@ -147,6 +148,25 @@ test.serial('a certificate that nobody trusts is refused, and so is the lack of 
     /^RAFT_WRONG_SERVER .*this is etcd 3.3.25/,
   );
   t.regex(await refusal(t, url, soon), /are credentials given if, and only if, it has TLS/);
+});
+
+test.serial('an IP address must be in the certificate, and is no name (RFC 6066)', async (t) => {
+  const { key, certificate } = await certificateIn(directoryOf(t), '10.0.0.1');
+  const names = new Set<string>();
+  const server = createTlsServer({
+    key,
+    cert: certificate,
+    SNICallback: (name, goOn) => {
+      names.add(name);
+      goOn(null);
+    },
+  });
+  const url = `etcd://127.0.0.1:${await listen(t, server)}`;
+
+  const told = await refusal(t, url, { credentials: { rootCertificate: certificate } });
+
+  t.regex(told, /^RAFT_WRONG_SERVER .*127.0.0.1 is not in the cert's list/);
+  t.false(names.has('127.0.0.1'));
 });
 
 /** A key, and a certificate for an address that it has signed itself. */

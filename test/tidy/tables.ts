@@ -144,7 +144,13 @@ export const packageTable: PackageTable = {
   'node:http': ['src/lab/live/', 'test/lab/live/'],
   'node:http2': ['benchmarks/grpc-channel.ts', 'test/'],
   'node:module': ['src/cli/', 'benchmarks/', 'test/'],
-  'node:net': ['src/lab/live/', 'src/storage/directory-lock.ts', 'benchmarks/', 'test/'],
+  'node:net': [
+    'src/etcd/member.ts',
+    'src/lab/live/',
+    'src/storage/directory-lock.ts',
+    'benchmarks/',
+    'test/',
+  ],
   'node:os': ['src/lab/chistributed/', 'src/cli/', 'src/storage/', 'benchmarks/', 'test/'],
   'node:path': [
     'src/lab/chistributed/',
@@ -160,6 +166,7 @@ export const packageTable: PackageTable = {
   'node:perf_hooks': ['src/replica/turn-watch.ts'],
   'node:readline': ['src/cli/', 'test/'],
   'node:timers': ['src/lab/chistributed/run-script.ts', 'src/cli/', 'benchmarks/', 'test/'],
+  'node:tls': ['src/etcd/member.ts', 'test/etcd/wrong-server.test.ts'],
   'node:url': ['src/cli/report/', 'benchmarks/', 'test/'],
   'node:util': [
     'src/options.ts',
