@@ -111,6 +111,7 @@ export class Connection {
   ): AsyncGenerator<Received<'WatchResponse'>> {
     const call = { timeoutMs: Number.POSITIVE_INFINITY, signal, node: undefined };
     const fate = new RequestFate(call, 'harmless');
+    let hasNewToken = false;
     for (;;) {
       const member = await this.#memberFor('watch', call, call.timeoutMs);
       if (member === undefined) throw this.#nobody(fate);
@@ -119,6 +120,12 @@ export class Connection {
         using stream = member.watch(request(), this.#login.metadata, signal);
         for await (const response of stream) {
           this.observe(response.header);
+          // To a watch, etcd 3.4 says the same of an old token as of a missing permission.
+          hasNewToken = !hasNewToken && response.created && response.canceled;
+          if (hasNewToken) {
+            this.#login.expire();
+            break;
+          }
           yield response;
         }
       } catch (failure) {

@@ -59,13 +59,16 @@ withEtcd('without a majority every call ends in its time, and goes on afterwards
 withEtcd('only a user with the right password is let in, and only to its keys', async (t) => {
   const members = await etcd();
   const { port } = await members.leader();
-  const ask = async (path: string, question: object): Promise<void> => {
+  const ask = async (path: string, question: object, headers = {}): Promise<{ token?: string }> => {
     const body = JSON.stringify(question);
     const response = await fetch(`http://127.0.0.1:${port}/v3/auth/${path}`, {
       method: 'POST',
+      headers,
       body,
     });
-    t.true(response.ok, `${path}: ${await response.text()}`);
+    const text = await response.text();
+    t.true(response.ok, `${path}: ${text}`);
+    return JSON.parse(text);
   };
   const password = 'a secret';
   await ask('role/add', { name: 'part' });
@@ -97,4 +100,11 @@ withEtcd('only a user with the right password is let in, and only to its keys', 
   await app.set('a', 1);
   t.deepEqual(await app.getMany(['a', 'other']), [1, undefined]);
   t.is(await root.get('app/a'), 1);
+
+  // A token ends after five idle minutes, or with a change of the password.
+  const { token } = await ask('authenticate', { name: 'root', password });
+  await ask('user/changepw', { name: 'app', password }, { authorization: token });
+  t.like((await app.watch('a', { since: 1 }).next()).value, { changes: [{ value: 1 }] });
+  await ask('user/revoke', { name: 'app', role: 'part' }, { authorization: token });
+  await t.throwsAsync(app.watch('a').next(), { code: 'RAFT_ACCESS_DENIED' });
 });
