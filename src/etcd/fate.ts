@@ -1,6 +1,6 @@
 /** What has happened to one request so far, and the error that tells it. */
 import type { CheckedCall } from '../client/verb-options.js';
-import { type ErrorCode, RaftError, type Settled } from '../errors.js';
+import { type ErrorCode, isRaftError, RaftError, type Settled } from '../errors.js';
 
 /** What happens if etcd gets a request twice. */
 export type Repeats =
@@ -82,4 +82,12 @@ function nobodyKnows(code: ErrorCode): () => Promise<Settled> {
       'the outcome stays unknown; a store that is opened with exactlyOnce: true can find out';
     throw new RaftError(code, message, { details: { outcome: 'unknown' } });
   };
+}
+
+/** A question about a write has failed. Its error says "rejected", but not of the write. */
+export function inDoubt(cause: unknown, settle: () => Promise<Settled>): unknown {
+  if (!isRaftError(cause)) return cause;
+  const details = { ...cause.details, outcome: 'unknown' } as const;
+  const message = `${cause.message}; the write was sent and may have been done`;
+  return new RaftError(cause.code, message, { cause, details, settle });
 }

@@ -16,7 +16,7 @@ import type { CheckedCall } from '../client/verb-options.js';
 import { isRaftError, RaftError, type Settled } from '../errors.js';
 import type { Connection } from './connection.js';
 import { etcdText, isAbout } from './failure.js';
-import type { MarkedRequest } from './fate.js';
+import { inDoubt, type MarkedRequest } from './fate.js';
 import type { KeySpace } from './key-space.js';
 import { EtcdLease, grantLease } from './lease.js';
 import type { Received } from './messages.js';
@@ -145,7 +145,8 @@ export class Marks {
     const { succeeded, responses } = await this.#connection
       .call('txn', request, call)
       .catch((error) => {
-        throw isAbout(error, etcdText.leaseNotFound) ? forgotten(error) : error;
+        if (isAbout(error, etcdText.leaseNotFound)) throw forgotten(error);
+        throw inDoubt(error, () => this.#settle(mark));
       });
     if (succeeded) return { done: false, revision: undefined };
     const found = responses[0]?.range?.kvs[0];

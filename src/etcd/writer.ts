@@ -9,6 +9,7 @@ import { isRaftError } from '../errors.js';
 import type { Connection } from './connection.js';
 import { entryOf } from './entry.js';
 import { etcdText, isAbout } from './failure.js';
+import { inDoubt } from './fate.js';
 import type { KeySpace } from './key-space.js';
 import { grantLease, revokeLease } from './lease.js';
 import type { MarkedAnswer, Marks } from './marks.js';
@@ -72,7 +73,8 @@ export class Writer {
       return written;
     } catch (error) {
       // If the write may still happen, its keys need them.
-      if (isRaftError(error) && error.details.outcome === 'rejected') this.#revoke(leases);
+      if (!isRaftError(error) || error.details.outcome !== 'rejected') throw error;
+      this.#revoke(leases);
       throw isAbout(error, etcdText.leaseNotFound) ? missingLease(operations) : error;
     }
   }
@@ -156,7 +158,9 @@ export class Writer {
             )
           : { count: 0 },
       ),
-    );
+    ).catch((error) => {
+      throw inDoubt(error, async () => ({ done: true, revision: after }));
+    });
     return answers.reduce((sum, { count }) => sum + count, 0);
   }
 
