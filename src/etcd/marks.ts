@@ -52,7 +52,7 @@ export interface MarkedAnswer {
 export class Marks {
   readonly #connection: Connection;
   readonly #space: KeySpace;
-  #session: Promise<Session> | undefined;
+  #session: Session | undefined;
 
   constructor(connection: Connection, space: KeySpace) {
     this.#connection = connection;
@@ -97,16 +97,11 @@ export class Marks {
   }
 
   async close(): Promise<void> {
-    const session = await this.#session?.catch(() => undefined);
-    await session?.lease.close();
+    await this.#session?.lease.close();
   }
 
   async #take(call: CheckedCall): Promise<Mark> {
-    this.#session ??= this.#open(call).catch((error) => {
-      this.#session = undefined;
-      throw error;
-    });
-    const session = await this.#session;
+    const session = this.#session ?? (await this.#open(call));
     const mark = session.free.pop();
     if (mark) return mark;
     session.count += 1;
@@ -114,14 +109,17 @@ export class Marks {
     return { key, session, revision: 0 };
   }
 
+  /** Each write asks with its own signal and time limit. Spare leases end by themselves. */
   async #open(call: CheckedCall): Promise<Session> {
     const grant = await grantLease(this.#connection, { ...call, ttlMs: sessionTtlMs });
+    if (this.#session) return this.#session;
     const lease = new EtcdLease(this.#connection, grant);
     // Writes that are under way may still use the lease. It may even live on.
     lease.signal.addEventListener('abort', () => {
       this.#session = undefined;
     });
-    return { lease, free: [], count: 0 };
+    this.#session = { lease, free: [], count: 0 };
+    return this.#session;
   }
 
   /** Whether a write was refused because the lease of its mark has ended. */

@@ -65,3 +65,12 @@ test('a write in doubt stays so if its repeat finds that a lease has ended', asy
 
   t.like(await t.throwsAsync(store.set('a', 1, { leaseId: 'abc' })), { details });
 });
+
+test('the signal of the first write does not abort the second one', async (t) => {
+  const store = storeWith(() => ({ succeeded: true, responses: [] }));
+  const signal = AbortSignal.abort();
+
+  const ends = await Promise.allSettled([store.set('a', 1, { signal }), store.set('b', 1)]);
+
+  t.like(ends, [{ status: 'rejected' }, { status: 'fulfilled' }]);
+});
