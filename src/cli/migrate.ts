@@ -105,7 +105,8 @@ function summary({ from, to, dryRun }: Flags, copied: CopyResult): string {
   ].join('\n');
 }
 
-const isEtcd = (place: string): boolean => place.startsWith('etcd:');
+/** `http://…` and `HOST:PORT` count, too: they are to be refused, not to become a directory. */
+const isEtcd = (place: string): boolean => /^etcd:|^\w{2,}:\/\/|^[^/]+:\d+$/.test(place);
 
 /** Values are copied as they are, whatever codec programs use. */
 const asTheyAre = { codec: 'bytes' } as const;
