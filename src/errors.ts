@@ -144,6 +144,11 @@ export class RaftError extends Error {
     throw unsettled(this);
   }
 
+  /** The copies of balsa for `import` and `require` share clients, and so their errors. */
+  static override [Symbol.hasInstance](error: unknown): error is RaftError {
+    return isRaftError(error) && 'settle' in error;
+  }
+
   /** The error as plain data, for `JSON.stringify` and for another thread. */
   toJSON(): ErrorRecord {
     return packError(this);

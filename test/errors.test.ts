@@ -128,3 +128,11 @@ test('a code is recognised without instanceof', (t) => {
   t.false(isRaftError({ code: 'RAFT_LOG_FULL' }));
   t.false(isRaftError(new Error('no code')));
 });
+
+test('an error of another copy of balsa is a RaftError, too', async (t) => {
+  const { href } = new URL('../src/errors.js?copy', import.meta.url);
+  const copy = await import(href);
+
+  t.true(new copy.RaftError('RAFT_TIMEOUT', 'late') instanceof RaftError);
+  t.false(Object.assign(new Error('late'), { code: 'RAFT_TIMEOUT' }) instanceof RaftError);
+});
