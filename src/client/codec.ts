@@ -21,10 +21,7 @@ export interface Codec {
 export type CodecName = 'balsa' | 'json' | 'bytes';
 
 export const codecs: Readonly<Record<CodecName, Codec>> = {
-  balsa: {
-    encode: encodeBalsa,
-    decode: (bytes) => (bytes.length === 0 ? null : decodeValue(bufferOf(bytes), 0, bytes.length)),
-  },
+  balsa: { encode: encodeBalsa, decode: decodeBalsa },
   json: { encode: encodeJson, decode: decodeJson },
   bytes: {
     encode: (value) => {
@@ -53,6 +50,15 @@ function encodeBalsa(value: Value): Uint8Array {
     const memory = Buffer.allocUnsafe(byteLength);
     const end = encodeValue(value, memory, 0);
     if (end >= 0) return memory.subarray(0, end);
+  }
+}
+
+function decodeBalsa(bytes: Uint8Array): Value {
+  try {
+    return decodeValue(bufferOf(bytes), 0, bytes.length);
+  } catch (cause) {
+    const found = 'is balsa, but a value in the store has another format';
+    throw invalidOption('codec', found, 'the codec that the values were written with', cause);
   }
 }
 

@@ -19,6 +19,17 @@ withEtcd('a value above the limit of etcd is refused, and the store goes on', as
   t.true((await store.set('a', Buffer.alloc(2 ** 20))).succeeded);
 });
 
+withEtcd('a value of another program asks for another codec', async (t) => {
+  const url = urlOf(await etcd());
+  await using other = await openStore(url, { codec: 'json' });
+  await using store = await openStore(url);
+  await other.set('foreign', 'text');
+
+  const error = await t.throwsAsync(store.get('foreign'));
+
+  t.like(error, { code: 'RAFT_INVALID_OPTION', details: { option: 'codec' } });
+});
+
 withEtcd('a write cannot have a name', async (t) => {
   await using store = await openStore(urlOf(await etcd()));
   const once = { session: 'import', serial: 1 };
