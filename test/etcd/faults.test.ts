@@ -156,7 +156,7 @@ withEtcd('a lock has one holder at a time while members are killed', async (t) =
   const work = async (store: Store): Promise<void> => {
     while (!enough.signal.aborted) {
       try {
-        const lock = await store.lock('door', { ttlMs: 5_000, timeoutMs: 30_000 });
+        await using lock = await store.lock('door', { ttlMs: 5_000, timeoutMs: 30_000 });
         tokens.push(lock.token);
         holders += 1;
         holdersMax = Math.max(holdersMax, holders);
