@@ -51,8 +51,8 @@ export class Connection {
     options: ResolvedEtcdOptions,
   ) {
     this.clock = clock;
-    this.#newest = Newest.of(addresses);
     const all = addresses.map((address) => new EtcdMember(grpc, address, options));
+    this.#newest = Newest.of(addresses);
     this.#members = new Members(clock, all, new grpc.Metadata());
     this.#login = new Login(grpc, options);
   }

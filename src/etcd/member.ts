@@ -1,7 +1,13 @@
 /** One member of etcd: its connection, its calls and its streams. */
-import type { ClientDuplexStream, Client as GrpcClient, Metadata } from '@grpc/grpc-js';
+import type {
+  ChannelCredentials,
+  ClientDuplexStream,
+  Client as GrpcClient,
+  Metadata,
+} from '@grpc/grpc-js';
 import { onAbort } from '../client/ending.js';
 import { calendarMs } from '../clock.js';
+import { invalidOption } from '../options.js';
 import type { GrpcPackage } from './grpc.js';
 import {
   type MethodName,
@@ -10,7 +16,7 @@ import {
   type RequestOf,
   type ResponseOf,
 } from './messages.js';
-import type { ResolvedEtcdOptions } from './options.js';
+import type { Certificates, ResolvedEtcdOptions } from './options.js';
 import { decode, encode } from './wire.js';
 
 export interface CallTerms {
@@ -51,15 +57,7 @@ export class EtcdMember {
     const host = address.replace(/^\[|\]?:\d+$/g, '');
     const isIp = process.getBuiltinModule('node:net').isIP(host) > 0;
     const name = given && isIp ? { 'grpc.ssl_target_name_override': 'etcd.invalid' } : {};
-    const { checkServerIdentity } = process.getBuiltinModule('node:tls');
-    const credentials = given
-      ? grpc.credentials.createSsl(
-          given.rootCertificate ?? null,
-          given.privateKey ?? null,
-          given.certChain ?? null,
-          { checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate) },
-        )
-      : grpc.credentials.createInsecure();
+    const credentials = given ? tlsOf(grpc, host, given) : grpc.credentials.createInsecure();
     this.address = address;
     this.#client = new grpc.Client(address, credentials, { ...channelOptions, ...name });
     this.#readyState = grpc.connectivityState.READY;
@@ -112,6 +110,18 @@ export class EtcdMember {
   close(): void {
     this.cancel();
     this.#client.close();
+  }
+}
+
+function tlsOf(grpc: GrpcPackage, host: string, given: Certificates): ChannelCredentials {
+  const { checkServerIdentity } = process.getBuiltinModule('node:tls');
+  try {
+    return grpc.credentials.createSsl(given.rootCertificate, given.privateKey, given.certChain, {
+      checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
+    });
+  } catch (cause) {
+    const expected = 'a certChain and the privateKey that belongs to it';
+    throw invalidOption('credentials', `cannot be used (${cause})`, expected, cause);
   }
 }
 

@@ -45,7 +45,7 @@ export interface EtcdOptions {
 }
 
 /** `EtcdCredentials`, checked. */
-interface Certificates {
+export interface Certificates {
   readonly rootCertificate: Buffer | undefined;
   readonly certChain: Buffer | undefined;
   readonly privateKey: Buffer | undefined;

@@ -198,6 +198,7 @@ test.serial('a wrong URL or option is refused before anything is sent', async (t
     () => openStore(url, { password: 'x' }),
     () => openStore(url, { username: 'x' }),
     () => openStore(url, { credentials: { rootCertificate: 'ca.pem' } }),
+    () => openStore(url, { credentials: { certChain: '-----BEGIN ', privateKey: '-----BEGIN ' } }),
     () => openStore(undefined, { prefix: 'a' }),
   ];
 
