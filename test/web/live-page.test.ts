@@ -1,15 +1,16 @@
 /** The page of a live cluster, with its server. The page has the real nodes in its hands. */
 import type { ExecutionContext } from 'ava';
 import type { Page } from 'playwright-core';
-import { type Cluster, createCluster } from '../../src/index.js';
+import type { Cluster } from '../../src/index.js';
 import { dashboard } from '../../src/lab/live/index.js';
+import { steadyCluster } from '../lab/live/steady-cluster.js';
 import { pageOfFile, withBrowser } from './browser.js';
 
 const open = pageOfFile();
 
 /** A cluster with a leader, and its page. */
 async function openLive(t: ExecutionContext): Promise<{ cluster: Cluster; page: Page }> {
-  const cluster = await createCluster({ nodes: 5 });
+  const cluster = await steadyCluster({ nodes: 5 });
   t.teardown(() => cluster.close());
   const { url } = await dashboard(cluster);
   const page = await open(t);

@@ -1,11 +1,12 @@
 // Real threads: the page shows and hurts a live cluster.
 import test from 'ava';
-import { type Cluster, createCluster } from '../../../src/index.js';
+import type { Cluster } from '../../../src/index.js';
 import type { Shot } from '../../../src/lab/film/film.js';
 import type { Order, OrderResult } from '../../../src/lab/film/live.js';
 import { dashboard } from '../../../src/lab/live/index.js';
 import { directoryOf } from '../../directory.js';
 import { ask, begin, pathOf } from './request.js';
+import { steadyCluster } from './steady-cluster.js';
 import { Viewer } from './viewer.js';
 
 async function give(url: string, order: Order): Promise<OrderResult> {
@@ -36,8 +37,7 @@ function stateOf(cluster: Cluster, node: string): string | undefined {
 }
 
 test.serial('each order is carried out, and its answer is a sentence', async (t) => {
-  await using cluster = await createCluster({ size: 3, dataDir: directoryOf(t) });
-  await cluster.waitForLeader();
+  await using cluster = await steadyCluster({ size: 3, dataDir: directoryOf(t) });
   await using page = await dashboard(cluster);
   const orders: readonly (readonly [Order, string | RegExp])[] = [
     [{ order: 'call', node: 'n2', line: 'set x 1' }, /^done, revision \d+$/],
@@ -74,7 +74,7 @@ test.serial('each order is carried out, and its answer is a sentence', async (t)
 });
 
 test.serial('an order that cannot be carried out says why', async (t) => {
-  await using cluster = await createCluster({ size: 2 });
+  await using cluster = await steadyCluster({ size: 2 });
   await using page = await dashboard(cluster);
 
   const noDisk = await give(page.url, { order: 'disk', node: 'n1', fault: 'full' });
@@ -92,7 +92,7 @@ test.serial('an order that cannot be carried out says why', async (t) => {
 });
 
 test.serial('who comes gets the whole film, then what is new, and a verdict', async (t) => {
-  await using cluster = await createCluster({ size: 3 });
+  await using cluster = await steadyCluster({ size: 3 });
   await using page = await dashboard(cluster, { isAlwaysFilming: true });
   await cluster.set('</script><b>', '\n\ndata: []\n\n');
 
@@ -101,7 +101,8 @@ test.serial('who comes gets the whole film, then what is new, and a verdict', as
     return logs.size === 3 && logs.get('n1')?.entries.at(-1)?.text === 'set </script><b>';
   });
   await give(page.url, { order: 'load', isOn: true });
-  await viewer.sees(({ load }) => (load?.callsPerSecond ?? 0) > 0);
+  // Only the keys of these clients have a tilde.
+  await viewer.finds('call', ({ text }) => text.includes('~'));
   await give(page.url, { order: 'load', isOn: false });
   await give(page.url, { order: 'check' });
   const { verdict, nodes } = await viewer.sees((scene) => scene.verdict !== undefined);
@@ -112,7 +113,8 @@ test.serial('who comes gets the whole film, then what is new, and a verdict', as
 });
 
 test.serial('closing the page takes back what was done there', async (t) => {
-  await using cluster = await createCluster({ size: 3 });
+  await using cluster = await steadyCluster({ size: 3 });
+  await cluster.transferLeadership('n3', { timeoutMs: 60_000 });
   await cluster.set('own', 1);
   const own = cluster.link({ delayMs: 1 });
   const page = await dashboard(cluster);
@@ -132,7 +134,7 @@ test.serial('closing the page takes back what was done there', async (t) => {
 });
 
 test.serial('a page ends with its cluster, and a closed cluster has none', async (t) => {
-  const cluster = await createCluster({ size: 1, name: '</title><script>' });
+  const cluster = await steadyCluster({ size: 1, name: '</title><script>' });
   const page = await dashboard(cluster);
   const { text } = await ask(page.url);
 

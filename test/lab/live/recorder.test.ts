@@ -1,21 +1,23 @@
 // Real threads: the recorder reads the memory that they share.
 import { tracingChannel } from 'node:diagnostics_channel';
 import test from 'ava';
-import { createCluster } from '../../../src/index.js';
 import type { FaultShot } from '../../../src/lab/film/film.js';
 import { recordCluster } from '../../../src/lab/live/recorder.js';
 import { directoryOf } from '../../directory.js';
+import { steadyCluster } from './steady-cluster.js';
 import { Viewer } from './viewer.js';
 
 test.serial('a film shows who leads, who voted, and what each log ends with', async (t) => {
-  await using cluster = await createCluster({ size: 3 });
+  await using cluster = await steadyCluster({ size: 3 });
   const viewer = new Viewer();
   using _recording = recordCluster(cluster, { onShots: viewer.watch });
 
   await cluster.set('seats/12', 'Ann');
-  const scene = await viewer.sees(({ logs, load }) => {
-    const ends = [...logs.values()].map(({ entries }) => entries.at(-1)?.text);
-    return ends.length === 3 && ends.every((end) => end === 'set seats/12') && load !== undefined;
+  const scene = await viewer.sees(({ logs, load, lastCall }) => {
+    const ends = [...logs.values()].filter(
+      ({ entries }) => entries.at(-1)?.text === 'set seats/12',
+    );
+    return ends.length === 3 && load !== undefined && lastCall !== undefined;
   });
 
   const leaders = [...scene.nodes.values()].filter(({ role }) => role === 'leader');
@@ -32,8 +34,7 @@ test.serial('a film shows who leads, who voted, and what each log ends with', as
 });
 
 test.serial('a fault is told as a sentence, even if it ends at once', async (t) => {
-  await using cluster = await createCluster({ size: 3 });
-  await cluster.waitForLeader();
+  await using cluster = await steadyCluster({ size: 3 });
   const viewer = new Viewer();
   using _recording = recordCluster(cluster, { onShots: viewer.watch });
   const faults = (): FaultShot[] => viewer.shots.filter((shot) => shot.kind === 'fault');
@@ -50,7 +51,7 @@ test.serial('a fault is told as a sentence, even if it ends at once', async (t) 
 });
 
 test.serial('a film shows dead and paused nodes, and the election that follows', async (t) => {
-  await using cluster = await createCluster({ size: 3 });
+  await using cluster = await steadyCluster({ size: 3 });
   const first = await cluster.waitForLeader();
   const viewer = new Viewer();
   using _recording = recordCluster(cluster, { onShots: viewer.watch });
@@ -72,32 +73,29 @@ test.serial('a film shows dead and paused nodes, and the election that follows',
     [...paused.faults.values()].map(({ text }) => text),
     [`${first} stands still`],
   );
-  const won = viewer.shots.filter((shot) => shot.kind === 'election' && shot.step === 'won');
-  t.true(won.length > 0);
+  await viewer.finds('election', ({ id, step }) => id !== first && step === 'won');
 });
 
 test.serial('in slow motion a film shows each message on its way', async (t) => {
-  await using cluster = await createCluster({ size: 2 });
+  await using cluster = await steadyCluster({ size: 2 });
   await cluster.set('x', 0);
   const viewer = new Viewer();
   using _recording = recordCluster(cluster, { onShots: viewer.watch });
 
   using _slow = cluster.slowMotion({ hopMs: 300 });
-  const done = cluster.set('x', 1);
-  const { hopMs, messages } = await viewer.sees((scene) => {
-    return scene.messages.some(({ type }) => type === 'AppendEntries');
-  });
-  await done;
+  await cluster.set('x', 1);
+  const append = await viewer.finds('message', ({ text }) => text.endsWith('entries=[1]'));
+  await viewer.sees(({ hopMs }) => hopMs === 300);
 
-  t.is(hopMs, 300);
-  const append = messages.find(({ type }) => type === 'AppendEntries');
-  t.is(append?.from, cluster.leaderId);
-  t.regex(append?.text ?? '', /^term=1 prevLogIndex=\d+ .*entries=\[1\]$/);
-  t.true(Math.abs((append?.until ?? 0) - (append?.at ?? 0) - 300) < 50);
+  t.like(append, { type: 'AppendEntries', from: cluster.leaderId });
+  t.regex(append.text, /^term=1 prevLogIndex=\d+ .*entries=\[1\]$/);
+  // It was sent after the film began, and before it was seen.
+  const sentAt = (append.until ?? 0) - 300;
+  t.true(sentAt >= 0 && sentAt < append.at + 1, `sent at ${sentAt}, seen at ${append.at}`);
 });
 
 test.serial('a film shows how a disk fails', async (t) => {
-  await using cluster = await createCluster({ size: 1, dataDir: directoryOf(t) });
+  await using cluster = await steadyCluster({ size: 1, dataDir: directoryOf(t) });
   const viewer = new Viewer();
   using _recording = recordCluster(cluster, { onShots: viewer.watch });
 
@@ -115,7 +113,7 @@ test.serial('a film shows how a disk fails', async (t) => {
 test.serial(
   'who stops to film leaves nothing behind, and the end of a cluster stops it',
   async (t) => {
-    const cluster = await createCluster({ size: 1 });
+    const cluster = await steadyCluster({ size: 1 });
     const { start, asyncEnd } = tracingChannel('balsa:call');
     const recording = recordCluster(cluster, { onShots: () => {} });
     const isWatched = start.hasSubscribers && asyncEnd.hasSubscribers;

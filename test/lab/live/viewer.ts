@@ -15,6 +15,19 @@ export class Viewer {
     this.#onShots();
   };
 
+  /** Resolves to the first shot like this, even if no scene shows it any longer. */
+  async finds<Kind extends Shot['kind']>(
+    kind: Kind,
+    isWanted: (shot: Shot & { kind: Kind }) => boolean,
+  ): Promise<Shot & { kind: Kind }> {
+    const isOfKind = (shot: Shot): shot is Shot & { kind: Kind } => shot.kind === kind;
+    for (;;) {
+      const found = this.shots.filter(isOfKind).find(isWanted);
+      if (found !== undefined) return found;
+      await new Promise<void>((resolve) => (this.#onShots = resolve));
+    }
+  }
+
   /** Resolves to the last scene once it is like this. */
   async sees(isSeen: (scene: Scene) => boolean): Promise<Scene> {
     for (;;) {
