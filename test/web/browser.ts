@@ -50,5 +50,8 @@ export async function showFilm(page: Page, film: Film): Promise<void> {
 
 /** Scrubs to a moment of the film, as a person does. */
 export async function scrubTo(page: Page, at: number): Promise<void> {
-  await page.getByRole('slider', { name: 'Moment' }).fill(String(at));
+  // The slider gets its range with the first picture.
+  await page.getByRole('slider', { name: 'Moment' }).and(page.locator('[max]')).fill(String(at));
+  // The next picture shows the moment.
+  await page.evaluate('new Promise(requestAnimationFrame)');
 }

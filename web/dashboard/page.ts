@@ -34,7 +34,7 @@ let isLoaded = false;
 /** The verdict that was there when the next one was asked for. */
 let verdictBefore: Scene['verdict'] | 'none' = 'none';
 let isConnected = false;
-let toldAt = 0;
+let toldAt = Number.NEGATIVE_INFINITY;
 
 const connection = given.isLive ? new ServerLine({ hear, tell: tellConnection }) : undefined;
 const cut = (links: readonly (readonly [string, string])[]): void => {
@@ -118,7 +118,7 @@ function choose(choice: Choice): void {
 
 function seek(at: number): void {
   playhead.seek(at);
-  toldAt = 0;
+  toldAt = Number.NEGATIVE_INFINITY;
 }
 
 function play(): void {
