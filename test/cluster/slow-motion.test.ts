@@ -1,6 +1,8 @@
 // Real threads and real time: slow motion is about the time that messages take.
 import test from 'ava';
+import { systemClock } from '../../src/clock.js';
 import { createCluster, type SeenMessage } from '../../src/index.js';
+import { steadyCluster } from '../lab/live/steady-cluster.js';
 
 /** A busy machine must not depose the leader. Half a second per hop would, without slow clocks. */
 const timing = { electionTimeout: { minMs: 800, maxMs: 1_600 } };
@@ -12,6 +14,7 @@ test.serial('in slow motion the leader stays, and a write takes there and back',
   const seen: (SeenMessage & { readonly type: string })[] = [];
   cluster.onMessage((message) => seen.push({ ...message, type: message.record.type }));
 
+  const beforeMs = systemClock.nowMs();
   using _slow = cluster.slowMotion({ hopMs: 500 });
   const begun = performance.now();
   await cluster.set('k', 1, { timeoutMs: 900 });
@@ -26,14 +29,14 @@ test.serial('in slow motion the leader stays, and a write takes there and back',
   const append = seen.find(({ kind }) => kind === 'append-entries');
   t.is(append?.source, leaderId);
   t.is(append?.type, 'appendEntries');
-  t.true(Math.abs((append?.arrivesAt ?? 0) - (append?.at ?? 0) - 500) < 50);
+  const sentMs = (append?.arrivesAt ?? 0) - 500;
+  t.true(sentMs > beforeMs - 1 && sentMs < (append?.at ?? 0) + 1);
 });
 
 test.serial(
   'slow motion outlives the healing of faults, and ends with its last handle',
   async (t) => {
-    await using cluster = await createCluster({ size: 3, ...timing });
-    await cluster.waitForLeader();
+    await using cluster = await steadyCluster({ size: 3 });
     const lost: SeenMessage[] = [];
     const isLost = new Promise<void>((resolve) => {
       cluster.onMessage((message) => {
