@@ -37,6 +37,8 @@ export class Hands implements AsyncDisposable {
   readonly #ending = new AbortController();
   /** The names of the faults that were ordered here. */
   readonly #own = new Set<string>();
+  /** The starts that are under way, by node. */
+  readonly #starts = new Map<string, Promise<unknown>>();
   #slowMotion: Disposable | undefined;
 
   constructor(cluster: Cluster, studio: Studio) {
@@ -119,7 +121,7 @@ export class Hands implements AsyncDisposable {
         await cluster.crash([node], { restart: false });
         return this.#tell(`crash ${node}`);
       case 'restart':
-        await cluster.restart([node]);
+        await this.#restart(node);
         return `${node} runs again.`;
       case 'isolate':
         return this.#tell(nameOfFault(cluster.isolate([node])));
@@ -131,6 +133,15 @@ export class Hands implements AsyncDisposable {
       default:
         return assertNever(order);
     }
+  }
+
+  /** Joins a start that is under way, because a second start would stop the first one. */
+  #restart(node: string): Promise<unknown> {
+    const start =
+      this.#starts.get(node) ??
+      this.#cluster.restart([node]).finally(() => this.#starts.delete(node));
+    this.#starts.set(node, start);
+    return start;
   }
 
   #change({ between, fault }: OrderOf<'link'>): string {

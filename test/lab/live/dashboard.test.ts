@@ -73,6 +73,20 @@ test.serial('each order is carried out, and its answer is a sentence', async (t)
   t.deepEqual(cluster.faults, []);
 });
 
+test.serial('healing starts a node once, even if its disk has stopped it', async (t) => {
+  await using cluster = await steadyCluster({ size: 3, dataDir: directoryOf(t) });
+  await using page = await dashboard(cluster);
+  const node = cluster.nodes.find((id) => id !== cluster.leaderId) ?? '';
+  const down = cluster.once('node-down');
+  await give(page.url, { order: 'disk', node, fault: 'full' });
+  await Promise.all([cluster.set('x', 1), down]);
+
+  const result = await give(page.url, { order: 'heal' });
+
+  t.deepEqual(result, { isDone: true, text: 'All faults are healed.' });
+  t.is(stateOf(cluster, node), 'running');
+});
+
 test.serial('an order that cannot be carried out says why', async (t) => {
   await using cluster = await steadyCluster({ size: 2 });
   await using page = await dashboard(cluster);
