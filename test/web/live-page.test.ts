@@ -105,6 +105,17 @@ withBrowser('the console asks a node, and its answer stays text', async (t) => {
   t.is(await page.locator('img').count(), 0);
 });
 
+withBrowser('a watch at the console shows each change', async (t) => {
+  const { cluster, page } = await openLive(t);
+  await page.getByRole('textbox', { name: 'Command' }).fill('watch x');
+  await press(page, 'Run');
+  await page.getByRole('log').getByText('changes appear').waitFor();
+
+  await cluster.set('x', 7);
+
+  await t.notThrowsAsync(page.getByRole('button', { name: 'watch x: x = 7' }).waitFor());
+});
+
 withBrowser('the page tells whether what clients saw was linearizable', async (t) => {
   const { page } = await openLive(t);
   await press(page, 'Clients read and write');

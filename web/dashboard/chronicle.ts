@@ -22,7 +22,7 @@ export interface Trouble extends Span {
 export interface Happening {
   readonly at: number;
   readonly text: string;
-  readonly kind: 'election' | 'fault' | 'verdict';
+  readonly kind: 'election' | 'fault' | 'verdict' | 'change';
 }
 
 /** Calls that end within the same moment are one mark on the strip. */
@@ -68,6 +68,9 @@ export class Chronicle {
       }
       case 'call':
         this.#count(shot.outcome, Math.floor(at / callsBinMs));
+        if (shot.client.startsWith('watch ')) {
+          this.happenings.push({ at, text: `${shot.client}: ${shot.text}`, kind: 'change' });
+        }
         break;
       case 'load': {
         const [times, calls, medians, slowest] = this.load;

@@ -115,6 +115,7 @@ export interface FaultShot {
 /** A call of a client, when it has ended. */
 export interface CallShot {
   readonly kind: 'call';
+  /** `watch x` is a watch of the console. Its text is a change that it has seen. */
   readonly client: string;
   /** `set x 1`, `get x: 1`. */
   readonly text: string;

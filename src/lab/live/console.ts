@@ -107,7 +107,7 @@ export class Console implements Disposable {
     if (this.#watched.size >= watchesMax) throw unknown(`${watchesMax} watches are open already`);
     this.#watched.add(key);
     void this.#follow(key);
-    return 'changes appear among the events';
+    return 'changes appear under "What happened"';
   }
 
   async #follow(key: string): Promise<void> {
