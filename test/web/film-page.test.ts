@@ -112,7 +112,8 @@ withBrowser('a saved film is one file, which shows the same without a network', 
 withBrowser('a film is opened from a file, and any other file is refused', async (t) => {
   const page = await open(t);
   const film: Film = { ...sampleFilm(), title: 'from a file' };
-  const files = { json: JSON.stringify(film), html: htmlOf(film), txt: 'no film' };
+  const damaged = JSON.stringify({ ...film, shots: [{ at: 0, kind: 'log', id: 'n1' }] });
+  const files = { json: JSON.stringify(film), html: htmlOf(film), txt: 'no film', damaged };
   const choose = async (type: keyof typeof files): Promise<void> => {
     const buffer = Buffer.from(files[type]);
     const file = { name: `x.${type}`, mimeType: 'text/plain', buffer };
@@ -124,8 +125,10 @@ withBrowser('a film is opened from a file, and any other file is refused', async
     await choose(type);
     await page.getByRole('heading', { name: 'from a file' }).waitFor();
   }
-  await choose('txt');
+  for (const type of ['txt', 'damaged'] as const) {
+    await choose(type);
+    await page.getByText(`x.${type} is not a film of a cluster.`).waitFor();
+  }
 
-  await page.getByText('x.txt is not a film of a cluster.').waitFor();
   t.is(page.url(), address);
 });

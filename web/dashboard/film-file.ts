@@ -1,5 +1,5 @@
 /** Films in files: one that was saved by this page, or JSON. */
-import type { Film } from '../../src/lab/film/film.js';
+import type { Film, Shot } from '../../src/lab/film/film.js';
 import type { PageData } from '../../src/lab/film/live.js';
 
 /** The page before anything was shown on it. */
@@ -33,9 +33,21 @@ export async function readFilm(file: File): Promise<Film> {
   try {
     const found = JSON.parse(json ?? '') as Partial<PageData> & Partial<Film>;
     const film = found.film ?? found;
-    if (Array.isArray(film.nodes) && Array.isArray(film.shots)) return film as Film;
+    if (isFilm(film)) return film as Film;
   } catch {
     // Told below.
   }
   throw new Error(`${file.name} is not a film of a cluster.`);
+}
+
+/** Checks the outline of a film, not each field. May throw if it is something else. */
+function isFilm({ title, nodes = [], shots }: Partial<Film>): boolean {
+  const hasNames = nodes.length > 0 && [title, ...nodes].every((name) => typeof name === 'string');
+  return hasNames && Array.isArray(nodes) && Array.isArray(shots) && shots.every(isShot);
+}
+
+function isShot(shot: Shot): boolean {
+  if (!Number.isFinite(shot.at)) return false;
+  if (shot.kind === 'log') return Array.isArray(shot.entries);
+  return shot.kind === 'fault' || shot.kind === 'traffic' ? Array.isArray(shot.links) : true;
 }

@@ -10,7 +10,8 @@ export class Playhead {
   isPlaying = true;
   /** How much of the film passes while one ms passes on the screen. */
   rate = 1;
-  #passed = 0;
+  /** The time of the screen at the last move. */
+  #movedMs: number | undefined;
   /** How far the clock of the film is ahead of that of the screen. */
   #ahead = Number.NEGATIVE_INFINITY;
 
@@ -33,8 +34,8 @@ export class Playhead {
 
   /** Moves on to this time of the screen. */
   move(screenMs: number, { end }: { readonly end: number }): void {
-    const passed = screenMs - this.#passed;
-    this.#passed = screenMs;
+    const passed = screenMs - (this.#movedMs ?? screenMs);
+    this.#movedMs = screenMs;
     if (this.isFollowing) this.at = end;
     else if (this.isPlaying) this.at = Math.min(end, this.at + passed * this.rate);
   }
