@@ -76,6 +76,16 @@ withBrowser('a line across links cuts them, and the page shows it until they hea
   t.is(cluster.faults.length, 0);
 });
 
+withBrowser('the keyboard alone cuts a link', async (t) => {
+  const { cluster, page } = await openLive(t);
+
+  await page.getByRole('button', { name: 'n3', exact: true }).press('Enter');
+  await page.keyboard.press('Enter');
+
+  await page.getByRole('button', { name: 'Heal: n1 is cut off from n3' }).waitFor();
+  t.is(cluster.faults.length, 1);
+});
+
 withBrowser('the past of a live cluster can be seen, and Now leads back', async (t) => {
   const { cluster, page } = await openLive(t);
   const { leaderId, currentTerm } = cluster.status();

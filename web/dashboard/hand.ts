@@ -22,14 +22,21 @@ export class Hand {
   constructor(events: HandEvents) {
     this.#events = events;
     for (const [id, orderOf] of Object.entries(this.#orders())) {
-      element(id).addEventListener('click', () => events.order(orderOf()));
+      element(id).addEventListener('click', () => {
+        // With `disabled` the button would lose the focus at each election.
+        if (element(id).getAttribute('aria-disabled') !== 'true') events.order(orderOf());
+      });
     }
   }
 
   /** Begins another film. */
   open(nodes: readonly string[]): void {
     const peers = nodes.map((name) => {
-      const button = makeButton(name, () => this.#events.choose(pair(this.#choice[0], name)));
+      const button = makeButton(name, () => {
+        this.#events.choose(pair(this.#choice[0], name));
+        // This button is hidden now.
+        element('link-cut').focus();
+      });
       button.dataset['peer'] = name;
       return button;
     });
@@ -58,6 +65,9 @@ export class Hand {
     put(element('chosen-text'), text);
     put(element('crash'), node?.state === 'down' ? 'Restart' : 'Crash');
     put(element('pause'), node?.state === 'paused' ? 'Resume' : 'Pause');
+    for (const id of ['crash-leader', 'isolate-leader']) {
+      element(id).setAttribute('aria-disabled', String(leadersOf(scene.nodes).length === 0));
+    }
     this.#showFaults(scene);
   }
 

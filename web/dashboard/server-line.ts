@@ -26,6 +26,7 @@ export class ServerLine {
         headers: { 'content-type': 'application/json' },
         body: JSON.stringify(order),
       });
+      if (!response.ok) return { isDone: false, text: (await response.text()).trim() };
       return (await response.json()) as OrderResult;
     } catch {
       return { isDone: false, text: 'The server does not answer.' };
