@@ -5,6 +5,8 @@ import type { Chronicle } from './chronicle.js';
 import { element, put } from './elements.js';
 
 const chartHeight = 104;
+/** How often the time axis of a live cluster grows, even if there is no new load. */
+const growEveryMs = 500;
 
 interface Curve {
   /** A colour of the theme. */
@@ -42,7 +44,8 @@ export class LoadCharts {
     const drawn = [
       times.length,
       span.from,
-      ...[scene.at, span.to].map((at) => Math.round(at / step)),
+      Math.floor(span.to / growEveryMs),
+      Math.round(scene.at / step),
     ];
     if (drawn.join() === this.#drawn) return;
     this.#drawn = drawn.join();
