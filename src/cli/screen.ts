@@ -2,6 +2,7 @@
  * The whole terminal as one picture, and the keys that are pressed. Disposing it, or the end of the
  * process, gives the terminal back as it was.
  */
+import { stripVTControlCharacters } from 'node:util';
 import type { TopSize } from './top-view.js';
 
 /** What is needed of the standard streams. */
@@ -76,7 +77,8 @@ export class Screen implements Disposable {
   };
 
   readonly #hear = (bytes: Buffer | string): void => {
-    for (const key of bytes.toString()) {
+    // Keys such as F5 send a sequence with digits, which nobody has typed.
+    for (const key of stripVTControlCharacters(bytes.toString())) {
       // In raw mode the terminal leaves it to us to make a signal of the key.
       if (key === ctrlC) process.kill(process.pid, 'SIGINT');
       else this.#events.onKey(key);

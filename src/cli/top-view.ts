@@ -1,4 +1,5 @@
 /** What `balsa top` shows, as lines of text. The shots of a film go in. */
+import { ms } from '../../benchmarks/figures.js';
 import type { NodeShot, Shot } from '../lab/film/film.js';
 import { conditionOf, electionText, headline, subline } from '../lab/film/headline.js';
 import { Projector, type Scene } from '../lab/film/scene.js';
@@ -135,8 +136,8 @@ function paintOf({ role, state }: NodeShot, colours: Colours): Part[1] {
 function loadLines({ load }: Scene, loads: readonly number[]): Part[][] {
   if (load === undefined) return [[['no calls yet']]];
   const { callsPerSecond, p50Ms, p99Ms } = load;
-  const time = (ms: number | null): string => (ms === null ? '-' : `${ms.toPrecision(2)} ms`);
-  const latency = `median ${time(p50Ms)}, slowest of 100 ${time(p99Ms)}`;
+  const time = (value: number | null): string => (value === null ? '-' : ms(value));
+  const latency = `median ${time(p50Ms)}, p99 ${time(p99Ms)}`;
   return [[[`${count(callsPerSecond)} calls a second, ${latency}`]], [[sparkline(loads)]]];
 }
 

@@ -37,7 +37,7 @@ const film: readonly Shot[] = [
   { at: 1_000, kind: 'election', id: 'n1', term: 2, step: 'won' },
   { at: 1_000, kind: 'traffic', links: [{ from: 'n1', to: 'n2', perSecond: 1_234 }] },
   { at: 1_000, kind: 'load', callsPerSecond: 50, p50Ms: 0.5, p99Ms: 2 },
-  { at: 1_200, kind: 'load', callsPerSecond: 100, p50Ms: 0.5, p99Ms: 2 },
+  { at: 1_200, kind: 'load', callsPerSecond: 100, p50Ms: 0.5, p99Ms: 230 },
   cut,
 ];
 
@@ -57,7 +57,7 @@ test('balsa top shows nodes, links, load and what has happened', (t) => {
     'n2    x down               2        8        7        6       0       -       0',
     'n3      follower           2        8        7        6     cut       0       -',
     '',
-    '100 calls a second, median 0.50 ms, slowest of 100 2.0 ms',
+    '100 calls a second, median 0.50 ms, p99 230 ms',
     '▅█',
     '',
     '    1.5 s  n3 is cut off from n1',
@@ -120,7 +120,8 @@ test('the terminal is given back as it was, also at the end of the process', (t)
 
   const screen = new Screen({ onKey: (key) => keys.push(key), onResize: () => {} }, streams);
   t.is(process.listenerCount('exit'), exits + 1);
-  input.emit('data', 'kq');
+  const [f5, pageUp, ctrlLeft] = ['\u001b[15~', '\u001b[5~', '\u001b[1;5D'];
+  input.emit('data', `k${f5}${pageUp}${ctrlLeft}q`);
   screen[Symbol.dispose]();
   screen[Symbol.dispose]();
   screen.draw(['too late']);
