@@ -26,7 +26,7 @@ export const topCommand: CommandMaker = define({
   description:
     'Runs a cluster with a few clients and shows it: who leads, how far each log is, what the ' +
     'links carry, and how fast calls are. Keys crash, pause and cut off nodes. If the output is ' +
-    'no terminal, it prints the cluster once after two seconds, and ends.',
+    'not a terminal, it prints the cluster once and ends.',
   options,
   examples: `
 Examples:
@@ -45,18 +45,25 @@ Examples:
       await show(view, (order) => hands.carryOut(order), terminal);
       return undefined;
     }
-    await sleep(systemClock, snapshotMs, { signal });
+    const deadlineMs = systemClock.nowMs() + patienceMs;
+    while (!isAtWork(view.scene) && !signal.aborted && systemClock.nowMs() < deadlineMs) {
+      await sleep(systemClock, drawEveryMs, { signal });
+    }
     stdout.write(`${view.lines(paper, stdout.colours).join('\n').trimEnd()}\n`);
     return undefined;
   },
 });
 
-/** Long enough for a second measure of the load. */
-const snapshotMs = 2_000;
+/** After this time, the cluster is printed even if it does not work. */
+const patienceMs = 60_000;
 const paper = { columns: 120, rows: 60 };
 const drawEveryMs = 200;
 
 type Orders = (order: Order) => Promise<{ readonly text: string }>;
+
+function isAtWork({ nodes, load }: Scene): boolean {
+  return leadersOf(nodes).length > 0 && (load?.callsPerSecond ?? 0) > 0;
+}
 
 /** Resolves when somebody presses `q`, or when the command is told to end. */
 async function show(view: TopView, carryOut: Orders, terminal: Terminal): Promise<void> {
