@@ -1,4 +1,5 @@
 /** `balsa report`: tests and measures everything, and writes it up for people. */
+import { resolve } from 'node:path';
 import { setting, type ValuesOf } from '../../benchmarks/benchmark.js';
 import { describeCommit, describeMachine } from '../../benchmarks/machine.js';
 import { calendarMs } from '../clock.js';
@@ -84,6 +85,7 @@ async function run(
   if (stranger !== undefined) {
     throw invalidValue('chapters', stranger, `some of ${known.join(', ')}`);
   }
+  if (resolve(pdf) === resolve(html)) throw invalidValue('--pdf', pdf, 'another file than --html');
   // Found out now: at the end it would cost all the runs.
   await tryFile('--html', html);
   await tryFile('--pdf', pdf);

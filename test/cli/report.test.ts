@@ -91,11 +91,13 @@ test('what cannot be written is found out before anything is measured', async (t
   writeFileSync(other, 'my notes');
   const taken = await balsaHere(['report', '--html', other]);
   const unknown = await balsaHere(['report', 'everything']);
+  const same = await balsaHere(['report', '--html', other, '--pdf', other]);
 
   t.is(nowhere.exitCode, 2);
   t.regex(nowhere.stderr, /RAFT_INVALID_OPTION: --html cannot be written: ENOENT/);
   t.is(taken.exitCode, 2);
   t.is(readFileSync(other, 'utf8'), 'my notes');
+  t.regex(same.stderr, /expected another file than --html/);
   t.is(unknown.exitCode, 2);
   t.regex(unknown.stderr, /'everything'; expected some of correctness, scripts, /);
 });
