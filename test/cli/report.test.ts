@@ -32,6 +32,8 @@ async function printWith(t: ExecutionContext, script: string | undefined, signal
   return { said: said.join('').replace(folder, ''), error, files: readdirSync(folder) };
 }
 
+const quick = ['--length', 'quick', '--seed', '1'];
+
 const printing = `
 for word in "$@"; do
   case "$word" in --print-to-pdf=*) echo '%PDF-1.4' > "\${word#--print-to-pdf=}" ;; esac
@@ -71,9 +73,9 @@ test('an interruption ends the browser, and leaves no half PDF', async (t) => {
 test.serial('a report has a summary, its chapters, and how to repeat it', async (t) => {
   const html = join(directoryOf(t), 'paper.html');
 
-  const ended = await balsaHere(['report', 'museum', '--length', 'quick', '--html', html]);
+  const ended = await balsaHere(['report', 'museum', ...quick, '--html', html]);
 
-  t.is(ended.exitCode, 0);
+  t.is(ended.exitCode, 0, ended.stderr);
   const page = readFileSync(html, 'utf8');
   t.regex(page, /^<!doctype html>/);
   t.regex(page, /No promise was broken/);
@@ -118,9 +120,11 @@ test('the summary says which promise was broken, and text stays text', (t) => {
 });
 
 soak('a quick report has every chapter, and no promise is broken', async (t) => {
+  // It takes longer than ava waits by default.
+  t.timeout(900_000);
   const html = join(directoryOf(t), 'paper.html');
 
-  const ended = await balsaHere(['report', '--length', 'quick', '--html', html]);
+  const ended = await balsaHere(['report', ...quick, '--html', html]);
 
   t.is(ended.exitCode, 0, ended.stderr);
   const page = readFileSync(html, 'utf8');
