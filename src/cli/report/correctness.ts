@@ -90,7 +90,7 @@ export async function correctness(laboratory: Laboratory): Promise<Chapter> {
   return {
     title: 'Correct under faults',
     figure: `${good} of ${runs.length}`,
-    sentence: `kinds of faults had no effect on what clients see, in ${amount}.`,
+    sentence: `runs with faults gave no wrong answer, in ${amount}.`,
     isWell: runs.every(({ verdict }) => verdict !== 'bad'),
     body: markup`${prose(
       'Clients read and write on a live cluster while faults come and go. Every call and its ' +

@@ -60,7 +60,7 @@ export async function scripts(laboratory: Laboratory): Promise<Chapter> {
     )}${figureOf(overview, origin, [command])}`,
     appendix: {
       title: 'Transcripts of the scripts',
-      body: markup`${prose('Left is the script, and right is what it prints.')}${runs.map(
+      body: markup`${prose('The script is on the left, and its output is on the right.')}${runs.map(
         (run, at) => transcript(run, partsOf(texts[at] ?? '').commands),
       )}`,
     },

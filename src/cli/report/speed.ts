@@ -40,7 +40,11 @@ export async function reelection(laboratory: Laboratory): Promise<Chapter> {
 
 export async function downtime(laboratory: Laboratory): Promise<Chapter> {
   const examples = { '3 nodes': `--trials ${laboratory.effort.trials}` };
-  const asked = { about: downtimeBenchmark.method, examples, runs: 1 };
+  const about =
+    'Clients write at a steady rate to three nodes on disk. Then a fault begins. The downtime ' +
+    'is the longest time in which no write is acknowledged. The cluster heals before the ' +
+    'next fault.';
+  const asked = { about, examples, runs: 1 };
   const { plots, body } = await measure(downtimeBenchmark, asked, laboratory);
   const crash = plots[0]?.rows.find(({ label }) => label === 'the leader crashes');
   return {
