@@ -26,7 +26,7 @@ export class FilmStrip {
     const counts = [reigns.length, troubles.length, happenings.length, calls.size];
     // A live film becomes longer all the time. The strip follows it in steps of a pixel.
     const { width, version } = this.#surface;
-    const drawn = [version, ...counts, Math.floor((to / (to - from || 1)) * width), from].join(' ');
+    const drawn = [version, ...counts, Math.floor(Math.log1p(to - from) * width), from].join(' ');
     if (drawn === this.#drawn) return;
     this.#drawn = drawn;
     const brush = this.#surface.clear();
