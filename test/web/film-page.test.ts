@@ -1,5 +1,6 @@
 /** The page of a cluster with a film that has ended. `live-page.test.ts` has a live cluster. */
 import { readFileSync } from 'node:fs';
+import test from 'ava';
 import type { Page } from 'playwright-core';
 import type { Film } from '../../src/lab/film/film.js';
 import { address, htmlOf, pageOfFile, scrubTo, showFilm, withBrowser } from './browser.js';
@@ -11,6 +12,12 @@ const open = pageOfFile();
 async function headlineIs(page: Page, text: string): Promise<void> {
   await page.getByRole('heading', { name: text, exact: true }).waitFor();
 }
+
+test('the page has less than 100 kB of script', (t) => {
+  const { length } = readFileSync(new URL('../../web/dashboard/page.js', import.meta.url));
+
+  t.true(length < 100_000, `${length} bytes`);
+});
 
 withBrowser('scrubbing back shows who led then, and in which term', async (t) => {
   const page = await open(t);
