@@ -124,5 +124,7 @@ function colourOf(value: string): string {
 }
 
 function msText(ms: number | null): string {
-  return ms === null ? '–' : `${Number(ms.toPrecision(2)).toLocaleString('en')} ms`;
+  if (ms === null) return '–';
+  const rounded = Number(ms.toPrecision(2));
+  return rounded < 1_000 ? `${rounded} ms` : `${rounded / 1_000} s`;
 }
