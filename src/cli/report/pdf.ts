@@ -90,8 +90,8 @@ async function print(
     // With the usual profile, a browser that is open already would take over.
     `--user-data-dir=${folder}`,
     `--print-to-pdf=${printed}`,
-    // Root and most containers cannot have the sandbox. The page is our own, and has no script.
-    '--no-sandbox',
+    // Root cannot have the sandbox, and the page is our own.
+    ...(process.getuid?.() === 0 ? ['--no-sandbox'] : []),
     pathToFileURL(source).href,
   ];
   signal.throwIfAborted();
