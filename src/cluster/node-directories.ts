@@ -42,6 +42,7 @@ export class NodeDirectories implements Disposable {
   readonly #fs: FileSystem;
   readonly #nodes = new Map<NodeId, NodeDirectory>();
   readonly #locks = new Map<NodeId, Disposable>();
+  readonly #taking = new Map<NodeId, Promise<void>>();
   /** Why a directory could not be locked. */
   readonly #failures = new Map<NodeId, unknown>();
   #clusterId = '';
@@ -69,7 +70,10 @@ export class NodeDirectories implements Disposable {
 
   /** Checks the directory of a node that is down again: somebody may have repaired it. */
   async retry(nodeId: NodeId): Promise<void> {
-    await this.#take(nodeId);
+    // Two attempts at once would lock each other out.
+    const taking = this.#taking.get(nodeId) ?? this.#take(nodeId);
+    this.#taking.set(nodeId, taking);
+    await taking.finally(() => this.#taking.delete(nodeId));
     this.#admit(this.#look(nodeId));
   }
 

@@ -116,3 +116,15 @@ test.serial('a cluster without disks has none that could fail', async (t) => {
 
   await t.throwsAsync(attempt, { code: 'RAFT_INVALID_OPTION' });
 });
+
+test.serial('two restarts at once bring back a node whose disk has failed', async (t) => {
+  await using cluster = await createCluster({ dataDir: directoryOf(t) });
+  const down = cluster.once('node-down');
+  await cluster.disk('n1', { fullChance: 1 });
+  await cluster.set('k', 1);
+  await down;
+
+  await Promise.all([cluster.restart('n1'), cluster.restart('n1')]);
+
+  t.is(await cluster.get('k', { node: 'n1' }), 1);
+});
