@@ -1,6 +1,7 @@
 // Reads without messages. Threads are the subject: a reader looks into the memory of a node that
 // another thread changes, kills or leaves behind.
 import { once } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
 import { isRaftError } from '../../src/errors.js';
@@ -120,8 +121,10 @@ test('a loop of reads lets the rest of its thread work', async (t) => {
     () => cluster.transaction((tx) => tx.get('is done')),
   ]) {
     await cluster.set('is done', false);
-    setImmediate(() => cluster.set('is done', true));
+    const written = setImmediate().then(() => cluster.set('is done', true));
     while (!(await read()));
     t.true(await read());
+    // A read may see the value before the write has its answer.
+    await written;
   }
 });
