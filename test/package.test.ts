@@ -134,8 +134,8 @@ soak('every command of the README works where balsa is installed', async (t) => 
   const cwd = await install(t);
   const readme = await readFile(join(root, 'README.md'), 'utf8');
   const all = [...readme.matchAll(/^npx (balsa [^#\n]+)/gm)].map(([, words = '']) => words);
-  // This one ends only with Ctrl-C.
-  const commands = all.filter((words) => !words.startsWith('balsa dashboard'));
+  // The dashboard ends only with Ctrl-C. The report takes minutes, and has a soak of its own.
+  const commands = all.filter((words) => !/^balsa (?:dashboard|report)/.test(words));
 
   t.true(commands.length > 5);
   for (const command of commands) {
