@@ -93,15 +93,16 @@ export abstract class ClientReads extends StoreVerbs {
     // Changes that begin after this call have a later revision.
     const now = this.core.reader?.newestRevision ?? this.core.requests.newestRevision;
     const changes = new ClientWatch(() => {
-      const { since = now, signal } = checkOption(this.common.options.watch, '', options);
+      const { since = now, node, signal } = checkOption(this.common.options.watch, '', options);
       const span = watchedSpanOf(target, this.common.keyBytesMax);
       const signals = signal ? [this.closing.signal, signal] : [this.closing.signal];
       const { watches, questions } = this.core;
+      const route = this.#routeTo(node);
       const ends = `${span.start.length} ${binary(span.start)}${binary(span.end)}`;
-      const keys = `${span.end === undefined} ${ends}`;
+      const keys = `${route.pin} ${span.end === undefined} ${ends}`;
       const ask = (revision: number): Promise<CommandAnswer> =>
         shared(questions, `${revision} ${keys}`, () =>
-          watches.addBy(this.terms(watches), op.changes, (writer) =>
+          watches.addBy({ ...this.terms(watches), route }, op.changes, (writer) =>
             writer.addSpan(op.changes, span, [revision, revision]),
           ),
         );

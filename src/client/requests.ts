@@ -364,8 +364,8 @@ export class Requests implements Keeper {
    * known to hear of all changes: any other node may be cut off, and nobody would notice.
    */
   readonly #isRestless = ({ terms, state, isDetoured, nodeId }: Batch): boolean => {
-    const isWithLeader = state === 'sent' && nodeId === this.routing.leaderId;
-    return terms.isWatch === true && (!isWithLeader || isDetoured);
+    const isRightNode = terms.route.pin !== undefined || nodeId === this.routing.leaderId;
+    return terms.isWatch === true && (state !== 'sent' || !isRightNode || isDetoured);
   };
 
   #isCalm(batch: Batch): boolean {

@@ -215,6 +215,8 @@ export interface WatchOptions {
    * may come before them, if this client has not heard of them yet.
    */
   readonly since?: number;
+  /** Asks only this node. The watch is silent while the node is cut off. Default: the leader. */
+  readonly node?: NodeId;
   /** Ends the watch with the reason of the signal. */
   readonly signal?: AbortSignal;
 }

@@ -68,9 +68,8 @@ export interface CheckedLease extends CheckedCall {
 }
 
 /** `WatchOptions`, checked. */
-export interface CheckedWatch {
+export interface CheckedWatch extends Pick<CheckedCall, 'node' | 'signal'> {
   readonly since: number | undefined;
-  readonly signal: AbortSignal | undefined;
 }
 
 /** What each verb accepts. */
@@ -87,6 +86,7 @@ export interface VerbOptions {
 }
 
 const timeLimit = { min: 1, max: 86_400_000 };
+const node: Option<NodeId | undefined> = optional(text('the name of a node'));
 const revision: Option<number | undefined> = optional(whole({ min: 0 }));
 
 const leaseId: Option<LeaseId | undefined> = {
@@ -131,7 +131,7 @@ export function verbOptions({ requestTimeoutMs, hasSessions }: VerbTerms): VerbO
   const call: OptionTable<CheckedCall> = {
     timeoutMs: whole({ ...timeLimit, default: requestTimeoutMs }),
     signal: optional(abortSignal),
-    node: optional(text('the name of a node')),
+    node,
   };
   const write: OptionTable<WriteCall> = {
     ...call,
@@ -169,7 +169,7 @@ export function verbOptions({ requestTimeoutMs, hasSessions }: VerbTerms): VerbO
     set: group(set, {}),
     delete: group<CheckedDelete>({ ...write, ifRevision: revision }, {}),
     lease: group(lease, {}),
-    watch: group<CheckedWatch>({ since: revision, signal: optional(abortSignal) }, {}),
+    watch: group<CheckedWatch>({ since: revision, node, signal: optional(abortSignal) }, {}),
   };
 }
 

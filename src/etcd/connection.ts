@@ -102,14 +102,15 @@ export class Connection {
   }
 
   /**
-   * The responses to a watch. If it breaks, it goes on at any member with the `request` of then.
-   * Throws the reason of the signal, and errors that no other member can help with.
+   * The responses to a watch. If it breaks, it goes on with a new `request`, at `node` or at any
+   * member. Throws the reason of the signal, and errors that no other member can help with.
    */
   async *watch(
     request: () => RequestOf<'watch'>,
     signal: AbortSignal,
+    node?: string,
   ): AsyncGenerator<Received<'WatchResponse'>> {
-    const call = { timeoutMs: Number.POSITIVE_INFINITY, signal, node: undefined };
+    const call = { timeoutMs: Number.POSITIVE_INFINITY, signal, node };
     const fate = new RequestFate(call, 'harmless');
     let hasNewToken = false;
     for (;;) {

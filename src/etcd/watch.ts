@@ -20,6 +20,7 @@ type Response = Received<'WatchResponse'>;
 export class Watch implements AsyncIterableIterator<RevisionChanges> {
   readonly #connection: Connection;
   readonly #span: EtcdSpan;
+  readonly #node: string | undefined;
   readonly #changeOf: (event: Received<'Event'>) => Change | undefined;
   readonly #ending = new AbortController();
   readonly #signal: AbortSignal;
@@ -30,11 +31,12 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   constructor(
     connection: Connection,
     span: EtcdSpan,
-    { since, signal }: CheckedWatch,
+    { since, node, signal }: CheckedWatch,
     changeOf: (event: Received<'Event'>) => Change | undefined,
   ) {
     this.#connection = connection;
     this.#span = span;
+    this.#node = node;
     this.#changeOf = changeOf;
     const ending = this.#ending.signal;
     this.#signal = signal ? AbortSignal.any([signal, ending]) : ending;
@@ -61,7 +63,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
 
   #open(): AsyncGenerator<Response> {
     const create = () => ({ ...this.#span, startRevision: this.#next, progressNotify: true });
-    return this.#connection.watch(() => ({ create: create() }), this.#signal);
+    return this.#connection.watch(() => ({ create: create() }), this.#signal, this.#node);
   }
 
   async *#read(

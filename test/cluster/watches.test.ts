@@ -92,3 +92,28 @@ test.serial('a cluster that closes in the middle of watches ends all of them', a
   }
   for (const watch of watches) await watch.return?.();
 });
+
+test.serial('a watch at a node has a change only when that node has it', async (t) => {
+  await using cluster = await createCluster(quick);
+  await cluster.set('n', 0);
+  cluster.isolate('n3');
+  const atNode = valuesOf(cluster.watch('n', { node: 'n3' }), 1);
+  const atLeader = valuesOf(cluster.watch('n'), 2);
+
+  await cluster.set('n', 1);
+  await cluster.set('n', 2);
+
+  t.deepEqual(await Promise.race([atNode, atLeader]), [1, 2]);
+  cluster.heal();
+  t.deepEqual(await atNode, [1]);
+});
+
+test.serial('a watch at a node ends when that node dies', async (t) => {
+  await using cluster = await createCluster(quick);
+  const next = cluster.watch('n', { node: 'n3' }).next();
+  const ended = t.throwsAsync(next, { code: 'RAFT_NODE_DOWN' });
+
+  await cluster.crash('n3', { restart: false });
+
+  await ended;
+});

@@ -120,7 +120,8 @@ export class PlainStore extends StoreVerbs {
     options?: api.WatchOptions,
   ): AsyncIterableIterator<api.RevisionChanges<T>> {
     const changes = watchHistory(this.#history, this.closing.signal, () => {
-      const { since, signal } = checkOption(this.common.options.watch, '', options);
+      const { since, node, signal } = checkOption(this.common.options.watch, '', options);
+      if (node !== undefined && node !== nodeId) throw unknownNode(node, [nodeId]);
       return { span: spanOf(target), since, signal };
     });
     return changes as AsyncIterableIterator<api.RevisionChanges<T>>;

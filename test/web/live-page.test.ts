@@ -123,7 +123,7 @@ withBrowser('a watch at the console shows each change', async (t) => {
 
   await cluster.set('x', 7);
 
-  await t.notThrowsAsync(page.getByRole('button', { name: 'watch x: x = 7' }).waitFor());
+  await t.notThrowsAsync(page.getByRole('button', { name: /watch x at n\d: x = 7/ }).waitFor());
 });
 
 withBrowser('the page tells whether what clients saw was linearizable', async (t) => {

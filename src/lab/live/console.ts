@@ -85,7 +85,7 @@ export class Console implements Disposable {
       return String(await this.#cluster.increment(named(key), by, { node, timeoutMs }));
     },
     keys: ({ node, key }) => this.#list(node, key),
-    watch: ({ key }) => this.#watch(named(key)),
+    watch: ({ node, key }) => this.#watch(node, named(key)),
     unwatch: () => {
       this[Symbol.dispose]();
       return 'done';
@@ -102,29 +102,30 @@ export class Console implements Disposable {
     return lines.join('\n') || 'there are none';
   }
 
-  #watch(key: string): string {
-    if (this.#watched.has(key)) return `${key} is watched already`;
+  #watch(node: string, key: string): string {
+    const name = `${key} at ${node}`;
+    if (this.#watched.has(name)) return `${name} is watched already`;
     if (this.#watched.size >= watchesMax) throw unknown(`${watchesMax} watches are open already`);
-    this.#watched.add(key);
-    void this.#follow(key);
+    this.#watched.add(name);
+    void this.#follow(name, { node, key });
     return 'changes appear under "What happened"';
   }
 
-  async #follow(key: string): Promise<void> {
+  async #follow(name: string, { node, key }: Omit<Call, 'rest'>): Promise<void> {
     const { signal } = this.#ending;
     const target = key.endsWith('*') ? { prefix: withoutStar(key) } : key;
     try {
-      for await (const { changes } of this.#cluster.watch(target, { signal })) {
+      for await (const { changes } of this.#cluster.watch(target, { node, signal })) {
         for (const change of changes) {
           const isSet = change.type === 'set';
           const what = isSet ? `= ${valueText(change.value)}` : 'was deleted';
-          this.#onChange(`watch ${key}`, `${change.key} ${what}`);
+          this.#onChange(`watch ${name}`, `${change.key} ${what}`);
         }
       }
     } catch (error) {
       if (signal.aborted) return;
-      this.#watched.delete(key);
-      this.#onChange(`watch ${key}`, `ended: ${(error as Error).message}`);
+      this.#watched.delete(name);
+      this.#onChange(`watch ${name}`, `ended: ${(error as Error).message}`);
     }
   }
 }

@@ -40,5 +40,8 @@ test.serial('a watch tells of each change', async (t) => {
   }
   await isTold;
 
-  t.deepEqual(changes, ['watch user/*: user/1 = 1', 'watch user/*: user/1 was deleted']);
+  t.deepEqual(changes, [
+    'watch user/* at n1: user/1 = 1',
+    'watch user/* at n1: user/1 was deleted',
+  ]);
 });

@@ -70,6 +70,7 @@ export function testCalls(fact: Fact): void {
     for (const call of [...writes, ...reads]) {
       t.is(await codeOf(() => call(store, { node: 'nobody' })), 'RAFT_UNKNOWN_NODE', `${call}`);
     }
+    t.is(await codeOf(() => store.watch('k', { node: 'nobody' }).next()), 'RAFT_UNKNOWN_NODE');
   });
 
   fact('a call that was aborted before does nothing', async (t, { store }) => {
