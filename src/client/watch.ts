@@ -158,7 +158,7 @@ function revisionsOf(bytes: Buffer, codec: Codec): RevisionChanges[] {
 }
 
 function changeAt(reader: EntryReader, codec: Codec): Change {
-  const entry = entryAt(reader, codec);
-  if (reader.valueBytes >= 0) return { type: 'set', ...entry };
-  return { type: 'delete', key: entry.key, value: undefined, revision: entry.revision };
+  const { key, value, version, createRevision, revision, leaseId } = entryAt(reader, codec);
+  if (reader.valueBytes < 0) return { type: 'delete', key, value: undefined, revision };
+  return { type: 'set', key, value, version, createRevision, revision, leaseId };
 }
