@@ -8,7 +8,7 @@
  * Key and value are padded to 8 bytes each. -1 value bytes: the key was deleted. -2: the value was
  * not asked for.
  */
-import type { ByteRange } from './command.js';
+import { type ByteRange, viewOf } from './command.js';
 import type { PieceBuffer } from './state-image.js';
 
 const headBytes = 32;
@@ -47,7 +47,10 @@ export function writeEntry(
   // The padding is part of a snapshot, and equal states give equal snapshots.
   if (valueAt > at + headBytes) view.setFloat64(valueAt - 8, 0, true);
   if (next > valueAt) view.setFloat64(next - 8, 0, true);
-  bytes.copy(target.bytes, at + headBytes, start, end);
+  const shift = at + headBytes - start;
+  // A loop copies a short key faster than a call into the runtime.
+  if (end - start > 32) bytes.copy(target.bytes, start + shift, start, end);
+  else for (let from = start; from < end; from += 1) target.bytes[from + shift] = bytes[from] ?? 0;
   value.bytes.copy(target.bytes, valueAt, value.start, value.start + valueBytes);
   target.at = next;
 }
@@ -69,8 +72,8 @@ export class EntryReader implements EntryHead {
   leaseId = 0;
 
   reset({ bytes, start, end }: ByteRange): void {
+    if (bytes !== this.bytes) this.view = viewOf(bytes);
     this.bytes = bytes;
-    this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     this.at = start;
     this.end = end;
   }

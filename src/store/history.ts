@@ -45,6 +45,8 @@ export class History {
   #bytes = 0;
   /** Bytes of all changes that were ever made. */
   #total = 0;
+  /** The `#total` at which the next news is due. */
+  #newsAt = newsBytes;
   /** Revisions that are read a part at a time, and `#total` at the last part. */
   readonly #readers = new Map<number, number>();
   readonly #pins = new Map<object, number>();
@@ -66,8 +68,10 @@ export class History {
     this.end += 1;
     const bytes = valueBytes + changeBytes;
     this.#bytes += bytes;
-    if ((this.#total % newsBytes) + bytes >= newsBytes) this.news = revision;
     this.#total += bytes;
+    if (this.#total < this.#newsAt) return;
+    this.news = revision;
+    this.#newsAt = this.#total - (this.#total % newsBytes) + newsBytes;
   }
 
   revisionOf(change: ChangeNumber): number {

@@ -57,8 +57,13 @@ export function findKey(
 
 /** The most likely key with this hash, or 0. `foresee` can live with a wrong one. */
 export function guessKey({ words }: MemoryView, part: number, hash: number): Address {
-  const home = homeOf(hash, words[part + 2] ?? 0);
-  return words[2 * (words[part + 1] ?? 0) + 2 * home + 1] ?? 0;
+  const slots = 2 * (words[part + 1] ?? 0);
+  const bits = words[part + 2] ?? 0;
+  // A part is never full.
+  for (let at = homeOf(hash, bits); ; at = (at + 1) & ((1 << bits) - 1)) {
+    const key = words[slots + 2 * at + 1] ?? 0;
+    if (key === 0 || words[slots + 2 * at] === hash) return key;
+  }
 }
 
 export class KeyTable {

@@ -45,7 +45,7 @@ export class Slab {
     if (units > slotUnitsMax) return this.#allocateLarge(units);
     const sizeClass = classOf(units);
     const row = this.#withRoom[sizeClass] as Page[];
-    const page = row[row.length - 1] ?? this.#addPage(sizeClass);
+    const page = row.at(-1) ?? this.#addPage(sizeClass);
     page.live += 1;
     const address = page.free;
     if (address === 0) {
