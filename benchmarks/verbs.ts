@@ -118,19 +118,18 @@ function peekOrGet(cluster: Cluster, key: string): unknown {
   }
 }
 
-/** The mean time of a read in µs. Calls are timed a thousand at a time: a clock costs as much. */
+/** The mean time of a read in µs. All keys are timed together: a clock costs as much as a read. */
 async function timeOf(seconds: number, read: (key: string) => unknown): Promise<number> {
   const names = Array.from({ length: readKeys }, (_, at) => `key${at}`);
   const times: number[] = [];
   const endMs = systemClock.nowMs() + 1_000 * seconds;
   for (let beganMs = systemClock.nowMs(); beganMs < endMs; ) {
-    const first = (times.length * 1_000) % readKeys;
-    for (let at = first; at < first + 1_000; at += 1) {
-      const value = read(names[at] ?? '');
+    for (const name of names) {
+      const value = read(name);
       if (value instanceof Promise) await value;
     }
     const nowMs = systemClock.nowMs();
-    times.push(nowMs - beganMs);
+    times.push((1_000 * (nowMs - beganMs)) / readKeys);
     beganMs = nowMs;
   }
   return spreadOf(times).median;

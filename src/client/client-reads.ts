@@ -25,6 +25,8 @@ import { ClientWatch } from './watch.js';
 
 /** What `look` returns if the memory of the leader cannot be read now. */
 const unreadable = Symbol('unreadable');
+/** So many reads in a row need no message. Together they take a few ms. */
+const looksMax = 5_000;
 const listOfKeys: Option<readonly Key[]> = anyList('keys');
 
 export abstract class ClientReads extends StoreVerbs {
@@ -197,10 +199,10 @@ export abstract class ClientReads extends StoreVerbs {
 
   /**
    * A program may read in a loop until a value changes. If no read ever waited, nothing else on
-   * this thread would run, not even what changes the value. So one in a thousand asks the leader.
+   * this thread would run, not even what changes the value. So now and then one asks the leader.
    */
   #mustAsk(): boolean {
-    this.core.looks = (this.core.looks + 1) % 1_000;
+    this.core.looks = (this.core.looks + 1) % looksMax;
     return this.core.looks === 0;
   }
 

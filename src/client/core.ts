@@ -24,7 +24,7 @@ export interface ClientCore {
   readonly owner: string;
   /** The time of the store goes on in steps of this length. */
   readonly tickMs: number;
-  /** Reads without a message, counted up to a thousand. */
+  /** Reads without a message since the last one that asked the leader. */
   looks: number;
   isStopped: boolean;
 }
