@@ -4,14 +4,19 @@ import { _testOnlyReplaceWorkerPath as startInstead } from './node_modules/ava/l
 startInstead(new URL('dist/ava/worker.js', import.meta.url));
 
 /** Folders with long tests. They run first, so that no core waits for one of them at the end. */
-const long = /\/test\/(?:lab|cli|cluster)\//;
+const long = /\/test\/(?:lab|cli|cluster|store|web)\//;
+
+const isSoak = process.env.BALSA_SOAK !== undefined;
 
 export default {
   files: ['test/**/*.test.ts'],
   extensions: ['ts'],
   require: ['./test/compiled.cjs'],
   workerThreads: false,
-  concurrency: 3,
+  // Quick tests often wait for a timer, so more of them fit side by side.
+  concurrency: isSoak ? 3 : 4,
+  // Each process needs 0.1 s to read extra certificates. Only the soak uses the network.
+  environmentVariables: isSoak ? {} : { NODE_EXTRA_CA_CERTS: '' },
   timeout: '2m',
   sortTestFiles: (a, b) => Number(long.test(b)) - Number(long.test(a)),
 };

@@ -111,7 +111,7 @@ test.serial('more clients than calls is an option out of range', async (t) => {
 });
 
 /** The smallest runs of these take several seconds. */
-const slow = ['etcd', 'recovery', 'start'];
+const slow = ['etcd', 'outgrow', 'recovery', 'start', 'verbs'];
 
 for (const benchmark of benchmarks) {
   const [, , ...words] = `${commandOf(benchmark)} ${benchmark.tiny}`.split(' ');

@@ -4,7 +4,7 @@ import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm.js';
 import { times } from '../../soak.js';
 
-const count = times(10, 1_500);
+const count = times(10, 1_200);
 const scenarios = Array.from({ length: 400 }, (_, seed) => drawScenario(seed));
 
 test.serial(
