@@ -151,7 +151,7 @@ async function run({ calls }: ValuesOf<typeof options>, { signal, tell }: Contex
 type Times = Awaited<ReturnType<typeof measure>>;
 
 const rounds = 5;
-/** At most so many calls follow each other in one round. The compiler needs a few thousand. */
+/** The limit for sequential calls in a round. The compiler needs a few thousand to warm up. */
 const inTurnMax = 4_000;
 
 async function measure(calls: number, signal: AbortSignal, call: (key: string) => unknown) {

@@ -144,7 +144,7 @@ export class RaftError extends Error {
     throw unsettled(this);
   }
 
-  /** The copies of balsa for `import` and `require` share clients, and so their errors. */
+  /** `import` and `require` load two copies of balsa. Each recognizes the errors of the other. */
   static override [Symbol.hasInstance](error: unknown): error is RaftError {
     return isRaftError(error) && 'settle' in error;
   }

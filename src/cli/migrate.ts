@@ -105,7 +105,7 @@ function summary({ from, to, dryRun }: Flags, copied: CopyResult): string {
   ].join('\n');
 }
 
-/** `http://…` and `HOST:PORT` count, too: they are to be refused, not to become a directory. */
+/** `http://…` and `HOST:PORT` match, too. Otherwise balsa would treat them as directories. */
 const isEtcd = (place: string): boolean => /^etcd:|^\w{2,}:\/\/|^[^/]+:\d+$/.test(place);
 
 /** Values are copied as they are, whatever codec programs use. */

@@ -25,7 +25,7 @@ import { ClientWatch } from './watch.js';
 
 /** What `look` returns if the memory of the leader cannot be read now. */
 const unreadable = Symbol('unreadable');
-/** So many reads in a row need no message. Together they take a few ms. */
+/** One read in this many asks the leader. The reads in between take a few ms in total. */
 const looksMax = 5_000;
 const listOfKeys: Option<readonly Key[]> = anyList('keys');
 

@@ -60,7 +60,7 @@ export async function takeLock(
     const { revision } = await engine.commit([{ ...set, ttlMs: undefined }], waiting);
     for (;;) {
       const { before, isInLine } = await lookAtLine(engine, span, revision, waiting);
-      // Those behind it do not wait for a key that is gone, so two would have the lock.
+      // If our key is gone, the next waiter takes the lock. We must not take it, too.
       if (!isInLine) throw leaseEnded(lease.id);
       if (before === undefined) break;
       await isGone(engine, before, waiting);

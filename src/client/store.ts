@@ -30,7 +30,7 @@ export type KeyRange =
       readonly lte?: Key;
     };
 
-/** A range to read. It may bring these options along; those of the call come first. */
+/** A range to read. It may include these options. The options of the call override them. */
 export type ReadRange = KeyRange & Pick<RangeOptions, 'limit' | 'reverse' | 'revision'>;
 
 /** The options of every call. Calls that are made together share a batch if these are equal. */

@@ -217,7 +217,7 @@ export abstract class StoreVerbs implements api.Store {
   #rangeRead(range: api.ReadRange = {}, options: api.RangeOptions = {}) {
     const { limit, reverse, revision, ...ends } = fieldsOfRange(range);
     const known = this.common.options.range;
-    // Spreading would hide options that are no object.
+    // Check `options` first: the spread below accepts values that are not objects.
     checkOption(known, '', options);
     const call = checkOption(known, '', { limit, reverse, revision, ...options });
     return { span: spanOfRange(ends, this.common.keyBytesMax), call };

@@ -121,7 +121,7 @@ export class Connection {
         using stream = member.watch(request(), this.#login.metadata, signal);
         for await (const response of stream) {
           this.observe(response.header);
-          // To a watch, etcd 3.4 says the same of an old token as of a missing permission.
+          // etcd 3.4 reports an expired token as a missing permission. So log in again, once.
           hasNewToken = !hasNewToken && response.created && response.canceled;
           if (hasNewToken) {
             this.#login.expire();

@@ -84,7 +84,7 @@ function nobodyKnows(code: ErrorCode): () => Promise<Settled> {
   };
 }
 
-/** A question about a write has failed. Its error says "rejected", but not of the write. */
+/** A follow-up request has failed. The write may still be done, so its outcome is unknown. */
 export function inDoubt(cause: unknown, settle: () => Promise<Settled>): unknown {
   if (!isRaftError(cause)) return cause;
   const details = { ...cause.details, outcome: 'unknown' } as const;

@@ -109,7 +109,7 @@ export class Marks {
     return { key, session, revision: 0 };
   }
 
-  /** Each write asks with its own signal and time limit. Spare leases end by themselves. */
+  /** Each write requests a lease with its own signal and time limit. Unused leases expire. */
   async #open(call: CheckedCall): Promise<Session> {
     const grant = await grantLease(this.#connection, { ...call, ttlMs: sessionTtlMs });
     if (this.#session) return this.#session;

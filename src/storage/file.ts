@@ -163,7 +163,7 @@ class FileStorage implements Storage {
     this.#assertUsable();
     const writer = this.#attempt(writingSnapshot, () => {
       this.#writer?.abandon();
-      // Old snapshots go at a sync, and a node without new entries has no other reason for one.
+      // Only a sync removes old snapshots. An idle node would never sync otherwise.
       if (this.#hasGarbage) this.#syncNow();
       return new SnapshotWriter(this.#fs, this.#options, name);
     });

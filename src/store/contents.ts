@@ -192,7 +192,7 @@ export class Contents {
     return count > 0 ? outcome.ok : outcome.absent;
   }
 
-  /** The number after an increment; `undefined` if there is another value. */
+  /** The number after an increment; `undefined` if it would not be a finite number. */
   #sum(command: BatchReader): number | undefined {
     const { records } = this;
     const by = numberAt(command.bytes, command.keyEnd, command.valueEnd);
