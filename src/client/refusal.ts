@@ -27,9 +27,8 @@ export function leaseEnded(leaseId: LeaseId): RaftError {
 }
 
 export function notANumber(key: string): RaftError {
-  return new RaftError('RAFT_NOT_A_NUMBER', `the value at '${key}' is not a number`, {
-    details: { outcome: 'rejected', key },
-  });
+  const message = `the value at '${key}' is not a number, or the sum would be infinite`;
+  return new RaftError('RAFT_NOT_A_NUMBER', message, { details: { outcome: 'rejected', key } });
 }
 
 /** `why` says why the value cannot be read at once. */

@@ -219,7 +219,12 @@ export abstract class StoreVerbs implements api.Store {
     const known = this.common.options.range;
     // Check `options` first: the spread below accepts values that are not objects.
     checkOption(known, '', options);
-    const call = checkOption(known, '', { limit, reverse, revision, ...options });
+    const call = checkOption(known, '', {
+      ...options,
+      limit: options.limit ?? limit,
+      reverse: options.reverse ?? reverse,
+      revision: options.revision ?? revision,
+    });
     return { span: spanOfRange(ends, this.common.keyBytesMax), call };
   }
 }

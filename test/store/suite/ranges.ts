@@ -91,6 +91,7 @@ export function testRanges(fact: Fact): void {
     t.is(await store.count({ revision }), 3);
     t.is(await codeOf(() => store.count({ limit: 0 })), 'RAFT_INVALID_OPTION');
     t.is(await codeOf(() => store.delete(range)), 'RAFT_INVALID_OPTION');
+    t.is(await store.count(range, { limit: undefined } as never), 2);
   });
 
   fact('a delete of a range deletes its keys, and no others', async (t, { store }) => {
