@@ -1,6 +1,11 @@
 /** The write-ahead log, its snapshots and the disk below them. */
 import type { Exhibit } from './exhibit.js';
-import { failedBeforePowerLoss, powerAgainAndAgain, rotInTheMiddle } from './pinned-disks.js';
+import {
+  failedBeforePowerLoss,
+  powerAfterSnapshot,
+  powerAgainAndAgain,
+  rotInTheMiddle,
+} from './pinned-disks.js';
 import { replacedBeforeRestartOnDisk, tailBeyondSnapshotOnDisk } from './pinned-logs.js';
 
 export const disks: readonly Exhibit[] = [
@@ -184,6 +189,7 @@ export const disks: readonly Exhibit[] = [
     pitfall: 26,
     title: 'what a snapshot replaces is removed before the log says so',
     seen: 'rabbitmq/ra #619; PySyncObj #197',
+    scenario: powerAfterSnapshot,
     edits: [
       {
         file: 'storage/file.js',

@@ -50,3 +50,15 @@ export const rotInTheMiddle: Scenario = {
   operations: writes({ at: 500, count: 300, everyMs: 3, bytes: 150 }),
   safetyMs: 2_500,
 };
+
+/** Some writes cause a snapshot. The power goes before the next sync. */
+export const powerAfterSnapshot: Scenario = {
+  ...base,
+  options: { ...base.options, checkpointBytes: 2 ** 12, disk: { segmentBytes: 2 ** 13 } },
+  faults: Array.from({ length: 60 }, (_, round): PlannedFault => {
+    const at = 1_000 * (round + 1);
+    return { at, until: at + 40, fault: { kind: 'power-loss', nodes: 'all', changes: 0 } };
+  }),
+  operations: writes({ at: 700, count: 60, everyMs: 1_000, bytes: 1_000 }),
+  safetyMs: 61_000,
+};
