@@ -118,10 +118,20 @@ const peers: Readonly<Record<string, Open>> = {
     const { port } = await members.leader(signal);
     const etcd = new client.Etcd3({ hosts: `127.0.0.1:${port}` });
     const close = (): unknown => etcd.close() ?? members[Symbol.asyncDispose]();
-    const set = (key: string, value: Buffer): unknown => etcd.put(key).value(value);
-    return { set, get: (key) => etcd.get(key).buffer(), close };
+    const set = (key: string, value: Buffer): unknown => repeated(() => etcd.put(key).value(value));
+    return { set, get: (key) => repeated(() => etcd.get(key).buffer()), close };
   },
 };
+
+/** Thousands of calls at once can cost etcd its leader. A program would then call again. */
+async function repeated(call: () => unknown, triesLeft = 5): Promise<unknown> {
+  try {
+    return await call();
+  } catch (error) {
+    if (triesLeft === 1 || !String(error).includes('UNAVAILABLE')) throw error;
+    return repeated(call, triesLeft - 1);
+  }
+}
 
 async function run({ calls }: ValuesOf<typeof options>, { signal, tell }: Context) {
   const stores: { name: string; set?: Times; get?: Times }[] = [];
