@@ -114,24 +114,16 @@ const peers: Readonly<Record<string, Open>> = {
   'etcd, 3 members': async (directory, signal) => {
     const client = load('etcd3');
     if (client === undefined || (await etcdVersion()) === undefined) return undefined;
-    const members = await EtcdMembers.start({ size: 3, directory, signal });
+    // With the default of one second, thousands of calls at once can cost etcd its leader.
+    const flags = ['--election-timeout', '8000'];
+    const members = await EtcdMembers.start({ size: 3, directory, signal, flags });
     const { port } = await members.leader(signal);
     const etcd = new client.Etcd3({ hosts: `127.0.0.1:${port}` });
     const close = (): unknown => etcd.close() ?? members[Symbol.asyncDispose]();
-    const set = (key: string, value: Buffer): unknown => repeated(() => etcd.put(key).value(value));
-    return { set, get: (key) => repeated(() => etcd.get(key).buffer()), close };
+    const set = (key: string, value: Buffer): unknown => etcd.put(key).value(value);
+    return { set, get: (key) => etcd.get(key).buffer(), close };
   },
 };
-
-/** Thousands of calls at once can cost etcd its leader. A program would then call again. */
-async function repeated(call: () => unknown, triesLeft = 5): Promise<unknown> {
-  try {
-    return await call();
-  } catch (error) {
-    if (triesLeft === 1 || !String(error).includes('UNAVAILABLE')) throw error;
-    return repeated(call, triesLeft - 1);
-  }
-}
 
 async function run({ calls }: ValuesOf<typeof options>, { signal, tell }: Context) {
   const stores: { name: string; set?: Times; get?: Times }[] = [];

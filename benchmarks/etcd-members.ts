@@ -21,6 +21,8 @@ export interface EtcdMembersOptions {
   /** Empty; removed by whoever made it, after the members have ended. */
   readonly directory: string;
   readonly signal: AbortSignal;
+  /** More flags for each member. Default: none. */
+  readonly flags?: readonly string[];
 }
 
 export interface EtcdLeader {
@@ -164,7 +166,7 @@ export class EtcdMembers implements AsyncDisposable {
     process.off('exit', this.#kill);
   }
 
-  async #start({ size, directory, signal }: EtcdMembersOptions): Promise<void> {
+  async #start({ size, directory, signal, flags = [] }: EtcdMembersOptions): Promise<void> {
     const ports = await freePorts(2 * size);
     signal.throwIfAborted();
     const plans = Array.from({ length: size }, (_, at) => ({
@@ -176,7 +178,7 @@ export class EtcdMembers implements AsyncDisposable {
     for (const plan of plans) {
       const place = join(directory, plan.name);
       mkdirSync(place, { recursive: true });
-      const whole = { ...plan, cluster };
+      const whole = { ...plan, cluster, flags };
       const { port } = plan;
       const life = this.#spawn(whole, place);
       this.#members.push({ port, plan: whole, directory: place, isKilled: false, ...life });
@@ -227,6 +229,7 @@ interface MemberPlan {
   readonly peerUrl: string;
   /** The names and URLs of all members. */
   readonly cluster: string;
+  readonly flags: readonly string[];
 }
 
 /**
@@ -235,14 +238,15 @@ interface MemberPlan {
  */
 const guard = 'exec 3<&0; (read -r _ <&3; kill -KILL $$ 2>/dev/null) & exec "$@" </dev/null 3<&-';
 
-/** All that differs from the defaults: names, and where everything is. */
-function flagsOf({ name, port, peerUrl, cluster }: MemberPlan): string[] {
+/** All that differs from the defaults: names, places, and the flags of the caller. */
+function flagsOf({ name, port, peerUrl, cluster, flags }: MemberPlan): string[] {
   const clientUrl = `http://127.0.0.1:${port}`;
   return [
     ...['--name', name, '--data-dir', 'data'],
     ...['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl],
     ...['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl],
     ...['--initial-cluster', cluster, '--initial-cluster-state', 'new'],
+    ...flags,
   ];
 }
 
