@@ -10,7 +10,7 @@
 import type { Timer } from '../clock.js';
 import type { Behavior } from './actor.js';
 import type { Mailbox } from './mailbox.js';
-import type { ActorId, Space } from './space.js';
+import { type ActorId, ringReason, type Space } from './space.js';
 
 /** What a loop has to know of an actor. */
 export interface Resident extends Pick<Behavior, 'turn' | 'dueMs'> {
@@ -151,11 +151,13 @@ export class Loop {
     let isAnyReady = false;
     for (const lodging of this.#lodgings.values()) {
       const { mailbox } = lodging.resident;
-      if (this.space.takeReminder(mailbox.owner)) {
+      const reasons = this.space.takeReasons(mailbox.owner);
+      if (reasons & ringReason.reminder) {
         lodging.isReady = true;
         this.#mustYield = true;
       }
-      if (!mailbox.isEmpty) lodging.isReady = true;
+      // Mail that came without a ring may wait (`LinkWriter.isQuiet`).
+      if (reasons & ringReason.mail && !mailbox.isEmpty) lodging.isReady = true;
       if (!this.#isPaused(lodging) && lodging.isReady) isAnyReady = true;
     }
     return isAnyReady;
@@ -172,7 +174,7 @@ export class Loop {
     return this.#hasWork() && !this.#mustYield;
   }
 
-  /** Looks once more: a frame that came before sleep was announced did not ring. */
+  /** Looks once more: a ring that came before sleep was announced has woken nobody. */
   #sleep(): void {
     if (this.#lodgings.size === 0) return;
     this.space.announceSleep(this.#bell);

@@ -108,6 +108,8 @@ export class RingReader {
 
   get isEmpty(): boolean {
     if (this.#head !== this.#tail) return false;
+    // Most rings are empty, and a plain read is faster. It may miss a frame until the bell rings.
+    if (this.memory.words[this.#place.headWord] === this.#tail) return true;
     this.#head = Atomics.load(this.memory.words, this.#place.headWord);
     if (this.#head === this.#tail) return true;
     // The producer enlarges the memory before it publishes what lies there. Only frames that may

@@ -25,8 +25,11 @@ export interface SpaceBuffers {
 
 const wordBytes = 4;
 // A cache line an actor: two bells in one line would make two sleeping threads disturb each other.
-// Its second word is a reminder: a ring that leaves nothing in a mailbox.
+// Its second word says why another thread has rung for this actor.
 const doorbellStride = 16;
+
+/** Why somebody rings, as bits. A reminder leaves nothing in the mailbox. */
+export const ringReason = { mail: 1, reminder: 2 } as const;
 
 const bellAwake = 0;
 const bellAsleep = 1;
@@ -155,12 +158,18 @@ export class Space {
     Atomics.store(this.#homes, id, bell);
   }
 
-  /** Wakes the thread of an actor if it sleeps; two atomic loads if it does not. */
-  ring(id: ActorId): void {
+  /** Leaves the reason for an actor, and wakes its thread if that sleeps. */
+  ring(id: ActorId, reason: number = ringReason.mail): void {
     const bell = Atomics.load(this.#homes, id);
-    const word = bell * doorbellStride;
-    if (bell === this.#ownBell) this.#onRing(id);
-    else if (Atomics.load(this.#doorbells, word) === bellAsleep) this.endWait(bell);
+    if (bell === this.#ownBell) {
+      this.#onRing(id);
+      return;
+    }
+    const word = id * doorbellStride + 1;
+    // A flood of frames finds the reason there, and saves the expensive write.
+    const isNew = (Atomics.load(this.#doorbells, word) & reason) === 0;
+    if (isNew) Atomics.or(this.#doorbells, word, reason);
+    if (Atomics.load(this.#doorbells, bell * doorbellStride) === bellAsleep) this.endWait(bell);
   }
 
   /** Ends the wait for a doorbell. */
@@ -171,28 +180,20 @@ export class Space {
     }
   }
 
-  /**
-   * Makes an actor take a turn although it has no mail, for example when a full ring has room
-   * again. An actor that is about to sleep would find no mail, so this ring is remembered.
-   */
+  /** Makes an actor take a turn without mail, for example when a full ring has room again. */
   remind(id: ActorId): void {
-    // A loop in this thread remembers by itself.
-    const isHere = Atomics.load(this.#homes, id) === this.#ownBell;
-    if (!isHere) Atomics.store(this.#doorbells, id * doorbellStride + 1, 1);
-    this.ring(id);
+    this.ring(id, ringReason.reminder);
   }
 
-  /** Whether an actor was reminded since the last call. */
-  takeReminder(id: ActorId): boolean {
+  /** Why other threads have rung for an actor since the last call: bits of `ringReason`. */
+  takeReasons(id: ActorId): number {
     const word = id * doorbellStride + 1;
-    return (
-      Atomics.load(this.#doorbells, word) === 1 && Atomics.exchange(this.#doorbells, word, 0) === 1
-    );
+    return Atomics.load(this.#doorbells, word) && Atomics.exchange(this.#doorbells, word, 0);
   }
 
   /**
-   * Announces sleep. The caller must look at its mailbox once more before it waits: a frame that
-   * was written before the announcement found the bell awake and did not ring.
+   * Announces sleep. The caller must take the reasons once more before it waits: whoever rang
+   * before the announcement found the thread awake, and did not wake it.
    */
   announceSleep(id: ActorId): void {
     Atomics.store(this.#doorbells, id * doorbellStride, bellAsleep);
@@ -227,7 +228,8 @@ export class Space {
   }
 
   isPaused(id: ActorId): boolean {
-    return Atomics.load(this.#pauses, id) !== running;
+    // The plain read is faster. If it misses a pause, the ring of `pause` makes the loop look again.
+    return this.#pauses[id] !== running && Atomics.load(this.#pauses, id) !== running;
   }
 
   /** The thread of a paused actor confirms that the actor gets no turn. True the first time. */

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { markDuplicate } from '../../src/actor/envelope.js';
 import { LinkMemory, LinkWriter } from '../../src/actor/link.js';
+import { ringReason } from '../../src/actor/space.js';
 import { detour, livingSpace, pair, received, takeRouted } from './fixtures/one-thread.js';
 
 test('a frame carries source, destination, incarnations, kind, lane and correlation', (t) => {
@@ -94,12 +95,12 @@ test('a pushed back producer is rung once when room is given back', (t) => {
   const { space, writer, mailbox } = pair({ bulkBytes: 256 });
   while (writer.send('bulk', 1, Buffer.alloc(32)));
 
-  t.false(space.takeReminder(1));
+  t.is(space.takeReasons(1), 0);
   received(mailbox);
-  t.true(space.takeReminder(1));
+  t.is(space.takeReasons(1), ringReason.reminder);
   writer.send('bulk', 1, Buffer.alloc(0));
   received(mailbox);
-  t.false(space.takeReminder(1), 'nobody waits for room any more');
+  t.is(space.takeReasons(1), 0, 'nobody waits for room any more');
 });
 
 test('a routed frame goes by way of the supervisor and is settled at its destination', (t) => {
