@@ -71,8 +71,8 @@ const timeoutMsMax = 2 ** 31 - 1;
 export const systemClock: Clock = {
   nowMs(): number {
     // Not performance.now(): by its standard every worker has a zero of its own.
-    const [seconds, nanoseconds] = process.hrtime();
-    return seconds * 1_000 + nanoseconds / 1_000_000;
+    const time = process.hrtime();
+    return time[0] * 1_000 + time[1] / 1_000_000;
   },
 
   setTimer(delayMs: number, callback: () => void, options: TimerOptions = {}): Timer {

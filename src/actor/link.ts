@@ -271,7 +271,7 @@ export class LinkWriter {
     this.destinationIncarnation = destinationIncarnation;
     this.#isRouted = this.#mustDetour();
     const rings = this.#isRouted && this.#detour ? this.#detour.#rings : this.#rings;
-    this.#ring = rings[lane];
+    this.#ring = lane === 'bulk' ? rings.bulk : rings.control;
     const at = this.#reserve(bodyBytesMax + envelopeBytes);
     if (at < 0) return false;
     writeEnvelope(this.#ring.memory.words, at, {

@@ -151,7 +151,7 @@ export class Mailbox {
     framesMax: number,
     bytesMax = Number.POSITIVE_INFINITY,
   ): void {
-    const reader = link[lane];
+    const reader = lane === 'bulk' ? link.bulk : link.control;
     // A producer that writes while it is read must find room: half of the ring is released first.
     let bytesLeft = Math.min(bytesMax, reader.capacity >> 1);
     for (let taken = 0; taken < framesMax && bytesLeft > 0; taken += 1) {

@@ -228,7 +228,7 @@ export class Space {
   }
 
   isPaused(id: ActorId): boolean {
-    // The plain read is faster. If it misses a pause, the ring of `pause` makes the loop look again.
+    // A plain read is faster. It may miss a pause until `pause` rings the bell.
     return this.#pauses[id] !== running && Atomics.load(this.#pauses, id) !== running;
   }
 

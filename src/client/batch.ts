@@ -238,7 +238,7 @@ export class BatchQueue {
   shift(): void {
     this.#batches[this.#first] = undefined;
     this.#first += 1;
-    if (this.#first < this.#batches.length && this.#first < emptyMax) return;
+    if (this.#first < emptyMax) return;
     this.#batches.splice(0, this.#first);
     this.#first = 0;
   }
@@ -308,17 +308,23 @@ const pooledBytes = 2 ** 16;
 const freeMax = 64;
 /** A batch below this share of its memory is moved to memory of its size. */
 const movedShare = 4;
+/** So many buffers may be in use before small batches are moved. */
+const unmovedMax = 4;
 
 /** Buffers to encode in, used again and again. */
 export class BatchPool {
   readonly #free: Buffer[] = [];
+  #lent = 0;
 
   take(): Buffer {
+    this.#lent += 1;
     return this.#free.pop() ?? Buffer.allocUnsafeSlow(pooledBytes);
   }
 
   give(memory: Buffer): void {
-    if (memory.length === pooledBytes && this.#free.length < freeMax) this.#free.push(memory);
+    if (memory.length !== pooledBytes) return;
+    this.#lent = Math.max(0, this.#lent - 1);
+    if (this.#free.length < freeMax) this.#free.push(memory);
   }
 
   /**
@@ -327,7 +333,8 @@ export class BatchPool {
    */
   fit(batch: Batch): void {
     const { memory, byteLength } = batch;
-    if (byteLength * movedShare > memory.length) return;
+    const isSpare = memory.length === pooledBytes && this.#lent <= unmovedMax;
+    if (isSpare || byteLength * movedShare > memory.length) return;
     batch.memory = Buffer.from(memory.subarray(0, byteLength));
     this.give(memory);
   }

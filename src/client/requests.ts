@@ -13,7 +13,8 @@ import { type Clock, systemClock, type Timer } from '../clock.js';
 import { RaftError, type Settled } from '../errors.js';
 import { AnswerReader } from '../machine/answer.js';
 import { BatchWriter } from '../machine/batch-writer.js';
-import { type ByteRange, batchHeaderBytes, op } from '../machine/command.js';
+import type { ByteRange } from '../machine/bytes.js';
+import { batchHeaderBytes, op } from '../machine/command.js';
 import { outcome } from '../machine/outcome.js';
 import {
   clientFrame,

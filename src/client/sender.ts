@@ -10,7 +10,8 @@ import type { Mailbox } from '../actor/mailbox.js';
 import type { ActorId, Space } from '../actor/space.js';
 import type { Clock } from '../clock.js';
 import { BatchWriter } from '../machine/batch-writer.js';
-import { batchHeaderBytes, op, stampBatch, viewOf } from '../machine/command.js';
+import { bytesIn, viewOf } from '../machine/bytes.js';
+import { batchHeaderBytes, op, stampBatch } from '../machine/command.js';
 import { clientFrame, readHeaderBytes } from '../machine/protocol.js';
 import { Batch, type ClientRoute, type WaitingBatches } from './batch.js';
 import { nodeDown, tooLarge } from './failure.js';
@@ -66,8 +67,7 @@ export class Sender {
   forgetAttempts(batch: Batch): void {
     if (batch.attempts === 0) return;
     this.awaited.delete(batch.requestId);
-    for (const id of batch.earlierIds) this.awaited.delete(id);
-    batch.earlierIds.length = 0;
+    if (batch.attempts > 1) for (const id of batch.earlierIds.splice(0)) this.awaited.delete(id);
   }
 
   /** There is a new node to ask: no batch waits for the end of a back-off. */
@@ -181,7 +181,12 @@ export class Sender {
       : { ...sessionless, firstSerial: batch.firstSerial };
     stampBatch(viewOf(memory), isRead ? readHeaderBytes : 0, stamp);
     const kind = isRead ? clientFrame.read : clientFrame.write;
-    return link.send('bulk', kind, memory.subarray(0, byteLength), requestId);
+    return link.send(
+      'bulk',
+      kind,
+      bytesIn({ bytes: memory, start: 0, end: byteLength }),
+      requestId,
+    );
   }
 
   /** The ring did not accept the batch. True if it never will. */

@@ -15,7 +15,8 @@
  * a write takes the next one (`outcome.ts`).
  */
 import { RaftError } from '../errors.js';
-import { type ByteRange, roundUp, viewOf } from './command.js';
+import { type ByteRange, viewOf } from './bytes.js';
+import { roundUp } from './command.js';
 import { type Outcome, outcome } from './outcome.js';
 
 const headerBytes = 24;

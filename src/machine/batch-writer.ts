@@ -7,6 +7,7 @@
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../errors.js';
 import { checkOption, invalidOption, invalidValue, whole } from '../options.js';
+import { viewOf } from './bytes.js';
 import {
   type BatchStamp,
   batchField,
@@ -15,7 +16,6 @@ import {
   op,
   roundUp,
   stampBatch,
-  viewOf,
 } from './command.js';
 import { isWellFormed, writeUtf8 } from './text.js';
 import { encodeValue, type Value, valueByteLength } from './value.js';
@@ -146,7 +146,7 @@ export class BatchWriter {
   /** Writes the header and returns the offset after the batch, which may be stamped again later. */
   finish(stamp: BatchStamp): number {
     const end = this.#start + this.byteLength;
-    this.#bytes.fill(0, this.#at, end);
+    if (this.#at < end) this.#view.setUint32(this.#at, 0);
     this.#view.setUint32(this.#start + batchField.byteLength, end - this.#start, true);
     this.#view.setUint32(this.#start + batchField.count, this.#count, true);
     stampBatch(this.#view, this.#start, stamp);

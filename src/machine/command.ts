@@ -19,6 +19,7 @@
  * §6.3). The leader writes its time when it takes the batch into its log.
  */
 import { RaftError } from '../errors.js';
+import { type ByteRange, viewOf } from './bytes.js';
 import { readAscii, readUtf8 } from './text.js';
 
 export const batchHeaderBytes = 40;
@@ -114,24 +115,12 @@ export interface BatchStamp {
   readonly lowestSerial: number;
 }
 
-/** A part of somebody else's memory. */
-export interface ByteRange {
-  readonly bytes: Buffer;
-  readonly start: number;
-  readonly end: number;
-}
-
 /** (Re)writes the header fields of the batch at `start`; `view` covers the same memory. */
 export function stampBatch(view: DataView, start: number, stamp: BatchStamp): void {
   view.setFloat64(start + batchField.clientId, stamp.clientId, true);
   view.setFloat64(start + batchField.firstSerial, stamp.firstSerial, true);
   view.setFloat64(start + batchField.lowestSerial, stamp.lowestSerial, true);
   view.setFloat64(start + batchField.timeMs, 0, true);
-}
-
-/** A view of the same memory, with the same offsets. */
-export function viewOf(bytes: Buffer): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 /**

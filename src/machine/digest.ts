@@ -2,7 +2,7 @@
  * Digests of the replicated state: a short text that is equal on replicas whose state is equal.
  * They are no protection against an adversary.
  */
-import { viewOf } from './command.js';
+import { viewOf } from './bytes.js';
 import type { SessionTable } from './session.js';
 
 const seeds = [0x811c9dc5, 0x9e3779b9] as const;

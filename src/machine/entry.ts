@@ -8,7 +8,7 @@
  * Key and value are padded to 8 bytes each. -1 value bytes: the key was deleted. -2: the value was
  * not asked for.
  */
-import { type ByteRange, viewOf } from './command.js';
+import { type ByteRange, viewOf } from './bytes.js';
 import type { PieceBuffer } from './state-image.js';
 
 const headBytes = 32;

@@ -118,14 +118,30 @@ class Group {
   #byteLength = 0;
   /** No session was last used before. */
   #oldestMs = 0;
+  #newest: Session | undefined;
 
   /** It becomes the most recently used one. */
   add(session: Session, nowMs: number): Session {
     session.usedAtMs = nowMs;
+    this.#newest = session;
     this.sessions.set(session.clientId, session);
     if (session.name !== '') this.named.set(session.name, session);
     this.#byteLength += session.byteLength;
     return session;
+  }
+
+  /** Makes one of its sessions the most recently used one. Most often it is that already. */
+  use(session: Session, nowMs: number): Session {
+    session.usedAtMs = nowMs;
+    if (session === this.#newest) return session;
+    this.remove(session);
+    return this.add(session, nowMs);
+  }
+
+  open(session: Session, batch: BatchSerials, serialWindowMax: number): void {
+    this.#byteLength -= session.byteLength;
+    session.open(batch, serialWindowMax);
+    this.#byteLength += session.byteLength;
   }
 
   remove(session: Session): void {
@@ -186,10 +202,7 @@ export class SessionTable {
     const group = this.#groupOf(name);
     group.forget(nowMs - this.#ttlMs, this.#sessionsMax);
     const known = group.named.get(name);
-    if (known !== undefined) {
-      group.remove(known);
-      return group.add(known, nowMs);
-    }
+    if (known !== undefined) return group.use(known, nowMs);
     group.forget(nowMs - this.#ttlMs, this.#sessionsMax - 1);
     this.lastClientId += 1;
     return group.add(new Session({ clientId: this.lastClientId, name, usedAtMs: nowMs }), nowMs);
@@ -203,9 +216,8 @@ export class SessionTable {
       group.forget(nowMs - this.#ttlMs, this.#sessionsMax);
       const session = group.sessions.get(clientId);
       if (session === undefined) continue;
-      group.remove(session);
-      session.open(batch, this.#serialWindowMax);
-      return group.add(session, nowMs);
+      group.open(session, batch, this.#serialWindowMax);
+      return group.use(session, nowMs);
     }
     return undefined;
   }

@@ -5,7 +5,8 @@
  * each of them did before, and whatever it applies while the pieces are taken.
  */
 import { RaftError } from '../errors.js';
-import { roundUp, viewOf } from './command.js';
+import { viewOf } from './bytes.js';
+import { roundUp } from './command.js';
 import { decodeValue, encodeValue, type Value, valueByteLength } from './value.js';
 
 /** The state of a machine at one moment. The machine goes on meanwhile. */

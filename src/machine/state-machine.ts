@@ -17,7 +17,8 @@
  */
 import { RaftError } from '../errors.js';
 import { AnswerWriter, numbersAsBytes } from './answer.js';
-import { BatchReader, type ByteRange, checkPayload, op } from './command.js';
+import { type ByteRange, copyOf } from './bytes.js';
+import { BatchReader, checkPayload, op } from './command.js';
 import { Digest, digestSessions } from './digest.js';
 import { type Outcome, outcome } from './outcome.js';
 import { type SessionLimits, type SessionRow, SessionTable } from './session.js';
@@ -235,7 +236,7 @@ export abstract class StateMachine {
     if (firstSerial < session.floor) return this.#refuse(batch, index, outcome.answeredLongAgo);
     const first = session.recall(firstSerial);
     if (first !== undefined) return first;
-    const answer = new Uint8Array(this.#applyBatch(batch, index));
+    const answer = this.#applyBatch(batch, index);
     // A batch without commands has no serial number.
     if (batch.count > 0) this.#sessions.keep(session, firstSerial, answer);
     return answer;
@@ -251,7 +252,7 @@ export abstract class StateMachine {
       else if (batch.op === op.atomic) this.doTogether(batch, answer);
       else this.do(batch, index, answer);
     }
-    return bytesIn(answer.finish(index, revision));
+    return copyOf(answer.finish(index, revision));
   }
 
   #register(batch: BatchReader, answer: AnswerWriter): void {
@@ -263,7 +264,7 @@ export abstract class StateMachine {
   #refuse({ count }: BatchReader, index: number, code: Outcome): Uint8Array {
     this.#answer.begin();
     for (let left = count; left > 0; left -= 1) this.#answer.push(code);
-    return bytesIn(this.#answer.finish(index, this.revision));
+    return copyOf(this.#answer.finish(index, this.revision));
   }
 }
 
@@ -277,8 +278,4 @@ export function readHeader(cursor: PieceCursor): Header | undefined {
   const header = Object(value) as Header;
   if (header.version === version) return header;
   throw corruptImage(`it has version ${header.version}; version ${version} is known`);
-}
-
-function bytesIn({ bytes, start, end }: ByteRange): Uint8Array {
-  return bytes.subarray(start, end);
 }

@@ -27,6 +27,7 @@
 import { isUint8Array } from 'node:util/types';
 import { Packr, RESET_BUFFER_MODE } from 'msgpackr/pack';
 import { RaftError } from '../errors.js';
+import { copyOf } from './bytes.js';
 import { findRefused, isDeeperThan, isPlain } from './cloneable.js';
 import { deserialize, serialize } from './structured.js';
 import { isWellFormed, readLatin1, readUtf8, readUtf16, writeUtf8, writeUtf16 } from './text.js';
@@ -119,17 +120,12 @@ export function decodeValue(bytes: Buffer, start: number, end: number): Value {
       return bytesOf(bytes, start + 1, end);
     case tagMessagePack:
       // The copy is no Buffer, because msgpackr returns bytes in the class of its source.
-      return packr.unpack(copyOf(bytes, start + 1, end));
+      return packr.unpack(copyOf({ bytes, start: start + 1, end }));
     case tagStructured:
       return deserialize(bytes.subarray(start + 1, end));
     default:
       throw new RaftError('RAFT_BROKEN_INVARIANT', `${bytes[start]} is not the tag of a value`);
   }
-}
-
-/** Copies through a plain view: `subarray` of a Buffer would take as long as the copy. */
-function copyOf({ buffer, byteOffset }: Buffer, start: number, end: number): Uint8Array {
-  return new Uint8Array(new Uint8Array(buffer, byteOffset + start, end - start));
 }
 
 /** V8 keeps so few bytes in its heap, where they cost no more than in the pool. */
@@ -142,7 +138,7 @@ const pooledMax = 1024;
  */
 function bytesOf(bytes: Buffer, start: number, end: number): Uint8Array {
   const length = end - start;
-  if (length <= inHeapMax || length > pooledMax) return copyOf(bytes, start, end);
+  if (length <= inHeapMax || length > pooledMax) return copyOf({ bytes, start, end });
   const place = Buffer.allocUnsafe(length);
   bytes.copy(place, 0, start, end);
   return new Uint8Array(place.buffer, place.byteOffset, length);
@@ -169,7 +165,7 @@ function encodeBytes(
   at: number,
   end: number,
 ): number {
-  const bytesEnd = at + 1 + bytes.byteLength;
+  const bytesEnd = at + 1 + bytes.length;
   if (bytesEnd > end) return -1;
   target[at] = tag;
   target.set(bytes, at + 1);

@@ -43,7 +43,7 @@ export function propose(state: RaftState, payload: Uint8Array): ProposeResult {
   if (transferee !== undefined) {
     return { accepted: false, reason: 'transferring', leaderId: transferee };
   }
-  const byteLength = payload.byteLength;
+  const byteLength = payload.length;
   // With nothing uncommitted any size is accepted: what is above the limit would never fit.
   const held = uncommittedBytes(state, leadership);
   if (held > 0 && byteLength > 0 && held + byteLength > options.uncommittedBytesMax) {

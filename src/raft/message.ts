@@ -204,5 +204,7 @@ export type SnapshotPart = MessageOf<'install-snapshot'>;
 
 /** True for answers. An answer counts only when a member of the configuration gave it. */
 export function isResponse({ kind }: Message): boolean {
-  return kind.endsWith('-response');
+  return responses.has(kind);
 }
+
+const responses = new Set(Object.keys(messageFields).filter((kind) => kind.endsWith('-response')));

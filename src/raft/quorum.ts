@@ -2,8 +2,7 @@
  * Quorum arithmetic: the one place where nodes are counted.
  *
  * Every question takes the configuration, and a joint configuration needs a majority of both voter
- * lists (§6). Learners never count. The lists are at most a handful long, so a sort is the fast way
- * and the obviously right one.
+ * lists (§6). Learners never count.
  */
 import type { Configuration } from './configuration.js';
 import type { NodeId } from './message.js';
@@ -43,7 +42,14 @@ export function voteResult(
 }
 
 function majorityValue(voters: readonly NodeId[], reachedBy: (id: NodeId) => number): number {
-  const values = voters.map((id) => reachedBy(id)).sort((a, b) => b - a);
+  // An insertion sort, largest first. For a few voters it is several times faster than `sort`.
+  const values: number[] = [];
+  for (const id of voters) {
+    const value = reachedBy(id);
+    let at = values.length;
+    for (; at > 0 && (values[at - 1] ?? 0) < value; at -= 1) values[at] = values[at - 1] ?? 0;
+    values[at] = value;
+  }
   // The m-th largest of n values is reached by m nodes, and m is a majority.
   return values[majorityOf(voters.length) - 1] ?? 0;
 }

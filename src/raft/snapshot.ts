@@ -73,8 +73,9 @@ export function restartTransfer(state: RaftState, peer: Progress): void {
  */
 export function oldestTransfer(state: RaftState): SnapshotPosition | undefined {
   const { leadership, timers, options } = state;
+  if (leadership === undefined) return undefined;
   let oldest: SnapshotPosition | undefined;
-  for (const { transfer, heardAt } of leadership?.progress.values() ?? []) {
+  for (const { transfer, heardAt } of leadership.progress.values()) {
     if (transfer === undefined || timers.now - heardAt > options.electionTicksMax) continue;
     if (oldest === undefined || transfer.index < oldest.index) oldest = transfer;
   }

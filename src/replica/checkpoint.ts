@@ -175,7 +175,8 @@ export class Checkpoint {
   }
 
   #isOrdered(lastApplied: number): boolean {
-    return this.#orders.some(({ options }) => options.minIndex <= lastApplied);
+    for (const { options } of this.#orders) if (options.minIndex <= lastApplied) return true;
+    return false;
   }
 
   #begin(index: number): void {

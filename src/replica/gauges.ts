@@ -70,11 +70,23 @@ export class GaugeBoard {
   write(gauges: Gauges): void {
     // A predecessor that was killed in the middle of a write left the word odd.
     Atomics.or(this.#sequence, 0, 1);
-    let at = 0;
-    for (const field of fields) {
-      this.#values[at] = gauges[field];
-      at += 1;
-    }
+    // In the order of `counts`. Every turn writes them, and a loop over the names is slow.
+    this.#values[0] = gauges.currentTerm;
+    this.#values[1] = gauges.commitIndex;
+    this.#values[2] = gauges.lastApplied;
+    this.#values[3] = gauges.lastLogIndex;
+    this.#values[4] = gauges.lastLogTerm;
+    this.#values[5] = gauges.firstLogIndex;
+    this.#values[6] = gauges.replicatedByAll;
+    this.#values[7] = gauges.logBytes;
+    this.#values[8] = gauges.commandsApplied;
+    this.#values[9] = gauges.entriesProposed;
+    this.#values[10] = gauges.readsServed;
+    this.#values[11] = gauges.campaigns;
+    this.#values[12] = gauges.electionsWon;
+    this.#values[13] = gauges.forwarded;
+    this.#values[14] = gauges.messagesRefused;
+    this.#values[15] = gauges.pending;
     this.#values[roleAt] = roles.indexOf(gauges.role);
     this.#values[leaderAt] = this.#numberOf(gauges.leaderId);
     this.#values[votedForAt] = this.#numberOf(gauges.votedFor);

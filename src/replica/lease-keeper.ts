@@ -8,6 +8,7 @@
  */
 import type { ActorId } from '../actor/space.js';
 import { BatchWriter } from '../machine/batch-writer.js';
+import type { ByteRange } from '../machine/bytes.js';
 import { op } from '../machine/command.js';
 import { ownerOf } from '../machine/protocol.js';
 import type { StoreStateMachine } from '../store/store-state-machine.js';
@@ -85,7 +86,7 @@ export class LeaseKeeper {
   }
 
   /** A batch that is due now; `undefined` if there is none. The leader proposes it. */
-  batch(ticks: number): Uint8Array | undefined {
+  batch(ticks: number): ByteRange | undefined {
     const { leases } = this.#options.machine;
     const { nextEndMs } = leases;
     const isOver = nextEndMs > this.#calledMs && nextEndMs <= this.timeMs(ticks);
@@ -96,7 +97,8 @@ export class LeaseKeeper {
     this.#writer.reset(bytes);
     if (mustLook) this.#addOrphans(ticks);
     if (!isOver && this.#writer.count === 0) return undefined;
-    return bytes.subarray(0, this.#writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 }));
+    const end = this.#writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
+    return { bytes, start: 0, end };
   }
 
   #mustLook(ticks: number): boolean {

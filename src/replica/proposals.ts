@@ -6,7 +6,8 @@
  *     0                    #start      #used
  */
 import { isOneBatch } from '../machine/batch-check.js';
-import { batchField, viewOf } from '../machine/command.js';
+import { type ByteRange, bytesIn, copyBytes, viewOf } from '../machine/bytes.js';
+import { batchField } from '../machine/command.js';
 import type { Origin } from './replies.js';
 
 /** A proposed entry. Its origins stand in the order of their batches in the payload. */
@@ -60,9 +61,9 @@ export class Proposals {
    * The copy is checked, not the original: the sender could still change what is in the ring.
    * `timeMs` is the leader's time, which the batch has from now on.
    */
-  add(batch: Uint8Array, origin: Origin, timeMs: number): boolean {
-    const end = this.#used + batch.length;
-    this.#payload.set(batch, this.#used);
+  add(batch: ByteRange, origin: Origin, timeMs: number): boolean {
+    const end = this.#used + batch.end - batch.start;
+    copyBytes(batch, this.#payload, this.#used);
     if (!isOneBatch(this.#view, this.#used, end)) return false;
     this.#view.setFloat64(this.#used + batchField.timeMs, timeMs, true);
     this.#used = end;
@@ -75,7 +76,7 @@ export class Proposals {
    * `unstoredBytes` also counts the payloads that were taken since the last `release`.
    */
   takePayload(): { payload: Uint8Array; origins: readonly Origin[]; unstoredBytes: number } {
-    const payload = this.#payload.subarray(this.#start, this.#used);
+    const payload = bytesIn({ bytes: this.#payload, start: this.#start, end: this.#used });
     const taken = { payload, origins: this.#origins, unstoredBytes: this.#used };
     this.#start = this.#used;
     this.#origins = [];

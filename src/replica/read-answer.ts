@@ -1,6 +1,6 @@
 /** Writes the answer to one batch of reads, in as many frames as it needs. */
 import { isRaftError } from '../errors.js';
-import type { ByteRange } from '../machine/command.js';
+import type { ByteRange } from '../machine/bytes.js';
 import type { RefusalReason } from '../machine/protocol.js';
 import type { StateMachine } from '../machine/state-machine.js';
 import type { Origin, Replies } from './replies.js';

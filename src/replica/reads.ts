@@ -99,6 +99,7 @@ export class Reads {
 
   /** Answers the reads whose index has been applied. */
   serve(lastApplied: number): void {
+    if (this.#confirmed.length + this.#watching.length === 0) return;
     const isDue = ({ index }: { readonly index: number }): boolean => index <= lastApplied;
     if (this.#confirmed.length > 0) {
       const due = this.#confirmed.filter(isDue);

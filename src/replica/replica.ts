@@ -16,6 +16,7 @@ import type { ActorId } from '../actor/space.js';
 import { RaftError } from '../errors.js';
 import { clientFrame, leaderHintBytes, noActor, type RefusalReason } from '../machine/protocol.js';
 import type { NodeId, OutboundMessage, Raft, Ready, TickOptions } from '../raft/index.js';
+import { isResponse } from '../raft/message.js';
 import type { Storage } from '../storage/storage.js';
 import type { StoreStateMachine } from '../store/store-state-machine.js';
 import { Applier } from './applier.js';
@@ -272,7 +273,7 @@ export class Replica {
   #keepLeases(): void {
     const batch = this.#isReadable ? this.#leases.batch(this.#raft.ticks) : undefined;
     if (batch === undefined) return;
-    if (!this.#proposals.hasRoom(batch.length)) this.#store();
+    if (!this.#proposals.hasRoom(batch.end - batch.start)) this.#store();
     this.#proposals.add(batch, nobody, this.#leases.timeMs(this.#raft.ticks));
   }
 
@@ -314,7 +315,7 @@ export class Replica {
     ) {
       return;
     }
-    if (message.kind.endsWith('-response')) this.#wakes.answered(frame.source);
+    if (this.#isLeader && isResponse(message)) this.#wakes.answered(frame.source);
     this.#raft.step(message);
   }
 
@@ -331,15 +332,15 @@ export class Replica {
 
   /** The leader's side of a write: it becomes part of the next entry. */
   #gather(frame: Frame, origin: Origin): void {
-    const batch = frame.bytes.subarray(frame.start, frame.end);
-    if (batch.length > this.#options.limits.entryBytesMax) {
+    const byteLength = frame.end - frame.start;
+    if (byteLength > this.#options.limits.entryBytesMax) {
       this.#replies.refuse(origin, 'malformed');
       return;
     }
-    if (!this.#proposals.hasRoom(batch.length)) this.#store();
+    if (!this.#proposals.hasRoom(byteLength)) this.#store();
     else if (this.#proposals.isFull) this.#propose();
     const timeMs = this.#leases.timeMs(this.#raft.ticks);
-    if (!this.#proposals.add(batch, origin, timeMs)) this.#replies.refuse(origin, 'malformed');
+    if (!this.#proposals.add(frame, origin, timeMs)) this.#replies.refuse(origin, 'malformed');
   }
 
   /** Any other node's side of a write: the leader is asked to do it. */

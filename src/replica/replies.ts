@@ -5,7 +5,7 @@
 import type { Lane } from '../actor/link.js';
 import type { Frame } from '../actor/mailbox.js';
 import type { ActorId } from '../actor/space.js';
-import type { ByteRange } from '../machine/command.js';
+import type { ByteRange } from '../machine/bytes.js';
 import type { RefusalReason } from '../machine/protocol.js';
 import {
   clientFrame,

@@ -8,10 +8,11 @@
  *
  * All is little endian. Who sent it and to whom stands in the envelope, and is not repeated here.
  *
- * Appends and their acknowledgements are read by hand: they are most of the traffic of a write, and
- * to put an object together field by field takes three times as long.
+ * Appends and their acknowledgements are written and read by hand. They are most of the traffic of
+ * a write, and a loop over the fields takes three times as long.
  */
 import type { Frame } from '../actor/mailbox.js';
+import { bytesIn, copyBytes, viewOf } from '../machine/bytes.js';
 import { clientFrame } from '../machine/protocol.js';
 import {
   type Entry,
@@ -62,6 +63,7 @@ export function frameName(code: number): string {
 
 const entryKinds: readonly EntryKind[] = ['command', 'noop', 'configuration'];
 const f64 = 8;
+const appendHeaderBytes = 6 * f64;
 const entryHeaderBytes = 2 * f64;
 /** Stands for a field that is not there. */
 const absent = -1;
@@ -86,6 +88,7 @@ export function encodeMessage(
   source: MessageSource,
 ): boolean {
   if (message.kind === 'append-entries') return encodeAppend(channel, message, source);
+  if (message.kind === 'append-entries-response') return encodeAppendResponse(channel, message);
   if (message.kind === 'install-snapshot') return encodePart(channel, message, source);
   if (!channel.begin('control', messageCode[message.kind], fieldBytes(message.kind))) return false;
   channel.end(writeFields(channel, message) - channel.offset);
@@ -129,24 +132,49 @@ function encodeAppend(
   message: Outbound<'append-entries'>,
   storage: MessageSource,
 ): boolean {
-  const { entries, kind } = message;
-  let byteLength = fieldBytes(kind) + f64;
+  const { entries } = message;
+  let byteLength = appendHeaderBytes;
   for (const entry of entries) {
     if (storage.termAt(entry.index) !== entry.term) return false;
     byteLength += entryHeaderBytes + align8(entry.byteLength);
   }
   const lane = entries.length === 0 ? 'control' : 'bulk';
-  if (!channel.begin(lane, messageCode[kind], byteLength)) return false;
-  const { bytes } = channel;
-  let at = bytes.writeDoubleLE(entries.length, writeFields(channel, message));
+  if (!channel.begin(lane, messageCode['append-entries'], byteLength)) return false;
+  const { bytes, offset } = channel;
+  const view = viewOf(bytes);
+  view.setFloat64(offset, message.term, true);
+  view.setFloat64(offset + f64, message.prevLogIndex, true);
+  view.setFloat64(offset + 2 * f64, message.prevLogTerm, true);
+  view.setFloat64(offset + 3 * f64, message.leaderCommit, true);
+  view.setFloat64(offset + 4 * f64, message.replicatedByAll, true);
+  view.setFloat64(offset + 5 * f64, entries.length, true);
+  let at = offset + appendHeaderBytes;
   for (const entry of entries) {
-    at = bytes.writeDoubleLE(entry.term, at);
-    at = bytes.writeUInt32LE(entryKinds.indexOf(entry.kind), at);
-    at = bytes.writeUInt32LE(entry.byteLength, at);
-    const payload = storage.payload(entry.index);
-    bytes.set(payload.bytes.subarray(payload.start, payload.end), at);
-    at += align8(entry.byteLength);
+    view.setFloat64(at, entry.term, true);
+    view.setUint32(at + f64, entryKinds.indexOf(entry.kind), true);
+    view.setUint32(at + f64 + 4, entry.byteLength, true);
+    copyBytes(storage.payload(entry.index), bytes, at + entryHeaderBytes);
+    at += entryHeaderBytes + align8(entry.byteLength);
   }
+  channel.end(byteLength);
+  return true;
+}
+
+function encodeAppendResponse(
+  channel: Channel,
+  message: Outbound<'append-entries-response'>,
+): boolean {
+  const byteLength = 7 * f64;
+  if (!channel.begin('control', messageCode['append-entries-response'], byteLength)) return false;
+  const { bytes, offset } = channel;
+  const view = viewOf(bytes);
+  view.setFloat64(offset, message.term, true);
+  view.setFloat64(offset + f64, message.success ? 1 : 0, true);
+  view.setFloat64(offset + 2 * f64, message.matchIndex, true);
+  view.setFloat64(offset + 3 * f64, message.prevLogIndex, true);
+  view.setFloat64(offset + 4 * f64, message.conflictIndex ?? absent, true);
+  view.setFloat64(offset + 5 * f64, message.conflictTerm ?? absent, true);
+  view.setFloat64(offset + 6 * f64, message.lastLogIndex, true);
   channel.end(byteLength);
   return true;
 }
@@ -159,68 +187,81 @@ export function decodeMessage(frame: Frame, from: NodeId, to: NodeId): Message |
   const kind = kinds[frame.kind - 1];
   if (kind === undefined) return undefined;
   const { bytes, start } = frame;
-  if (kind === 'append-entries') return decodeAppend(frame, from, to);
-  if (kind === 'append-entries-response' && bytes.readDoubleLE(start + f64) === 1) {
-    return decodeAcknowledgement(frame, from, to);
+  const view = viewOf(bytes);
+  if (kind === 'append-entries') return decodeAppend(frame, view, from, to);
+  if (kind === 'append-entries-response' && numberAt(view, start + f64) === 1) {
+    return decodeAcknowledgement(frame, view, from, to);
   }
-  const message: Record<string, unknown> = { kind, from, to, term: bytes.readDoubleLE(start) };
+  const message: Record<string, unknown> = { kind, from, to, term: numberAt(view, start) };
   let at = start + f64;
   for (const { name, type } of fieldsOf[kind]) {
-    const value = bytes.readDoubleLE(at);
+    const value = numberAt(view, at);
     if (type === 'boolean') message[name] = value === 1;
     else if (value !== absent) message[name] = value;
     at += f64;
   }
   if (kind === 'install-snapshot') {
-    message['isLast'] = bytes.readDoubleLE(at) === 1;
+    message['isLast'] = numberAt(view, at) === 1;
     const from = at + 2 * f64;
-    message['bytes'] = bytes.subarray(from, from + bytes.readDoubleLE(at + f64));
+    message['bytes'] = bytes.subarray(from, from + numberAt(view, at + f64));
   }
   return message as unknown as Message;
 }
 
-function decodeAppend({ bytes, start }: Frame, from: NodeId, to: NodeId): Message {
-  const prevLogIndex = bytes.readDoubleLE(start + f64);
+function decodeAppend({ bytes, start }: Frame, view: DataView, from: NodeId, to: NodeId): Message {
+  const prevLogIndex = numberAt(view, start + f64);
   return {
     kind: 'append-entries',
     from,
     to,
-    term: bytes.readDoubleLE(start),
+    term: numberAt(view, start),
     prevLogIndex,
-    prevLogTerm: bytes.readDoubleLE(start + 2 * f64),
-    leaderCommit: bytes.readDoubleLE(start + 3 * f64),
-    replicatedByAll: bytes.readDoubleLE(start + 4 * f64),
-    entries: decodeEntries(bytes, start + 5 * f64, prevLogIndex + 1),
+    prevLogTerm: numberAt(view, start + 2 * f64),
+    leaderCommit: numberAt(view, start + 3 * f64),
+    replicatedByAll: numberAt(view, start + 4 * f64),
+    entries: decodeEntries(bytes, view, start + 5 * f64, prevLogIndex + 1),
   };
 }
 
 /** A success says nothing of a conflict. */
-function decodeAcknowledgement({ bytes, start }: Frame, from: NodeId, to: NodeId): Message {
+function decodeAcknowledgement(
+  { start }: Frame,
+  view: DataView,
+  from: NodeId,
+  to: NodeId,
+): Message {
   return {
     kind: 'append-entries-response',
     from,
     to,
-    term: bytes.readDoubleLE(start),
+    term: numberAt(view, start),
     success: true,
-    matchIndex: bytes.readDoubleLE(start + 2 * f64),
-    prevLogIndex: bytes.readDoubleLE(start + 3 * f64),
-    lastLogIndex: bytes.readDoubleLE(start + 6 * f64),
+    matchIndex: numberAt(view, start + 2 * f64),
+    prevLogIndex: numberAt(view, start + 3 * f64),
+    lastLogIndex: numberAt(view, start + 6 * f64),
   };
 }
 
-function decodeEntries(bytes: Buffer, start: number, firstIndex: number): Entry[] {
+function decodeEntries(bytes: Buffer, view: DataView, start: number, firstIndex: number): Entry[] {
   const entries: Entry[] = [];
-  const end = firstIndex + bytes.readDoubleLE(start);
+  const end = firstIndex + numberAt(view, start);
   let at = start + f64;
   for (let index = firstIndex; index < end; index += 1) {
-    const term = bytes.readDoubleLE(at);
-    const kind = entryKinds[bytes.readUInt32LE(at + f64)] ?? 'command';
-    const byteLength = bytes.readUInt32LE(at + f64 + 4);
+    const term = numberAt(view, at);
+    const kind = entryKinds[view.getUint32(at + f64, true)] ?? 'command';
+    const byteLength = view.getUint32(at + f64 + 4, true);
     at += entryHeaderBytes;
-    entries.push({ index, term, kind, byteLength, payload: bytes.subarray(at, at + byteLength) });
+    const payload = bytesIn({ bytes, start: at, end: at + byteLength });
+    entries.push({ index, term, kind, byteLength, payload });
     at += align8(byteLength);
   }
   return entries;
+}
+
+/** V8 allocates a box for a double in an object, but not for a number that it knows is whole. */
+function numberAt(view: DataView, at: number): number {
+  const value = view.getFloat64(at, true);
+  return (value | 0) === value ? value | 0 : value;
 }
 
 function align8(byteLength: number): number {

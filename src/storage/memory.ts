@@ -98,15 +98,15 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
   }
 
   get usage(): StorageUsage {
-    const { entriesMax, entryBytesMax, log, snapshots } = this.#memory.buffers;
+    const { entriesMax, entryBytesMax } = this.#memory.buffers;
     return {
       logBytes: this.#segments.usedBytes,
-      logBytesMax: log.maxByteLength,
+      logBytesMax: this.#memory.log.byteLengthMax,
       entries: this.lastIndex - this.firstIndex + 1,
       entriesMax,
       entryBytesMax,
       snapshotBytes: this.#bounds.current.snapshotBytes,
-      snapshotBytesMax: snapshots[0].maxByteLength,
+      snapshotBytesMax: this.#memory.snapshots[0].byteLengthMax,
     };
   }
 
@@ -328,7 +328,7 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
 
   #assertPayload({ index, byteLength, payload }: Entry): void {
     const { entryBytesMax } = this.#memory.buffers;
-    if (payload.byteLength === byteLength && byteLength <= entryBytesMax) return;
+    if (payload.length === byteLength && byteLength <= entryBytesMax) return;
     throw broken(
       `entry ${index} says ${byteLength} bytes and has ${payload.byteLength}; ` +
         `expected the same, and at most ${entryBytesMax}`,

@@ -118,7 +118,9 @@ export class Segments {
 
   /** How many segments hold entries up to `index`. */
   #countUpTo(index: number): number {
-    return this.#used.findLastIndex(({ firstIndex }) => firstIndex <= index) + 1;
+    let count = this.#used.length;
+    while (count > 0 && (this.#used[count - 1]?.firstIndex ?? 0) > index) count -= 1;
+    return count;
   }
 
   /** The end of the last of `count` segments; 0 if there is none. */

@@ -11,21 +11,19 @@ import type { SnapshotSink, StorageResult } from './storage.js';
 /** Bytes that grow as they are written. */
 export class GrowingBytes {
   readonly #memory: SharedArrayBuffer;
+  readonly byteLengthMax: number;
   /** Everything that was written so far; replaced when it grows. */
   written: Buffer;
 
   constructor(memory: SharedArrayBuffer) {
     this.#memory = memory;
+    this.byteLengthMax = memory.maxByteLength;
     this.written = bytesOf(memory);
   }
 
-  get byteLengthMax(): number {
-    return this.#memory.maxByteLength;
-  }
-
   set(bytes: Uint8Array, at: number): void {
-    const end = at + bytes.byteLength;
-    if (end > this.written.byteLength) {
+    const end = at + bytes.length;
+    if (end > this.written.length) {
       growMemory(this.#memory, end);
       this.written = bytesOf(this.#memory);
     }

@@ -143,8 +143,8 @@ export class History {
     const { first } = this;
     const isCompacted = this.oldest < compacted;
     if (this.#bytes <= keptBytes && !isCompacted) return [first, first];
-    const pinned = lowestOf(this.#pins.values());
-    const needed = Math.min(pinned, this.#readRevision());
+    const pinned = this.#pins.size === 0 ? Number.POSITIVE_INFINITY : lowestOf(this.#pins.values());
+    const needed = this.#readers.size === 0 ? pinned : Math.min(pinned, this.#readRevision());
     let change = first;
     for (; change < this.end; change += 1) {
       const revision = this.revisionOf(change);

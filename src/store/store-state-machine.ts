@@ -5,7 +5,8 @@
  * counts as one command. What a command does is in `contents.ts`.
  */
 import { type AnswerWriter, numbersAsBytes } from '../machine/answer.js';
-import { BatchReader, type ByteRange, op } from '../machine/command.js';
+import type { ByteRange } from '../machine/bytes.js';
+import { BatchReader, op } from '../machine/command.js';
 import type { MachineHost } from '../machine/machine-host.js';
 import { type Outcome, outcome } from '../machine/outcome.js';
 import type { SessionLimits } from '../machine/session.js';

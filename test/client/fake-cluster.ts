@@ -17,7 +17,8 @@ import { Client } from '../../src/client/client.js';
 import { allocateFailures, FailureBoard } from '../../src/client/failure.js';
 import type { ClientNode, ClientOptions } from '../../src/client/options.js';
 import type { ClientRoom } from '../../src/client/sender.js';
-import { batchField, viewOf } from '../../src/machine/command.js';
+import { viewOf } from '../../src/machine/bytes.js';
+import { batchField } from '../../src/machine/command.js';
 import {
   clientFrame,
   leaderHintBytes,

@@ -3,7 +3,7 @@ import test from 'ava';
 import fc from 'fast-check';
 import { isRaftError } from '../../src/errors.js';
 import { AnswerReader, AnswerWriter, numbersAsBytes } from '../../src/machine/answer.js';
-import type { ByteRange } from '../../src/machine/command.js';
+import type { ByteRange } from '../../src/machine/bytes.js';
 import { type Outcome, outcome, outcomeName } from '../../src/machine/outcome.js';
 
 interface Given {

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
 import { isOneBatch } from '../../src/machine/batch-check.js';
+import { viewOf } from '../../src/machine/bytes.js';
 import {
   batchField,
   batchHeaderBytes,
   checkPayload,
   commandFlag,
   op,
-  viewOf,
 } from '../../src/machine/command.js';
 import { type Command, get, payloadOf, register, set } from './batches.js';
 

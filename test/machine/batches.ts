@@ -3,14 +3,8 @@ import { entriesOf } from '../../src/client/answers.js';
 import { codecs } from '../../src/client/codec.js';
 import { AnswerReader } from '../../src/machine/answer.js';
 import { type BatchLimits, BatchWriter } from '../../src/machine/batch-writer.js';
-import {
-  type BatchStamp,
-  type ByteRange,
-  batchField,
-  batchHeaderBytes,
-  op,
-  viewOf,
-} from '../../src/machine/command.js';
+import { type ByteRange, viewOf } from '../../src/machine/bytes.js';
+import { type BatchStamp, batchField, batchHeaderBytes, op } from '../../src/machine/command.js';
 import { outcomeName } from '../../src/machine/outcome.js';
 import type { EntryPlace, StateMachine } from '../../src/machine/state-machine.js';
 import { decodeValue, type Value } from '../../src/machine/value.js';

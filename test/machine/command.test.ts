@@ -3,16 +3,15 @@ import test from 'ava';
 import fc from 'fast-check';
 import { isRaftError } from '../../src/errors.js';
 import { BatchWriter } from '../../src/machine/batch-writer.js';
+import { type ByteRange, viewOf } from '../../src/machine/bytes.js';
 import {
   BatchReader,
-  type ByteRange,
   batchField,
   batchHeaderBytes,
   checkPayload,
   commandFlag,
   op,
   stampBatch,
-  viewOf,
 } from '../../src/machine/command.js';
 import { decodeValue, type Value } from '../../src/machine/value.js';
 import {

@@ -171,10 +171,8 @@ export const clients: readonly Exhibit[] = [
       },
       {
         file: 'machine/session.js',
-        find: 'group.remove(session);\n            session.open(batch, this.#serialWindowMax);',
-        replace:
-          'if (this.isAsked) group.remove(session); session.open(batch, this.#serialWindowMax); ' +
-          'if (!this.isAsked) return session;',
+        find: 'return group.use(session, nowMs);',
+        replace: 'return this.isAsked ? group.use(session, nowMs) : session;',
       },
     ],
   },

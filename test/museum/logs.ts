@@ -136,8 +136,8 @@ export const logs: readonly Exhibit[] = [
     edits: [
       {
         file: 'raft/quorum.js',
-        find: '.sort((a, b) => b - a)',
-        replace: '.sort().reverse()',
+        find: '(values[at - 1] ?? 0) < value',
+        replace: 'String(values[at - 1]) < String(value)',
       },
     ],
   },

@@ -15,10 +15,11 @@ function open(): { readonly keeper: LeaseKeeper; readonly revoked: (ticks: numbe
   apply(machine, 1, { commands: [lease] });
   const keeper = new LeaseKeeper({ machine, run: 'run', startedAtMs: 0, tickMs: 10 });
   const revoked = (ticks: number): number[] => {
-    const bytes = Buffer.from(keeper.batch(ticks) ?? []);
+    const batch = keeper.batch(ticks);
+    if (batch === undefined) return [];
     const reader = new BatchReader();
     const leases: number[] = [];
-    reader.reset({ bytes, start: 0, end: bytes.length });
+    reader.reset(batch);
     while (reader.nextBatch()) {
       while (reader.nextCommand()) if (reader.op === op.revoke) leases.push(reader.term(0));
     }

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
-import { viewOf } from '../../src/machine/command.js';
+import { viewOf } from '../../src/machine/bytes.js';
 import { decodeValue } from '../../src/machine/value.js';
 import { reserveStoreMemory } from '../../src/store/memory.js';
 import { publishPromise, publishTerm } from '../../src/store/published.js';

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { isRaftError } from '../../src/errors.js';
 import { BatchWriter } from '../../src/machine/batch-writer.js';
-import type { ByteRange } from '../../src/machine/command.js';
+import type { ByteRange } from '../../src/machine/bytes.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import {
   apply,

@@ -1,5 +1,5 @@
 /** `Records` with texts as keys and values, for tests. Each call is a revision. */
-import { viewOf } from '../../src/machine/command.js';
+import { viewOf } from '../../src/machine/bytes.js';
 import type { ByteSource } from '../../src/store/key-table.js';
 import { type Address, Pages, reserveStoreMemory } from '../../src/store/memory.js';
 import { Records } from '../../src/store/records.js';

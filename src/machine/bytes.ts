@@ -1,0 +1,46 @@
+/**
+ * Views and copies of bytes. A single write needs two dozen of them, so each must be cheap. The
+ * methods of `Buffer` are not: `subarray` takes longer than to copy a whole small batch.
+ */
+
+/** A part of somebody else's memory. */
+export interface ByteRange {
+  readonly bytes: Buffer;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** Memory of this size is used again and again, as a ring is. So its view is kept. */
+const lastingBytes = 2 ** 16;
+const views = new WeakMap<Buffer, DataView>();
+
+/** Up to this length a loop is faster than a call into the runtime. */
+const loopBytesMax = 64;
+
+/** A view of the same memory, with the same offsets. */
+export function viewOf(bytes: Buffer): DataView {
+  let view = views.get(bytes);
+  if (view !== undefined) return view;
+  view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  if (bytes.length >= lastingBytes) views.set(bytes, view);
+  return view;
+}
+
+/** The bytes of a range, without a copy. */
+export function bytesIn({ bytes, start, end }: ByteRange): Uint8Array {
+  return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
+}
+
+/** Copies a range. The target must have room for it from `at` on. */
+export function copyBytes(range: ByteRange, target: Uint8Array, at: number): void {
+  const { bytes, start, end } = range;
+  if (end - start > loopBytesMax) target.set(bytesIn(range), at);
+  else for (let from = start, to = at; from < end; from += 1) target[to++] = bytes[from] ?? 0;
+}
+
+/** The bytes of a range, in memory of their own. */
+export function copyOf(range: ByteRange): Uint8Array {
+  const copy = new Uint8Array(range.end - range.start);
+  copyBytes(range, copy, 0);
+  return copy;
+}
