@@ -1,10 +1,10 @@
 /**
  * Bundles what the compiler has left in dist/. `npm run build` runs it.
  *
- *     dist/workers/replica-bundle.js  the thread of a node, for the tests: one file starts faster
- *     dist/web/                       the pages
- *     dist/ava/worker.js              what ava starts for every test file: one file instead of 300
- *     lib/                            the same program as the package has it
+ *     dist/workers/replica-*  a node as one script with its bytecode (`src/replica/node-script.ts`)
+ *     dist/web/               the pages
+ *     dist/ava/worker.js      what ava starts for every test file: one file instead of 300
+ *     lib/                    the same program as the package has it
  *
  * In lib/ all packages are bundled but Piscina, which starts threads from files of its own, and
  * ZeroMQ and gRPC, which are optional. So an installation of balsa needs few packages. White space stays,
@@ -13,6 +13,7 @@
 import { readFile, rm } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { writeBytecode } from './dist/src/replica/node-script.js';
 
 /** @type {import('esbuild').BuildOptions} */
 const common = {
@@ -57,23 +58,44 @@ const doors = {
   'src/raft': 'dist/src/raft/index.js',
 };
 
+const commonJs = {
+  format: 'cjs',
+  define: { 'import.meta.url': 'fileUrl' },
+  banner: { js: "const fileUrl = require('node:url').pathToFileURL(__filename).href;" },
+};
+/** Every thread reads all of its code before it can start. */
+const short = { minifySyntax: true, minifyWhitespace: true };
+
+async function buildNode(folder, options) {
+  const outfile = `${folder}/workers/replica-script.js`;
+  await build({
+    ...published,
+    ...options,
+    entryPoints: ['dist/src/replica/node.js'],
+    outfile,
+    format: 'cjs',
+    banner: { js: "(function (module, require, importModule) { 'use strict';" },
+    footer: { js: '})' },
+  });
+  await build({
+    ...published,
+    ...commonJs,
+    entryPoints: ['dist/workers/replica-start.js'],
+    outfile: `${folder}/workers/replica-start.cjs`,
+  });
+  // V8 measures no coverage of bytecode from a file.
+  if (!options.sourcemap) writeBytecode(outfile);
+}
+
 await rm('lib', { recursive: true, force: true });
 await Promise.all([
-  build({
-    ...common,
-    entryPoints: ['dist/workers/replica.js'],
-    outfile: `dist/${thread}`,
-    // Only for the coverage: reading the map takes longer than starting the thread.
-    sourcemap: process.argv.includes('--maps'),
-    sourcesContent: false,
-  }),
+  buildNode('dist', { sourcemap: process.argv.includes('--maps'), sourcesContent: false }),
+  buildNode('lib', short),
   build({
     ...published,
     entryPoints: ['dist/workers/replica.js'],
     outfile: `lib/${thread}`,
-    // Every thread compiles it before it can start.
-    minifySyntax: true,
-    minifyWhitespace: true,
+    ...short,
   }),
   build({ ...pages, outdir: 'dist/web' }),
   build({
@@ -113,9 +135,8 @@ await Promise.all([
   }),
   build({
     ...published,
-    define: { ...define, 'import.meta.url': 'fileUrl' },
-    banner: { js: "const fileUrl = require('node:url').pathToFileURL(__filename).href;" },
-    format: 'cjs',
+    ...commonJs,
+    define: { ...define, ...commonJs.define },
     entryPoints: doors,
     outdir: 'lib',
     outExtension: { '.js': '.cjs' },

@@ -4,6 +4,7 @@ import { promisify } from 'node:util';
 import { builtFile } from '../src/built-file.js';
 import type { ClusterOptions } from '../src/cluster/options.js';
 import { whole } from '../src/options.js';
+import { openScript } from '../src/replica/node-script.js';
 import { type Benchmark, benchmark, setting } from './benchmark.js';
 import { ms } from './figures.js';
 import { spreadOf } from './spread.js';
@@ -34,7 +35,8 @@ export const start: Benchmark = benchmark({
   method:
     'Starts a fresh process, which imports balsa, creates clusters in memory and writes one key ' +
     'to each. The time is from the call of `createCluster` until all writes are acknowledged. ' +
-    'A bare thread loads nothing and sends one message: no node can start faster.',
+    'A bare thread loads nothing and sends one message: no node can start faster. ' +
+    'Nodes use the bytecode of the build or of `balsa compile`, if it fits this Node.js.',
   options: { rounds: setting('how often each', whole({ min: 1, max: 1_000, default: 9 })) },
   examples: { 'in a fresh process': '' },
   tiny: '--rounds 1',
@@ -46,7 +48,7 @@ export const start: Benchmark = benchmark({
       while (timesMs.length < rounds) timesMs.push(await measure(program, signal));
       starts.push({ what, timesMs, spread: spreadOf(timesMs), targetMs });
     }
-    return { starts };
+    return { starts, hasBytecode: openScript().cachedDataRejected === false };
   },
   rows: ({ starts }) => starts,
   columns: [
@@ -81,10 +83,10 @@ function firstWrites(clusters: number, options: ClusterOptions): string {
 }
 
 function bareThreads(threads: number): string {
-  const source = `import { parentPort } from 'node:worker_threads'; parentPort.postMessage(1)`;
+  const source = "require('node:worker_threads').parentPort.postMessage(1)";
   return `
     import { once } from 'node:events';
     import { Worker } from 'node:worker_threads';
-    const answer = () => once(new Worker(new URL("data:text/javascript,${source}")), 'message');
+    const answer = () => once(new Worker("${source}", { eval: true, execArgv: [] }), 'message');
     ${timed(`await Promise.all(Array.from({ length: ${threads} }, answer))`)}`;
 }

@@ -55,18 +55,13 @@ export class HostThread implements Host {
   }
 }
 
-/** What a worker exports when it is imported with `#here` behind its URL. */
-interface WorkerHere {
-  readonly startHere: StartActor<never>;
-}
-
-/** The thread of the caller, which imports the worker together with the first actor. */
-export function hostHere(loop: Loop, worker: URL): Host {
+/** The thread of the caller. `load` brings the code of its actors there. */
+export function hostHere(loop: Loop, load: () => Promise<StartActor<never>>): Host {
   return {
     begin: (record) =>
-      importHere(`${worker.href}#here`).then(
-        ({ startHere }) => {
-          lodge(record, startHere, loop);
+      load().then(
+        (start) => {
+          lodge(record, start, loop);
           return new Promise(() => {});
         },
         (error: unknown) => ({ error: packError(error) }),
@@ -76,7 +71,7 @@ export function hostHere(loop: Loop, worker: URL): Host {
 }
 
 /** Bundlers ignore this import, so a bundled program stays in one piece. */
-async function importHere(url: string): Promise<WorkerHere> {
+export async function importHere<Module>(url: string): Promise<Module> {
   try {
     return await import(/* webpackIgnore: true */ /* @vite-ignore */ url);
   } catch {

@@ -18,12 +18,17 @@ import type { DownNotice, DownReason } from './supervisor-event.js';
 
 export type ThreadState = 'starting' | 'ready' | 'stopping' | 'ended';
 
+/** With one of these options, a thread loads its first file as a module, even CommonJS. */
+const moduleOptions = /--(import|loader|experimental.(loader|default.type))/;
+
 /**
- * A module that imports the worker. A thread inherits the options of its process, and with
- * `--input-type` among them it refuses to begin with a file.
+ * What a thread begins with. A thread inherits the options of its process, and with `--input-type`
+ * it refuses to begin with a module in a file. So it gets a line of code that imports the worker.
  */
 export function entryFor(worker: URL): URL {
-  if (worker.protocol === 'data:') return worker;
+  const options = `${process.execArgv} ${process.env['NODE_OPTIONS']}`;
+  const isCommonJs = worker.pathname.endsWith('.cjs') && !moduleOptions.test(options);
+  if (worker.protocol === 'data:' || isCommonJs) return worker;
   const source = `import ${JSON.stringify(worker.href)}`;
   return new URL(`data:text/javascript,${encodeURIComponent(source)}`);
 }

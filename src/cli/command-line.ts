@@ -5,6 +5,7 @@ import { chaosCommand } from './chaos.js';
 import { checkCommand } from './check.js';
 import { chiCommand } from './chi.js';
 import { type CommandMaker, oneLine, runToEnd, type Surroundings } from './command.js';
+import { compileCommand } from './compile.js';
 import { dashboardCommand } from './dashboard.js';
 import { logCommand } from './log.js';
 import { migrateCommand } from './migrate.js';
@@ -58,6 +59,7 @@ const makers: readonly CommandMaker[] = [
   logCommand,
   snapshotCommand,
   migrateCommand,
+  compileCommand,
 ];
 
 function createProgram(terminal: Terminal, end: (exitCode: number) => void): Command {

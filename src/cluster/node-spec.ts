@@ -1,21 +1,23 @@
 /** What the thread of each node is started with, from the options of the cluster. */
 import { existsSync } from 'node:fs';
+import type { StartActor } from '../actor/actor.js';
 import type { ChildSpec } from '../actor/child.js';
-import { type Host, HostThread, hostHere } from '../actor/host.js';
+import { type Host, HostThread, hostHere, importHere } from '../actor/host.js';
 import type { Supervisor } from '../actor/supervisor.js';
 import { builtFile } from '../built-file.js';
 import { calendarMs } from '../clock.js';
 import { packError } from '../errors.js';
 import type { NodeRecord } from '../replica/node.js';
+import { loadNode } from '../replica/node-script.js';
 import type { NodeStorage } from '../replica/node-storage.js';
 import type { NodeDirectories } from './node-directories.js';
 import type { ResolvedOptions } from './options.js';
 import type { Roster, RosterNode } from './roster.js';
 
-/** The thread of a node, bundled. Loading a hundred modules would take 60 ms more CPU time. */
-const threadFile = 'workers/replica-bundle.js';
+/** The thread of a node. It is CommonJS, because the loader of modules takes long to start. */
+const threadFile = 'workers/replica-start.cjs';
 
-/** The same as text. Only the build of the package defines it. */
+/** `balsa/worker` as text. Only the build of the package defines it. */
 declare const NODE_THREAD: string | undefined;
 
 /** A program that was bundled with balsa contains the text of the thread, but not its file. */
@@ -39,7 +41,18 @@ export function hostsOf(
 ): readonly Host[] {
   if (threads === nodes.length) return [];
   if (threads > 0) return Array.from({ length: threads }, () => new HostThread(worker));
-  return [hostHere(loop, worker)];
+  return [hostHere(loop, () => loadHere(worker))];
+}
+
+/** All nodes in this thread share their code. */
+let startNode: StartActor<never> | undefined;
+
+async function loadHere({ href }: URL): Promise<StartActor<never>> {
+  if (href !== builtFile(threadFile).href) {
+    return (await importHere<{ startHere: StartActor<never> }>(`${href}#here`)).startHere;
+  }
+  startNode ??= loadNode(importHere).startNode;
+  return startNode;
 }
 
 /** Bytes of entries that a replica applies in one turn before it looks at its mailbox again. */

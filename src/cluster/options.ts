@@ -149,8 +149,8 @@ export interface ClusterOptions {
    */
   readonly threads?: number;
   /**
-   * The file that the threads of the nodes run. Default: `balsa/worker` of this package. For
-   * programs that keep a copy of that file elsewhere.
+   * A copy of the file `balsa/worker`, which the threads of the nodes then run. Default: they run
+   * the same code from this package.
    */
   readonly worker?: URL;
 }

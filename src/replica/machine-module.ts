@@ -3,6 +3,9 @@ import { RaftError } from '../errors.js';
 import type { Machine, MachineFactory } from '../machine/machine.js';
 import { describe } from '../options.js';
 
+/** Only the script of a node has it (`node-script.ts`). */
+declare const importModule: ((url: string) => Promise<unknown>) | undefined;
+
 const methods = ['apply', 'query', 'snapshot', 'restore'] as const;
 
 /** Rejects with `RAFT_MACHINE_FAILED` if the module, its factory or the machine is not right. */
@@ -18,7 +21,8 @@ export async function loadMachine(url: string): Promise<Machine> {
 async function factoryOf(url: string): Promise<MachineFactory> {
   let module: { readonly createStateMachine?: unknown };
   try {
-    module = (await import(url)) as typeof module;
+    const loading = typeof importModule === 'function' ? importModule(url) : import(url);
+    module = (await loading) as typeof module;
   } catch (cause) {
     throw failed(`${url} cannot be loaded: ${textOf(cause)}`, cause);
   }

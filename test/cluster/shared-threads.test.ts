@@ -111,6 +111,15 @@ test.serial('a shared thread that cannot be loaded is the error of the start', a
   });
 });
 
+for (const threads of [0, 1, 2]) {
+  test(`balsa/worker runs two nodes on ${threads} threads`, async (t) => {
+    const worker = new URL(import.meta.resolve('balsa/worker'));
+    await using cluster = await createCluster({ size: 2, threads, worker });
+
+    t.is(await cluster.increment('k'), 1);
+  });
+}
+
 test.serial('more threads than nodes are refused', async (t) => {
   await t.throwsAsync(createCluster({ threads: 4 }), { code: 'RAFT_INVALID_OPTION' });
 });

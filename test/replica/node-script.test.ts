@@ -1,0 +1,53 @@
+import { execFile } from 'node:child_process';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import test from 'ava';
+import { builtFile } from '../../src/built-file.js';
+import { openScript, writeBytecode } from '../../src/replica/node-script.js';
+import { directoryOf } from '../directory.js';
+
+const run = promisify(execFile);
+
+test('V8 accepts the bytecode of the build', async (t) => {
+  // A process of its own, because the flags of the test runner may differ from those of the build.
+  const program = `const { openScript } = await import('${builtFile('src/replica/node-script.js')}');
+    console.log(String(openScript('lib/workers/replica-script.js').cachedDataRejected));`;
+
+  const { stdout } = await run(process.execPath, ['--input-type=module', '-e', program]);
+
+  t.is(stdout, 'false\n');
+});
+
+const changes: Record<string, (paths: { script: string; bytecode: string }) => void> = {
+  missing: ({ bytecode }) => rmSync(bytecode),
+  empty: ({ bytecode }) => writeFileSync(bytecode, ''),
+  damaged: ({ bytecode }) => writeFileSync(bytecode, readFileSync(bytecode).fill(0xff, 64)),
+  'of another script with the same length': ({ script }) => writeFileSync(script, '2 + 1'),
+};
+
+for (const [what, change] of Object.entries(changes)) {
+  test(`a script runs without bytecode that is ${what}`, (t) => {
+    const script = join(directoryOf(t), 'script.js');
+    writeFileSync(script, '1 + 2');
+    change({ script, bytecode: writeBytecode(script) });
+
+    const opened = openScript(script);
+
+    t.is(opened.cachedDataRejected, undefined, 'V8 has not seen the bytecode');
+    t.is(opened.runInThisContext(), 3);
+  });
+}
+
+for (const flag of ['--import=node:os', '--no-opt']) {
+  test(`a node starts in a program that is a text and has ${flag}`, async (t) => {
+    const program = `const { createCluster } = await import('${builtFile('src/index.js')}');
+      const cluster = await createCluster({ size: 1 });
+      console.log(String(await cluster.increment('k')));
+      await cluster.close();`;
+
+    const printed = await run(process.execPath, [flag, '--input-type=module', '-e', program]);
+
+    t.deepEqual(printed, { stdout: '1\n', stderr: '' });
+  });
+}
