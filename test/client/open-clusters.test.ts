@@ -76,6 +76,8 @@ test.serial('a cluster may live in any thread, and is forgotten when that is kil
 
   await thread.terminate();
 
+  // A read may still find the last value in memory. A write waits for the news of the end.
+  await t.throwsAsync(store.set('made in', 'vain'), { code: 'RAFT_STOPPED' });
   await t.throwsAsync(store.get('made in'), { code: 'RAFT_STOPPED' });
   await t.throwsAsync(connect({ timeoutMs: 100 }), { code: 'RAFT_TIMEOUT' });
 });
