@@ -33,6 +33,8 @@ const files = {
   'package.json': '{ "type": "module", "private": true }',
   'app.js': `import { createCluster } from 'balsa';${program}`,
   'app.cjs': `const { createCluster } = require('balsa');(async () => {${program}})();`,
+  'machine.js': `export const createStateMachine = () =>
+    ({ apply: (n) => n + 1, query() {}, snapshot: () => [], restore() {} });`,
   'jest.config.cjs': `module.exports = { testMatch: ['**/store.test.cjs'] };`,
   'store.test.cjs': `const { connect, createCluster } = require('balsa');
     test('serves', async () => {
@@ -41,8 +43,9 @@ const files = {
       const store = await connect();
       expect(await store.get('k')).toEqual({ since: new Date(0) });
       await cluster.close();
-      const here = await createCluster({ threads: 0 });
-      await here.set('k', 1);
+      const stateMachine = require('node:url').pathToFileURL('machine.js');
+      const here = await createCluster({ threads: 0, stateMachine });
+      expect((await here.submit(1)).result).toBe(2);
       await here.close();
     });`,
   'vite.config.js': `export default { ssr: { noExternal: true }, build: { ssr: 'app.js' } };`,

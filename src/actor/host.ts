@@ -74,8 +74,9 @@ export function hostHere(loop: Loop, load: () => Promise<StartActor<never>>): Ho
 export async function importHere<Module>(url: string): Promise<Module> {
   try {
     return await import(/* webpackIgnore: true */ /* @vite-ignore */ url);
-  } catch {
-    // In Jest, files cannot use `import()`. Any other error is thrown again here.
+  } catch (error) {
+    // In Jest, files cannot use `import()`.
+    if (!String(Object(error).code).startsWith('ERR_VM_DYNAMIC_IMPORT')) throw error;
     const importModuleDynamically = constants.USE_MAIN_CONTEXT_DEFAULT_LOADER;
     return runInThisContext('(url) => import(url)', { importModuleDynamically })(url);
   }

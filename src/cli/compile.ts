@@ -9,7 +9,7 @@ export const compileCommand: CommandMaker = define({
   summary: 'let nodes start faster on this version of Node.js',
   description:
     'Compiles the code of a node, and saves the bytecode in the folder of this package. Then ' +
-    'the threads of the nodes need not compile it. Run it again after an update of balsa or Node.js.',
+    'no thread has to compile it. Run it again after an update of balsa or Node.js.',
   run: async (_options, { stdout }) => {
     try {
       stdout.write(`wrote ${writeBytecode()}\n`);

@@ -8,10 +8,11 @@ import { openScript, writeBytecode } from '../../src/replica/node-script.js';
 import { directoryOf } from '../directory.js';
 
 const run = promisify(execFile);
+const quoted = (path: string): string => JSON.stringify(builtFile(path));
 
 test('V8 accepts the bytecode of the build', async (t) => {
   // A process of its own, because the flags of the test runner may differ from those of the build.
-  const program = `const { openScript } = await import('${builtFile('src/replica/node-script.js')}');
+  const program = `const { openScript } = await import(${quoted('src/replica/node-script.js')});
     console.log(String(openScript('lib/workers/replica-script.js').cachedDataRejected));`;
 
   const { stdout } = await run(process.execPath, ['--input-type=module', '-e', program]);
@@ -41,7 +42,7 @@ for (const [what, change] of Object.entries(changes)) {
 
 for (const flag of ['--import=node:os', '--no-opt']) {
   test(`a node starts in a program that is a text and has ${flag}`, async (t) => {
-    const program = `const { createCluster } = await import('${builtFile('src/index.js')}');
+    const program = `const { createCluster } = await import(${quoted('src/index.js')});
       const cluster = await createCluster({ size: 1 });
       console.log(String(await cluster.increment('k')));
       await cluster.close();`;

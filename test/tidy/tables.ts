@@ -129,6 +129,7 @@ export const packageTable: PackageTable = {
   'node:diagnostics_channel': ['src/client/', 'src/cluster/', 'src/lab/live/', 'test/'],
   'node:events': ['src/actor/', 'benchmarks/', 'test/'],
   'node:fs': [
+    'src/replica/node-script.ts',
     // Whether the thread of a node is still beside a program that was bundled.
     'src/cluster/node-spec.ts',
     'src/lab/check/web-page.ts',
@@ -136,7 +137,6 @@ export const packageTable: PackageTable = {
     'src/cli/',
     'src/replica/tape-file.ts',
     // What Linux counts of a thread; only while a live node is watched.
-    'src/replica/turn-watch.ts',
     'src/storage/',
     'benchmarks/',
     'test/',
@@ -167,7 +167,7 @@ export const packageTable: PackageTable = {
   'node:readline': ['src/cli/', 'test/'],
   'node:timers': ['src/lab/chistributed/run-script.ts', 'src/cli/', 'benchmarks/', 'test/'],
   'node:tls': ['src/etcd/member.ts', 'test/etcd/wrong-server.test.ts'],
-  'node:url': ['src/cli/report/', 'benchmarks/', 'test/'],
+  'node:url': ['src/replica/node-script.ts', 'src/cli/report/', 'benchmarks/', 'test/'],
   'node:util': [
     'src/options.ts',
     'src/client/',
@@ -178,8 +178,14 @@ export const packageTable: PackageTable = {
     'benchmarks/',
     'test/',
   ],
-  'node:v8': ['src/actor/', 'src/machine/', 'test/'],
-  'node:vm': ['src/disposal.ts', 'src/actor/guest.ts', 'src/actor/host.ts', 'test/'],
+  'node:v8': ['src/replica/node-script.ts', 'src/actor/', 'src/machine/', 'test/'],
+  'node:vm': [
+    'src/replica/node-script.ts',
+    'src/disposal.ts',
+    'src/actor/guest.ts',
+    'src/actor/host.ts',
+    'test/',
+  ],
   'node:worker_threads': [
     'src/actor/',
     'src/client/',
@@ -188,5 +194,10 @@ export const packageTable: PackageTable = {
     'examples/',
     'test/',
   ],
-  'node:zlib': ['src/actor/envelope.ts', 'src/replica/tape-file.ts', 'src/storage/'],
+  'node:zlib': [
+    'src/replica/node-script.ts',
+    'src/actor/envelope.ts',
+    'src/replica/tape-file.ts',
+    'src/storage/',
+  ],
 };
