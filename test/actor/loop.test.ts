@@ -57,6 +57,25 @@ test('room that is given back after the turn and before sleep is not slept over'
   t.is(turns(), 2);
 });
 
+test('a quiet frame waits for a ring, even if the loop is awake', async (t) => {
+  const { space, writer, mailbox } = pair();
+  const loop = loopOf(space, 0);
+  const seen: string[] = [];
+  const reader = counted(() => seen.push(...received(mailbox)) < 0);
+  const busy = counted(() => busy.turns() < 10);
+  using _reader = enterLoop(loop, mailbox, reader);
+  await until(() => reader.turns() === 1);
+
+  writer.isQuiet = true;
+  writer.send('bulk', 1, Buffer.from('quiet'));
+  using _busy = enterLoop(loop, new Mailbox(space, 3), busy);
+  await until(() => busy.turns() === 10);
+
+  t.deepEqual(seen, []);
+  space.ring(mailbox.owner);
+  await until(() => seen.length === 1);
+});
+
 test('a sleeping loop wakes for a frame, and takes no turn without one', async (t) => {
   const { space, writer, mailbox } = pair();
   const { turns, turn } = counted(() => received(mailbox).length < 0);

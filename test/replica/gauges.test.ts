@@ -1,0 +1,13 @@
+import test from 'ava';
+import { allocateGauges, GaugeBoard, type Gauges } from '../../src/replica/gauges.js';
+
+test('each gauge is read as it was written', (t) => {
+  const board = new GaugeBoard(allocateGauges(), ['n1', 'n2']);
+  const numbered = Object.keys(board.read() ?? {}).map((name, at) => [name, at + 1]);
+  const names = { role: 'candidate', leaderId: 'n1', votedFor: 'n2' };
+  const gauges: Gauges = { ...Object.fromEntries(numbered), ...names };
+
+  board.write(gauges);
+
+  t.deepEqual(board.read(), gauges);
+});
