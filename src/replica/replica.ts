@@ -426,7 +426,10 @@ export class Replica {
       const actor = this.#actorsById.get(message.to);
       const channel = actor === undefined ? undefined : this.#options.exchange.channel(actor);
       if (channel && actor !== undefined) channel.isQuiet = this.#wakes.mayWait(message, actor);
-      if (channel && encodeMessage(channel, message, this.#source)) continue;
+      const isSent = channel && encodeMessage(channel, message, this.#source);
+      // The answer to a forwarded write uses the same channel, and must wake the follower.
+      if (channel) channel.isQuiet = false;
+      if (isSent) continue;
       this.#counts.messagesRefused += 1;
       if (message.kind === 'append-entries') this.#raft.reportUnreachable(message.to);
       if (message.kind === 'install-snapshot' && !this.#source.snapshotPart(message)) {

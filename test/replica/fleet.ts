@@ -302,6 +302,7 @@ export class Fleet {
         channel: (to) => node.links.get(to),
         hold: (source) => node.mailbox.hold(source),
         unhold: (source) => node.mailbox.unhold(source),
+        wake: (to) => this.space.ring(to),
       },
       clients: [[clientActor, this.space.incarnation(clientActor)]],
       onLeadership: (leadership) => node.leaderships.push(leadership),

@@ -24,6 +24,21 @@ test('a leader commits a write, applies it everywhere and answers who asked', (t
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
 
+test('the answer to a forwarded write wakes its follower, even the slower one', (t) => {
+  const fleet = new Fleet();
+  const leader = fleet.elect();
+  fleet.answer(fleet.set(leader.id, 'a', 0));
+
+  for (const { id, actor } of fleet.nodes.filter((node) => node !== leader)) {
+    const request = fleet.set(id, 'a', 1);
+    // The client has rung, too.
+    fleet.space.takeReasons(actor);
+    fleet.until(() => fleet.answers.has(request), { ticks: 0 });
+
+    t.not(fleet.space.takeReasons(actor), 0, id);
+  }
+});
+
 test('what one drain finds becomes one entry, and every batch gets its own answer', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
