@@ -1,4 +1,4 @@
-/** The thread of one node, from bytecode. `replica.ts` is the same without other files. */
+/** The thread of one node, from bytecode. `replica.ts` does the same in a single file. */
 import { loadNode } from '../src/replica/node-script.js';
 
 loadNode((url) => import(url))

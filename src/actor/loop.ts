@@ -2,7 +2,7 @@
  * The loop of a thread, shared by all actors of one space that live in it. It works, lets the event
  * loop run, and sleeps when there is nothing to do.
  *
- * An actor gets a turn when it has mail, when it was woken, and when it is due. After as many
+ * An actor gets a turn when somebody has rung for it, and when it is due. After as many
  * rounds as there are actors, the event loop runs (timers, the control plane), so a flood of frames
  * cannot block it. When no actor has anything to do, the loop announces sleep, looks once more, and
  * waits for the doorbell that its actors share.
@@ -174,7 +174,7 @@ export class Loop {
     return this.#hasWork() && !this.#mustYield;
   }
 
-  /** Looks once more: a ring that came before sleep was announced has woken nobody. */
+  /** Looks once more: whoever rang before the loop announced sleep did not wake it. */
   #sleep(): void {
     if (this.#lodgings.size === 0) return;
     this.space.announceSleep(this.#bell);

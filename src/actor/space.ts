@@ -158,7 +158,7 @@ export class Space {
     Atomics.store(this.#homes, id, bell);
   }
 
-  /** Leaves the reason for an actor, and wakes its thread if that sleeps. */
+  /** Notes why an actor needs a turn, and wakes its thread if it sleeps. */
   ring(id: ActorId, reason: number = ringReason.mail): void {
     const bell = Atomics.load(this.#homes, id);
     if (bell === this.#ownBell) {
@@ -166,7 +166,7 @@ export class Space {
       return;
     }
     const word = id * doorbellStride + 1;
-    // A flood of frames finds the reason there, and saves the expensive write.
+    // The write is expensive. In a flood of frames, the bit is usually set already.
     const isNew = (Atomics.load(this.#doorbells, word) & reason) === 0;
     if (isNew) Atomics.or(this.#doorbells, word, reason);
     if (Atomics.load(this.#doorbells, bell * doorbellStride) === bellAsleep) this.endWait(bell);

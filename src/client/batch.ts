@@ -308,7 +308,7 @@ const pooledBytes = 2 ** 16;
 const freeMax = 64;
 /** A batch below this share of its memory is moved to memory of its size. */
 const movedShare = 4;
-/** So many buffers may be in use before small batches are moved. */
+/** Small batches are moved only while more buffers than this are in use. */
 const unmovedMax = 4;
 
 /** Buffers to encode in, used again and again. */

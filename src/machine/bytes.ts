@@ -1,6 +1,6 @@
 /**
  * Views and copies of bytes. A single write needs two dozen of them, so each must be cheap. The
- * methods of `Buffer` are not: `subarray` takes longer than to copy a whole small batch.
+ * methods of `Buffer` are not: `subarray` takes longer than copying a whole small batch.
  */
 
 /** A part of somebody else's memory. */
@@ -10,7 +10,7 @@ export interface ByteRange {
   readonly end: number;
 }
 
-/** Memory of this size is used again and again, as a ring is. So its view is kept. */
+/** A buffer of at least this size, such as a ring, is used many times. So its view is kept. */
 const lastingBytes = 2 ** 16;
 const views = new WeakMap<Buffer, DataView>();
 

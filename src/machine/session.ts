@@ -130,7 +130,7 @@ class Group {
     return session;
   }
 
-  /** Makes one of its sessions the most recently used one. Most often it is that already. */
+  /** Marks a session of this group as the most recently used. Usually it already is. */
   use(session: Session, nowMs: number): Session {
     session.usedAtMs = nowMs;
     if (session === this.#newest) return session;

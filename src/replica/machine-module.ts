@@ -3,7 +3,7 @@ import { RaftError } from '../errors.js';
 import type { Machine, MachineFactory } from '../machine/machine.js';
 import { describe } from '../options.js';
 
-/** Only the script of a node has it (`node-script.ts`). */
+/** Replaces `import()`. It is defined only in the script of a node (`node-script.ts`). */
 declare const importModule: ((url: string) => Promise<unknown>) | undefined;
 
 const methods = ['apply', 'query', 'snapshot', 'restore'] as const;

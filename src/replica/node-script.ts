@@ -25,13 +25,13 @@ export function loadNode(importModule: (url: string) => Promise<unknown>): typeo
   return module.exports;
 }
 
-/** Its `cachedDataRejected` is false if V8 has accepted the bytecode. */
+/** Compiles the script. `cachedDataRejected` of the result is false if V8 used the bytecode. */
 export function openScript(filename: string = scriptPath()): Script {
   const source = readFileSync(filename);
   return new Script(source.toString(), { filename, cachedData: readBytecode(filename, source) });
 }
 
-/** Returns the path of the new file. Changes a flag of V8 for a moment, so no thread may run. */
+/** Returns the path of the new file. It changes a V8 flag, so call it while no worker runs. */
 export function writeBytecode(filename: string = scriptPath()): string {
   const source = readFileSync(filename);
   // Without this flag, V8 compiles a function only at its first call.

@@ -258,7 +258,7 @@ function decodeEntries(bytes: Buffer, view: DataView, start: number, firstIndex:
   return entries;
 }
 
-/** V8 allocates a box for a double in an object, but not for a number that it knows is whole. */
+/** Returns small whole numbers as integers, which V8 stores without an allocation. */
 function numberAt(view: DataView, at: number): number {
   const value = view.getFloat64(at, true);
   return (value | 0) === value ? value | 0 : value;

@@ -136,7 +136,6 @@ export const packageTable: PackageTable = {
     'src/lab/chistributed/',
     'src/cli/',
     'src/replica/tape-file.ts',
-    // What Linux counts of a thread; only while a live node is watched.
     'src/storage/',
     'benchmarks/',
     'test/',
