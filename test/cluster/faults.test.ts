@@ -74,7 +74,7 @@ class Writer {
   }
 }
 
-const kills = times(6, 120);
+const kills = times(6, 200);
 
 test.serial(
   `each node is killed in turn under load, ${kills} times in all, and nothing is lost`,
