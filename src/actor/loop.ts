@@ -174,7 +174,7 @@ export class Loop {
     return this.#hasWork() && !this.#mustYield;
   }
 
-  /** Looks once more: whoever rang before the loop announced sleep did not wake it. */
+  /** The loop announces sleep and looks for work once more. An earlier ring does not wake it. */
   #sleep(): void {
     if (this.#lodgings.size === 0) return;
     this.space.announceSleep(this.#bell);

@@ -192,8 +192,8 @@ export class Space {
   }
 
   /**
-   * Announces sleep. The caller must take the reasons once more before it waits: whoever rang
-   * before the announcement found the thread awake, and did not wake it.
+   * Announces sleep. An earlier ring does not wake the thread. So the caller must call
+   * `takeReasons` once more before it waits.
    */
   announceSleep(id: ActorId): void {
     Atomics.store(this.#doorbells, id * doorbellStride, bellAsleep);
