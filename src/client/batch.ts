@@ -236,6 +236,7 @@ export class BatchQueue {
   }
 
   shift(): void {
+    if (this.#first === this.#batches.length) return;
     this.#batches[this.#first] = undefined;
     this.#first += 1;
     if (this.#first < emptyMax) return;

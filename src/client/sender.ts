@@ -181,12 +181,8 @@ export class Sender {
       : { ...sessionless, firstSerial: batch.firstSerial };
     stampBatch(viewOf(memory), isRead ? readHeaderBytes : 0, stamp);
     const kind = isRead ? clientFrame.read : clientFrame.write;
-    return link.send(
-      'bulk',
-      kind,
-      bytesIn({ bytes: memory, start: 0, end: byteLength }),
-      requestId,
-    );
+    const body = bytesIn({ bytes: memory, start: 0, end: byteLength });
+    return link.send('bulk', kind, body, requestId);
   }
 
   /** The ring did not accept the batch. True if it never will. */

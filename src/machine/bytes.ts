@@ -28,13 +28,17 @@ export function viewOf(bytes: Buffer): DataView {
 
 /** The bytes of a range, without a copy. */
 export function bytesIn({ bytes, start, end }: ByteRange): Uint8Array {
-  return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
+  return new Uint8Array(
+    bytes.buffer,
+    bytes.byteOffset + start,
+    Math.min(end, bytes.length) - start,
+  );
 }
 
-/** Copies a range. The target must have room for it from `at` on. */
+/** Copies a range. Throws a `RangeError` if the target has no room for it. */
 export function copyBytes(range: ByteRange, target: Uint8Array, at: number): void {
   const { bytes, start, end } = range;
-  if (end - start > loopBytesMax) target.set(bytesIn(range), at);
+  if (end - start > Math.min(loopBytesMax, target.length - at)) target.set(bytesIn(range), at);
   else for (let from = start, to = at; from < end; from += 1) target[to++] = bytes[from] ?? 0;
 }
 
