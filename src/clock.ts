@@ -67,6 +67,9 @@ export function sleep(
 /** The longest delay that `setTimeout` honours; above it, it fires at once (24.8 days). */
 const timeoutMsMax = 2 ** 31 - 1;
 
+/** The global name is a getter, which takes as long as to read the clock. */
+const { process } = globalThis;
+
 /** The clock of the machine. */
 export const systemClock: Clock = {
   nowMs(): number {

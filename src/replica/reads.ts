@@ -47,6 +47,12 @@ export class Reads {
     return count;
   }
 
+  /** Whether no read and no watch waits here. */
+  get isEmpty(): boolean {
+    const reads = this.#asked.length + this.#unconfirmed.size + this.#confirmed.length;
+    return reads + this.#watching.length === 0;
+  }
+
   receive({ bytes, start, end }: Frame, origin: Origin): void {
     const from = start + readHeaderBytes;
     if (end < from) {
@@ -99,7 +105,7 @@ export class Reads {
 
   /** Answers the reads whose index has been applied. */
   serve(lastApplied: number): void {
-    if (this.#confirmed.length + this.#watching.length === 0) return;
+    if (this.isEmpty) return;
     const isDue = ({ index }: { readonly index: number }): boolean => index <= lastApplied;
     if (this.#confirmed.length > 0) {
       const due = this.#confirmed.filter(isDue);

@@ -30,7 +30,7 @@ import { Proposals } from './proposals.js';
 import { Reads } from './reads.js';
 import { nobody, type Origin, originOf, Replies } from './replies.js';
 import type { SnapshotOrder } from './snapshot-order.js';
-import { Wakes } from './wakes.js';
+import { areSmall, Wakes } from './wakes.js';
 import { decodeMessage, encodeMessage, type MessageSource } from './wire.js';
 
 /** Bytes of one part of a snapshot, or the longest entry if that is less. */
@@ -96,6 +96,11 @@ export class Replica {
   #passed: TickOptions | undefined;
   /** The next tick prepares something for later, or follows a write to storage. */
   #hasChores = true;
+  /**
+   * This turn has stored one small entry, so a tick follows. Until then a follower applies nothing,
+   * unless somebody reads: many entries in a row cost less, and delay no acknowledgement.
+   */
+  #isTrickling = false;
   #leaderId: NodeId | undefined;
   #isLeader = false;
   /** Whether other threads may read the store of this leader. */
@@ -182,13 +187,15 @@ export class Replica {
    * once. `lateTicks` have passed since `tick`: a lease may have ended before its reads came.
    */
   flush(lateTicks = 0): boolean {
+    const isUrgent = this.#isLeader || this.#passed !== undefined || this.hasReads;
     if (this.#passed !== undefined) this.#keepTime(this.#passed);
     if (this.#isLeader) this.#keepLeases();
     this.#propose();
     this.#reads.ask(this.#raft.ticks, lateTicks);
     this.#pump();
     this.#proposals.release();
-    const hasMore = this.#applier.apply();
+    const hasMore = (isUrgent || !this.#isTrickling) && this.#applier.apply();
+    this.#isTrickling = false;
     if (this.#isLeader && !this.#isReadable) this.#letRead();
     const isSaving = this.#checkpoint.step(this.#applier.lastApplied);
     this.#reads.serve(this.#applier.lastApplied);
@@ -205,6 +212,10 @@ export class Replica {
   /** Gives up the copies that are to go to this file. */
   cancelOrder(partPath: string, reason: Error): void {
     this.#checkpoint.cancelOrders(reason, ({ options }) => options.partPath === partPath);
+  }
+
+  get hasReads(): boolean {
+    return !this.#reads.isEmpty;
   }
 
   get lastApplied(): number {
@@ -398,6 +409,7 @@ export class Replica {
 
   #persist({ hardState, entries }: Ready): void {
     if (hardState || entries.length > 0) this.#hasChores = true;
+    if (entries.length === 1 && areSmall(entries)) this.#isTrickling = true;
     if (hardState) {
       // Before anybody hears of a vote: readers of the old leader's store must see that it may end.
       this.#options.machine.promisedTerm = hardState.currentTerm;

@@ -50,7 +50,7 @@ export class Timekeeper {
     const isAwaited = ticks > 0 && space.isAwaited(self.actor, this.#actors);
     if (ticks > 0) replica.tick(ticks, { isAwaited });
     drain();
-    const lateTicks = this.#ticks.passed(clock.nowMs());
+    const lateTicks = replica.hasReads ? this.#ticks.passed(clock.nowMs()) : 0;
     return { ticks, isAwaited, lateTicks, hasMore: replica.flush(lateTicks) };
   }
 

@@ -4,7 +4,7 @@
  * others find it at the next tick.
  */
 import type { ActorId } from '../actor/space.js';
-import type { OutboundMessage } from '../raft/index.js';
+import type { EntryHeader, OutboundMessage } from '../raft/index.js';
 import type { Exchange } from './channel.js';
 
 /** Bytes of entries. Whoever writes more does not wait for single answers. */
@@ -51,6 +51,11 @@ export class Wakes {
 }
 
 function isSmall(message: OutboundMessage): boolean {
-  if (message.kind !== 'append-entries') return message.kind === 'heartbeat';
-  return message.entries.reduce((sum, { byteLength }) => sum + byteLength, 0) <= smallBytes;
+  return message.kind === 'append-entries'
+    ? areSmall(message.entries)
+    : message.kind === 'heartbeat';
+}
+
+export function areSmall(entries: readonly EntryHeader[]): boolean {
+  return entries.reduce((sum, { byteLength }) => sum + byteLength, 0) <= smallBytes;
 }

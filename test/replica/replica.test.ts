@@ -39,6 +39,29 @@ test('the answer to a forwarded write wakes its follower, even the slower one', 
   }
 });
 
+for (const [until, act] of Object.entries<(fleet: Fleet, node: FleetNode) => unknown>({
+  'its next tick': (_fleet, { replica }) => replica.tick(),
+  'a read': (fleet, { id }) => fleet.get(id, ['a'], 'stale'),
+})) {
+  test(`a follower leaves single small entries unapplied only until ${until}`, (t) => {
+    const fleet = new Fleet();
+    const leader = fleet.elect();
+    const node = follower(fleet);
+    const write = (): void => {
+      fleet.set(leader.id, 'a', 1);
+      fleet.round({ ticks: 0 });
+    };
+    for (let writes = 0; writes < 10; writes += 1) write();
+    t.true(node.replica.lastApplied < node.raft.commitIndex);
+    t.is(node.replica.dueTicks, 1);
+
+    act(fleet, node);
+    write();
+
+    t.is(node.replica.lastApplied, node.raft.commitIndex);
+  });
+}
+
 test('what one drain finds becomes one entry, and every batch gets its own answer', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
