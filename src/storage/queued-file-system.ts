@@ -89,7 +89,7 @@ export class QueuedFileSystem implements FileSystem {
 
   /** Calls `done` once everything before this call is done. */
   whenDone(done: WhenDone): void {
-    this.#add({ run: () => done(), giveUp: done });
+    this.#add({ run: () => done(this.#failure), giveUp: done });
   }
 
   /** Forgets what is not done yet, as a crash would. */
@@ -117,12 +117,12 @@ export class QueuedFileSystem implements FileSystem {
   /** Does something that ends later; everything else waits for it. */
   runInPool(begin: (done: WhenDone) => void): void {
     this.run(() => {
-      this.#isBusy = true;
       begin((error) => {
         this.#isBusy = false;
         if (error !== undefined) this.#end(error);
         this.#goOn();
       });
+      this.#isBusy = true;
     });
   }
 

@@ -84,3 +84,21 @@ test.serial('no call waits for the disk, and many syncs under way become one', a
   storage.close();
   await queue.settled();
 });
+
+test('an error in the queue is told also to a caller who asks afterwards', async (t) => {
+  const directory = directoryOf(t);
+  const queue = new QueuedFileSystem(systemClock.setTimer);
+  queue.syncDirectory(directory);
+  queue.rename(`${directory}/missing`, `${directory}/other`);
+  await queue.settled();
+
+  t.like(await new Promise((resolve) => queue.whenDone(resolve)), { code: 'ENOENT' });
+});
+
+test('a sync that cannot begin leaves the queue free', (t) => {
+  const queue = new QueuedFileSystem(systemClock.setTimer);
+
+  t.throws(() => queue.syncDirectory(`${directoryOf(t)}/missing`), { code: 'ENOENT' });
+
+  t.true(queue.isIdle);
+});
