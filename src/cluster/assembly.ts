@@ -159,7 +159,10 @@ export class Assembly implements AsyncDisposable {
    * reason, after the starts of all others have ended.
    */
   async restart(ids: readonly NodeId[]): Promise<void> {
-    for (const id of ids) if (this.failures.has(id)) await this.#data?.retry(id);
+    for (const id of ids) {
+      this.assertOpen();
+      if (this.failures.has(id)) await this.#data?.retry(id);
+    }
     const starts = await Promise.allSettled(ids.map((id) => this.supervisor.restart(id)));
     for (const start of starts) if (start.status === 'rejected') throw start.reason;
     const [refusal] = await this.#refusalsOf(ids);
@@ -301,7 +304,7 @@ export class Assembly implements AsyncDisposable {
     this.networkFaults[Symbol.dispose]();
     await this.supervisor[Symbol.asyncDispose]();
     for (const host of this.#hosts) await host.close();
-    this.#data?.[Symbol.dispose]();
+    await this.#data?.close();
     this.emit({ kind: 'closed', at: systemClock.nowMs() });
     this.events.close(stopped());
   }

@@ -6,10 +6,11 @@
 import { isRaftError, RaftError } from '../errors.js';
 import type { NodeId } from '../raft/index.js';
 import { lockDirectories } from '../storage/directory-lock.js';
-import { type FileSystem, nodeFileSystem } from '../storage/file-system.js';
+import type { FileSystem } from '../storage/file-system.js';
 import { directoryIdOf, type Identity, readIdentity, writeIdentity } from '../storage/identity.js';
 import { type FileStorageOptions, openFileStorage } from '../storage/index.js';
 import { repairOf, storageFailure, withRepair } from '../storage/storage-error.js';
+import { inTurns } from './in-turns.js';
 
 /** A node's directory, and why the node cannot use it, if so. */
 export interface NodeDirectory {
@@ -24,7 +25,7 @@ export interface NodeDirectoryOptions {
   readonly directories: Readonly<Record<NodeId, string>>;
   /** The name of a cluster that is founded now, drawn at random. */
   readonly newClusterId: string;
-  /** How logs are opened. Default: on the disks of this machine. */
+  /** How new logs are made. */
   readonly storage?: Partial<FileStorageOptions>;
 }
 
@@ -35,11 +36,10 @@ interface Candidate {
   readonly refusal: RaftError | undefined;
 }
 
-/** All directories of one cluster, held by this process until disposed. */
-export class NodeDirectories implements Disposable {
+/** All directories of one cluster, held by this process until `close`. */
+export class NodeDirectories {
   readonly #options: NodeDirectoryOptions;
   readonly #names: readonly NodeId[];
-  readonly #fs: FileSystem;
   readonly #nodes = new Map<NodeId, NodeDirectory>();
   readonly #locks = new Map<NodeId, Disposable>();
   readonly #taking = new Map<NodeId, Promise<void>>();
@@ -50,7 +50,6 @@ export class NodeDirectories implements Disposable {
   constructor(options: NodeDirectoryOptions) {
     this.#options = options;
     this.#names = Object.keys(options.directories);
-    this.#fs = options.storage?.fileSystem ?? nodeFileSystem;
   }
 
   /**
@@ -65,23 +64,24 @@ export class NodeDirectories implements Disposable {
     for (const failure of this.#failures.values()) {
       if (isRaftError(failure, 'RAFT_STORAGE_LOCKED')) throw failure;
     }
-    this.admitAll();
+    await inTurns((fs) => this.admitAll(fs));
   }
 
   /** Checks the directory of a node that is down again: somebody may have repaired it. */
   async retry(nodeId: NodeId): Promise<void> {
+    const admit = (): Promise<void> => inTurns((fs) => this.#admit(fs, this.#look(fs, nodeId)));
     // Two attempts at once would lock each other out.
-    const taking = this.#taking.get(nodeId) ?? this.#take(nodeId);
+    const taking = this.#taking.get(nodeId) ?? this.#take(nodeId).then(admit);
     this.#taking.set(nodeId, taking);
     await taking.finally(() => this.#taking.delete(nodeId));
-    this.#admit(this.#look(nodeId));
   }
 
   of(nodeId: NodeId): NodeDirectory | undefined {
     return this.#nodes.get(nodeId);
   }
 
-  [Symbol.dispose](): void {
+  async close(): Promise<void> {
+    await Promise.allSettled(this.#taking.values());
     for (const lock of this.#locks.values()) lock[Symbol.dispose]();
     this.#locks.clear();
   }
@@ -103,12 +103,12 @@ export class NodeDirectories implements Disposable {
   }
 
   /** Does what `open` does, but locks nothing. */
-  admitAll(): void {
-    const candidates = this.#names.map((nodeId) => this.#look(nodeId));
+  *admitAll(fs: FileSystem): Generator<void> {
+    const candidates = this.#names.map((nodeId) => this.#look(fs, nodeId));
     const founded = candidates.filter(({ identity }) => identity?.state === 'founded');
     const clusterId = mostCommon(founded.map(({ identity }) => identity?.clusterId ?? ''));
     if (clusterId === undefined) {
-      this.#found(candidates);
+      yield* this.#found(fs, candidates);
       return;
     }
     this.#clusterId = clusterId;
@@ -116,18 +116,18 @@ export class NodeDirectories implements Disposable {
     if (listOf(known?.identity?.nodes ?? []) !== listOf(this.#names)) {
       throw otherNodes(this.#names, known);
     }
-    for (const candidate of candidates) this.#admit(candidate);
+    for (const candidate of candidates) yield* this.#admit(fs, candidate);
     const refusals = [...this.#nodes.values()].map(({ refusal }) => refusal).filter(isPresent);
     if (2 * refusals.length >= this.#names.length) throw refusals[0];
   }
 
   /** Reads to which node a directory belongs. An error concerns this node only. */
-  #look(nodeId: NodeId): Candidate {
+  #look(fs: FileSystem, nodeId: NodeId): Candidate {
     const directory = this.#options.directories[nodeId] ?? '';
     try {
       if (this.#failures.has(nodeId)) throw this.#failures.get(nodeId);
-      this.#fs.makeDirectory(directory);
-      const identity = readIdentity(this.#fs, directory);
+      fs.makeDirectory(directory);
+      const identity = readIdentity(fs, directory);
       return { nodeId, directory, identity, refusal: undefined };
     } catch (error) {
       return {
@@ -140,7 +140,7 @@ export class NodeDirectories implements Disposable {
   }
 
   /** Founds a new cluster. Every directory is marked before the first one counts as founded. */
-  #found(candidates: readonly Candidate[]): void {
+  *#found(fs: FileSystem, candidates: readonly Candidate[]): Generator<void> {
     // An unreadable directory may belong to an earlier cluster.
     for (const { refusal } of candidates) if (refusal !== undefined) throw refusal;
     const unfinished = candidates.find(({ identity }) => identity?.state === 'restoring');
@@ -152,26 +152,37 @@ export class NodeDirectories implements Disposable {
       return { format: 1, clusterId, nodeId, nodes: this.#names, state };
     };
     for (const { nodeId, directory } of candidates) {
-      writeIdentity(this.#fs, directory, identityOf(nodeId, 'founding'));
+      writeIdentity(fs, directory, identityOf(nodeId, 'founding'));
       const directoryId = directoryIdOf(clusterId, nodeId);
       const options = { directory, directoryId, logBytesMax: 2 ** 22 };
-      openFileStorage({ ...options, ...this.#options.storage }).close();
+      openFileStorage({ ...options, ...this.#options.storage, fileSystem: fs }).close();
+      yield* untilDurable(directory);
       this.#nodes.set(nodeId, { directory, directoryId, refusal: undefined });
     }
     for (const { nodeId, directory } of candidates) {
-      writeIdentity(this.#fs, directory, identityOf(nodeId, 'founded'));
+      writeIdentity(fs, directory, identityOf(nodeId, 'founded'));
+      yield* untilDurable(directory);
     }
   }
 
-  #admit(candidate: Candidate): void {
+  *#admit(fs: FileSystem, candidate: Candidate): Generator<void> {
     const { nodeId, directory, identity } = candidate;
     const clusterId = this.#clusterId;
     const refusal = candidate.refusal ?? objectionTo(candidate, clusterId, this.#names);
     if (refusal === undefined && identity !== undefined && identity.state !== 'founded') {
       // Founding was interrupted between two nodes, when all directories were complete.
-      writeIdentity(this.#fs, directory, { ...identity, state: 'founded' });
+      writeIdentity(fs, directory, { ...identity, state: 'founded' });
+      yield* untilDurable(directory);
     }
     this.#nodes.set(nodeId, { directory, directoryId: directoryIdOf(clusterId, nodeId), refusal });
+  }
+}
+
+function* untilDurable(directory: string): Generator<void> {
+  try {
+    yield;
+  } catch (error) {
+    throw storageFailure(error, 'founding its cluster', directory);
   }
 }
 

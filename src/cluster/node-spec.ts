@@ -92,6 +92,7 @@ export function specOf(
     gauges: node.gaugeMemory,
     seed: options.seed,
     isOneProcess: true,
+    isShared: host !== undefined,
     isFirst: isNew(options) && node === roster.nodes[0],
     machines: options.machines,
     memory: node.storeMemory,
@@ -142,7 +143,6 @@ function storageOf(
   const { logBytesMax, entryBytesMax, snapshotBytesMax, syncPolicy, syncIntervalMs } = options;
   return {
     kind: 'file',
-    isShared: options.threads < options.nodes.length,
     options: {
       directory: own?.directory ?? '',
       directoryId: own?.directoryId ?? 0,

@@ -14,6 +14,7 @@ import {
   type NewCluster,
   restoreDirectories,
 } from '../storage/restore.js';
+import { inTurns } from './in-turns.js';
 import type { ResolvedOptions } from './options.js';
 
 /** The header of an image is not longer than this. */
@@ -36,8 +37,8 @@ export async function restoreCluster(
     const expected = `at least ${backup.byteLength}, the bytes of the state to restore`;
     throw invalidOption('snapshotBytesMax', `is ${snapshotBytesMax}`, expected);
   }
-  if (dataDir === undefined) await inTurns(fillStorages(backup, memories.map(openMemoryStorage)));
-  else await foundFrom(backup, { clusterId: newClusterId, directories: dataDir });
+  if (dataDir) await foundFrom(backup, { clusterId: newClusterId, directories: dataDir });
+  else await inTurns(() => fillStorages(backup, memories.map(openMemoryStorage)));
 }
 
 /**
@@ -48,7 +49,7 @@ export async function foundFrom(backup: BackupReader, cluster: NewCluster): Prom
   const directories = Object.values(cluster.directories);
   for (const directory of directories) assertNew(nodeFileSystem, directory);
   using _locks = await lockDirectories(directories);
-  await inTurns(restoreDirectories(backup, cluster));
+  await inTurns((fileSystem) => restoreDirectories(backup, cluster, { fileSystem }));
 }
 
 /**
@@ -63,7 +64,7 @@ export async function openBackup(file: string): Promise<BackupReader> {
     const cursor = new PieceCursor();
     cursor.add(backup.read(0, Math.min(headerBytesMax, backup.byteLength)));
     if (!readHeader(cursor)) throw corruptImage('it has no beginning');
-    await inTurns(backup.parts());
+    await inTurns(() => backup.parts());
     return backup;
   } catch (error) {
     backup[Symbol.dispose]();
@@ -82,9 +83,4 @@ function openFile(file: string): BackupReader {
       details: { outcome: 'rejected', option: 'restoreFrom' },
     });
   }
-}
-
-/** Does one step in each turn of the event loop, so that other work can go on. */
-async function inTurns(steps: Iterable<unknown>): Promise<void> {
-  for (const _ of steps) await new Promise((resolve) => setImmediate(resolve));
 }

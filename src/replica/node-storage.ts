@@ -20,11 +20,15 @@ export type NodeStorage =
   | {
       readonly kind: 'file';
       readonly options: Omit<FileStorageOptions, 'nowMs' | 'fileSystem' | 'whenDone'>;
-      /** Whether others use the thread, too. Then it must not wait for this disk. */
-      readonly isShared: boolean;
     }
   /** The data of the node cannot be opened. */
   | { readonly kind: 'refused'; readonly error: ErrorRecord };
+
+export interface StorageRecord {
+  readonly storage: NodeStorage;
+  /** Whether others use the thread, too. Then it must not wait for a disk. */
+  readonly isShared?: boolean;
+}
 
 /** The storage of a node, and the disk below it, if there is one, which can be made to fail. */
 export interface OpenedStorage {
@@ -36,7 +40,7 @@ export interface OpenedStorage {
 
 /** `inTurn` does something in the next turn of the node. */
 export function openNodeStorage(
-  storage: NodeStorage,
+  { storage, isShared }: StorageRecord,
   machines: MachineNames,
   inTurn: (work: () => void) => void,
 ): OpenedStorage {
@@ -44,9 +48,10 @@ export function openNodeStorage(
     case 'memory':
       return { storage: openMemoryStorage(storage.buffers), disk: undefined };
     case 'file': {
-      const { options, isShared } = storage;
-      const queue = isShared ? new QueuedFileSystem(systemClock.setTimer) : undefined;
-      const disk = new FaultyFileSystem(queue ?? nodeFileSystem, queue?.stall ?? block);
+      const { options } = storage;
+      const queue = isShared ? new QueuedFileSystem() : undefined;
+      const stall = queue ? (ms: number) => queue.stall(ms, systemClock.setTimer) : block;
+      const disk = new FaultyFileSystem(queue ?? nodeFileSystem, stall);
       claimDirectory(disk, options.directory, machines);
       const opened = openFileStorage({
         ...options,

@@ -5,6 +5,7 @@
 
 import type { ActorContext, Behavior } from '../actor/actor.js';
 import { runActor } from '../actor/actor.js';
+import { nodeDown } from '../actor/failure.js';
 import type { Frame } from '../actor/mailbox.js';
 import { actorRef } from '../actor/message.js';
 import { supervisorId } from '../actor/space.js';
@@ -16,7 +17,9 @@ import type { Raft, Ready } from '../raft/index.js';
 import type { DiskFaults } from '../storage/faulty.js';
 import { nodeFileSystem } from '../storage/file-system.js';
 import type { MachineNames } from '../storage/identity.js';
+import { QueuedFileSystem, readAhead } from '../storage/queued-file-system.js';
 import type { Storage } from '../storage/storage.js';
+import { storageFailure } from '../storage/storage-error.js';
 import { type BootedReplica, bootReplica, type ReplicaRecord } from './boot.js';
 import type { Exchange } from './channel.js';
 import { GaugeBoard } from './gauges.js';
@@ -24,9 +27,9 @@ import { type LogTail, tailOf } from './log-tail.js';
 import { loadMachine } from './machine-module.js';
 import {
   isStorageFailure,
-  type NodeStorage,
   type OpenedStorage,
   openNodeStorage,
+  type StorageRecord,
 } from './node-storage.js';
 import { packRefusal, RefusedNode, type StorageNotice } from './refused-node.js';
 import {
@@ -40,8 +43,7 @@ import { Timekeeper } from './timekeeper.js';
 import { type TurnReport, TurnWatch } from './turn-watch.js';
 
 /** What a node is started with. Structured-cloneable. */
-export interface NodeRecord extends ReplicaRecord {
-  readonly storage: NodeStorage;
+export interface NodeRecord extends ReplicaRecord, StorageRecord {
   readonly gauges: SharedArrayBuffer;
   /** The cluster is new, and this node is the one that campaigns at once. */
   readonly isFirst?: boolean;
@@ -99,7 +101,9 @@ export function runNode(): Promise<void> {
 }
 
 /** Makes a node in whatever thread it is to live. */
-export function startNode(context: ActorContext<NodeRecord>): Behavior | Promise<Behavior> {
+export async function startNode(context: ActorContext<NodeRecord>): Promise<Behavior> {
+  const { storage, isShared } = context.data;
+  if (isShared && storage.kind === 'file') await readAhead(storage.options.directory);
   const urls = Object.entries(context.data.machines);
   if (urls.length === 0) return openNode(context, new Map());
   const loading = urls.map(async ([place, url]) => [place, await loadMachine(url)] as const);
@@ -116,6 +120,8 @@ type Machines = ReadonlyMap<string, Machine>;
  * A node whose storage or state machine cannot be opened lives on to say so, and does nothing else.
  */
 function openNode(context: ActorContext<NodeRecord>, machines: Machines): Behavior {
+  // It was killed while it started, in a thread that goes on. Its next life may have the storage.
+  if (context.space.incarnation(context.id) !== context.incarnation) return { turn: () => false };
   try {
     return new Node(context, machines);
   } catch (error) {
@@ -142,15 +148,18 @@ class Node implements Behavior {
   readonly #opened: OpenedStorage;
   /** What the disk has done since the last turn. */
   readonly #late: (() => void)[] = [];
+  /** The queues of the exports that are under way in a shared thread, by `partPath`. */
+  readonly #exports = new Map<string, QueuedFileSystem>();
+  #isAbandoned = false;
   #watch: TurnWatch | undefined;
   /** Takes over when the storage or a custom state machine has failed. */
   #refused: RefusedNode | undefined;
 
   constructor(context: ActorContext<NodeRecord>, machines: Machines) {
-    const { self, members, gauges, tickMs, storage } = context.data;
+    const { self, members, gauges, tickMs } = context.data;
     this.#context = context;
     this.#names = Object.fromEntries(Array.from(machines, ([at, { name }]) => [at, name ?? '']));
-    const opened = openNodeStorage(storage, this.#names, (work) => {
+    const opened = openNodeStorage(context.data, this.#names, (work) => {
       this.#late.push(work);
       context.wake();
     });
@@ -234,16 +243,10 @@ class Node implements Behavior {
       this.#opened.disk.faults = faults;
       return true;
     },
-    exportSnapshot: (options: SnapshotOrderOptions) => {
-      if (this.#context.data.recordTo !== undefined) throw notOnTape();
-      const order = new SnapshotOrder(nodeFileSystem, { machines: this.#names }, options);
-      this.#booted.replica.order(order);
-      this.#context.wake();
-      return order.done;
-    },
+    exportSnapshot: (options: SnapshotOrderOptions) => this.#export(options),
     cancelExport: (partPath: string) => {
       const reason = new RaftError('RAFT_TIMEOUT', 'nobody waits any longer for this snapshot');
-      this.#booted.replica.cancelOrder(partPath, reason);
+      this.#cancelExport(partPath, reason);
     },
     transferLeadership: (to: string) => {
       const result = this.#booted.raft.transferLeadership(to);
@@ -269,25 +272,56 @@ class Node implements Behavior {
     this.#tape?.call({ kind: 'detach', peer });
   }
 
-  close(): void | Promise<void> {
+  async close(): Promise<void> {
     if (this.#refused !== undefined) return;
-    if (this.#opened.disk !== undefined) this.#saveState();
+    if (this.#opened.disk !== undefined) await this.#saveState();
+    if (this.#isAbandoned) return;
     this.#booted.replica.close();
     this.#tape?.end();
-    return this.#opened.queue?.settled();
+    await this.#opened.queue?.settled();
   }
 
-  abandon(): void | Promise<void> {
+  async abandon(): Promise<void> {
+    this.#isAbandoned = true;
+    const queues = [this.#opened.queue, ...this.#exports.values()];
+    const reason = nodeDown(this.#context.data.self.id);
+    for (const partPath of this.#exports.keys()) this.#cancelExport(partPath, reason);
     this.#opened.queue?.drop();
     this.#opened.storage.abandon?.();
-    return this.#opened.queue?.settled();
+    for (const queue of queues) await queue?.settled();
+  }
+
+  async #export(options: SnapshotOrderOptions): Promise<ExportedSnapshot> {
+    const { recordTo, isShared } = this.#context.data;
+    if (recordTo !== undefined) throw notOnTape();
+    const queue = isShared ? new QueuedFileSystem() : undefined;
+    if (queue) this.#exports.set(options.partPath, queue);
+    const order = new SnapshotOrder(queue ?? nodeFileSystem, { machines: this.#names }, options);
+    this.#booted.replica.order(order);
+    this.#context.wake();
+    try {
+      return await order.done.finally(() => queue?.flush());
+    } catch (error) {
+      throw storageFailure(error, 'exporting a snapshot', options.path);
+    } finally {
+      this.#exports.delete(options.partPath);
+    }
+  }
+
+  #cancelExport(partPath: string, reason: Error): void {
+    this.#exports.get(partPath)?.drop(reason);
+    this.#booted.replica.cancelOrder(partPath, reason);
   }
 
   /** The next life reads a saved state; what is only in the log it has to apply again. */
-  #saveState(): void {
+  async #saveState(): Promise<void> {
     const endMs = systemClock.nowMs() + savingMsMax;
     try {
-      while (this.#booted.replica.prepareClose() && systemClock.nowMs() < endMs);
+      while (this.#booted.replica.prepareClose() && systemClock.nowMs() < endMs) {
+        // Others in this thread work while the disk does.
+        await this.#opened.queue?.settled();
+        if (this.#isAbandoned) return;
+      }
     } catch (error) {
       // Nothing is lost: the log has all of it.
       if (!mustRefuse(error)) throw error;

@@ -17,7 +17,6 @@ import { connect, createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { RaftError } from '../errors.js';
-import { nodeFileSystem } from './file-system.js';
 import {
   markedName,
   markOf,
@@ -26,6 +25,7 @@ import {
   removeLeftovers,
   removeSign,
 } from './process-mark.js';
+import { QueuedFileSystem } from './queued-file-system.js';
 import { storageFailure } from './storage-error.js';
 
 interface Sign extends Disposable {
@@ -66,7 +66,9 @@ export async function lockDirectories(directories: readonly string[]): Promise<D
   };
   for (const directory of directories) {
     try {
-      nodeFileSystem.makeDirectory(directory);
+      const disk = new QueuedFileSystem();
+      disk.makeDirectory(directory);
+      await disk.flush();
       locks.push(await lockDirectory(directory));
     } catch (error) {
       held[Symbol.dispose]();

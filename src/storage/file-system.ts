@@ -62,7 +62,7 @@ export const nodeFileSystem: FileSystem = {
   rename: (from, to) => fs.renameSync(from, to),
   remove: (path) => removeFile(path),
   list: (directory) => fs.readdirSync(directory),
-  makeDirectory: (path) => makeDirectory(resolve(path)),
+  makeDirectory: (path) => makeDirectory(nodeFileSystem, path),
   syncDirectory: (path) => {
     // Windows cannot open directories, and keeps names by other means.
     if (process.platform === 'win32') return;
@@ -107,7 +107,8 @@ export const readOnlyFileSystem: FileSystem = {
  * Node.js has an option for this. It tries for ever in a directory that exists but accepts no new
  * ones, as in /proc or under an automounter.
  */
-function makeDirectory(path: string): void {
+export function makeDirectory(disk: FileSystem, directory: string): void {
+  const path = resolve(directory);
   if (fs.existsSync(path) && fs.statSync(path).isDirectory()) return;
   const missing = [path];
   for (let above = dirname(path); !fs.existsSync(above); above = dirname(above)) {
@@ -116,7 +117,7 @@ function makeDirectory(path: string): void {
   }
   for (const made of missing.toReversed()) fs.mkdirSync(made, { mode: 0o700 });
   // The name of each new directory is an entry of its parent.
-  for (const made of missing) nodeFileSystem.syncDirectory(dirname(made));
+  for (const made of missing) disk.syncDirectory(dirname(made));
 }
 
 function refuseChange(path: string): never {

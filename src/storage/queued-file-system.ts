@@ -5,8 +5,9 @@
  * in a queue. So a crash leaves the same files as if each call had waited. After an error, the
  * calls in the queue are not carried out, and later calls throw.
  */
-import { closeSync, fsync, openSync } from 'node:fs';
-import { type FileSystem, nodeFileSystem, type OpenFile } from './file-system.js';
+import { closeSync, fsync, openSync, promises } from 'node:fs';
+import { join } from 'node:path';
+import { type FileSystem, makeDirectory, nodeFileSystem, type OpenFile } from './file-system.js';
 
 /** Called with the error that ended the queue before, if there was one. */
 type WhenDone = (error?: unknown) => void;
@@ -19,18 +20,30 @@ interface Step {
   readonly isCertain?: boolean;
 }
 
+/** Brings the files of a directory into the cache of the operating system, without blocking. */
+export async function readAhead(directory: string): Promise<void> {
+  const buffer = Buffer.allocUnsafeSlow(2 ** 20);
+  try {
+    for (const entry of await promises.readdir(directory, { withFileTypes: true })) {
+      if (!entry.isFile()) continue;
+      const file = await promises.open(join(directory, entry.name));
+      try {
+        while ((await file.read({ buffer })).bytesRead > 0);
+      } finally {
+        await file.close();
+      }
+    }
+  } catch {
+    // The storage reports the error if it needs that file.
+  }
+}
+
 export class QueuedFileSystem implements FileSystem {
-  readonly #setTimer: (ms: number, callback: () => void) => Disposable;
   #queue: Step[] = [];
   /** Whether the pool is at work. */
   #isBusy = false;
   #failure: unknown;
   #endStall: (() => void) | undefined;
-
-  /** `setTimer` is for a disk that is told to stall. */
-  constructor(setTimer: (ms: number, callback: () => void) => Disposable) {
-    this.#setTimer = setTimer;
-  }
 
   open(path: string, mode: 'existing' | 'create'): OpenFile {
     return new QueuedFile(this, path, mode);
@@ -54,8 +67,9 @@ export class QueuedFileSystem implements FileSystem {
     this.run(() => nodeFileSystem.exists(path) && nodeFileSystem.remove(path));
   }
 
+  /** The directory exists at once. Only its syncs wait in the queue. */
   makeDirectory(path: string): void {
-    this.run(() => nodeFileSystem.makeDirectory(path));
+    makeDirectory(this, path);
   }
 
   syncDirectory(path: string): void {
@@ -70,17 +84,17 @@ export class QueuedFileSystem implements FileSystem {
   }
 
   /** Does nothing for this time, like a disk that stalls. */
-  readonly stall = (ms: number): void => {
+  stall(ms: number, setTimer: (ms: number, callback: () => void) => Disposable): void {
     this.runInPool((done) => {
       const end = (): void => {
         timer[Symbol.dispose]();
         this.#endStall = undefined;
         done();
       };
-      const timer = this.#setTimer(ms, end);
+      const timer = setTimer(ms, end);
       this.#endStall = end;
     });
-  };
+  }
 
   /** Whether a call would be carried out at once. */
   get isIdle(): boolean {
@@ -93,8 +107,8 @@ export class QueuedFileSystem implements FileSystem {
   }
 
   /** Forgets what is not done yet, as a crash would. */
-  drop(): void {
-    this.#failure ??= new Error('the node that used this disk was killed');
+  drop(reason: Error = new Error('the node that used this disk was killed')): void {
+    this.#failure ??= reason;
     this.#queue = this.#queue.filter(({ isCertain }) => isCertain);
     this.#endStall?.();
   }
@@ -107,6 +121,14 @@ export class QueuedFileSystem implements FileSystem {
   /** Resolves when everything before this call is done or given up. */
   settled(): Promise<void> {
     return new Promise((resolve) => this.finally(resolve));
+  }
+
+  /** As `settled`, but rejects with the error that ended the queue. The queue then works again. */
+  async flush(): Promise<void> {
+    await this.settled();
+    const failure = this.#failure;
+    this.#failure = undefined;
+    if (failure !== undefined) throw failure;
   }
 
   run(action: () => void): void {

@@ -8,7 +8,7 @@
  * only another restore may use them: if some nodes had no state, they could elect one of
  * themselves.
  *
- * The functions here are generators. Each step takes a few ms; others may work in between.
+ * The functions here are generators for `cluster/in-turns.ts`.
  */
 import { join } from 'node:path';
 import { RaftError } from '../errors.js';
@@ -63,6 +63,7 @@ function* found(
     for (const [nodeId, directory] of Object.entries(directories)) {
       removeFiles(fs, directory);
       say('restoring', nodeId, directory);
+      yield;
       const place = { directory, directoryId: directoryIdOf(clusterId, nodeId) };
       const limits = { logBytesMax: 2 ** 22, ...options, snapshotBytesMax: backup.byteLength };
       storages.push(openFileStorage({ ...place, ...limits }));
@@ -72,19 +73,23 @@ function* found(
     for (const [nodeId, directory] of Object.entries(directories)) {
       say('founded', nodeId, directory);
     }
+    yield;
     isFounded = true;
   } finally {
     if (!isFounded) {
-      for (const storage of storages) tryTo(() => storage.close());
-      for (const directory of Object.values(directories)) tryTo(() => removeFiles(fs, directory));
+      for (const storage of storages) yield* tryTo(() => storage.close());
+      for (const directory of Object.values(directories)) {
+        yield* tryTo(() => removeFiles(fs, directory));
+      }
     }
   }
 }
 
 /** Cleans up after a failed restore, and ignores further errors. */
-function tryTo(cleanUp: () => void): void {
+function* tryTo(cleanUp: () => void): Generator<void> {
   try {
     cleanUp();
+    yield;
   } catch {
     // The identity says that the rest belongs to no cluster.
   }

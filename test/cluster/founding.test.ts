@@ -24,7 +24,7 @@ const survivals: readonly Survival[] = ['none', 'all', 'some'];
 
 function openAll(disk: FileSystem): NodeDirectories {
   const found = new NodeDirectories({ directories, newClusterId: 'abc', storage: onDisk(disk) });
-  found.admitAll();
+  for (const _ of found.admitAll(disk));
   return found;
 }
 
@@ -44,7 +44,7 @@ function* cutsDuring(disk: SimulatedDisk, action: () => void): Generator<Simulat
 }
 
 function refusalsIn(disk: SimulatedDisk): (string | undefined)[] {
-  using found = openAll(disk);
+  const found = openAll(disk);
   return Object.keys(directories).map((node) => found.of(node)?.refusal?.code);
 }
 
@@ -52,7 +52,7 @@ test('power lost at any write of a founding: the next start finishes it', (t) =>
   let cuts = 0;
   const disk = new SimulatedDisk();
 
-  for (const left of cutsDuring(disk, () => openAll(disk)[Symbol.dispose]())) {
+  for (const left of cutsDuring(disk, () => openAll(disk))) {
     t.deepEqual(refusalsIn(left), [undefined, undefined, undefined]);
     cuts += 1;
   }
@@ -76,11 +76,11 @@ test('a start that fails has a code and leaves no file open, whatever the disk r
   for (let seed = 0; seed < times(120, 400); seed += 1) {
     const disk = new CountingDisk();
     const faulty = new FaultyFileSystem(disk, () => {});
-    if (seed % 2 === 1) openAll(disk)[Symbol.dispose]();
+    if (seed % 2 === 1) openAll(disk);
     faulty.faults = { seed, errorChance: 0.03 };
     let code = 'opened';
     try {
-      openAll(faulty)[Symbol.dispose]();
+      openAll(faulty);
     } catch (error) {
       code = String((error as { code: string }).code);
     }
@@ -93,7 +93,7 @@ test('a start that fails has a code and leaves no file open, whatever the disk r
 
 test('the directory of another cluster is refused for its node alone', (t) => {
   const disk = new SimulatedDisk();
-  openAll(disk)[Symbol.dispose]();
+  openAll(disk);
   const identity = readIdentity(disk, '/d/n2') as Identity;
 
   writeIdentity(disk, '/d/n2', { ...identity, clusterId: 'xyz', nodes: ['n1', 'n2'] });
@@ -121,7 +121,7 @@ function restoreAll(disk: FileSystem, fill: number): void {
 
 /** What the nodes begin with: the byte that their snapshots are full of, 0 without a snapshot. */
 function beginningOf(disk: SimulatedDisk): string {
-  using found = openAll(disk);
+  const found = openAll(disk);
   const beginnings = Object.keys(directories).map((node) => {
     const { directory = '', directoryId = 0, refusal } = found.of(node) ?? {};
     if (refusal !== undefined) return refusal.code;
@@ -175,7 +175,7 @@ test('a restore that fails has a code and leaves no file open, whatever the disk
 /** A cluster that ran: n1 and n3 have all that is committed, n2 is to be rebuilt. */
 function ranCluster(): SimulatedDisk {
   const disk = new SimulatedDisk();
-  using found = openAll(disk);
+  const found = openAll(disk);
   for (const node of ['n1', 'n2', 'n3'] as const) {
     const { directory, directoryId } = found.of(node) ?? { directory: '', directoryId: 0 };
     const storage = openFileStorage({ ...onDisk(disk), directory, directoryId });
@@ -218,7 +218,7 @@ function removeAll(disk: SimulatedDisk, directory: string): void {
 
 /** What a cluster that starts says of n2: `whole`, or why it does not serve. */
 function stateOfSecond(disk: SimulatedDisk): string {
-  using found = openAll(disk);
+  const found = openAll(disk);
   const { directory = '', directoryId = 0, refusal } = found.of('n2') ?? {};
   if (refusal !== undefined) return refusal.code;
   try {

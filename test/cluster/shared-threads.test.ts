@@ -1,5 +1,8 @@
 // This tests threads that several nodes share.
-import test from 'ava';
+
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import test, { type ExecutionContext } from 'ava';
 import { type Cluster, createCluster } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
 
@@ -81,6 +84,48 @@ test.serial('a disk that stalls keeps neither the caller nor the other nodes', a
 
   for (let value = 2; value < 50; value += 1) await cluster.set('k', value);
   t.is(await cluster.get('k'), 49);
+});
+
+/** Replaces functions of `node:fs` in this thread, until the test ends. */
+function replaceInFs(t: ExecutionContext, functions: object): void {
+  const originals = Object.keys(functions).map((name) => [name, Reflect.get(fs, name)]);
+  const install = (chosen: object): void => {
+    Object.assign(fs, chosen);
+    syncBuiltinESMExports();
+  };
+  install(functions);
+  t.teardown(() => install(Object.fromEntries(originals)));
+}
+
+test.serial('the caller waits for no sync, from the founding to a restore', async (t) => {
+  const folder = directoryOf(t);
+  const backup = `${folder}/backup`;
+  const wait = (): void => t.fail(new Error('it waited').stack);
+  replaceInFs(t, { fsyncSync: wait, fdatasyncSync: wait });
+  const first = { dataDir: `${folder}/first` };
+  const restored = { dataDir: `${folder}/second`, restoreFrom: backup };
+
+  for (const [at, options] of [first, first, restored].entries()) {
+    await using cluster = await createCluster({ ...options, threads: 0 });
+    t.is(await cluster.increment('starts'), at + 1);
+    await cluster.exportSnapshot(backup);
+  }
+});
+
+test.serial('a sync that fails in the pool ends a founding, an export and a restore', async (t) => {
+  const folder = directoryOf(t);
+  const restoreFrom = `${folder}/backup`;
+  await using cluster = await createCluster({ threads: 0 });
+  await cluster.exportSnapshot(restoreFrom);
+  const fdatasync = (_: number, done: (error: Error) => void): unknown =>
+    setImmediate(done, new Error('EIO'));
+  replaceInFs(t, { fdatasync });
+  const failed = { code: 'RAFT_STORAGE_FAILED', message: /EIO/ };
+
+  await t.throwsAsync(cluster.exportSnapshot(`${folder}/other`), failed);
+  t.deepEqual(fs.readdirSync(folder), ['backup']);
+  await t.throwsAsync(createCluster({ dataDir: `${folder}/new` }), failed);
+  await t.throwsAsync(createCluster({ dataDir: `${folder}/restored`, restoreFrom }), failed);
 });
 
 test.serial('a shared thread that never comes back can be crashed and closed', async (t) => {

@@ -1,7 +1,6 @@
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import test, { type ExecutionContext } from 'ava';
-import { systemClock } from '../../src/clock.js';
 import { Prng } from '../../src/prng.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import { QueuedFileSystem } from '../../src/storage/queued-file-system.js';
@@ -17,7 +16,7 @@ function openQueued(t: ExecutionContext): {
   readonly storage: Storage;
 } {
   const directory = directoryOf(t);
-  const queue = new QueuedFileSystem(systemClock.setTimer);
+  const queue = new QueuedFileSystem();
   const whenDone = queue.whenDone.bind(queue);
   const storage = openFileStorage({ ...sizes, directory, fileSystem: queue, whenDone });
   return { directory, queue, storage };
@@ -87,7 +86,7 @@ test.serial('no call waits for the disk, and many syncs under way become one', a
 
 test('an error in the queue is told also to a caller who asks afterwards', async (t) => {
   const directory = directoryOf(t);
-  const queue = new QueuedFileSystem(systemClock.setTimer);
+  const queue = new QueuedFileSystem();
   queue.syncDirectory(directory);
   queue.rename(`${directory}/missing`, `${directory}/other`);
   await queue.settled();
@@ -96,7 +95,7 @@ test('an error in the queue is told also to a caller who asks afterwards', async
 });
 
 test('a sync that cannot begin leaves the queue free', (t) => {
-  const queue = new QueuedFileSystem(systemClock.setTimer);
+  const queue = new QueuedFileSystem();
 
   t.throws(() => queue.syncDirectory(`${directoryOf(t)}/missing`), { code: 'ENOENT' });
 

@@ -1,0 +1,23 @@
+/** Long work on the disk that leaves the thread of the caller free. */
+import type { FileSystem } from '../storage/file-system.js';
+import { QueuedFileSystem } from '../storage/queued-file-system.js';
+
+/**
+ * Runs a generator that uses the disk. At each `yield`, the thread does other work until the disk
+ * has caught up. If the disk has failed, the `yield` throws its error.
+ */
+export async function inTurns(work: (fs: FileSystem) => Generator<unknown>): Promise<void> {
+  const queue = new QueuedFileSystem();
+  const steps = work(queue);
+  try {
+    for (let step = steps.next(); !step.done; ) {
+      await new Promise((resolve) => setImmediate(resolve));
+      step = await queue.flush().then(
+        () => steps.next(),
+        (error: unknown) => steps.throw(error),
+      );
+    }
+  } finally {
+    await queue.settled();
+  }
+}
