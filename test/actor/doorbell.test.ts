@@ -1,0 +1,46 @@
+// Only real threads can ring between any two instructions of a loop.
+import { Worker } from 'node:worker_threads';
+import test from 'ava';
+import { allocateLink } from '../../src/actor/link.js';
+import { Loop } from '../../src/actor/loop.js';
+import { Mailbox } from '../../src/actor/mailbox.js';
+import { livingSpace, received } from './fixtures/one-thread.js';
+
+const senders = [3, 4];
+const rounds = 10_000;
+
+// A round ends when all its frames are read. So no later ring hides a lost one: the test hangs.
+for (const canBlock of [false, true]) {
+  test.serial(
+    `actors of one loop miss no ring of two threads (canBlock: ${canBlock})`,
+    async (t) => {
+      const space = livingSpace();
+      const loop = new Loop(space, 0, { canBlock });
+      const mailboxes = [0, 1, 2].map((id) => new Mailbox(space, id));
+      const roundsDone = new Int32Array(new SharedArrayBuffer(4));
+      for (const sender of senders) {
+        const links = mailboxes.map(({ owner }) => allocateLink(sender, owner));
+        for (const [id, link] of links.entries()) mailboxes[id]?.attach(link);
+        const workerData = { buffers: space.buffers, links, roundsDone, step: sender };
+        const worker = new Worker(new URL('fixtures/ringing.js', import.meta.url), { workerData });
+        t.teardown(() => void worker.terminate());
+      }
+      let frames = 0;
+
+      await new Promise<void>((resolve, fail) => {
+        for (const mailbox of mailboxes) {
+          const turn = (): boolean => {
+            frames += received(mailbox).length;
+            if (frames === rounds * senders.length) resolve();
+            else Atomics.store(roundsDone, 0, Math.floor(frames / senders.length));
+            Atomics.notify(roundsDone, 0);
+            return false;
+          };
+          t.teardown(loop.enter({ mailbox, turn, fail })[Symbol.dispose]);
+        }
+      });
+
+      t.is(frames, rounds * senders.length);
+    },
+  );
+}
