@@ -145,7 +145,9 @@ export class RaftError extends Error {
   }
 
   /** `import` and `require` load two copies of balsa. Each recognizes the errors of the other. */
-  static override [Symbol.hasInstance](error: unknown): error is RaftError {
+  static override [Symbol.hasInstance](error: unknown): boolean {
+    // biome-ignore lint/complexity/noThisInStatic: subclasses inherit this method.
+    if (this !== RaftError) return super[Symbol.hasInstance](error);
     return isRaftError(error) && 'settle' in error;
   }
 

@@ -136,3 +136,10 @@ test('an error of another copy of balsa is a RaftError, too', async (t) => {
   t.true(new copy.RaftError('RAFT_TIMEOUT', 'late') instanceof RaftError);
   t.false(Object.assign(new Error('late'), { code: 'RAFT_TIMEOUT' }) instanceof RaftError);
 });
+
+test('a subclass of RaftError recognises only its own errors', (t) => {
+  class OwnError extends RaftError {}
+
+  t.true(new OwnError('RAFT_TIMEOUT', 'late') instanceof OwnError);
+  t.false(new RaftError('RAFT_TIMEOUT', 'late') instanceof OwnError);
+});
