@@ -13,6 +13,7 @@
  * still under way fail because the lease is gone.
  */
 import type { CheckedCall } from '../client/verb-options.js';
+import { sleep } from '../clock.js';
 import { isRaftError, RaftError, type Settled } from '../errors.js';
 import type { Connection } from './connection.js';
 import { etcdText, isAbout } from './failure.js';
@@ -53,6 +54,8 @@ export class Marks {
   readonly #connection: Connection;
   readonly #space: KeySpace;
   #session: Session | undefined;
+  /** Resolves when the first request for a lease has ended, even if it failed. */
+  #opening: Promise<void> | undefined;
 
   constructor(connection: Connection, space: KeySpace) {
     this.#connection = connection;
@@ -109,8 +112,26 @@ export class Marks {
     return { key, session, revision: 0 };
   }
 
-  /** Each write requests a lease with its own signal and time limit. Unused leases expire. */
+  /**
+   * The first write requests the lease. It may fail or hang because of its own options. So the
+   * others wait for at most half of their time, and then request one too. Unused leases expire.
+   */
   async #open(call: CheckedCall): Promise<Session> {
+    const until = this.#opening;
+    if (until === undefined) {
+      const granting = this.#grant(call);
+      this.#opening = Promise.allSettled([granting]).then(() => {
+        this.#opening = undefined;
+      });
+      return await granting;
+    }
+    const { signal, timeoutMs } = call;
+    const rest = this.#connection.restOf(call);
+    await sleep(this.#connection.clock, timeoutMs / 2, signal ? { signal, until } : { until });
+    return this.#session ?? (await this.#grant(rest()));
+  }
+
+  async #grant(call: CheckedCall): Promise<Session> {
     const grant = await grantLease(this.#connection, { ...call, ttlMs: sessionTtlMs });
     if (this.#session) return this.#session;
     const lease = new EtcdLease(this.#connection, grant);

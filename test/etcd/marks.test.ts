@@ -10,7 +10,8 @@ import { EtcdStore } from '../../src/etcd/store.js';
 type Answer = (marked: MarkedRequest) => object;
 
 /** A store whose etcd grants leases, and gives these answers to all other calls. */
-function storeWith(...answers: Answer[]): EtcdStore {
+function storeWith(...answers: Answer[]): EtcdStore & { readonly methods: string[] } {
+  const methods: string[] = [];
   const connection = {
     clock: systemClock,
     restOf: (call: object) => () => call,
@@ -21,13 +22,15 @@ function storeWith(...answers: Answer[]): EtcdStore {
       marked: MarkedRequest,
     ) => {
       call.signal?.throwIfAborted();
+      methods.push(method);
       return method === 'leaseGrant' ? { id: '1', ttl: 86_400 } : answers.shift()?.(marked);
     },
   };
-  return new EtcdStore(
+  const store = new EtcdStore(
     connection as unknown as Connection,
     resolveEtcdOptions({ exactlyOnce: true }),
   );
+  return Object.assign(store, { methods });
 }
 
 const markIsSet: Answer = () => {
@@ -73,4 +76,13 @@ test('the signal of the first write does not abort the second one', async (t) =>
   const ends = await Promise.allSettled([store.set('a', 1, { signal }), store.set('b', 1)]);
 
   t.like(ends, [{ status: 'rejected' }, { status: 'fulfilled' }]);
+});
+
+test('concurrent first writes ask for one lease', async (t) => {
+  const done: Answer = () => ({ succeeded: true, responses: [] });
+  const store = storeWith(done, done, done);
+
+  await Promise.all(['a', 'b', 'c'].map((key) => store.set(key, 1)));
+
+  t.deepEqual(store.methods, ['leaseGrant', 'txn', 'txn', 'txn']);
 });
