@@ -230,7 +230,7 @@ export const clients: readonly Exhibit[] = [
   {
     id: 'answer-of-another-term',
     pitfall: 35,
-    title: 'whoever waits at an index gets the outcome of the entry that replaced his',
+    title: 'a client gets the result of the entry that replaced its own',
     seen: 'openraft 43dd8b6f; braft #91',
     edits: [
       {

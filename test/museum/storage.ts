@@ -13,7 +13,7 @@ export const storage: readonly Exhibit[] = [
   {
     id: 'conflict-kept',
     pitfall: 22,
-    title: 'entries in conflict stay behind those that replace them',
+    title: 'the log keeps its old tail after conflicting entries are replaced',
     seen: 'hashicorp/raft #697, for the tail of the log',
     scenario: replacedBeforeRestart,
     edits: [
