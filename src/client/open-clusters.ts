@@ -150,6 +150,8 @@ class OpenClusters {
 
   /** The client of the cluster, once it is certain that no other cluster fits. */
   #find(name: string | undefined): Client | undefined {
+    // A thread that was blocked has not yet heard that a cluster is closed.
+    this.forget();
     this.join();
     const fitting = [...this.#known.values()].filter(
       (one) => name === undefined || one.name === name,

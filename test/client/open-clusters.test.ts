@@ -25,6 +25,18 @@ test.serial('threads of a pool, and threads within threads, find the cluster', a
   t.deepEqual(await cluster.getMany(['a', 'd', 'from within']), [1, 1, 1]);
 });
 
+test.serial('a thread of a pool outlives a cluster, and finds the next one', async (t) => {
+  // Between two tasks the thread is blocked, so no message tells it that its cluster is closed.
+  const pool = new Piscina({ filename: fileURLToPath(fixture), minThreads: 1, maxThreads: 1 });
+  t.teardown(() => pool.destroy());
+
+  for (const key of ['first', 'second']) {
+    await using cluster = await createCluster(quick);
+    await pool.run(key);
+    t.is(await cluster.get(key), 1);
+  }
+});
+
 test.serial('a thread has one client, and each caller a handle to it', async (t) => {
   await using cluster = await createCluster(quick);
   const [first, second] = await Promise.all([connect(), connect()]);
