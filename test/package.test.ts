@@ -3,7 +3,7 @@
  * install something.
  */
 import { execFile } from 'node:child_process';
-import { readdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { cp, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -94,6 +94,16 @@ test('an uncaught error shows one short line of the package', async (t) => {
   const lines = error?.stderr.split('\n') ?? [];
   t.true(lines.includes('RaftError: size is 99; expected a whole number from 1 to 9'));
   t.true(Math.max(...lines.map(({ length }) => length)) < 200);
+});
+
+test('a cluster starts if a tool has copied the thread of a node without its script', async (t) => {
+  const cwd = directoryOf(t);
+  await cp(join(root, 'package.json'), join(cwd, 'package.json'));
+  const filter = (path: string): boolean => !path.includes('replica-script');
+  await cp(join(root, 'lib'), join(cwd, 'lib'), { recursive: true, filter });
+  await writeFile(join(cwd, 'app.js'), files['app.js']);
+
+  t.is((await run('node', ['app.js'], { cwd })).stdout, 'served served\n');
 });
 
 const showing = `{

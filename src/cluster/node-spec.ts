@@ -8,7 +8,7 @@ import { builtFile } from '../built-file.js';
 import { calendarMs } from '../clock.js';
 import { packError } from '../errors.js';
 import type { NodeRecord } from '../replica/node.js';
-import { loadNode } from '../replica/node-script.js';
+import { loadNode, scriptPath } from '../replica/node-script.js';
 import type { NodeStorage } from '../replica/node-storage.js';
 import type { NodeDirectories } from './node-directories.js';
 import type { ResolvedOptions } from './options.js';
@@ -20,11 +20,12 @@ const threadFile = 'workers/replica-start.cjs';
 /** `balsa/worker` as text. Only the build of the package defines it. */
 declare const NODE_THREAD: string | undefined;
 
-/** A program that was bundled with balsa contains the text of the thread, but not its file. */
+/** A program that was bundled with balsa contains the text of the thread, but not its files. */
 export function threadOf({ worker }: ResolvedOptions): URL {
   if (worker !== undefined) return new URL(worker);
   const file = builtFile(threadFile);
-  if (typeof NODE_THREAD !== 'string' || existsSync(file)) return file;
+  if (typeof NODE_THREAD !== 'string' || (existsSync(file) && existsSync(scriptPath())))
+    return file;
   return new URL(`data:text/javascript,${encodeURIComponent(NODE_THREAD)}`);
 }
 

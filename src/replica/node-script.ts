@@ -64,7 +64,7 @@ function readBytecode(filename: string, source: Buffer): Buffer | undefined {
   }
 }
 
-function scriptPath(): string {
+export function scriptPath(): string {
   return fileURLToPath(builtFile('workers/replica-script.js'));
 }
 
