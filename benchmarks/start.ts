@@ -41,13 +41,16 @@ export const start: Benchmark = benchmark({
   examples: { 'in a fresh process': '' },
   tiny: '--rounds 1',
   run: async ({ rounds }, { signal, tell }) => {
-    const starts = [];
-    for (const [at, { what, targetMs, program }] of cases.entries()) {
-      tell(at / cases.length, what);
-      const timesMs: number[] = [];
-      while (timesMs.length < rounds) timesMs.push(await measure(program, signal));
-      starts.push({ what, timesMs, spread: spreadOf(timesMs), targetMs });
+    const runs = cases.map((one) => ({ ...one, timesMs: [] as number[] }));
+    // The cases take turns, so a slow phase of the machine affects all of them.
+    for (let round = 0; round < rounds; round += 1) {
+      tell(round / rounds, `round ${round + 1}`);
+      for (const { program, timesMs } of runs) timesMs.push(await measure(program, signal));
     }
+    const starts = runs.map(({ program: _, ...one }) => ({
+      ...one,
+      spread: spreadOf(one.timesMs),
+    }));
     return { starts, hasBytecode: openScript().cachedDataRejected === false };
   },
   rows: ({ starts }) => starts,
