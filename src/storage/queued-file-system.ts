@@ -201,7 +201,11 @@ class QueuedFile implements OpenFile {
   }
 
   sync(): void {
-    this.#disk.runInPool((done) => this.#file?.syncLater?.(done));
+    this.#disk.runInPool((done) => {
+      // An error may have removed the `open` from the queue, which works again after `flush`.
+      if (this.#file === undefined) throw new Error(`${this.path} is not open`);
+      this.#file.syncLater?.(done);
+    });
   }
 
   [Symbol.dispose](): void {

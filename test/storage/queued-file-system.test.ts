@@ -101,3 +101,16 @@ test('a sync that cannot begin leaves the queue free', (t) => {
 
   t.true(queue.isIdle);
 });
+
+test('the sync of a file that an error kept from opening fails, and does not hang', async (t) => {
+  const directory = directoryOf(t);
+  const queue = new QueuedFileSystem();
+  queue.syncDirectory(directory);
+  queue.rename(`${directory}/missing`, `${directory}/other`);
+  using file = queue.open(`${directory}/file`, 'create');
+  await t.throwsAsync(queue.flush(), { code: 'ENOENT' });
+
+  t.throws(() => file.sync(), { message: /not open/ });
+
+  t.true(queue.isIdle);
+});
