@@ -246,7 +246,9 @@ class Node implements Behavior {
     exportSnapshot: (options: SnapshotOrderOptions) => this.#export(options),
     cancelExport: (partPath: string) => {
       const reason = new RaftError('RAFT_TIMEOUT', 'nobody waits any longer for this snapshot');
-      this.#cancelExport(partPath, reason);
+      // Without a part, the export has not begun, or has replaced the older file and must finish.
+      if (nodeFileSystem.exists(partPath)) this.#cancelExport(partPath, reason);
+      else this.#booted.replica.cancelOrder(partPath, reason);
     },
     transferLeadership: (to: string) => {
       const result = this.#booted.raft.transferLeadership(to);

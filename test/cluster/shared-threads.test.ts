@@ -128,6 +128,28 @@ test.serial('a sync that fails in the pool ends a founding, an export and a rest
   await t.throwsAsync(createCluster({ dataDir: `${folder}/restored`, restoreFrom }), failed);
 });
 
+for (const [sync, when, status, files] of [
+  ['fdatasync', 'before', 'rejected', []],
+  ['fsync', 'after', 'fulfilled', ['backup']],
+] as const) {
+  test.serial(`an export that is aborted ${when} its file has its name is ${status}`, async (t) => {
+    const folder = directoryOf(t);
+    await using cluster = await createCluster({ size: 1, threads: 0 });
+    const aborter = new AbortController();
+    const abort = (_: number, done: () => void): void => {
+      aborter.abort();
+      // The node answers this call after it has heard of the abort.
+      void cluster.inspect('n1').then(() => done());
+    };
+    replaceInFs(t, { [sync]: abort });
+
+    const exporting = cluster.exportSnapshot(`${folder}/backup`, { signal: aborter.signal });
+
+    t.like(await Promise.allSettled([exporting]), [{ status }]);
+    t.deepEqual(fs.readdirSync(folder), [...files]);
+  });
+}
+
 test.serial('a shared thread that never comes back can be crashed and closed', async (t) => {
   const machine = `export const createStateMachine = () => ({
     apply() {},
