@@ -2,6 +2,7 @@
  * The power fails while directories are founded or rebuilt: at every write, in three ways.
  * Afterwards the node knows everything that it must know, or it does not start.
  */
+import { readdirSync } from 'node:fs';
 import test from 'ava';
 import { NodeDirectories } from '../../src/cluster/node-directories.js';
 import type { RaftError } from '../../src/errors.js';
@@ -15,6 +16,7 @@ import { openFileStorage } from '../../src/storage/index.js';
 import { rebuildFrom } from '../../src/storage/rebuild.js';
 import { restoreDirectories } from '../../src/storage/restore.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
+import { directoryOf } from '../directory.js';
 import { times } from '../soak.js';
 import { onDisk } from '../storage/fixtures/simulated-disks.js';
 import { makeEntry } from '../storage/model.js';
@@ -231,3 +233,13 @@ function stateOfSecond(disk: SimulatedDisk): string {
     return (error as { code: string }).code;
   }
 }
+
+test('a close during a retry leaves the directory unlocked', async (t) => {
+  const n1 = directoryOf(t);
+  const found = new NodeDirectories({ directories: { n1 }, newClusterId: 'abc' });
+  await found.open();
+
+  await Promise.all([found.retry('n1'), found.close()]);
+
+  t.notRegex(readdirSync(n1).join(), /holder/);
+});

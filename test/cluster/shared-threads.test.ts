@@ -150,6 +150,31 @@ for (const [sync, when, status, files] of [
   });
 }
 
+test.serial('a node that is killed while it reads ahead never opens its storage', async (t) => {
+  await using cluster = await createCluster({ size: 1, threads: 0, dataDir: directoryOf(t) });
+  const { readdir } = fs.promises;
+  t.teardown(() => Object.assign(fs.promises, { readdir }));
+  const reading = new Promise<(entries: []) => void>((resolve) => {
+    Object.assign(fs.promises, { readdir: () => new Promise(resolve) });
+  });
+  const starting = t.throwsAsync(cluster.restart('n1'));
+  const endReading = await reading;
+  await cluster.crash('n1', { restart: false });
+  await starting;
+  const { openSync } = fs;
+  const opened: unknown[] = [];
+  const open: typeof openSync = (path, ...rest) => {
+    opened.push(path);
+    return openSync(path, ...rest);
+  };
+  replaceInFs(t, { openSync: open });
+
+  endReading([]);
+  await new Promise((resolve) => setImmediate(resolve));
+
+  t.deepEqual(opened, []);
+});
+
 test.serial('a shared thread that never comes back can be crashed and closed', async (t) => {
   const machine = `export const createStateMachine = () => ({
     apply() {},

@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import test, { type ExecutionContext } from 'ava';
 import { Prng } from '../../src/prng.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
-import { QueuedFileSystem } from '../../src/storage/queued-file-system.js';
+import { QueuedFileSystem, readAhead } from '../../src/storage/queued-file-system.js';
 import { saveSnapshot } from '../../src/storage/storage.js';
 import { directoryOf } from '../directory.js';
 import { makeEntry } from './model.js';
@@ -113,4 +113,26 @@ test('the sync of a file that an error kept from opening fails, and does not han
   t.throws(() => file.sync(), { message: /not open/ });
 
   t.true(queue.isIdle);
+});
+
+test.serial('reading ahead closes each file, and skips all that is no file', async (t) => {
+  const directory = directoryOf(t);
+  fs.mkdirSync(`${directory}/a`);
+  for (const name of ['b', 'c']) fs.writeFileSync(`${directory}/${name}`, name);
+  const { open } = fs.promises;
+  t.teardown(() => Object.assign(fs.promises, { open }));
+  const files: fs.promises.FileHandle[] = [];
+  fs.promises.open = async (path) => {
+    const file = await open(path);
+    files.push(file);
+    return file;
+  };
+
+  await readAhead(directory);
+  await readAhead(`${directory}/missing`);
+
+  t.deepEqual(
+    files.map(({ fd }) => fd),
+    [-1, -1],
+  );
 });
