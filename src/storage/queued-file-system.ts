@@ -5,7 +5,7 @@
  * in a queue. So a crash leaves the same files as if each call had waited. After an error, the
  * calls in the queue are not carried out, and later calls throw.
  */
-import { closeSync, fsync, openSync, promises } from 'node:fs';
+import { closeSync, fsync, openSync, promises, read } from 'node:fs';
 import { join } from 'node:path';
 import { type FileSystem, makeDirectory, nodeFileSystem, type OpenFile } from './file-system.js';
 
@@ -23,14 +23,17 @@ interface Step {
 /** Brings the files of a directory into the cache of the operating system, without blocking. */
 export async function readAhead(directory: string): Promise<void> {
   const buffer = Buffer.allocUnsafeSlow(2 ** 20);
+  const hasRead = (file: number): Promise<boolean> =>
+    new Promise((resolve) => read(file, buffer, (error, count) => resolve(!error && count > 0)));
   try {
     for (const entry of await promises.readdir(directory, { withFileTypes: true })) {
       if (!entry.isFile()) continue;
-      const file = await promises.open(join(directory, entry.name));
+      // If a worker ends while the pool opens or closes a file, that file stays open.
+      const file = openSync(join(directory, entry.name), 'r');
       try {
-        while ((await file.read({ buffer })).bytesRead > 0);
+        while (await hasRead(file));
       } finally {
-        await file.close();
+        closeSync(file);
       }
     }
   } catch {

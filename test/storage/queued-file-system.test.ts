@@ -1,5 +1,7 @@
+import { once } from 'node:events';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
+import { Worker } from 'node:worker_threads';
 import test, { type ExecutionContext } from 'ava';
 import { Prng } from '../../src/prng.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
@@ -115,24 +117,44 @@ test('the sync of a file that an error kept from opening fails, and does not han
   t.true(queue.isIdle);
 });
 
-test.serial('reading ahead closes each file, and skips all that is no file', async (t) => {
+test.serial('reading ahead reads and closes each file, and skips directories', async (t) => {
   const directory = directoryOf(t);
   fs.mkdirSync(`${directory}/a`);
-  for (const name of ['b', 'c']) fs.writeFileSync(`${directory}/${name}`, name);
-  const { open } = fs.promises;
-  t.teardown(() => Object.assign(fs.promises, { open }));
-  const files: fs.promises.FileHandle[] = [];
-  fs.promises.open = async (path) => {
-    const file = await open(path);
-    files.push(file);
-    return file;
+  for (const name of ['b', 'c']) fs.writeFileSync(`${directory}/${name}`, Buffer.alloc(2 ** 21));
+  const { closeSync } = fs;
+  const install = (close: typeof closeSync): void => {
+    fs.closeSync = close;
+    syncBuiltinESMExports();
   };
+  t.teardown(() => install(closeSync));
+  const unread: number[] = [];
+  install((file) => {
+    unread.push(fs.readSync(file, Buffer.alloc(1)));
+    closeSync(file);
+  });
 
   await readAhead(directory);
   await readAhead(`${directory}/missing`);
 
-  t.deepEqual(
-    files.map(({ fd }) => fd),
-    [-1, -1],
-  );
+  t.deepEqual(unread, [0, 0]);
+});
+
+const onLinux = process.platform === 'linux' ? test.serial : test.serial.skip;
+
+onLinux('a thread that ends while it reads ahead leaves no file open', async (t) => {
+  const directory = fs.realpathSync(directoryOf(t));
+  fs.writeFileSync(`${directory}/file`, 'x');
+  const url = import.meta.resolve('../../src/storage/queued-file-system.js');
+  const source = `import(${JSON.stringify(url)}).then(({ readAhead }) => {
+    const fs = require('node:fs');
+    fs.promises.readdir = fs.readdirSync;
+    readAhead(${JSON.stringify(directory)});
+    queueMicrotask(() => process.exit());
+  })`;
+
+  await once(new Worker(source, { eval: true }), 'exit');
+
+  const links = fs.readdirSync('/proc/self/fd').map((name) => `/proc/self/fd/${name}`);
+  const open = links.filter(fs.existsSync).map((link) => fs.readlinkSync(link));
+  t.false(open.includes(`${directory}/file`));
 });
