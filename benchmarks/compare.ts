@@ -23,6 +23,8 @@ interface Peer {
   close(): unknown;
 }
 
+const etcdCallsMax = 1_000;
+
 const options = {
   calls: setting('calls at once', whole({ min: 10, max: 100_000, default: 10_000 })),
 };
@@ -33,7 +35,8 @@ export const compare: Benchmark = benchmark({
   method:
     'Writes and reads values of 100 bytes from one thread: one call after the other, and many ' +
     'at once. Shows the medians. Uses better-sqlite3 (or node:sqlite), lmdb, ioredis and etcd3 ' +
-    'if they are installed in the working directory, and the programs redis-server and etcd.',
+    'if they are installed in the working directory, and the programs redis-server and etcd. ' +
+    `etcd gets ${etcdCallsMax} calls at a time, because it refuses writes if too many wait.`,
   options,
   examples: { '10,000 calls': '' },
   tiny: '--calls 10',
@@ -114,16 +117,26 @@ const peers: Readonly<Record<string, Open>> = {
   'etcd, 3 members': async (directory, signal) => {
     const client = load('etcd3');
     if (client === undefined || (await etcdVersion()) === undefined) return undefined;
-    // With the default of one second, thousands of calls at once can cost etcd its leader.
-    const flags = ['--election-timeout', '8000'];
-    const members = await EtcdMembers.start({ size: 3, directory, signal, flags });
+    const members = await EtcdMembers.start({ size: 3, directory, signal });
     const { port } = await members.leader(signal);
     const etcd = new client.Etcd3({ hosts: `127.0.0.1:${port}` });
     const close = (): unknown => etcd.close() ?? members[Symbol.asyncDispose]();
-    const set = (key: string, value: Buffer): unknown => etcd.put(key).value(value);
-    return { set, get: (key) => etcd.get(key).buffer(), close };
+    const limited = atMost(etcdCallsMax);
+    const set = (key: string, value: Buffer): unknown => limited(() => etcd.put(key).value(value));
+    return { set, get: (key) => limited(() => etcd.get(key).buffer()), close };
   },
 };
+
+/** Lets a number of calls run at once. Each further call waits for an earlier one. */
+function atMost(count: number): (call: () => unknown) => unknown {
+  const lanes: Promise<unknown>[] = [];
+  let lane = 0;
+  return (call) => {
+    lane = (lane + 1) % count;
+    lanes[lane] = Promise.resolve(lanes[lane]).then(call);
+    return lanes[lane];
+  };
+}
 
 async function run({ calls }: ValuesOf<typeof options>, { signal, tell }: Context) {
   const stores: { name: string; set?: Times; get?: Times }[] = [];
