@@ -107,7 +107,7 @@ export class Cluster
    *
    * The file gets its name once it is complete and durable, and replaces an older file of that
    * name. Resolves to the last entry that it contains. Rejects with `RAFT_STORAGE_FAILED` if it
-   * cannot be written, which leaves nothing behind, with `RAFT_OVERLOADED` if the state is larger
+   * cannot be written, which leaves no partial file, with `RAFT_OVERLOADED` if the state is larger
    * than `snapshotBytesMax`, with `RAFT_INVALID_OPTION`, and as a read does.
    */
   exportSnapshot(path: string, options: BackupOptions = {}): Promise<ExportedSnapshot> {
