@@ -36,7 +36,7 @@ export const compare: Benchmark = benchmark({
     'Writes and reads values of 100 bytes from one thread: one call after the other, and many ' +
     'at once. Shows the medians. Uses better-sqlite3 (or node:sqlite), lmdb, ioredis and etcd3 ' +
     'if they are installed in the working directory, and the programs redis-server and etcd. ' +
-    `etcd gets ${etcdCallsMax} calls at a time, because it refuses writes if too many wait.`,
+    `etcd gets at most ${etcdCallsMax} calls at once, because it refuses writes if too many wait.`,
   options,
   examples: { '10,000 calls': '' },
   tiny: '--calls 10',
@@ -127,7 +127,7 @@ const peers: Readonly<Record<string, Open>> = {
   },
 };
 
-/** Lets a number of calls run at once. Each further call waits for an earlier one. */
+/** Runs at most `count` calls at once. Each further call waits for an earlier one. */
 function atMost(count: number): (call: () => unknown) => unknown {
   const lanes: Promise<unknown>[] = [];
   let lane = 0;

@@ -67,7 +67,7 @@ export function sleep(
 /** The longest delay that `setTimeout` honours; above it, it fires at once (24.8 days). */
 const timeoutMsMax = 2 ** 31 - 1;
 
-/** The global name is a getter, which takes as long as to read the clock. */
+/** The global `process` is a getter. Calling it takes as long as reading the clock. */
 const { process } = globalThis;
 
 /** The clock of the machine. */

@@ -146,7 +146,8 @@ export class RaftError extends Error {
 
   /** `import` and `require` load two copies of balsa. Each recognizes the errors of the other. */
   static override [Symbol.hasInstance](error: unknown): boolean {
-    // The bundler renames a class that names itself, and Node.js prints that name.
+    // Do not write `RaftError` here. The bundler would rename the class, and Node.js would print
+    // the new name.
     // biome-ignore lint/complexity/noThisInStatic: subclasses inherit this method.
     if (Object.getPrototypeOf(this) !== Error) return super[Symbol.hasInstance](error);
     return isRaftError(error) && 'settle' in error;

@@ -96,7 +96,7 @@ test('an uncaught error shows one short line of the package', async (t) => {
   t.true(Math.max(...lines.map(({ length }) => length)) < 200);
 });
 
-test('a cluster starts if a tool has copied the thread of a node without its script', async (t) => {
+test('a cluster starts if a tool has copied the package without replica-script.js', async (t) => {
   const cwd = directoryOf(t);
   await cp(join(root, 'package.json'), join(cwd, 'package.json'));
   const filter = (path: string): boolean => !path.includes('replica-script');

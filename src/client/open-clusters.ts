@@ -150,7 +150,7 @@ class OpenClusters {
 
   /** The client of the cluster, once it is certain that no other cluster fits. */
   #find(name: string | undefined): Client | undefined {
-    // A thread that was blocked has not yet heard that a cluster is closed.
+    // A cluster may have closed while this thread was blocked.
     this.forget();
     this.join();
     const fitting = [...this.#known.values()].filter(

@@ -19,7 +19,7 @@ export interface BackupOptions {
    * leader stands still.
    */
   readonly timeoutMs?: number;
-  /** Ends the call with the signal's reason, and leaves no file. */
+  /** Ends the call with the signal's reason. A file that already has its name stays. */
   readonly signal?: AbortSignal;
 }
 

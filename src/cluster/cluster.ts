@@ -107,8 +107,8 @@ export class Cluster
    *
    * The file gets its name once it is complete and durable, and replaces an older file of that
    * name. Resolves to the last entry that it contains. Rejects with `RAFT_STORAGE_FAILED` if it
-   * cannot be written, which leaves no partial file, with `RAFT_OVERLOADED` if the state is larger
-   * than `snapshotBytesMax`, with `RAFT_INVALID_OPTION`, and as a read does.
+   * cannot be written. No partial file remains. Rejects with `RAFT_OVERLOADED` if the state is
+   * larger than `snapshotBytesMax`. Can also reject with `RAFT_INVALID_OPTION`, or as a read does.
    */
   exportSnapshot(path: string, options: BackupOptions = {}): Promise<ExportedSnapshot> {
     const waitForLeader = (limit: WaitOptions): Promise<NodeId> => this.waitForLeader(limit);

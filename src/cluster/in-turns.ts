@@ -1,4 +1,4 @@
-/** Long work on the disk that leaves the thread of the caller free. */
+/** Does long disk work in steps. The caller's thread is free between them. */
 import type { FileSystem } from '../storage/file-system.js';
 import { QueuedFileSystem } from '../storage/queued-file-system.js';
 

@@ -25,7 +25,7 @@ export interface NodeDirectoryOptions {
   readonly directories: Readonly<Record<NodeId, string>>;
   /** The name of a cluster that is founded now, drawn at random. */
   readonly newClusterId: string;
-  /** How new logs are made. */
+  /** The options for new logs. */
   readonly storage?: Partial<FileStorageOptions>;
 }
 

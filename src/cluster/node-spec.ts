@@ -20,7 +20,7 @@ const threadFile = 'workers/replica-start.cjs';
 /** `balsa/worker` as text. Only the build of the package defines it. */
 declare const NODE_THREAD: string | undefined;
 
-/** A program that was bundled with balsa contains the text of the thread, but not its files. */
+/** A bundled program may lack the thread's files. Then the thread starts from `NODE_THREAD`. */
 export function threadOf({ worker }: ResolvedOptions): URL {
   if (worker !== undefined) return new URL(worker);
   const file = builtFile(threadFile);

@@ -113,8 +113,9 @@ export class Marks {
   }
 
   /**
-   * The first write requests the lease. It may fail or hang because of its own options. So the
-   * others wait for at most half of their time, and then request one too. Unused leases expire.
+   * The first write requests the lease. That request may fail or hang, because it has the signal
+   * and time limit of that write. So each other write waits for at most half of its own time limit.
+   * If there is still no lease, it requests one. Unused leases expire.
    */
   async #open(call: CheckedCall): Promise<Session> {
     const until = this.#opening;

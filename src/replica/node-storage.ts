@@ -26,7 +26,7 @@ export type NodeStorage =
 
 export interface StorageRecord {
   readonly storage: NodeStorage;
-  /** Whether others use the thread, too. Then it must not wait for a disk. */
+  /** Whether the node shares its thread. A sync must not block a shared thread. */
   readonly isShared?: boolean;
 }
 

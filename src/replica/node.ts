@@ -120,7 +120,7 @@ type Machines = ReadonlyMap<string, Machine>;
  * A node whose storage or state machine cannot be opened lives on to say so, and does nothing else.
  */
 function openNode(context: ActorContext<NodeRecord>, machines: Machines): Behavior {
-  // It was killed while it started, in a thread that goes on. Its next life may have the storage.
+  // A node on a shared thread can be killed while it starts. Its next life may own the storage now.
   if (context.space.incarnation(context.id) !== context.incarnation) return { turn: () => false };
   try {
     return new Node(context, machines);
@@ -148,7 +148,7 @@ class Node implements Behavior {
   readonly #opened: OpenedStorage;
   /** What the disk has done since the last turn. */
   readonly #late: (() => void)[] = [];
-  /** The queues of the exports that are under way in a shared thread, by `partPath`. */
+  /** On a shared thread, each running export has a queue. The key is its `partPath`. */
   readonly #exports = new Map<string, QueuedFileSystem>();
   #isAbandoned = false;
   #watch: TurnWatch | undefined;
@@ -246,7 +246,8 @@ class Node implements Behavior {
     exportSnapshot: (options: SnapshotOrderOptions) => this.#export(options),
     cancelExport: (partPath: string) => {
       const reason = new RaftError('RAFT_TIMEOUT', 'nobody waits any longer for this snapshot');
-      // Without a part, the export has not begun, or has replaced the older file and must finish.
+      // If the partial file is missing, the export has either not begun or already renamed it.
+      // After the rename, the export must finish.
       if (nodeFileSystem.exists(partPath)) this.#cancelExport(partPath, reason);
       else this.#booted.replica.cancelOrder(partPath, reason);
     },
@@ -320,7 +321,7 @@ class Node implements Behavior {
     const endMs = systemClock.nowMs() + savingMsMax;
     try {
       while (this.#booted.replica.prepareClose() && systemClock.nowMs() < endMs) {
-        // Others in this thread work while the disk does.
+        // The thread does other work until the disk has caught up.
         await this.#opened.queue?.settled();
         if (this.#isAbandoned) return;
       }

@@ -97,8 +97,8 @@ export class Replica {
   /** The next tick prepares something for later, or follows a write to storage. */
   #hasChores = true;
   /**
-   * This turn has stored one small entry, so a tick follows. Until then a follower applies nothing,
-   * unless somebody reads: many entries in a row cost less, and delay no acknowledgement.
+   * This turn stored one small entry. A follower then skips applying, unless the turn has a tick,
+   * read or watch. The next tick catches up. This costs less, and delays no acknowledgement.
    */
   #isTrickling = false;
   #leaderId: NodeId | undefined;

@@ -20,7 +20,7 @@ interface Step {
   readonly isCertain?: boolean;
 }
 
-/** Brings the files of a directory into the cache of the operating system, without blocking. */
+/** Brings a directory's files into the cache of the operating system. The pool reads them. */
 export async function readAhead(directory: string): Promise<void> {
   const buffer = Buffer.allocUnsafeSlow(2 ** 20);
   const hasRead = (file: number): Promise<boolean> =>
@@ -28,7 +28,7 @@ export async function readAhead(directory: string): Promise<void> {
   try {
     for (const entry of await promises.readdir(directory, { withFileTypes: true })) {
       if (!entry.isFile()) continue;
-      // If a worker ends while the pool opens or closes a file, that file stays open.
+      // This thread opens and closes the file. The pool would leave it open if this thread ended.
       const file = openSync(join(directory, entry.name), 'r');
       try {
         while (await hasRead(file));
@@ -205,7 +205,7 @@ class QueuedFile implements OpenFile {
 
   sync(): void {
     this.#disk.runInPool((done) => {
-      // An error may have removed the `open` from the queue, which works again after `flush`.
+      // An error may have dropped the queued `open`. After `flush`, a sync can still get here.
       if (this.#file === undefined) throw new Error(`${this.path} is not open`);
       this.#file.syncLater?.(done);
     });

@@ -8,7 +8,7 @@
  * only another restore may use them: if some nodes had no state, they could elect one of
  * themselves.
  *
- * The functions here are generators for `cluster/in-turns.ts`.
+ * `cluster/in-turns.ts` runs the generators of this file.
  */
 import { join } from 'node:path';
 import { RaftError } from '../errors.js';

@@ -9,10 +9,10 @@ import { livingSpace, received } from './fixtures/one-thread.js';
 const senders = [3, 4];
 const rounds = 10_000;
 
-// A round ends when all its frames are read. So no later ring hides a lost one: the test hangs.
+// A round ends only when the loop has read all its frames. So a lost ring makes the test hang.
 for (const canBlock of [false, true]) {
   test.serial(
-    `actors of one loop miss no ring of two threads (canBlock: ${canBlock})`,
+    `a loop misses no ring when two threads ring for its actors (canBlock: ${canBlock})`,
     async (t) => {
       const space = livingSpace();
       const loop = new Loop(space, 0, { canBlock });

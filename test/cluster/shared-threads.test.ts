@@ -97,10 +97,10 @@ function replaceInFs(t: ExecutionContext, functions: object): void {
   t.teardown(() => install(Object.fromEntries(originals)));
 }
 
-test.serial('the caller waits for no sync, from the founding to a restore', async (t) => {
+test.serial('no sync blocks the caller during a start, export, close or restore', async (t) => {
   const folder = directoryOf(t);
   const backup = `${folder}/backup`;
-  const wait = (): void => t.fail(new Error('it waited').stack);
+  const wait = (): void => t.fail(new Error('a sync blocked the thread').stack);
   replaceInFs(t, { fsyncSync: wait, fdatasyncSync: wait });
   const first = { dataDir: `${folder}/first` };
   const restored = { dataDir: `${folder}/second`, restoreFrom: backup };
@@ -112,7 +112,7 @@ test.serial('the caller waits for no sync, from the founding to a restore', asyn
   }
 });
 
-test.serial('a sync that fails in the pool ends a founding, an export and a restore', async (t) => {
+test.serial('a first start, an export and a restore reject if a sync fails', async (t) => {
   const folder = directoryOf(t);
   const restoreFrom = `${folder}/backup`;
   await using cluster = await createCluster({ threads: 0 });
@@ -132,7 +132,7 @@ for (const [sync, when, status, files] of [
   ['fdatasync', 'before', 'rejected', []],
   ['fsync', 'after', 'fulfilled', ['backup']],
 ] as const) {
-  test.serial(`an export that is aborted ${when} its file has its name is ${status}`, async (t) => {
+  test.serial(`an export is ${status} if the caller aborts ${when} the rename`, async (t) => {
     const folder = directoryOf(t);
     await using cluster = await createCluster({ size: 1, threads: 0 });
     const aborter = new AbortController();

@@ -43,7 +43,7 @@ for (const [until, act] of Object.entries<(fleet: Fleet, node: FleetNode) => unk
   'its next tick': (_fleet, { replica }) => replica.tick(),
   'a read': (fleet, { id }) => fleet.get(id, ['a'], 'stale'),
 })) {
-  test(`a follower leaves single small entries unapplied only until ${until}`, (t) => {
+  test(`a follower delays applying single small entries until ${until}`, (t) => {
     const fleet = new Fleet();
     const leader = fleet.elect();
     const node = follower(fleet);

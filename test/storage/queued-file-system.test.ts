@@ -86,7 +86,7 @@ test.serial('no call waits for the disk, and many syncs under way become one', a
   await queue.settled();
 });
 
-test('an error in the queue is told also to a caller who asks afterwards', async (t) => {
+test('whenDone reports an earlier error of the queue', async (t) => {
   const directory = directoryOf(t);
   const queue = new QueuedFileSystem();
   queue.syncDirectory(directory);
@@ -104,7 +104,7 @@ test('a sync that cannot begin leaves the queue free', (t) => {
   t.true(queue.isIdle);
 });
 
-test('the sync of a file that an error kept from opening fails, and does not hang', async (t) => {
+test('a sync fails at once if the queue never opened its file', async (t) => {
   const directory = directoryOf(t);
   const queue = new QueuedFileSystem();
   queue.syncDirectory(directory);
@@ -117,7 +117,7 @@ test('the sync of a file that an error kept from opening fails, and does not han
   t.true(queue.isIdle);
 });
 
-test.serial('reading ahead reads and closes each file, and skips directories', async (t) => {
+test.serial('readAhead reads and closes each file, and skips directories', async (t) => {
   const directory = directoryOf(t);
   fs.mkdirSync(`${directory}/a`);
   for (const name of ['b', 'c']) fs.writeFileSync(`${directory}/${name}`, Buffer.alloc(2 ** 21));
