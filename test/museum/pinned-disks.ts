@@ -8,12 +8,12 @@ export const failedBeforePowerLoss: Scenario = {
   ...base,
   seed: 2,
   options: { ...base.options, disk: { segmentBytes: 2 ** 14 } },
-  faults: Array.from({ length: 8 }, (_, round): PlannedFault[] => {
-    const at = 1_000 + 700 * round;
-    const faults = { seed: 10 * round, errorChance: 0.2 };
+  faults: Array.from({ length: 16 }, (_, round): PlannedFault[] => {
+    const at = 1_000 + 350 * round;
+    const faults = { seed: 10 * round, errorChance: 0.3 };
     return [
-      { at, until: at + 10, fault: { kind: 'disk', nodes: 'all', faults } },
-      { at: at + 9, until: at + 20, fault: { kind: 'power-loss', nodes: 'all', changes: 0 } },
+      { at, until: at + 5, fault: { kind: 'disk', nodes: 'all', faults } },
+      { at: at + 4, until: at + 20, fault: { kind: 'power-loss', nodes: 'all', changes: 0 } },
     ];
   }).flat(),
   operations: Array.from({ length: 3_000 }, (_, place) => {
