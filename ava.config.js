@@ -3,8 +3,8 @@ import { _testOnlyReplaceWorkerPath as startInstead } from './node_modules/ava/l
 // Every test file has a process of its own, which starts faster if ava is one file (build.js).
 startInstead(new URL('dist/ava/worker.js', import.meta.url));
 
-/** Folders with long tests. They run first, so that no core waits for one of them at the end. */
-const long = /\/test\/(?:lab|cli|cluster|store|web)\//;
+/** Long tests run first, so that no core waits for one of them at the end. */
+const long = /\/test\/(?:lab|cli|cluster|store|web|package)\b/;
 
 const isSoak = process.env.BALSA_SOAK !== undefined;
 
