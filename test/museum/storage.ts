@@ -13,7 +13,7 @@ export const storage: readonly Exhibit[] = [
   {
     id: 'conflict-kept',
     pitfall: 22,
-    title: 'the log keeps its old tail after conflicting entries are replaced',
+    title: 'the log replaces conflicting entries but keeps its old tail',
     seen: 'hashicorp/raft #697, for the tail of the log',
     scenario: replacedBeforeRestart,
     edits: [
