@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
@@ -8,4 +8,13 @@ export function directoryOf(t: ExecutionContext): string {
   const directory = mkdtempSync(join(tmpdir(), 'balsa-test-'));
   t.teardown(() => rmSync(directory, { recursive: true, force: true }));
   return directory;
+}
+
+/** Damages one of the first records in the log of a node. */
+export function damageLog(directory: string): void {
+  const path = join(directory, '0000000001.wal');
+  const bytes = readFileSync(path);
+  // This byte can have any value, so writing a fixed value would sometimes change nothing.
+  bytes.writeUInt8(bytes.readUInt8(400) ^ 0xff, 400);
+  writeFileSync(path, bytes);
 }

@@ -1,8 +1,8 @@
-import { openSync, readdirSync, rmSync, writeSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster } from '../../src/index.js';
-import { directoryOf } from '../directory.js';
+import { damageLog, directoryOf } from '../directory.js';
 import { balsaHere } from './in-process.js';
 
 /** The directory of a cluster that has run and is closed. */
@@ -10,13 +10,8 @@ async function closedCluster(t: ExecutionContext, writes = 20): Promise<string> 
   const dataDir = directoryOf(t);
   await using cluster = await createCluster({ dataDir });
   for (let at = 0; at < writes; at += 1) await cluster.set(`k${at}`, at);
+  await cluster.waitForConverged();
   return dataDir;
-}
-
-/** Spoils a byte in the middle of the records of a log. */
-function damage(directory: string): void {
-  const file = openSync(join(directory, '0000000001.wal'), 'r+');
-  writeSync(file, Buffer.from([0xff]), 0, 1, 400);
 }
 
 test.serial(
@@ -32,7 +27,7 @@ test.serial(
     );
     t.is(sound.stdout.trim().split('\n').length, 3);
 
-    damage(join(dataDir, 'n2'));
+    damageLog(join(dataDir, 'n2'));
     const damaged = await balsaHere(['log', 'verify', join(dataDir, 'n2')]);
     t.is(damaged.exitCode, 1);
     t.regex(
@@ -88,7 +83,7 @@ test.serial('a damaged directory is set aside, not thrown away', async (t) => {
     string,
     string,
   ];
-  damage(n3);
+  damageLog(n3);
 
   const rebuilt = await balsaHere(['log', 'rebuild', n3, n1, n2]);
 

@@ -1,20 +1,11 @@
-import {
-  closeSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-  writeSync,
-} from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { createCluster } from '../../src/index.js';
 import { lockDirectory } from '../../src/storage/directory-lock.js';
 import { nodeFileSystem } from '../../src/storage/file-system.js';
 import { type Identity, readIdentity, writeIdentity } from '../../src/storage/identity.js';
-import { directoryOf } from '../directory.js';
+import { damageLog, directoryOf } from '../directory.js';
 
 test.serial(
   'what was acknowledged is there after the cluster was closed and opened again',
@@ -133,10 +124,9 @@ test.serial('a node whose log is damaged is down, and says which command mends i
   {
     await using cluster = await createCluster({ dataDir });
     for (let at = 0; at < 20; at += 1) await cluster.set('k', at);
+    await cluster.waitForConverged();
   }
-  const log = openSync(join(dataDir, 'n2', '0000000001.wal'), 'r+');
-  writeSync(log, Buffer.from([0xff]), 0, 1, 400);
-  closeSync(log);
+  damageLog(join(dataDir, 'n2'));
   writeFileSync(join(dataDir, 'n3', 'identity.json'), '{');
   const hasCommand = /balsa log rebuild .*n[23] OTHER/;
 
