@@ -215,8 +215,9 @@ class Node implements Behavior {
 
   readonly #receive = (frame: Frame): void => {
     if (this.#context.messenger.accept(frame)) return;
-    this.#tape?.frame(frame);
-    this.#booted.replica.receive(frame);
+    const { lateTicks } = this.#time;
+    this.#tape?.frame(frame, lateTicks);
+    this.#booted.replica.receive(frame, lateTicks);
   };
 
   readonly control: NodeControl & Record<string, (...args: never[]) => unknown> = {

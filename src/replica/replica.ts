@@ -92,6 +92,8 @@ export class Replica {
   readonly #applier: Applier;
   readonly #leases: LeaseKeeper;
   readonly #source: MessageSource;
+  /** The time for leases. It is ahead of the core's time if a frame came late in its turn. */
+  #nowTicks = 0;
   /** Time has passed since the last flush. */
   #passed: TickOptions | undefined;
   /** The next tick prepares something for later, or follows a write to storage. */
@@ -141,8 +143,9 @@ export class Replica {
     };
   }
 
-  /** Takes in one frame. Views of it are kept until the next `flush` returns. */
-  readonly receive = (frame: Frame): void => {
+  /** Takes in one frame, `lateTicks` after `tick`. Keeps views of it until `flush` returns. */
+  readonly receive = (frame: Frame, lateTicks = 0): void => {
+    this.#nowTicks = this.#raft.ticks + lateTicks;
     const from = this.#idsByActor.get(frame.source);
     if (from !== undefined) this.#receiveFromNode(frame, from);
     else this.#receiveFromClient(frame);
@@ -170,6 +173,7 @@ export class Replica {
    */
   tick(elapsedTicks = 1, options: TickOptions = {}): void {
     this.#raft.elapse(elapsedTicks);
+    this.#nowTicks = this.#raft.ticks;
     this.#wakes.wakeAll(this.#raft.commitIndex < this.#raft.lastLogIndex);
     this.#passed = options;
   }
@@ -178,20 +182,17 @@ export class Replica {
   get dueTicks(): number {
     const waiting = this.#forwards.size + this.#reads.pending + this.#replies.size;
     if (this.#hasChores || waiting > 0 || this.#wakes.areDue) return 1;
-    const { ticks, dueTicks } = this.#raft;
-    return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
+    const { dueTicks } = this.#raft;
+    return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(this.#nowTicks)) : dueTicks;
   }
 
-  /**
-   * Does everything that is due after `tick` and the last drain. True if there is more to do at
-   * once. `lateTicks` have passed since `tick`: a lease may have ended before its reads came.
-   */
-  flush(lateTicks = 0): boolean {
-    const isUrgent = this.#isLeader || this.#passed !== undefined || this.hasReads;
+  /** Does what is due after `tick` and the last drain. True if there is more to do at once. */
+  flush(): boolean {
+    const isUrgent = this.#isLeader || this.#passed !== undefined || !this.#reads.isEmpty;
     if (this.#passed !== undefined) this.#keepTime(this.#passed);
     if (this.#isLeader) this.#keepLeases();
     this.#propose();
-    this.#reads.ask(this.#raft.ticks, lateTicks);
+    this.#reads.ask(this.#raft.ticks, this.#nowTicks - this.#raft.ticks);
     this.#pump();
     this.#proposals.release();
     const hasMore = (isUrgent || !this.#isTrickling) && this.#applier.apply();
@@ -212,10 +213,6 @@ export class Replica {
   /** Gives up the copies that are to go to this file. */
   cancelOrder(partPath: string, reason: Error): void {
     this.#checkpoint.cancelOrders(reason, ({ options }) => options.partPath === partPath);
-  }
-
-  get hasReads(): boolean {
-    return !this.#reads.isEmpty;
   }
 
   get lastApplied(): number {
@@ -282,10 +279,10 @@ export class Replica {
   }
 
   #keepLeases(): void {
-    const batch = this.#isReadable ? this.#leases.batch(this.#raft.ticks) : undefined;
+    const batch = this.#isReadable ? this.#leases.batch(this.#nowTicks) : undefined;
     if (batch === undefined) return;
     if (!this.#proposals.hasRoom(batch.end - batch.start)) this.#store();
-    this.#proposals.add(batch, nobody, this.#leases.timeMs(this.#raft.ticks));
+    this.#proposals.add(batch, nobody, this.#leases.timeMs(this.#nowTicks));
   }
 
   #keepTime(options: TickOptions): void {
@@ -350,7 +347,7 @@ export class Replica {
     }
     if (!this.#proposals.hasRoom(byteLength)) this.#store();
     else if (this.#proposals.isFull) this.#propose();
-    const timeMs = this.#leases.timeMs(this.#raft.ticks);
+    const timeMs = this.#leases.timeMs(this.#nowTicks);
     if (!this.#proposals.add(frame, origin, timeMs)) this.#replies.refuse(origin, 'malformed');
   }
 

@@ -36,6 +36,7 @@ export interface TapedFrame {
   readonly lane: Lane;
   readonly correlationId: number;
   readonly body: string;
+  readonly lateTicks: number;
 }
 
 /** What was asked of a node between two turns. */
@@ -76,7 +77,7 @@ export type TapeRecord =
   | { readonly kind: 'end'; readonly atMs: number };
 
 /** The format of the records. Tapes of another format are refused. */
-export const tapeFormat = 3;
+export const tapeFormat = 4;
 
 export type BeginRecord = Extract<TapeRecord, { kind: 'begin' }>;
 
@@ -135,9 +136,10 @@ export class Tape {
   }
 
   /** A frame that the node is about to receive. */
-  frame({ source, sourceIncarnation, kind, lane, correlationId, bytes, start, end }: Frame): void {
+  frame(frame: Frame, lateTicks: number): void {
+    const { source, sourceIncarnation, kind, lane, correlationId, bytes, start, end } = frame;
     const body = bytes.toString('base64', start, end);
-    this.#frames.push({ source, sourceIncarnation, kind, lane, correlationId, body });
+    this.#frames.push({ source, sourceIncarnation, kind, lane, correlationId, body, lateTicks });
   }
 
   /** The node has done what it was asked to do between two turns. */

@@ -23,7 +23,6 @@ export interface TimekeeperOptions {
 export interface TurnTime {
   readonly ticks: number;
   readonly isAwaited: boolean;
-  readonly lateTicks: number;
   /** The node wanted another turn at once. */
   readonly hasMore: boolean;
 }
@@ -50,8 +49,12 @@ export class Timekeeper {
     const isAwaited = ticks > 0 && space.isAwaited(self.actor, this.#actors);
     if (ticks > 0) replica.tick(ticks, { isAwaited });
     drain();
-    const lateTicks = replica.hasReads ? this.#ticks.passed(clock.nowMs()) : 0;
-    return { ticks, isAwaited, lateTicks, hasMore: replica.flush(lateTicks) };
+    return { ticks, isAwaited, hasMore: replica.flush() };
+  }
+
+  /** The ticks that have passed since this turn began. A thread can stall at any point. */
+  get lateTicks(): number {
+    return this.#ticks.passed(this.#options.clock.nowMs());
   }
 
   /**

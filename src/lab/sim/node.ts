@@ -2,7 +2,6 @@
  * A node of the simulator. It does under virtual time what `replica/node.ts` does on a thread.
  * Anything may happen between two of its turns.
  */
-import type { Frame } from '../../actor/mailbox.js';
 import type { ActorId, Space } from '../../actor/space.js';
 import type { Timer } from '../../clock.js';
 import type { Prng } from '../../prng.js';
@@ -183,7 +182,7 @@ export class SimNode {
 
   #run({ replica }: BootedReplica, time: Timekeeper): void {
     const { hasMore } = time.turn(() => {
-      this.#inbox.drain(replica.receive as (frame: Frame) => void);
+      this.#inbox.drain((frame) => replica.receive(frame, time.lateTicks));
     });
     this.#stage.turned(this);
     if (hasMore) this.wake();

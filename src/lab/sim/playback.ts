@@ -183,8 +183,8 @@ class Player {
     this.#channel.script(attempts);
     if (time.ticks > 0) replica.tick(time.ticks, time);
     const received = frames.map((frame) => this.#frameOf(frame));
-    for (const frame of received) replica.receive(frame);
-    replica.flush(time.lateTicks);
+    for (const frame of received) replica.receive(frame, frame.lateTicks);
+    replica.flush();
     this.#channel.isSpent();
     this.#watch();
     this.#camera?.turned({
@@ -229,7 +229,7 @@ class Player {
     return storage;
   }
 
-  #frameOf({ body, ...frame }: TapedFrame): Frame {
+  #frameOf({ body, ...frame }: TapedFrame): Frame & Pick<TapedFrame, 'lateTicks'> {
     // Its own buffer, aligned as a ring is: the replica keeps views of it until the flush.
     const length = Buffer.byteLength(body, 'base64');
     const bytes = Buffer.from(new ArrayBuffer((length + 7) & ~7));
