@@ -25,9 +25,12 @@ const reserves = {
 interface Saving {
   readonly index: number;
   readonly term: number;
-  readonly sink: SnapshotSink;
+  /** Missing if only orders want the state: an export must work when the node's disk is full. */
+  readonly sink: SnapshotSink | undefined;
   readonly image: StateImage;
   readonly orders: readonly SnapshotOrder[];
+  /** The value of `#bytesSince` when saving began. */
+  readonly bytesBefore: number;
   byteLength: number;
 }
 
@@ -78,13 +81,13 @@ export class Checkpoint {
 
   /** The state was replaced by a snapshot that the leader sent. */
   forget(): void {
-    this.#saving?.sink.abandon();
+    this.#saving?.sink?.abandon();
     this.#giveUp();
     this.#bytesSince = 0;
     this.#entriesSince = 0;
   }
 
-  /** Saves the state soon, and writes the snapshot that covers the order to its file, too. */
+  /** Writes the state to the file of the order, as soon as the state covers its index. */
   order(order: SnapshotOrder): void {
     this.#orders.push(order);
   }
@@ -104,11 +107,12 @@ export class Checkpoint {
     // the transfer start again, a follower of a node with a short log might never catch up.
     storage.snapshots.keep(raft.transfer);
     if (this.#saving === undefined && (this.#isDue() || this.#isOrdered(lastApplied))) {
-      this.#begin(lastApplied);
+      this.#begin(lastApplied, this.#isDue() ? 'checkpoint' : 'export');
     }
-    if (this.#saving !== undefined && this.#write(this.#saving)) return true;
-    // An order that came in the meantime gets the next snapshot, even if the node may rest now.
-    return this.#isOrdered(lastApplied);
+    if (this.#saving === undefined) return false;
+    if (this.#write(this.#saving)) return true;
+    // What became due in the meantime is done next, even if the node may rest now.
+    return this.#isOrdered(lastApplied) || this.#isDue();
   }
 
   /**
@@ -116,7 +120,9 @@ export class Checkpoint {
    * that its next life need not apply a long log.
    */
   hasten(lastApplied: number): boolean {
-    if (this.#saving === undefined && this.#bytesSince >= hastenBytes) this.#begin(lastApplied);
+    if (this.#saving === undefined && this.#bytesSince >= hastenBytes) {
+      this.#begin(lastApplied, 'checkpoint');
+    }
     return this.#saving !== undefined && this.#write(this.#saving);
   }
 
@@ -179,37 +185,49 @@ export class Checkpoint {
     return false;
   }
 
-  #begin(index: number): void {
+  #begin(index: number, purpose: 'checkpoint' | 'export'): void {
     const { storage, machine } = this.#parts;
     const term = storage.log.termAt(index) ?? 0;
-    const sink = storage.beginSnapshot({ index, term });
+    const sink = purpose === 'checkpoint' ? storage.beginSnapshot({ index, term }) : undefined;
+    if (sink !== undefined) {
+      this.#bytesSince = 0;
+      this.#entriesSince = 0;
+    }
     const orders = this.#orders.filter(({ options }) => options.minIndex <= index);
     this.#orders = this.#orders.filter((order) => !orders.includes(order));
     const image = machine.snapshot(storage.usage.snapshotBytesMax);
-    this.#saving = { index, term, sink, image, orders, byteLength: 0 };
+    this.#saving = {
+      index,
+      term,
+      sink,
+      image,
+      orders,
+      bytesBefore: this.#bytesSince,
+      byteLength: 0,
+    };
     for (const order of orders) order.begin({ index, term });
-    this.#bytesSince = 0;
-    this.#entriesSince = 0;
   }
 
   #write(saving: Saving): boolean {
     const { image, sink } = saving;
-    if (sink.isAbandoned) return this.#giveUp();
+    if (sink?.isAbandoned) return this.#giveUp();
+    const { snapshotBytesMax } = this.#parts.storage.usage;
+    const appliedBytes = this.#bytesSince - saving.bytesBefore;
     // Saves as many bytes as were applied meanwhile: else the log could fill up before the end.
     for (let pieces = 1; ; pieces += 1) {
       const piece = image.next();
       if (piece === undefined) break;
+      saving.byteLength += piece.byteLength;
       // A state that is too large is not saved. Nothing is lost: the log keeps it, and fills up.
-      if (sink.write(piece) === 'full') {
+      if (sink?.write(piece) === 'full' || saving.byteLength > snapshotBytesMax) {
         for (const order of saving.orders) order.fail(stateTooLarge());
         return this.#end();
       }
       for (const order of saving.orders) order.write(piece);
-      saving.byteLength += piece.byteLength;
-      if (saving.byteLength >= this.#bytesSince || pieces === piecesMax) return true;
+      if (saving.byteLength >= appliedBytes || pieces === piecesMax) return true;
     }
     const { index, term, orders } = saving;
-    if (sink.finish() === 'ok') this.#parts.raft.snapshotTaken(index, term);
+    if (sink?.finish() === 'ok') this.#parts.raft.snapshotTaken(index, term);
     for (const order of orders) order.finish({ index, term });
     this.#end();
     this.trim();

@@ -205,7 +205,7 @@ export class Replica {
     return hasMore || isSaving || this.#raft.hasReady();
   }
 
-  /** A copy of the next snapshot goes to a file. The caller has this replica flushed soon. */
+  /** A copy of the state goes to a file. The caller has this replica flushed soon. */
   order(order: SnapshotOrder): void {
     this.#checkpoint.order(order);
   }

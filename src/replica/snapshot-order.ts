@@ -1,4 +1,4 @@
-/** An order for a backup: a node also writes its next snapshot to a file. */
+/** An order for a backup: a node writes a snapshot to a file. */
 import { RaftError } from '../errors.js';
 import { type BackupWords, BackupWriter } from '../storage/backup-file.js';
 import type { FileSystem } from '../storage/file-system.js';
@@ -22,8 +22,8 @@ export interface SnapshotOrderOptions extends FilePlace {
 }
 
 /**
- * Gets the pieces of a checkpoint at the same time as the storage. A failure here ends only the
- * order, and the node goes on. Settles `done` once.
+ * Writes the pieces of a snapshot. A failure here ends only the order, and the node goes on.
+ * Settles `done` once.
  */
 export class SnapshotOrder {
   readonly options: SnapshotOrderOptions;

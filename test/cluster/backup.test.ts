@@ -1,6 +1,6 @@
 /** Backups of a cluster that clients write to, and new clusters that begin with one. */
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync, watch, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import {
@@ -257,6 +257,21 @@ test.serial('an export that cannot be written fails alone: its node goes on', as
   await t.throwsAsync(cluster.exportSnapshot(undefined as never), { code: 'RAFT_INVALID_OPTION' });
   await cluster.exportSnapshot(join(directory, 'backup'));
   t.true(existsSync(join(directory, 'backup')));
+});
+
+test.serial('an export works when no node can write a snapshot of its own', async (t) => {
+  const restoreFrom = join(directoryOf(t), 'backup');
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ dataDir });
+  await cluster.set('k', 1);
+  // As on a full disk, the open log still works, but a new snapshot file fails.
+  for (const id of cluster.nodes) mkdirSync(join(dataDir, id, 'unfinished.snapshot-part'));
+
+  await cluster.exportSnapshot(restoreFrom, { timeoutMs: 30_000 });
+
+  for (const { state } of cluster.status().nodes) t.is(state, 'running');
+  await using restored = await createCluster({ restoreFrom, size: 1 });
+  t.is(await restored.get('k'), 1);
 });
 
 test.serial('a custom state machine is backed up and restored, with its results', async (t) => {

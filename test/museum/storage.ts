@@ -78,8 +78,8 @@ export const storage: readonly Exhibit[] = [
     edits: [
       {
         file: 'replica/checkpoint.js',
-        find: '#begin(index) {',
-        replace: '#begin(applied) { const index = Math.max(applied, this.#parts.raft.commitIndex);',
+        find: '#begin(index, purpose) {',
+        replace: '#begin(at, purpose) { const index = Math.max(at, this.#parts.raft.commitIndex);',
       },
     ],
   },

@@ -46,11 +46,13 @@ test('an order whose snapshot is overtaken gets the next one, as it then stands'
   t.false(checkpoint.step(40), 'nobody wants a snapshot yet');
   checkpoint.order(order);
   t.false(checkpoint.step(38), 'what is wanted was not applied yet');
+  checkpoint.note(limits.checkpointBytes);
   t.true(checkpoint.step(40));
   // A leader begins to send its own snapshot to this node.
   storage.beginSnapshot({ index: 41, term: 1 }).abandon();
   apply(machine, 41, { commands: [set('k1', 'later')] });
   storage.append([makeEntry(41, 1, 8)]);
+  checkpoint.note(limits.checkpointBytes);
   while (checkpoint.step(41));
 
   t.is((await order.done).index, 41);
@@ -80,6 +82,40 @@ test('an order that comes while the state is saved gets the next snapshot, witho
   while (checkpoint.step(1));
 
   t.deepEqual(await Promise.all(orders.map(async ({ done }) => (await done).index)), [1, 1]);
+});
+
+/** A node with one large value. It has an order for an export, and no checkpoint is due. */
+function exporting(snapshotBytesMax = 2 ** 20) {
+  const storage = openMemoryStorage(createMemory({ snapshotBytesMax }));
+  const machine = new StoreStateMachine();
+  storage.append([makeEntry(1, 1, 8)]);
+  apply(machine, 1, { commands: [set('k', 'v'.repeat(100_000))] });
+  const checkpoint = new Checkpoint({ raft, storage, machine, limits });
+  const disk = new SimulatedDisk();
+  disk.makeDirectory('/out');
+  const place = { path: '/out/backup', partPath: '/out/backup.part', minIndex: 1 };
+  const order = new SnapshotOrder(disk, { machines: {} }, place);
+  checkpoint.order(order);
+  return { storage, checkpoint, order };
+}
+
+test('a checkpoint that becomes due during an export is taken right after it', (t) => {
+  const { storage, checkpoint } = exporting();
+  checkpoint.note(limits.checkpointBytes - 1);
+  t.true(checkpoint.step(1));
+
+  checkpoint.note(1);
+  while (checkpoint.step(1));
+
+  t.is(storage.log.snapshotIndex, 1);
+});
+
+test('an export refuses a state that is larger than snapshotBytesMax', async (t) => {
+  const { checkpoint, order } = exporting(2 ** 16);
+
+  while (checkpoint.step(1));
+
+  await t.throwsAsync(order.done, { code: 'RAFT_OVERLOADED' });
 });
 
 test('pitfall 19: a snapshot has the index of what was applied, whatever is committed', (t) => {
