@@ -44,6 +44,8 @@ export class Raft {
    * Lets time pass. Call it before you handle the messages that came in that time. The lease clock
    * advances by all of it, and the timers by at most one heartbeat interval. So a stall of this
    * node deposes nobody.
+   *
+   * For lease reads, every node must call this between the arrival of a message and its `step`.
    */
   elapse(ticks: number): void {
     elapse(this.#state, ticks);

@@ -69,12 +69,12 @@ export class Reads {
     this.#asked.push({ ...origin, consistency: bytes.readUInt32LE(start), batch, watch });
   }
 
-  /** Asks the core about all reads of a drain that need it, `lateTicks` after this tick. */
-  ask(tick: number, lateTicks: number): void {
+  /** Asks the core about all reads of a drain that need it. */
+  ask(tick: number): void {
     if (this.#asked.length === 0) return;
     const reads: Read[] = [];
     for (const read of this.#asked) {
-      const index = this.#indexFor(read.consistency, lateTicks);
+      const index = this.#indexFor(read.consistency);
       if (index === undefined) reads.push(read);
       else this.#confirmed.push({ index, read });
     }
@@ -140,10 +140,10 @@ export class Reads {
   }
 
   /** From where on such a read may see the state; undefined if the core has to be asked. */
-  #indexFor(consistency: number, lateTicks: number): number | undefined {
+  #indexFor(consistency: number): number | undefined {
     if (consistency === consistencyCode.stale) return 0;
     if (consistency !== consistencyCode.lease) return undefined;
-    return this.#parts.raft.leaseReadIndex(lateTicks);
+    return this.#parts.raft.leaseReadIndex();
   }
 
   #take(readId: number): readonly Read[] {

@@ -92,8 +92,8 @@ export class Replica {
   readonly #applier: Applier;
   readonly #leases: LeaseKeeper;
   readonly #source: MessageSource;
-  /** The time for leases. It is ahead of the core's time if a frame came late in its turn. */
-  #nowTicks = 0;
+  /** Ticks that `receive` has given to the core. The next `tick` must not count them again. */
+  #lateTicks = 0;
   /** Time has passed since the last flush. */
   #passed: TickOptions | undefined;
   /** The next tick prepares something for later, or follows a write to storage. */
@@ -143,9 +143,15 @@ export class Replica {
     };
   }
 
-  /** Takes in one frame, `lateTicks` after `tick`. Keeps views of it until `flush` returns. */
+  /**
+   * Handles one frame, and keeps views of it until the next `flush` returns. `lateTicks` is the
+   * number of ticks since the last `tick`. Leases are safe only if the core knows this time.
+   */
   readonly receive = (frame: Frame, lateTicks = 0): void => {
-    this.#nowTicks = this.#raft.ticks + lateTicks;
+    if (lateTicks > this.#lateTicks) {
+      this.#raft.elapse(lateTicks - this.#lateTicks);
+      this.#lateTicks = lateTicks;
+    }
     const from = this.#idsByActor.get(frame.source);
     if (from !== undefined) this.#receiveFromNode(frame, from);
     else this.#receiveFromClient(frame);
@@ -172,8 +178,8 @@ export class Replica {
    * `flush` does what is due.
    */
   tick(elapsedTicks = 1, options: TickOptions = {}): void {
-    this.#raft.elapse(elapsedTicks);
-    this.#nowTicks = this.#raft.ticks;
+    this.#raft.elapse(elapsedTicks - this.#lateTicks);
+    this.#lateTicks = 0;
     this.#wakes.wakeAll(this.#raft.commitIndex < this.#raft.lastLogIndex);
     this.#passed = options;
   }
@@ -182,8 +188,8 @@ export class Replica {
   get dueTicks(): number {
     const waiting = this.#forwards.size + this.#reads.pending + this.#replies.size;
     if (this.#hasChores || waiting > 0 || this.#wakes.areDue) return 1;
-    const { dueTicks } = this.#raft;
-    return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(this.#nowTicks)) : dueTicks;
+    const { ticks, dueTicks } = this.#raft;
+    return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
   }
 
   /** Does what is due after `tick` and the last drain. True if there is more to do at once. */
@@ -192,7 +198,7 @@ export class Replica {
     if (this.#passed !== undefined) this.#keepTime(this.#passed);
     if (this.#isLeader) this.#keepLeases();
     this.#propose();
-    this.#reads.ask(this.#raft.ticks, this.#nowTicks - this.#raft.ticks);
+    this.#reads.ask(this.#raft.ticks);
     this.#pump();
     this.#proposals.release();
     const hasMore = (isUrgent || !this.#isTrickling) && this.#applier.apply();
@@ -205,7 +211,7 @@ export class Replica {
     return hasMore || isSaving || this.#raft.hasReady();
   }
 
-  /** A copy of the state goes to a file. The caller has this replica flushed soon. */
+  /** Queues an export. The caller must make sure that `flush` runs soon. */
   order(order: SnapshotOrder): void {
     this.#checkpoint.order(order);
   }
@@ -279,10 +285,10 @@ export class Replica {
   }
 
   #keepLeases(): void {
-    const batch = this.#isReadable ? this.#leases.batch(this.#nowTicks) : undefined;
+    const batch = this.#isReadable ? this.#leases.batch(this.#raft.ticks) : undefined;
     if (batch === undefined) return;
     if (!this.#proposals.hasRoom(batch.end - batch.start)) this.#store();
-    this.#proposals.add(batch, nobody, this.#leases.timeMs(this.#nowTicks));
+    this.#proposals.add(batch, nobody, this.#leases.timeMs(this.#raft.ticks));
   }
 
   #keepTime(options: TickOptions): void {
@@ -347,7 +353,7 @@ export class Replica {
     }
     if (!this.#proposals.hasRoom(byteLength)) this.#store();
     else if (this.#proposals.isFull) this.#propose();
-    const timeMs = this.#leases.timeMs(this.#nowTicks);
+    const timeMs = this.#leases.timeMs(this.#raft.ticks);
     if (!this.#proposals.add(frame, origin, timeMs)) this.#replies.refuse(origin, 'malformed');
   }
 

@@ -41,7 +41,7 @@ export class Timekeeper {
 
   /**
    * Does a turn: the clock first, then the mail, then what is due. So a heartbeat in the mail
-   * prevents a timeout in the same turn.
+   * prevents a timeout in the same turn. `drain` must pass `lateTicks` with each frame.
    */
   turn(drain: () => unknown): TurnTime {
     const { replica, clock, space, self } = this.#options;

@@ -38,25 +38,6 @@ test('a key with a time is deleted on every node, even if nobody writes any more
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
 
-for (const size of [1, 3]) {
-  test(`a stall of the leader before a write does not shorten its ttlMs: size ${size}`, (t) => {
-    const fleet = new Fleet({ size });
-    const { id, mailbox, replica } = fleet.elect();
-    const stallTicks = 30;
-    const request = fleet.write(id, (batch) => batch.set('k', 1, [-1, 0, ttlMs]));
-
-    mailbox.drain((frame) => replica.receive(frame, stallTicks));
-    replica.flush();
-    // A single node has applied the write now. That must not move its clock forward.
-    replica.flush();
-    replica.tick(stallTicks);
-    fleet.answer(request);
-
-    const rounds = roundsUntilEmpty(fleet);
-    t.true(rounds >= ttlMs - 5 && rounds < ttlMs + 15, `${rounds}`);
-  });
-}
-
 test('a key whose leader fails has its whole time again with the next one', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();

@@ -315,19 +315,6 @@ test('C63: a lease read is served at once while the lease holds, and waits when 
   t.false(fleet.answers.get(request)?.kind === 'values');
 });
 
-test('a leader that has stalled for longer than its lease serves no lease read alone', (t) => {
-  const fleet = new Fleet();
-  const { id, mailbox, replica } = fleet.elect();
-  fleet.answer(fleet.set(id, 'a', 1));
-
-  for (const stallTicks of [0, 30]) {
-    fleet.get(id, ['a'], 'lease');
-    mailbox.drain((frame) => replica.receive(frame, stallTicks));
-    replica.flush();
-    t.is(replica.gauges.readsServed, 1, 'only the first read is served');
-  }
-});
-
 test('an answer that is larger than a frame comes in pieces', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();

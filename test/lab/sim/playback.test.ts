@@ -51,6 +51,12 @@ async function linesOf(directory: string): Promise<TapedLine[]> {
   return lines.sort((one, other) => one.atMs - other.atMs);
 }
 
+function withLateFrames(line: TapedLine): TapedLine {
+  if (line.record.kind !== 'turn') return line;
+  const frames = line.record.frames.map((frame) => ({ ...frame, lateTicks: frame.lateTicks + 1 }));
+  return { ...line, record: { ...line.record, frames } };
+}
+
 /** What the film of a whole run has to show. */
 async function checkFilm(t: ExecutionContext, lines: readonly TapedLine[]): Promise<void> {
   const camera = new TapeCamera();
@@ -81,6 +87,7 @@ test('a run on threads plays back turn by turn, crashes and all, and the command
   t.is(lines.filter(({ record: { kind } }) => kind === 'begin').length, 4);
   t.true(result.turns > 50 && result.frames > 100 && result.digests > 0);
   t.true(result.elections >= 2 && result.commitIndex > 20);
+  t.truthy((await playBack(lines.map(withLateFrames))).departure, 'the time of a frame matters');
   const page = join(directory, 'page.html');
   const { exitCode, stdout } = await balsa(['sim', 'playback', directory, '--html', page]);
   t.is(exitCode, 0);

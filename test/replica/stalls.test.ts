@@ -1,0 +1,71 @@
+/** A thread can stall after it has read its clock and before it reads its mail. */
+import test from 'ava';
+import { Timekeeper } from '../../src/replica/timekeeper.js';
+import { Fleet, type FleetNode } from './fleet.js';
+
+/** A tick of the fleet is a ms. */
+const stallMs = 30;
+
+/** Runs two turns of a node. The first one stalls before it reads its mail. */
+function stall({ space, nodes: members }: Fleet, self: FleetNode): void {
+  const { mailbox, replica } = self;
+  let nowMs = 0;
+  const clock = { nowMs: () => nowMs };
+  const time = new Timekeeper({ replica, clock, tickMs: 1, space, self, members });
+  time.turn(() => {
+    nowMs += stallMs;
+    mailbox.drain((frame) => replica.receive(frame, time.lateTicks));
+  });
+  time.turn(() => {});
+}
+
+for (const size of [1, 3]) {
+  test(`a key gets its full ttlMs if the leader stalls before the write: size ${size}`, (t) => {
+    const fleet = new Fleet({ size });
+    const leader = fleet.elect();
+    const ttlMs = 50;
+    const sentAt = leader.raft.ticks;
+    const request = fleet.write(leader.id, (batch) => batch.set('k', 1, [-1, 0, ttlMs]));
+
+    stall(fleet, leader);
+    t.is(leader.raft.ticks, sentAt + stallMs, 'the stall counts once');
+    fleet.answer(request);
+    fleet.until(() => leader.machine.size === 0);
+
+    const livedMs = leader.raft.ticks - sentAt - stallMs;
+    t.true(livedMs >= ttlMs && livedMs < ttlMs + 15, `${livedMs}`);
+  });
+}
+
+test('a leader does not answer from a lease that ended during a stall', (t) => {
+  const fleet = new Fleet();
+  const leader = fleet.elect();
+  fleet.answer(fleet.set(leader.id, 'k', 1));
+  fleet.answer(fleet.get(leader.id, ['k'], 'lease'), 2);
+
+  fleet.get(leader.id, ['k'], 'lease');
+  stall(fleet, leader);
+
+  t.is(leader.replica.gauges.readsServed, 1, 'only the first read is served');
+});
+
+test('a follower that stalls before an append still waits its full election timeout', (t) => {
+  // The lease of the leader relies on this wait.
+  const ticksUntilCampaign = (isStalling: boolean): number => {
+    const fleet = new Fleet();
+    const leader = fleet.elect();
+    const follower = fleet.nodes.find((node) => node !== leader) as FleetNode;
+    fleet.answer(fleet.set(leader.id, 'k', 1));
+    follower.isDown = true;
+    fleet.answer(fleet.set(leader.id, 'k', 2));
+    follower.isDown = false;
+    if (isStalling) stall(fleet, follower);
+    else fleet.round({ ticks: 0 });
+    const heardAt = follower.raft.ticks;
+    fleet.isolate(follower.id);
+    fleet.until(() => follower.raft.role !== 'follower');
+    return follower.raft.ticks - heardAt;
+  };
+
+  t.is(ticksUntilCampaign(true), ticksUntilCampaign(false));
+});
