@@ -25,7 +25,7 @@ const reserves = {
 interface Saving {
   readonly index: number;
   readonly term: number;
-  /** Missing if only orders want the state: an export must work when the node's disk is full. */
+  /** Undefined for an export without a checkpoint, which must work on a full disk. */
   readonly sink: SnapshotSink | undefined;
   readonly image: StateImage;
   readonly orders: readonly SnapshotOrder[];
@@ -87,7 +87,7 @@ export class Checkpoint {
     this.#entriesSince = 0;
   }
 
-  /** Writes the state to the file of the order, as soon as the state covers its index. */
+  /** Queues an export. It starts once `minIndex` is applied. */
   order(order: SnapshotOrder): void {
     this.#orders.push(order);
   }
@@ -111,7 +111,7 @@ export class Checkpoint {
     }
     if (this.#saving === undefined) return false;
     if (this.#write(this.#saving)) return true;
-    // What became due in the meantime is done next, even if the node may rest now.
+    // Asks for another turn if an export or a checkpoint is now due.
     return this.#isOrdered(lastApplied) || this.#isDue();
   }
 
@@ -123,7 +123,8 @@ export class Checkpoint {
     if (this.#saving === undefined && this.#bytesSince >= hastenBytes) {
       this.#begin(lastApplied, 'checkpoint');
     }
-    return this.#saving !== undefined && this.#write(this.#saving);
+    if (this.#saving === undefined) return false;
+    return this.#write(this.#saving) || this.#bytesSince >= hastenBytes;
   }
 
   /**

@@ -110,6 +110,27 @@ test('a checkpoint that becomes due during an export is taken right after it', (
   t.is(storage.log.snapshotIndex, 1);
 });
 
+test('a node that closes during an export still saves its state', (t) => {
+  const { storage, checkpoint } = exporting();
+  checkpoint.note(2 ** 20);
+  t.true(checkpoint.step(1));
+
+  while (checkpoint.hasten(1));
+
+  t.is(storage.log.snapshotIndex, 1);
+});
+
+test('an export begins again when the node installs a snapshot', async (t) => {
+  const { storage, checkpoint, order } = exporting();
+  t.true(checkpoint.step(1));
+
+  storage.append([makeEntry(2, 1, 8)]);
+  checkpoint.forget();
+  while (checkpoint.step(2));
+
+  t.is((await order.done).index, 2);
+});
+
 test('an export refuses a state that is larger than snapshotBytesMax', async (t) => {
   const { checkpoint, order } = exporting(2 ** 16);
 
