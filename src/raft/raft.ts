@@ -42,10 +42,10 @@ export class Raft {
 
   /**
    * Lets time pass. Call it before you handle the messages that came in that time. The lease clock
-   * advances by all of it, and the timers by at most one heartbeat interval. So a stall of this
-   * node deposes nobody.
+   * advances by all of it. The timers advance by at most one heartbeat interval per `tick`. So a
+   * stall of this node deposes nobody.
    *
-   * For lease reads, every node must call this between the arrival of a message and its `step`.
+   * Lease reads are safe only if every node counts all elapsed ticks before each `step`.
    */
   elapse(ticks: number): void {
     elapse(this.#state, ticks);
@@ -58,6 +58,7 @@ export class Raft {
   tick(elapsedTicks: number = 1, { isAwaited = true }: TickOptions = {}): void {
     const state = this.#state;
     elapse(state, elapsedTicks);
+    state.timers.tickedAt = state.timers.now;
     if (isAwaited || !hasNothingToDo(state)) endRest(state);
     if (state.leadership !== undefined) tickLeader(state, state.leadership);
     else tickElection(state);

@@ -20,7 +20,8 @@ export function elapse(state: RaftState, ticks: number): void {
   const { timers, options } = state;
   timers.leaseNow += ticks;
   // No caller sleeps longer on purpose. More time is a stall, and that must depose nobody.
-  if (!isResting(state)) timers.now += Math.min(ticks, options.heartbeatTicks);
+  const nowMax = timers.tickedAt + options.heartbeatTicks;
+  if (!isResting(state)) timers.now = Math.min(timers.now + ticks, nowMax);
 }
 
 /** After how many ticks something is due here. Infinity: never, because this node rests. */

@@ -86,6 +86,8 @@ interface Timers {
   now: number;
   /** All ticks that have passed; leases are measured in these. */
   leaseNow: number;
+  /** The value of `now` at the last `tick`. */
+  tickedAt: number;
   /** When the election timer was last reset, and when it fires after that. */
   electionResetAt: number;
   electionTicks: number;
@@ -171,6 +173,7 @@ export function createState(options: ResolvedRaftOptions): RaftState {
     timers: {
       now: 0,
       leaseNow: 0,
+      tickedAt: 0,
       electionResetAt: 0,
       electionTicks: options.drawElectionTicks(electionTicksMin, electionTicksMax),
       heartbeatSentAt: 0,

@@ -25,7 +25,7 @@ const reserves = {
 interface Saving {
   readonly index: number;
   readonly term: number;
-  /** Undefined for an export without a checkpoint, which must work on a full disk. */
+  /** Undefined if this is only an export. An export must work when the node's disk is full. */
   readonly sink: SnapshotSink | undefined;
   readonly image: StateImage;
   readonly orders: readonly SnapshotOrder[];

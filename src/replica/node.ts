@@ -386,7 +386,7 @@ function openTape({ data, incarnation }: ActorContext<NodeRecord>): Tape | undef
   return new Tape(write, () => systemClock.nowMs());
 }
 
-/** An export can delay a checkpoint, which no tape would show. */
+/** Tapes do not record exports. An export can delay a checkpoint, so playback would differ. */
 function notOnTape(): RaftError {
   return new RaftError('RAFT_INVALID_OPTION', 'a cluster that makes tapes exports no snapshots', {
     details: { option: 'recordTo' },

@@ -145,7 +145,8 @@ export class Replica {
 
   /**
    * Handles one frame, and keeps views of it until the next `flush` returns. `lateTicks` is the
-   * number of ticks since the last `tick`. Leases are safe only if the core knows this time.
+   * number of ticks since the last `tick`. Without it, a stall could cause a stale lease read or
+   * expire a key early.
    */
   readonly receive = (frame: Frame, lateTicks = 0): void => {
     if (lateTicks > this.#lateTicks) {
@@ -216,7 +217,7 @@ export class Replica {
     this.#checkpoint.order(order);
   }
 
-  /** Gives up the copies that are to go to this file. */
+  /** Cancels the exports to this file. */
   cancelOrder(partPath: string, reason: Error): void {
     this.#checkpoint.cancelOrders(reason, ({ options }) => options.partPath === partPath);
   }

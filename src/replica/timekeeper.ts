@@ -19,7 +19,7 @@ export interface TimekeeperOptions {
   readonly members: readonly Member[];
 }
 
-/** What a turn knew about time: see `Replica.tick` and `flush`. */
+/** What a turn knew about time: see `Replica.tick`. */
 export interface TurnTime {
   readonly ticks: number;
   readonly isAwaited: boolean;

@@ -84,7 +84,7 @@ test('an order that comes while the state is saved gets the next snapshot, witho
   t.deepEqual(await Promise.all(orders.map(async ({ done }) => (await done).index)), [1, 1]);
 });
 
-/** A node with one large value. It has an order for an export, and no checkpoint is due. */
+/** A node with one large value. An export is queued, and no checkpoint is due. */
 function exporting(snapshotBytesMax = 2 ** 20) {
   const storage = openMemoryStorage(createMemory({ snapshotBytesMax }));
   const machine = new StoreStateMachine();

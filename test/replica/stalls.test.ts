@@ -3,7 +3,7 @@ import test from 'ava';
 import { Timekeeper } from '../../src/replica/timekeeper.js';
 import { Fleet, type FleetNode } from './fleet.js';
 
-/** A tick of the fleet is a ms. */
+/** In these tests, one tick is 1 ms. */
 const stallMs = 30;
 
 /** Runs two turns of a node. The first one stalls before it reads its mail. */
@@ -68,4 +68,21 @@ test('a follower that stalls before an append still waits its full election time
   };
 
   t.is(ticksUntilCampaign(true), ticksUntilCampaign(false));
+});
+
+test('many stalls in one turn do not depose the leader', (t) => {
+  const fleet = new Fleet();
+  const { id, mailbox, replica, raft } = fleet.elect();
+  fleet.answer(fleet.set(id, 'k', 0));
+  for (let at = 1; at <= 10; at += 1) fleet.set(id, 'k', at);
+  let lateTicks = 0;
+
+  replica.tick();
+  mailbox.drain((frame) => {
+    lateTicks += stallMs;
+    replica.receive(frame, lateTicks);
+  });
+  replica.flush();
+
+  t.is(raft.role, 'leader');
 });

@@ -20,6 +20,8 @@ async function record(directory: string): Promise<void> {
     entryBytesMax: 4096,
     checkpointBytes: 4096,
   });
+  // This key makes the digest depend on the time.
+  await cluster.set('timed', 1, { ttlMs: 3_600_000 });
   for (let round = 0; round < 3; round += 1) {
     for (let at = 0; at < 16; at += 1) {
       const writes = [1, 2, 3].map((n) => cluster.set(`k${(at * n) % 7}`, `${round} ${at} ${n}`));
@@ -87,7 +89,7 @@ test('a run on threads plays back turn by turn, crashes and all, and the command
   t.is(lines.filter(({ record: { kind } }) => kind === 'begin').length, 4);
   t.true(result.turns > 50 && result.frames > 100 && result.digests > 0);
   t.true(result.elections >= 2 && result.commitIndex > 20);
-  t.truthy((await playBack(lines.map(withLateFrames))).departure, 'the time of a frame matters');
+  t.truthy((await playBack(lines.map(withLateFrames))).departure, 'playback uses lateTicks');
   const page = join(directory, 'page.html');
   const { exitCode, stdout } = await balsa(['sim', 'playback', directory, '--html', page]);
   t.is(exitCode, 0);
