@@ -82,10 +82,14 @@ export class EtcdMembers implements AsyncDisposable {
 
   /** Resolves when all members know a leader. Leaves nothing behind when it rejects. */
   static async start(options: EtcdMembersOptions): Promise<EtcdMembers> {
+    const tried = new Set<number>();
     for (let attempt = 1; ; attempt += 1) {
       const members = new EtcdMembers();
       try {
-        await members.#start({ ...options, directory: join(options.directory, `${attempt}`) });
+        await members.#start(
+          { ...options, directory: join(options.directory, `${attempt}`) },
+          tried,
+        );
         return members;
       } catch (error) {
         await members[Symbol.asyncDispose]();
@@ -166,8 +170,12 @@ export class EtcdMembers implements AsyncDisposable {
     process.off('exit', this.#kill);
   }
 
-  async #start({ size, directory, signal, flags = [] }: EtcdMembersOptions): Promise<void> {
-    const ports = await freePorts(2 * size);
+  async #start(
+    { size, directory, signal, flags = [] }: EtcdMembersOptions,
+    tried: Set<number>,
+  ): Promise<void> {
+    const ports = await freePorts(2 * size, tried);
+    for (const port of ports) tried.add(port);
     signal.throwIfAborted();
     const plans = Array.from({ length: size }, (_, at) => ({
       name: `m${at + 1}`,
@@ -250,10 +258,10 @@ function flagsOf({ name, port, peerUrl, cluster, flags }: MemberPlan): string[] 
   ];
 }
 
-/** Ports that nobody listened to a moment ago. */
-async function freePorts(count: number): Promise<number[]> {
+/** Ports that nobody listened to a moment ago. None of them is in `tried`. */
+async function freePorts(count: number, tried: ReadonlySet<number>): Promise<number[]> {
   const servers = await Promise.all(
-    Array.from({ length: count }, () => {
+    Array.from({ length: count + tried.size }, () => {
       return new Promise<Server>((resolve, reject) => {
         const server = createServer();
         server.once('error', reject);
@@ -263,7 +271,7 @@ async function freePorts(count: number): Promise<number[]> {
   );
   const ports = servers.map((server) => (server.address() as AddressInfo).port);
   await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
+  return ports.filter((port) => !tried.has(port)).slice(0, count);
 }
 
 /** The parts of an answer of etcd's JSON gateway that are used. Numbers are strings. */
