@@ -3,7 +3,7 @@
  * client of its own that talks to the nodes directly.
  */
 import { Piscina } from 'piscina';
-import { builtFile } from '../src/built-file.js';
+import { builtFile, poolOptions } from '../src/built-file.js';
 import type { Cluster } from '../src/cluster/cluster.js';
 import { Prng } from '../src/prng.js';
 import type { Context } from './benchmark.js';
@@ -40,7 +40,7 @@ const loadWorker = builtFile('workers/load.js');
 
 export function openLoadPool(threads: number): LoadPool {
   return new Piscina({
-    filename: loadWorker.href,
+    ...poolOptions(loadWorker),
     minThreads: threads,
     maxThreads: threads,
     // A thread that has compiled the code stays.

@@ -10,3 +10,13 @@ const here: string = import.meta.url ?? 'file:///';
 export function builtFile(path: string): URL {
   return new URL(`../${path}`, here);
 }
+
+/**
+ * Options for a Piscina pool whose threads run this module.
+ *
+ * Piscina tries `require` first. Node.js 20 can abort the whole process if a thread is terminated
+ * while it requires an ES module. With this flag, Piscina uses `import`.
+ */
+export function poolOptions(worker: URL): { filename: string; execArgv: string[] } {
+  return { filename: worker.href, execArgv: ['--no-experimental-require-module'] };
+}

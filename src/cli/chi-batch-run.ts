@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Piscina } from 'piscina';
-import { builtFile } from '../built-file.js';
+import { builtFile, poolOptions } from '../built-file.js';
 import { systemClock } from '../clock.js';
 import { RaftError } from '../errors.js';
 import type { BatchRun, BatchTask } from '../lab/chistributed/batch-task.js';
@@ -134,7 +134,7 @@ class RunThread implements AsyncDisposable {
 
   async run(task: BatchTask, signal: AbortSignal): Promise<BatchRun> {
     this.#pool ??= new Piscina<BatchTask, BatchRun>({
-      filename: worker.href,
+      ...poolOptions(worker),
       minThreads: 1,
       maxThreads: 1,
       // A thread that waits for work must still hear of the threads of its nodes.

@@ -2,7 +2,7 @@
 import { availableParallelism } from 'node:os';
 import { Piscina } from 'piscina';
 import { setting, type ValuesOf } from '../../benchmarks/benchmark.js';
-import { builtFile } from '../built-file.js';
+import { builtFile, poolOptions } from '../built-file.js';
 import { systemClock } from '../clock.js';
 import type { SeedReport, SeedsTask } from '../lab/sim/simulation.js';
 import { decimal, type Option, optional, whole } from '../options.js';
@@ -141,7 +141,7 @@ function addTo(sums: Record<string, number>, counts: Readonly<Record<string, num
 }
 
 function createPool(parallel: number): Piscina & AsyncDisposable {
-  const filename = builtFile('workers/simulate.js').href;
-  const pool = new Piscina({ filename, minThreads: parallel, maxThreads: parallel });
+  const options = poolOptions(builtFile('workers/simulate.js'));
+  const pool = new Piscina({ ...options, minThreads: parallel, maxThreads: parallel });
   return Object.assign(pool, { [Symbol.asyncDispose]: () => pool.destroy() });
 }

@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
 import { Piscina } from 'piscina';
+import { poolOptions } from '../../src/built-file.js';
 import { connect, createCluster } from '../../src/index.js';
 
 const quick = { size: 1 };
@@ -14,7 +15,7 @@ const root = fileURLToPath(new URL('../../../', import.meta.url));
 
 test.serial('threads of a pool, and threads within threads, find the cluster', async (t) => {
   await using cluster = await createCluster(quick);
-  const pool = new Piscina({ filename: fileURLToPath(fixture), minThreads: 2, maxThreads: 2 });
+  const pool = new Piscina({ ...poolOptions(fixture), minThreads: 2, maxThreads: 2 });
   try {
     await Promise.all(['a', 'b', 'c', 'd'].map((key) => pool.run(key)));
   } finally {
@@ -27,7 +28,7 @@ test.serial('threads of a pool, and threads within threads, find the cluster', a
 
 test.serial('a thread of a pool outlives a cluster, and finds the next one', async (t) => {
   // Between two tasks the thread is blocked, so no message tells it that its cluster is closed.
-  const pool = new Piscina({ filename: fileURLToPath(fixture), minThreads: 1, maxThreads: 1 });
+  const pool = new Piscina({ ...poolOptions(fixture), minThreads: 1, maxThreads: 1 });
   t.teardown(() => pool.destroy());
 
   for (const key of ['first', 'second']) {

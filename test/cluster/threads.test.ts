@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
 import { Piscina } from 'piscina';
+import { poolOptions } from '../../src/built-file.js';
 import { connect, createCluster } from '../../src/index.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
@@ -14,7 +15,7 @@ const run = promisify(execFile);
 test.serial('clients in the threads of a Piscina pool talk to the nodes directly', async (t) => {
   await using cluster = await createCluster(quick);
   const pool = new Piscina({
-    filename: fileURLToPath(fixture('client-thread.js')),
+    ...poolOptions(fixture('client-thread.js')),
     minThreads: 2,
     maxThreads: 2,
   });
@@ -36,7 +37,7 @@ test.serial(
   async (t) => {
     await using cluster = await createCluster(quick);
     const pool = new Piscina({
-      filename: fileURLToPath(fixture('request-thread.js')),
+      ...poolOptions(fixture('request-thread.js')),
       minThreads: 2,
       maxThreads: 2,
     });

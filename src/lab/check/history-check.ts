@@ -1,6 +1,6 @@
 /** Checks a whole history, part by part, and the hard parts in parallel. */
 import { Piscina } from 'piscina';
-import { builtFile } from '../../built-file.js';
+import { builtFile, poolOptions } from '../../built-file.js';
 import { systemClock } from '../../clock.js';
 import {
   abortSignal,
@@ -125,7 +125,7 @@ async function inParallel(
   signal: AbortSignal | undefined,
 ): Promise<{ readonly at: number; readonly result: PartResult }[]> {
   if (tasks.length === 0) return [];
-  const pool = new Piscina<CheckTask, PartResult>({ filename: worker.href, minThreads: 1 });
+  const pool = new Piscina<CheckTask, PartResult>({ ...poolOptions(worker), minThreads: 1 });
   try {
     const runs = tasks.map(async ({ at, ...task }) => {
       const result = await pool.run(task, signal === undefined ? {} : { signal });
