@@ -15,8 +15,11 @@ export default {
   workerThreads: false,
   // Quick tests often wait for a timer, so more of them fit side by side.
   concurrency: isSoak ? 3 : 4,
-  // Each process needs 0.1 s to read extra certificates. Only the soak uses the network.
-  environmentVariables: isSoak ? {} : { NODE_EXTRA_CA_CERTS: '' },
+  // Each process needs 0.1 s to read extra certificates. Only `npm install` needs them.
+  environmentVariables: {
+    NODE_EXTRA_CA_CERTS: '',
+    BALSA_NPM_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? '',
+  },
   timeout: '2m',
   sortTestFiles: (a, b) => Number(long.test(b)) - Number(long.test(a)),
 };

@@ -55,13 +55,18 @@ const files = {
   };`,
 };
 
+async function addPackages(cwd: string, ...names: readonly string[]): Promise<void> {
+  const env = { ...process.env, NODE_EXTRA_CA_CERTS: process.env['BALSA_NPM_CERTS'] };
+  await run('npm', ['install', '--no-audit', '--no-fund', ...names], { cwd, env });
+}
+
 /** An empty project with balsa in it. */
 async function install(t: ExecutionContext): Promise<string> {
   const cwd = directoryOf(t);
   for (const [name, text] of Object.entries(files)) await writeFile(join(cwd, name), text);
   await run('npm', ['pack', '--ignore-scripts', '--pack-destination', cwd], { cwd: root });
   const [file = ''] = (await readdir(cwd)).filter((name) => name.endsWith('.tgz'));
-  await run('npm', ['install', '--no-audit', '--no-fund', `./${file}`], { cwd });
+  await addPackages(cwd, `./${file}`);
   return cwd;
 }
 
@@ -162,7 +167,7 @@ soak('every command of the README works where balsa is installed', async (t) => 
 soak('Jest tests a program in its default mode', async (t) => {
   t.timeout(600_000);
   const cwd = await install(t);
-  await run('npm', ['install', '--no-audit', '--no-fund', jest], { cwd });
+  await addPackages(cwd, jest);
 
   await t.notThrowsAsync(run('npx', ['jest'], { cwd }));
 });
@@ -170,7 +175,7 @@ soak('Jest tests a program in its default mode', async (t) => {
 soak('a program that a bundler has made needs nothing but what it made', async (t) => {
   t.timeout(600_000);
   const cwd = await install(t);
-  await run('npm', ['install', '--no-audit', '--no-fund', ...bundlers], { cwd });
+  await addPackages(cwd, ...bundlers);
 
   for (const [command, made] of [
     ['esbuild app.js --bundle --platform=node --format=esm --outfile=dist/app.js', 'app.js'],
