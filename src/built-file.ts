@@ -12,10 +12,11 @@ export function builtFile(path: string): URL {
 }
 
 /**
- * Options for a Piscina pool whose threads run this module.
+ * Options for a Piscina pool whose threads run `worker`.
  *
  * Piscina tries `require` first. Node.js 20 can abort the whole process if a thread is terminated
- * while it requires an ES module. With this flag, Piscina uses `import`.
+ * while it requires an ES module. With this flag, Piscina uses `import`. The threads do not inherit
+ * the command-line options of the process.
  */
 export function poolOptions(worker: URL): { filename: string; execArgv: string[] } {
   return { filename: worker.href, execArgv: ['--no-experimental-require-module'] };

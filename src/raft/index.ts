@@ -30,7 +30,8 @@
  *
  * A call comes from one thread, never from within another. A caller that asks for a read by lease
  * says how many ticks have passed since the last `elapse` or `tick`, because the core cannot know
- * that. Lease reads are safe only if every node counts all elapsed ticks before each `step`.
+ * that. Lease reads are safe only if every node passes all elapsed ticks to `elapse` or `tick`
+ * before each `step`.
  *
  * ## What is durable
  *

@@ -42,10 +42,11 @@ export class Raft {
 
   /**
    * Lets time pass. Call it before you handle the messages that came in that time. The lease clock
-   * advances by all of it. The timers advance by at most one heartbeat interval per `tick`. So a
-   * stall of this node deposes nobody.
+   * advances by all of it. From one call of `tick` to the next, the timers advance by at most one
+   * heartbeat interval. So a stall of this node deposes nobody.
    *
-   * Lease reads are safe only if every node counts all elapsed ticks before each `step`.
+   * Lease reads are safe only if every node passes all elapsed ticks to `elapse` or `tick`
+   * before each `step`.
    */
   elapse(ticks: number): void {
     elapse(this.#state, ticks);
