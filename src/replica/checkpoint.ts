@@ -197,15 +197,8 @@ export class Checkpoint {
     const orders = this.#orders.filter(({ options }) => options.minIndex <= index);
     this.#orders = this.#orders.filter((order) => !orders.includes(order));
     const image = machine.snapshot(storage.usage.snapshotBytesMax);
-    this.#saving = {
-      index,
-      term,
-      sink,
-      image,
-      orders,
-      bytesBefore: this.#bytesSince,
-      byteLength: 0,
-    };
+    const bytesBefore = this.#bytesSince;
+    this.#saving = { index, term, sink, image, orders, bytesBefore, byteLength: 0 };
     for (const order of orders) order.begin({ index, term });
   }
 

@@ -61,29 +61,6 @@ test('an order whose snapshot is overtaken gets the next one, as it then stands'
   t.true(Buffer.from(snapshotOf(machine)).equals(reader.read(0, reader.byteLength)));
 });
 
-test('an order that comes while the state is saved gets the next snapshot, without a further word', async (t) => {
-  const storage = openMemoryStorage(createMemory({}));
-  const machine = new StoreStateMachine();
-  storage.append([makeEntry(1, 1, 8)]);
-  apply(machine, 1, { commands: [set('k', 'v'.repeat(100_000))] });
-  const checkpoint = new Checkpoint({ raft, storage, machine, limits });
-  const disk = new SimulatedDisk();
-  disk.makeDirectory('/out');
-  const orders = ['first', 'second'].map((name) => {
-    const place = { path: `/out/${name}`, partPath: `/out/${name}.part`, minIndex: 1 };
-    return new SnapshotOrder(disk, { machines: {} }, place);
-  });
-
-  for (const order of orders) {
-    checkpoint.order(order);
-    // The second one comes in the middle of the first.
-    if (order === orders[0]) t.true(checkpoint.step(1));
-  }
-  while (checkpoint.step(1));
-
-  t.deepEqual(await Promise.all(orders.map(async ({ done }) => (await done).index)), [1, 1]);
-});
-
 /** A node with one large value. An export is queued, and no checkpoint is due. */
 function exporting(snapshotBytesMax = 2 ** 20) {
   const storage = openMemoryStorage(createMemory({ snapshotBytesMax }));
@@ -93,11 +70,24 @@ function exporting(snapshotBytesMax = 2 ** 20) {
   const checkpoint = new Checkpoint({ raft, storage, machine, limits });
   const disk = new SimulatedDisk();
   disk.makeDirectory('/out');
-  const place = { path: '/out/backup', partPath: '/out/backup.part', minIndex: 1 };
-  const order = new SnapshotOrder(disk, { machines: {} }, place);
-  checkpoint.order(order);
-  return { storage, checkpoint, order };
+  const queue = (name: string): SnapshotOrder => {
+    const place = { path: `/out/${name}`, partPath: `/out/${name}.part`, minIndex: 1 };
+    const order = new SnapshotOrder(disk, { machines: {} }, place);
+    checkpoint.order(order);
+    return order;
+  };
+  return { storage, checkpoint, queue, order: queue('first') };
 }
+
+test('an order that comes while the state is saved gets the next snapshot, without a further word', async (t) => {
+  const { checkpoint, queue, order } = exporting();
+  t.true(checkpoint.step(1));
+
+  const orders = [order, queue('second')];
+  while (checkpoint.step(1));
+
+  t.deepEqual(await Promise.all(orders.map(async ({ done }) => (await done).index)), [1, 1]);
+});
 
 test('a checkpoint that becomes due during an export is taken right after it', (t) => {
   const { storage, checkpoint } = exporting();
