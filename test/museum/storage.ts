@@ -13,7 +13,7 @@ export const storage: readonly Exhibit[] = [
   {
     id: 'conflict-kept',
     pitfall: 22,
-    title: 'the log replaces conflicting entries but keeps its old tail',
+    title: 'the log keeps old entries after a conflict',
     seen: 'hashicorp/raft #697, for the tail of the log',
     scenario: replacedBeforeRestart,
     edits: [
