@@ -10,9 +10,10 @@ import { op } from '../machine/command.js';
 import { EntryReader, isLeftOut } from '../machine/entry.js';
 import { type Outcome, outcome, outcomeName } from '../machine/outcome.js';
 import { decodeValue, type Value } from '../machine/value.js';
+import { invalidOption } from '../options.js';
 import type { Batch } from './batch.js';
 import { type Codec, codecs } from './codec.js';
-import { machineFailed, refusedForGood, sessionExpired } from './failure.js';
+import { machineThrew, refusedForGood, resultLost, sessionExpired } from './failure.js';
 import { keyText } from './key-range.js';
 import type { LeaseId, SetResult, StoreEntry } from './store.js';
 
@@ -54,7 +55,12 @@ export function answerWrites(batch: Batch, reader: AnswerReader, codec: Codec): 
     if (reader.next()) batch.resolves[0]?.(answersOf(reader));
     return true;
   }
-  if (reader.count !== batch.commands) throw refusedForGood(batch, 'malformed');
+  if (reader.count !== batch.commands) {
+    if (batch.terms.serial === undefined) throw refusedForGood(batch, 'malformed');
+    reader.next();
+    batch.rejects[0]?.(reader.outcome === outcome.claimed ? givenUp() : nameOfAnother());
+    return true;
+  }
   const { index, isPlain } = reader;
   const { codes, resolves } = batch;
   let { revision } = reader;
@@ -137,7 +143,7 @@ function settle(
   result: () => unknown,
 ): void {
   try {
-    const failure = answer && failureOf(batch, answer);
+    const failure = answer && errorOf(batch, answer);
     if (failure) throw failure;
     batch.resolves[at]?.(result());
   } catch (error) {
@@ -166,7 +172,8 @@ export function entryThere({ bytes }: CommandAnswer, codec: Codec): StoreEntry |
 }
 
 /** Errors that mean the same for every call. The others are for whoever knows what was asked. */
-function failureOf(batch: Batch, { outcome: code, bytes }: CommandAnswer): RaftError | undefined {
+function errorOf(batch: Batch, answer: CommandAnswer): RaftError | undefined {
+  const { outcome: code, bytes, revision } = answer;
   switch (code) {
     case outcome.full:
       return new RaftError('RAFT_OVERLOADED', 'the store holds as much as it may', {
@@ -178,21 +185,27 @@ function failureOf(batch: Batch, { outcome: code, bytes }: CommandAnswer): RaftE
     case outcome.refused:
       return refusedForGood(batch, 'wrong-machine');
     case outcome.claimed:
-      return new RaftError(
-        'RAFT_SESSION_EXPIRED',
-        'settle() has given this write up; repeat it with a new number',
-        { details: { outcome: 'rejected' } },
-      );
+      return givenUp();
     case outcome.failed:
-      return machineFailed(`the state machine threw: ${machineValue(bytes)}`, 'rejected');
+      return machineThrew(`${machineValue(bytes)}`);
     case outcome.resultLost:
-      return machineFailed(`done, but its result is lost: ${machineValue(bytes)}`, 'unknown');
+      return resultLost(`${machineValue(bytes)}`, revision);
     default:
       if (code >= outcome.ok && code <= outcome.claimed) return undefined;
+      // Nobody knows what this outcome means.
       return new RaftError('RAFT_BROKEN_INVARIANT', `outcome ${outcomeName(code)}`, {
-        details: { outcome: 'rejected' },
+        details: { outcome: batch.failedOutcome },
       });
   }
+}
+
+function givenUp(): RaftError {
+  const message = 'settle() has given this write up; repeat it with a new number';
+  return new RaftError('RAFT_SESSION_EXPIRED', message, { details: { outcome: 'rejected' } });
+}
+
+function nameOfAnother(): RaftError {
+  return invalidOption('once', 'names another write', 'a number of its own for each write');
 }
 
 /** A value of a custom state machine. */

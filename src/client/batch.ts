@@ -10,10 +10,12 @@
  * bytes and the same serial numbers, and is applied once (dissertation §6.3).
  */
 
+import type { FailedOutcome } from '../errors.js';
 import type { Consistency, RefusalReason } from '../machine/protocol.js';
 import type { Prng } from '../prng.js';
 import type { NodeId } from '../raft/index.js';
 import type { CommandAnswer } from './answers.js';
+import { Attempts } from './write-outcome.js';
 
 export type Resolve = (value: unknown) => void;
 export type Reject = (reason: unknown) => void;
@@ -53,6 +55,8 @@ export class Batch {
   /** Commands or keys in the body. */
   commands = 0;
   state: BatchState = 'open';
+  /** Listens to the signal of the calls until the batch is settled. */
+  abortListener: Disposable | undefined;
 
   /** One function for each call; `codes` says what was called (`op` of command.ts). */
   readonly resolves: Resolve[] = [];
@@ -85,11 +89,9 @@ export class Batch {
   refusals = 0;
   /** Request ids of earlier attempts. An answer to one of them counts, too. */
   readonly earlierIds: number[] = [];
-  /**
-   * Attempts that may have had an effect, or may still have one. A frame that took the detour
-   * counts for ever: the network may deliver a copy of it after the refusal.
-   */
-  doubts = 0;
+  /** Attempts that may have had an effect, or may still have one. */
+  readonly doubts: Attempts = new Attempts();
+  /** A frame took the detour. The network may deliver a copy of it even after a refusal. */
   isDetoured = false;
   lastWord: LastWord | undefined;
   /** The parts of a read's answer that have arrived. */
@@ -107,14 +109,16 @@ export class Batch {
     return isRead ? route.reads : route.writes;
   }
 
-  /** The outcome of a batch that will get no answer. A read has no effect. */
-  get failedOutcome(): 'rejected' | 'unknown' {
-    return !this.terms.isRead && this.doubts > 0 ? 'unknown' : 'rejected';
+  /** The outcome of a batch that will get no answer. */
+  get failedOutcome(): FailedOutcome {
+    if (this.terms.isRead) return 'rejected';
+    // An earlier call may have done the write of this name, even in another process.
+    return this.terms.serial === undefined ? this.doubts.outcome : 'unknown';
   }
 
   /** A node has said that the current attempt had no effect. */
   clearDoubt(): void {
-    if (!this.isDetoured) this.doubts -= 1;
+    if (!this.isDetoured) this.doubts.refused();
   }
 }
 

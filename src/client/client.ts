@@ -10,6 +10,7 @@
  */
 import { inspect } from 'node:util';
 import { systemClock } from '../clock.js';
+import type { Settled } from '../errors.js';
 import type { BatchWriter } from '../machine/batch-writer.js';
 import { op } from '../machine/command.js';
 import { numberAt } from '../machine/number.js';
@@ -32,6 +33,7 @@ import type { ClientCounters, ClientSetup } from './requests.js';
 import type * as api from './store.js';
 import type { Key, KeyRange } from './store.js';
 import type { CheckedCall, CheckedSet, WriteCall } from './verb-options.js';
+import { failureOf } from './write-outcome.js';
 
 /** The most checks, and the most writes, of one atomic write. */
 const operationsMax = 1_024;
@@ -237,17 +239,21 @@ export class Client extends ClientReads {
   }
 
   /** Only this thread can end its lease while it lives. So it asks until somebody answers. */
-  async #revoke(leaseId: number): Promise<void> {
+  async #revoke(leaseId: number): Promise<Settled> {
     const { core } = this;
     const { writes } = core;
     try {
-      await writes.add(writes.terms, op.revoke, '', undefined, [leaseId]);
+      const answer = await writes.add<CommandAnswer>(writes.terms, op.revoke, '', undefined, [
+        leaseId,
+      ]);
+      return { done: true, revision: answer.revision };
     } catch (error) {
       const again = (): void => {
         if (!core.isStopped) this.#revoke(leaseId).catch(() => undefined);
       };
       this.common.clock.setTimer(revokeAgainMs, again, { keepsAlive: false });
-      throw error;
+      // Whatever became of this attempt, a later one may end the lease.
+      throw failureOf(error, 'unknown', () => this.#revoke(leaseId));
     }
   }
 

@@ -2,7 +2,7 @@
  * The errors of failed calls: what was tried, what the nodes said, and what is known about the
  * outcome. At the end: the nodes that have failed for good.
  */
-import { type ErrorCode, RaftError, type Settled, unpackError } from '../errors.js';
+import { type ErrorCode, RaftError, unpackError } from '../errors.js';
 import type { NodeId } from '../raft/index.js';
 import type { Batch, LastWord } from './batch.js';
 
@@ -91,18 +91,18 @@ export function refusedForGood(
   });
 }
 
-/** A custom machine broke its contract; see `machine.ts`. */
-export function machineFailed(message: string, outcome: 'rejected' | 'unknown'): RaftError {
-  return new RaftError('RAFT_MACHINE_FAILED', message, { details: { outcome } });
+/** A custom machine threw, and so has changed nothing; see `machine.ts`. */
+export function machineThrew(message: string): RaftError {
+  return new RaftError('RAFT_MACHINE_FAILED', `the state machine threw: ${message}`, {
+    details: { outcome: 'rejected' },
+  });
 }
 
-/** The same error for one call, which can find out more. */
-export function settling(error: RaftError, settle: () => Promise<Settled>): RaftError {
-  const { code, message, cause, details } = error;
-  return new RaftError(code, message, {
-    ...(cause === undefined ? {} : { cause }),
-    details,
-    settle,
+/** A custom machine has done a command, but the caller cannot get the result. */
+export function resultLost(message: string, revision: number): RaftError {
+  return new RaftError('RAFT_MACHINE_FAILED', `done, but its result is lost: ${message}`, {
+    details: { outcome: 'unknown' },
+    settle: async () => ({ done: true, revision }),
   });
 }
 

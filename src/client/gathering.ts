@@ -18,6 +18,7 @@ import { overloaded, stopped, tooLarge } from './failure.js';
 import { keyText } from './key-range.js';
 import type { Requests } from './requests.js';
 import type { Key } from './store.js';
+import { failureOf } from './write-outcome.js';
 
 // The executor runs within `new Promise`. One executor for all saves a closure for each call.
 let lastResolve: Resolve;
@@ -138,7 +139,7 @@ export class Gathering {
     this.#batch = undefined;
     if (batch === undefined) return;
     if (batch.terms.isWatch !== true) this.#requests.pendingCalls -= batch.codes.length;
-    for (const reject of batch.rejects) reject(reason);
+    for (const reject of batch.rejects) reject(failureOf(reason, batch.failedOutcome));
   }
 
   #admit(): void {

@@ -17,6 +17,7 @@ import { oneEntry, pagesOf, type ReadPage } from './pages.js';
 import { leaseEnded } from './refusal.js';
 import type { Lease, LeaseOptions, Lock, Store } from './store.js';
 import type { CheckedCall, VerbOptions } from './verb-options.js';
+import { failureOf } from './write-outcome.js';
 
 /** What the lock needs of its store. */
 export interface LockEngine {
@@ -41,6 +42,15 @@ export async function takeLock(
   name: string,
   options?: LeaseOptions,
 ): Promise<Lock> {
+  try {
+    return await waitInLine(engine, name, options);
+  } catch (error) {
+    // One of its writes may have been done. But the caller has no lock, and never gets this one.
+    throw failureOf(error, 'rejected');
+  }
+}
+
+async function waitInLine(engine: LockEngine, name: string, options?: LeaseOptions): Promise<Lock> {
   const call = checkOption(engine.options.lease, '', options);
   const prefix = `${checkOption(lockName, 'name', name)}/`;
   const span = spanOfRange({ prefix }, engine.keyBytesMax);

@@ -7,6 +7,7 @@ import { type CommandAnswer, machineValue } from './answers.js';
 import type { BatchTerms } from './batch.js';
 import type { Gathering } from './gathering.js';
 import type { ReadOptions, SubmitResult, WriteOptions } from './store.js';
+import { failureOf } from './write-outcome.js';
 
 /** A custom state machine beside the store (`createCluster({ machines })`). */
 export interface MachineClient {
@@ -36,7 +37,7 @@ export function machineClient(
     submit: async (command, options) => {
       const own = terms(writes, options);
       const answer = await writes.add<CommandAnswer>(own, op.command, place, command);
-      return { index: answer.index, result: machineValue(answer.bytes) };
+      return { index: answer.index, result: resultOf(answer) };
     },
     query: async (question, options) => {
       const answer = await reads.add<CommandAnswer>(
@@ -48,6 +49,15 @@ export function machineClient(
       return machineValue(answer.bytes);
     },
   };
+}
+
+/** The command is done, even if its result cannot be read here. */
+function resultOf({ bytes, revision }: CommandAnswer): Value {
+  try {
+    return machineValue(bytes);
+  } catch (error) {
+    throw failureOf(error, 'unknown', async () => ({ done: true, revision }));
+  }
 }
 
 export function noMachine(place: string, known: readonly string[]): RaftError {

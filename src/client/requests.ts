@@ -10,12 +10,8 @@
  */
 import type { Frame } from '../actor/mailbox.js';
 import { type Clock, systemClock, type Timer } from '../clock.js';
-import { RaftError, type Settled } from '../errors.js';
 import { AnswerReader } from '../machine/answer.js';
-import { BatchWriter } from '../machine/batch-writer.js';
 import type { ByteRange } from '../machine/bytes.js';
-import { batchHeaderBytes, op } from '../machine/command.js';
-import { outcome } from '../machine/outcome.js';
 import {
   clientFrame,
   leaderHintBytes,
@@ -24,16 +20,16 @@ import {
   refusalReason,
 } from '../machine/protocol.js';
 import { Prng } from '../prng.js';
-import { answerReads, answerRegistration, answerWrites, type CommandAnswer } from './answers.js';
-import { Batch, BatchPool, ClientRoute, Fragments, type LastWord } from './batch.js';
+import { answerReads, answerRegistration, answerWrites } from './answers.js';
+import { type Batch, BatchPool, ClientRoute, Fragments, type LastWord } from './batch.js';
 import { type Codec, codecs } from './codec.js';
+import { onAbort } from './ending.js';
 import type { FailureBoard, NodeFailure } from './failure.js';
 import {
   majorityLost,
   nodeDown,
   refusedForGood,
   sessionExpired,
-  settling,
   stopped,
   timedOut,
 } from './failure.js';
@@ -45,6 +41,8 @@ import {
 } from './options.js';
 import { Routing } from './routing.js';
 import { type ClientRoom, type Keeper, Sender } from './sender.js';
+import { type ClaimSender, settleCall } from './settlement.js';
+import { failureOf, outcomeSaidBy, type Settle } from './write-outcome.js';
 
 /** What a client is made of. */
 export interface ClientSetup {
@@ -105,8 +103,7 @@ export class Requests implements Keeper {
   readonly #prng: Prng;
   readonly #sender: Sender;
   readonly #unsettled = new Set<Batch>();
-  /** Batches by the signal that can abort them. A program may give one signal to all its calls. */
-  readonly #hanging = new Map<AbortSignal, number>();
+  readonly #claims: ClaimSender;
   readonly #reader = new AnswerReader();
   readonly #codec: Codec;
   readonly #counts = { refusals: 0, silences: 0 };
@@ -118,6 +115,7 @@ export class Requests implements Keeper {
   #timer: Timer | undefined;
   /** Set while nothing but watches is pending. */
   #askAgain: Timer | undefined;
+  #isClosed = false;
 
   constructor({ room, nodes, options, clock = systemClock, failures }: ClientSetup) {
     this.limits = resolveClientOptions(options);
@@ -128,6 +126,14 @@ export class Requests implements Keeper {
     this.#failures = failures;
     this.#prng = new Prng(this.limits.seed).fork(room.id);
     this.#sender = new Sender(room, this);
+    this.#claims = {
+      timeoutMs: this.limits.requestTimeoutMs,
+      nowMs: () => clock.nowMs(),
+      submit: (claim) => {
+        this.pendingCalls += 1;
+        this.submit(claim);
+      },
+    };
   }
 
   get counters(): ClientCounters {
@@ -152,11 +158,11 @@ export class Requests implements Keeper {
     const { signal, route } = batch.terms;
     batch.state = 'queued';
     this.#unsettled.add(batch);
-    if (signal) this.#hang(signal, 1);
-    if (signal?.aborted) {
-      this.fail(batch, signal.reason);
+    if (this.#isClosed || signal?.aborted) {
+      this.fail(batch, this.#isClosed ? stopped('rejected') : signal?.reason);
       return;
     }
+    if (signal) batch.abortListener = onAbort(signal, () => this.fail(batch, signal.reason));
     this.#watch();
     const lost = this.#failures?.lostMajority();
     if (lost && needsMajority(batch, lost, this.routing)) {
@@ -184,6 +190,7 @@ export class Requests implements Keeper {
 
   /** Rejects everything that is under way with `RAFT_STOPPED`. */
   close(): void {
+    this.#isClosed = true;
     for (const batch of [...this.#unsettled]) this.fail(batch, stopped(batch.failedOutcome));
     this.#timer?.[Symbol.dispose]();
     this.#timer = undefined;
@@ -253,7 +260,7 @@ export class Requests implements Keeper {
   #expired(batch: Batch): void {
     if (batch.session) batch.terms.route.renewSession(batch.session);
     batch.clearDoubt();
-    if (batch.doubts > 0) {
+    if (batch.doubts.outcome === 'unknown') {
       this.fail(batch, sessionExpired(batch));
       return;
     }
@@ -402,91 +409,26 @@ export class Requests implements Keeper {
     this.#watch();
   }
 
+  /** Every batch that gets no answer ends here, so that no reason can claim its own outcome. */
   fail(batch: Batch, reason: unknown): void {
     if (batch.state === 'settled') return;
     if (batch.registers) batch.registers.registration = undefined;
     this.#retire(batch);
-    const isOpen = reason instanceof RaftError && reason.details.outcome === 'unknown';
-    batch.isInDoubt = isOpen && batch.session !== undefined;
+    const outcome = batch.failedOutcome;
+    // Only an error of balsa has `settle`.
+    batch.isInDoubt = outcome === 'unknown' && outcomeSaidBy(reason) !== undefined;
     for (const [at, reject] of batch.rejects.entries()) {
-      const canSettle = isOpen && batch.isInDoubt;
-      reject(canSettle ? settling(reason, () => this.#settle(batch, at)) : reason);
+      const settle: Settle = () => settleCall(this.#claims, batch, at);
+      reject(batch.terms.isRead ? reason : failureOf(reason, outcome, settle));
     }
   }
-
-  /** Finds out whether a call was done whose outcome is unknown. */
-  async #settle(batch: Batch, at: number): Promise<Settled> {
-    batch.answers ??= this.#claim(batch);
-    let answers: readonly CommandAnswer[];
-    try {
-      answers = await batch.answers;
-    } catch (error) {
-      batch.answers = undefined;
-      throw error;
-    }
-    batch.isInDoubt = false;
-    const answer = answers[batch.isWhole ? 0 : at] ?? answers[0];
-    const code = answer?.outcome;
-    if (code === outcome.sessionExpired || code === outcome.answeredLongAgo) {
-      throw sessionExpired(batch);
-    }
-    const isDone = code === outcome.ok || code === outcome.done || code === outcome.resultLost;
-    return { done: isDone, revision: isDone ? answer?.revision : undefined };
-  }
-
-  /**
-   * Takes the serial number of a batch. If the nodes have done it, they give its answer. If not,
-   * they never will, even if it still arrives.
-   */
-  #claim({ terms, session, firstSerial }: Batch): Promise<readonly CommandAnswer[]> {
-    const timeoutMs = this.limits.requestTimeoutMs;
-    const memory = Buffer.allocUnsafeSlow(batchHeaderBytes + 8);
-    const writer = new BatchWriter();
-    writer.reset(memory);
-    writer.add(op.claim, '');
-    const claim = new Batch(
-      { ...terms, timeoutMs, signal: undefined },
-      memory,
-      this.clock.nowMs() + timeoutMs,
-    );
-    claim.byteLength = writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
-    claim.commands = 1;
-    claim.codes.push(op.claim);
-    Object.assign(claim, { session, firstSerial });
-    return new Promise((resolve, reject) => {
-      claim.resolves.push(resolve as (value: unknown) => void);
-      claim.rejects.push(reject);
-      this.pendingCalls += 1;
-      this.submit(claim);
-    });
-  }
-
-  /** One listener for each signal: Node.js warns of a leak when there are more than ten. */
-  #hang(signal: AbortSignal, change: 1 | -1): void {
-    const count = (this.#hanging.get(signal) ?? 0) + change;
-    this.#hanging.set(signal, count);
-    // The same function is added once, however often.
-    if (count > 0) {
-      signal.addEventListener('abort', this.#aborted);
-    } else {
-      this.#hanging.delete(signal);
-      signal.removeEventListener('abort', this.#aborted);
-    }
-  }
-
-  readonly #aborted = ({ target }: Event): void => {
-    for (const batch of this.#unsettled) {
-      const { signal } = batch.terms;
-      if (signal !== undefined && signal === target) this.fail(batch, signal.reason);
-    }
-  };
 
   #retire(batch: Batch): void {
     batch.state = 'settled';
     this.#unsettled.delete(batch);
     this.#sender.forgetAttempts(batch);
     if (!batch.terms.isWatch) this.pendingCalls -= batch.codes.length;
-    if (batch.terms.signal) this.#hang(batch.terms.signal, -1);
+    batch.abortListener?.[Symbol.dispose]();
     this.pool.give(batch.memory);
   }
 }

@@ -164,7 +164,7 @@ export class Sender {
     if (link.isDetoured) batch.isDetoured = true;
     batch.sentAtMs = nowMs;
     batch.attempts += 1;
-    batch.doubts += 1;
+    batch.doubts.sent();
     batch.state = 'sent';
     this.awaited.set(requestId, batch);
     this.counts.attempts += 1;
@@ -221,7 +221,7 @@ const sessionless = { clientId: 0, firstSerial: 0, lowestSerial: 0 };
  * after the deadline would only make this uncertain, so the write waits for its deadline instead.
  */
 function isTooLate({ terms, attempts, doubts, deadlineMs }: Batch, nowMs: number): boolean {
-  const isRefused = !terms.isRead && attempts > 0 && doubts === 0;
+  const isRefused = !terms.isRead && attempts > 0 && doubts.outcome === 'rejected';
   return isRefused && deadlineMs - nowMs < Math.min(lastAttemptMs, terms.timeoutMs / 10);
 }
 

@@ -16,6 +16,7 @@ import type { CallOptions, Transaction } from './store.js';
 import { type Known, type RunTerms, TransactionRun } from './transaction-run.js';
 import { type Sight, sightOf, Turn, type Turns } from './turns.js';
 import type { CheckedCall } from './verb-options.js';
+import { failureOf, outcomeSaidBy } from './write-outcome.js';
 
 /** What a transaction needs of its store. */
 export interface TransactionEngine extends RunTerms {
@@ -44,24 +45,30 @@ export async function runTransaction<T>(
     const found = 'begins within another one of the same store';
     throw invalidOption('transaction', found, 'only calls of tx there');
   }
-  const attempts = new Attempts(engine, call, code);
+  const runs = new Runs(engine, call, code);
   try {
-    return await attempts.untilCommitted();
+    return await runs.untilCommitted();
+  } catch (error) {
+    throw runs.failure(error);
   } finally {
-    attempts.end();
+    runs.end();
   }
 }
 
 const nothing: Known = { sights: new Map(), from: 0, isAlone: false };
 
-class Attempts<T> {
+class Runs<T> {
   readonly #engine: TransactionEngine;
   readonly #call: CheckedCall;
   readonly #code: Code<T>;
   readonly #turn: Turn;
-  readonly #progress: Progress = { runs: 0, request: undefined };
+  readonly #progress: Progress = { runs: 0, isCommitting: false };
   readonly #ending: Ending;
   #run: TransactionRun | undefined;
+  /** The commit that may have written. A commit that only checks can never do so. */
+  #write: Promise<CommitResult> | undefined;
+  /** What that commit has rejected with. The engine knows best what became of it. */
+  #writeError: unknown;
 
   constructor(engine: TransactionEngine, call: CheckedCall, code: Code<T>) {
     this.#engine = engine;
@@ -95,6 +102,17 @@ class Attempts<T> {
       else if (result.status === 'rejected') throw result.reason;
       else return result.value;
     }
+  }
+
+  /** What the caller gets if `reason` ends the transaction. */
+  failure(reason: unknown): unknown {
+    const write = this.#write;
+    if (write === undefined) {
+      // The code's own error stays as it is, unless it claims that something may have been done.
+      return outcomeSaidBy(reason) === undefined ? reason : failureOf(reason, 'rejected');
+    }
+    if (reason === this.#writeError) return reason;
+    return failureOf(reason, 'unknown', () => settled(write));
   }
 
   end(): void {
@@ -139,9 +157,17 @@ class Attempts<T> {
       return { kind: 'check', key: keyBytes(name, this.#engine), revision };
     });
     const request = commit([...checks, ...writes.values()], this.#call);
-    this.#progress.request = request;
-    const { succeeded, revision, entries = [] } = await request;
-    this.#progress.request = undefined;
+    if (writes.size > 0) this.#write = request;
+    this.#progress.isCommitting = true;
+    const {
+      succeeded,
+      revision,
+      entries = [],
+    } = await request.catch((error: unknown) => {
+      this.#writeError = error;
+      throw error;
+    });
+    this.#progress.isCommitting = false;
     if (succeeded) {
       for (const [key, write] of writes) {
         const value = write.kind === 'set' ? write.value : undefined;
@@ -149,6 +175,7 @@ class Attempts<T> {
       }
       return undefined;
     }
+    this.#write = undefined;
     const sights = new Map<string, Sight>();
     for (const [at, key] of [...reads.keys()].entries()) {
       const entry = entries[at];
@@ -176,17 +203,16 @@ function checkCount(what: string, count: number, most: number): void {
 
 interface Progress {
   runs: number;
-  /** The commit that is under way. */
-  request: Promise<CommitResult> | undefined;
+  isCommitting: boolean;
 }
 
-function late({ runs, request }: Progress, { timeoutMs }: CheckedCall): RaftError {
+/** `Runs.failure` gives it its outcome. */
+function late({ runs, isCommitting }: Progress, { timeoutMs }: CheckedCall): RaftError {
   const times = runs === 1 ? 'once' : `${runs} times`;
-  const what = request ? 'its commit has no answer' : 'its code has not ended';
+  const what = isCommitting ? 'its commit has no answer' : 'its code has not ended';
   const message = `no end within ${timeoutMs} ms; the transaction ran ${times}, and ${what}`;
   return new RaftError('RAFT_TIMEOUT', message, {
-    details: { outcome: request ? 'unknown' : 'rejected', timeoutMs, runs },
-    settle: request && (() => settled(request)),
+    details: { outcome: isCommitting ? 'unknown' : 'rejected', timeoutMs, runs },
   });
 }
 

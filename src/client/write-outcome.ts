@@ -36,19 +36,32 @@ export class Attempts {
 /**
  * What the caller of a write gets when `reason` ends it. `outcome` is that of its `Attempts`.
  *
- * An error of balsa keeps its code and gets the outcome of this write. Any other reason, such as
- * that of a signal, stays the same object: it has no outcome, and so it promises nothing.
+ * An error of balsa keeps its code and gets the outcome of this write. Any other reason stays the
+ * same object, because programs compare it with that of their signal. It has no outcome, and so it
+ * promises nothing. If it claims one all the same, it becomes the cause of `RAFT_STOPPED`.
  */
 export function failureOf(reason: unknown, outcome: FailedOutcome, settle?: Settle): unknown {
-  if (!isRaftError(reason)) return reason;
-  const said = reason.details?.outcome;
+  const said = outcomeSaidBy(reason);
   if (outcome === 'rejected' && said === 'rejected') return reason;
+  const known = outcome === 'unknown' ? 'may have been done' : 'was not done';
+  if (!isRaftError(reason)) {
+    if (said === undefined) return reason;
+    const options = { cause: reason, details: { outcome }, settle };
+    return new RaftError('RAFT_STOPPED', `the call was ended; this write ${known}`, options);
+  }
   const details = { ...reason.details, outcome };
   if (said === outcome) {
     const { code, message, cause } = reason;
     return new RaftError(code, message, { ...(cause !== undefined && { cause }), details, settle });
   }
-  const known = outcome === 'unknown' ? 'was sent and may have been done' : 'was not done';
-  const message = `${reason.message}; this write ${known}`;
+  const message =
+    said === 'unknown'
+      ? `this call ${known}, because another request failed: ${reason.message}`
+      : `${reason.message}; this write ${known}`;
   return new RaftError(reason.code, message, { cause: reason, details, settle });
+}
+
+/** The outcome that anything which was thrown claims to have. It may be that of another write. */
+export function outcomeSaidBy(reason: unknown): unknown {
+  return (reason as Partial<RaftError> | null | undefined)?.details?.outcome;
 }

@@ -1,0 +1,218 @@
+/** What a failed call says of itself, and what `settle()` says, agree with what is stored. */
+import test from 'ava';
+import { RaftError } from '../../src/errors.js';
+import { fates, isRegistration, ready } from './conversation.js';
+import type { FakeCluster, Fate } from './fake-cluster.js';
+import { type Watched, watch } from './watch.js';
+
+/** Lets a call run to its end. */
+async function ended<T>(cluster: FakeCluster, call: Promise<T>): Promise<Watched<T>> {
+  const watched = watch(call);
+  await cluster.settle();
+  while (watched.state === 'pending') await cluster.advance(50);
+  return watched;
+}
+
+function settled(cluster: FakeCluster, { error }: Watched<unknown>) {
+  return ended(cluster, (error as RaftError).settle());
+}
+
+/** Every write meets this fate. Reads and registrations are answered. */
+function allWrites(cluster: FakeCluster, fate: Fate): void {
+  cluster.fate = (request) =>
+    request.kind === 'write' && !isRegistration(request) ? fate : 'answer';
+}
+
+const notDone = { done: false, revision: undefined };
+const refusedElsewhere = () =>
+  new RaftError('RAFT_LEASE_ENDED', 'another call', { details: { outcome: 'rejected' } });
+const doneElsewhere = () =>
+  new RaftError('RAFT_TIMEOUT', 'another call', {
+    details: { outcome: 'unknown' },
+    settle: async () => ({ done: true, revision: 77 }),
+  });
+
+for (const end of ['throws', 'only reads']) {
+  test(`a transaction that ${end} is not done, even if its check gets no answer`, async (t) => {
+    await using cluster = await ready();
+    const { client } = cluster;
+    const first = watch(
+      client.transaction(async (tx) => {
+        tx.set('first', Number(await tx.get('first')) + 1);
+      }),
+    );
+    // It takes the value over from the first one, so it has to check it.
+    const second = client.transaction(
+      async (tx) => {
+        await tx.get('first');
+        allWrites(cluster, 'lose-answer');
+        if (end === 'only reads') return;
+        tx.set('paid', true);
+        throw new Error('not enough money');
+      },
+      { timeoutMs: 200 },
+    );
+
+    const call = await ended(cluster, second);
+    allWrites(cluster, 'answer');
+
+    t.is(first.summary, 'done');
+    t.is(call.summary, 'RAFT_TIMEOUT rejected');
+    t.deepEqual((await settled(cluster, call)).value, notDone);
+    t.false(cluster.machine.entries().has('paid'));
+  });
+}
+
+test('a transaction that throws the error of another write does not borrow its outcome', async (t) => {
+  await using cluster = await ready();
+  const reason = doneElsewhere();
+
+  const call = await ended(
+    cluster,
+    cluster.client.transaction(() => Promise.reject(reason)),
+  );
+
+  t.is(call.summary, 'RAFT_TIMEOUT rejected');
+  t.is((call.error as Error).cause, reason);
+  t.deepEqual((await settled(cluster, call)).value, notDone);
+});
+
+const writes: Record<string, (cluster: FakeCluster, signal: AbortSignal) => Promise<unknown>> = {
+  set: ({ client }, signal) => client.set('k', 1, { signal }),
+  increment: ({ client }, signal) => client.increment('k', 1, { signal }),
+  setMany: ({ client }, signal) => client.setMany([['k', 1]], { signal }),
+  transaction: ({ client }, signal) => client.transaction((tx) => tx.set('k', 1), { signal }),
+};
+const reasons = {
+  rejected: refusedElsewhere,
+  done: doneElsewhere,
+  'a copy that says rejected': () => refusedElsewhere().toJSON(),
+};
+
+for (const [verb, write] of Object.entries(writes)) {
+  for (const [says, reasonOf] of Object.entries(reasons)) {
+    for (const fate of ['lose', 'lose-answer'] as const) {
+      test(`an aborted ${verb} ignores what its reason says: ${says}, ${fate}`, async (t) => {
+        await using cluster = await ready();
+        fates(cluster, fate);
+        const controller = new AbortController();
+        const call = watch(write(cluster, controller.signal));
+        await cluster.settle();
+
+        controller.abort(reasonOf());
+        await cluster.settle();
+
+        t.is(call.summary.split(' ')[1], 'unknown');
+        const isStored = cluster.machine.entries().has('k');
+        t.is(isStored, fate === 'lose-answer');
+        const truth = isStored ? { done: true, revision: 3 } : notDone;
+        t.deepEqual((await settled(cluster, call)).value, truth);
+      });
+    }
+  }
+
+  test(`a ${verb} that is aborted before it is sent is not done`, async (t) => {
+    await using cluster = await ready();
+
+    const call = await ended(cluster, write(cluster, AbortSignal.abort(doneElsewhere())));
+
+    t.deepEqual((await settled(cluster, call)).value, notDone);
+  });
+
+  test(`a ${verb} that is under way at the close is unknown, and stays so`, async (t) => {
+    await using cluster = await ready();
+    fates(cluster, 'lose-answer');
+    const call = watch(write(cluster, new AbortController().signal));
+    await cluster.settle();
+
+    await cluster.client.close();
+    await cluster.settle();
+
+    t.is(call.summary, 'RAFT_STOPPED unknown');
+    t.is((await settled(cluster, call)).summary, 'RAFT_STOPPED unknown');
+  });
+}
+
+for (const fate of [{ refuse: 'no-leader' }, 'lose'] as const) {
+  test(`a settle that fails is unknown, and can be repeated: ${JSON.stringify(fate)}`, async (t) => {
+    await using cluster = await ready({ client: { requestTimeoutMs: 100 } });
+    allWrites(cluster, 'lose-answer');
+    void watch(cluster.client.cas('first', 'something else', 1));
+    const call = await ended(cluster, cluster.client.set('k', 1));
+    allWrites(cluster, fate);
+
+    const failed = await settled(cluster, call);
+    allWrites(cluster, 'answer');
+
+    t.is(failed.summary, 'RAFT_TIMEOUT unknown');
+    t.deepEqual((await settled(cluster, failed)).value, { done: true, revision: 3 });
+  });
+}
+
+for (const lostAt of [1, 2]) {
+  test(`a lock whose write ${lostAt} gets no answer is not taken, and is free`, async (t) => {
+    await using cluster = await ready();
+    let count = 0;
+    cluster.fate = ({ kind }) => {
+      if (kind === 'write') count += 1;
+      return count >= lostAt ? 'lose-answer' : 'answer';
+    };
+
+    const call = await ended(cluster, cluster.client.lock('report', { timeoutMs: 100 }));
+    fates(cluster);
+
+    t.is(call.summary, 'RAFT_TIMEOUT rejected');
+    const next = await ended(cluster, cluster.client.lock('report', { timeoutMs: 3_000 }));
+    await ended(cluster, next.value?.release() ?? Promise.resolve());
+    t.is(next.summary, 'done');
+  });
+}
+
+test('the end of a lease is not called rejected, because the client asks for it again', async (t) => {
+  await using cluster = await ready({ client: { requestTimeoutMs: 100 } });
+  const { value: lease } = await ended(cluster, cluster.client.lease());
+  await ended(cluster, cluster.client.set('k', 1, { leaseId: `${lease?.id}` }));
+  allWrites(cluster, { refuse: 'no-leader' });
+
+  const call = await ended(cluster, lease?.close() ?? Promise.resolve());
+  allWrites(cluster, 'answer');
+
+  t.is(call.summary, 'RAFT_TIMEOUT unknown');
+  t.like((await settled(cluster, call)).value, { done: true });
+  t.false(cluster.machine.entries().has('k'));
+});
+
+test('a repeat of a named write that reaches nobody is not called rejected', async (t) => {
+  await using cluster = await ready();
+  const options = { once: { session: 'order 1', serial: 1 }, timeoutMs: 100 };
+  await ended(cluster, cluster.client.increment('paid', 1, options));
+  allWrites(cluster, { refuse: 'no-leader' });
+
+  const repeat = await ended(cluster, cluster.client.increment('paid', 1, options));
+  allWrites(cluster, 'answer');
+
+  t.is(repeat.summary, 'RAFT_TIMEOUT unknown');
+  t.deepEqual((await settled(cluster, repeat)).value, { done: true, revision: 3 });
+});
+
+test('a repeat of a named atomic write that settle has given up is told so', async (t) => {
+  await using cluster = await ready();
+  const options = { once: { session: 'order 1', serial: 1 }, timeoutMs: 100 };
+  const write = () => cluster.client.atomic().set('a', 1).set('b', 1).commit(options);
+  allWrites(cluster, 'lose');
+  const call = await ended(cluster, write());
+  allWrites(cluster, 'answer');
+
+  t.deepEqual((await settled(cluster, call)).value, notDone);
+  t.is((await ended(cluster, write())).summary, 'RAFT_SESSION_EXPIRED rejected');
+});
+
+test('the name of a write is refused for a write of another shape', async (t) => {
+  await using cluster = await ready();
+  const options = { once: { session: 'order 1', serial: 1 } };
+  await ended(cluster, cluster.client.set('a', 1, options));
+
+  const other = await ended(cluster, cluster.client.atomic().set('b', 1).commit(options));
+
+  t.is(other.summary, 'RAFT_INVALID_OPTION rejected');
+});
