@@ -87,17 +87,12 @@ export function answerWrites(batch: Batch, reader: AnswerReader, codec: Codec): 
   return true;
 }
 
-/** What a registration answers. */
-export interface Registered {
-  readonly clientId: number;
-  /** The highest serial number that the session has seen. */
-  readonly highest: number;
-}
-
-export function answerRegistration(batch: Batch, reader: AnswerReader): Registered {
-  if (!reader.next() || reader.outcome !== outcome.registered)
-    throw refusedForGood(batch, 'malformed');
-  return { clientId: reader.number(0), highest: reader.number(1) };
+/** The id of the session that the nodes have opened; 0 if they have no room for its name. */
+export function answerRegistration(batch: Batch, reader: AnswerReader): number {
+  const code = reader.next() ? reader.outcome : undefined;
+  if (code === outcome.full) return 0;
+  if (code !== outcome.registered) throw refusedForGood(batch, 'malformed');
+  return reader.number(0);
 }
 
 /** Settles the calls of a read. A value that cannot be decoded fails its own call only. */

@@ -6,10 +6,10 @@ import { commandFlag, op } from '../machine/command.js';
 import { outcome } from '../machine/outcome.js';
 import { isWellFormed, writeUtf8 } from '../machine/text.js';
 import type { Value } from '../machine/value.js';
-import { anyList, checkOption, type Option, unknownNode } from '../options.js';
+import { anyList, checkOption, type Option } from '../options.js';
 import { isAbsent, isUnreadable } from '../store/reader.js';
 import { CommandAnswer, decode, entriesOf, leaseName, type WholeRead } from './answers.js';
-import type { BatchTerms, ClientRoute } from './batch.js';
+import type { BatchTerms } from './batch.js';
 import type { ClientCore } from './core.js';
 import { stopped } from './failure.js';
 import type { Gathering } from './gathering.js';
@@ -99,7 +99,7 @@ export abstract class ClientReads extends StoreVerbs {
       const span = watchedSpanOf(target, this.common.keyBytesMax);
       const signals = signal ? [this.closing.signal, signal] : [this.closing.signal];
       const { watches, questions } = this.core;
-      const route = this.#routeTo(node);
+      const route = this.core.routes.to(node);
       const ends = `${span.start.length} ${binary(span.start)}${binary(span.end)}`;
       const keys = `${route.pin} ${span.end === undefined} ${ends}`;
       const ask = (revision: number): Promise<CommandAnswer> =>
@@ -176,7 +176,7 @@ export abstract class ClientReads extends StoreVerbs {
   ): BatchTerms {
     if (this.isClosed) throw stopped('rejected');
     const { timeoutMs, signal, consistency = 'linearizable', once } = call;
-    const route = this.#routeTo(call.node, once?.session);
+    const route = this.core.routes.to(call.node, once?.session);
     return { route, isRead, timeoutMs, signal, consistency, serial: once?.serial };
   }
 
@@ -184,17 +184,6 @@ export abstract class ClientReads extends StoreVerbs {
   protected key(key: Key): Key {
     const isPlain = typeof key === 'string' && key !== '' && isWellFormed(key);
     return isPlain ? key : keyBytes(key, this.common);
-  }
-
-  #routeTo(node: string | undefined, session = ''): ClientRoute {
-    const { requests, reads, routes } = this.core;
-    if (node === undefined && session === '') return reads.terms.route;
-    const slot = node === undefined ? undefined : requests.routing.slotOfId(node);
-    if (slot === -1) throw unknownNode(`${node}`, requests.routing.ids);
-    const name = `${slot} ${session}`;
-    const route = routes.get(name) ?? requests.addRoute(slot, session);
-    routes.set(name, route);
-    return route;
   }
 
   /**

@@ -2,9 +2,9 @@
 import { ownerName } from '../machine/protocol.js';
 import { StoreReader } from '../store/reader.js';
 import type { CommandAnswer } from './answers.js';
-import type { ClientRoute } from './batch.js';
 import { Gathering } from './gathering.js';
 import { type ClientSetup, Requests } from './requests.js';
+import { Routes } from './routes.js';
 
 export interface ClientCore {
   readonly requests: Requests;
@@ -16,8 +16,7 @@ export interface ClientCore {
   readonly questions: Map<string, Promise<CommandAnswer>>;
   /** Reads keys without a message. Absent where the memory of the nodes is out of reach. */
   readonly reader: StoreReader | undefined;
-  /** Routes to one node, and those of named sessions. */
-  readonly routes: Map<string, ClientRoute>;
+  readonly routes: Routes;
   /** The places of the custom state machines. */
   readonly machines: readonly string[];
   /** Names the thread of this client for leases that depend on it. */
@@ -33,7 +32,8 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const { whenTickEnds = process.nextTick, stores, machines = [], room } = setup;
   const requests = new Requests(setup);
   const timeoutMs = requests.limits.requestTimeoutMs;
-  const route = requests.addRoute(undefined);
+  const routes = new Routes(requests);
+  const route = routes.usual;
   const terms = { route, timeoutMs, signal: undefined, consistency: 'linearizable' } as const;
   const watch = { ...terms, isRead: true, isWatch: true, consistency: 'stale' } as const;
   const gathering = (own: Gathering['terms']): Gathering =>
@@ -45,7 +45,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
     watches: gathering({ ...watch, timeoutMs: Number.POSITIVE_INFINITY }),
     questions: new Map(),
     reader: stores && new StoreReader(stores),
-    routes: new Map(),
+    routes,
     machines,
     owner: ownerName(setup.run ?? '', room.id, room.space.incarnation(room.id)),
     tickMs: setup.tickMs ?? 0,

@@ -122,6 +122,15 @@ export function overloaded(outstandingMax: number): RaftError {
   );
 }
 
+export function namesFull(): RaftError {
+  return new RaftError(
+    'RAFT_OVERLOADED',
+    'the store remembers as many names of sessions as it can; use one session for many writes, ' +
+      'or a shorter sessionTtlMs',
+    { details: { outcome: 'rejected' } },
+  );
+}
+
 export function stopped(outcome: 'rejected' | 'unknown'): RaftError {
   return new RaftError('RAFT_STOPPED', 'the client is closed', { details: { outcome } });
 }

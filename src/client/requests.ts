@@ -10,6 +10,7 @@
  */
 import type { Frame } from '../actor/mailbox.js';
 import { type Clock, systemClock, type Timer } from '../clock.js';
+import type { FailedOutcome } from '../errors.js';
 import { AnswerReader } from '../machine/answer.js';
 import type { ByteRange } from '../machine/bytes.js';
 import {
@@ -27,6 +28,7 @@ import { onAbort } from './ending.js';
 import type { FailureBoard, NodeFailure } from './failure.js';
 import {
   majorityLost,
+  namesFull,
   nodeDown,
   refusedForGood,
   sessionExpired,
@@ -145,7 +147,7 @@ export class Requests implements Keeper {
   /** Adds a route to one node, or to the leader. */
   addRoute(pin: number | undefined, sessionName?: string): ClientRoute {
     const route = new ClientRoute(pin, this.limits.serialWindowMax, sessionName);
-    this.#sender.routes.push(route);
+    this.#sender.routes.add(route);
     return route;
   }
 
@@ -170,6 +172,7 @@ export class Requests implements Keeper {
       return;
     }
     batch.outbox.fresh.push(batch);
+    this.#sender.routes.add(route);
     this.#sender.pump(route, batch.outbox);
   }
 
@@ -224,8 +227,8 @@ export class Requests implements Keeper {
     this.newestRevision = Math.max(this.newestRevision, reader.revision);
     batch.outbox.accepted();
     if (batch.registers) {
-      batch.registers.clientId = answerRegistration(batch, reader).clientId;
-      batch.registers.registration = undefined;
+      batch.registers.clientId = answerRegistration(batch, reader);
+      if (batch.registers.clientId === 0) this.#sender.failWaiting(batch.terms.route, namesFull());
     } else if (batch.terms.isRead) {
       answerReads(batch, reader, this.#codec);
     } else if (!answerWrites(batch, reader, this.#codec)) {
@@ -270,6 +273,7 @@ export class Requests implements Keeper {
     if (batch.state === 'queued') return;
     batch.state = 'queued';
     batch.terms.route.writes.fresh.push(batch);
+    this.#sender.routes.add(batch.terms.route);
   }
 
   #refused(batch: Batch, slot: number, { bytes, start, end, correlationId }: Frame): void {
@@ -406,15 +410,14 @@ export class Requests implements Keeper {
     outbox.lastWord = batch.lastWord;
     batch.state = 'queued';
     outbox.repeats.push(batch);
+    this.#sender.routes.add(batch.terms.route);
     this.#watch();
   }
 
   /** Every batch that gets no answer ends here, so that no reason can claim its own outcome. */
-  fail(batch: Batch, reason: unknown): void {
+  fail(batch: Batch, reason: unknown, outcome: FailedOutcome = batch.failedOutcome): void {
     if (batch.state === 'settled') return;
-    if (batch.registers) batch.registers.registration = undefined;
     this.#retire(batch);
-    const outcome = batch.failedOutcome;
     // Only an error of balsa has `settle`.
     batch.isInDoubt = outcome === 'unknown' && outcomeSaidBy(reason) !== undefined;
     for (const [at, reject] of batch.rejects.entries()) {
@@ -428,6 +431,7 @@ export class Requests implements Keeper {
     this.#unsettled.delete(batch);
     this.#sender.forgetAttempts(batch);
     if (!batch.terms.isWatch) this.pendingCalls -= batch.codes.length;
+    if (batch.registers) this.#sender.registered(batch.terms.route, batch.registers);
     batch.abortListener?.[Symbol.dispose]();
     this.pool.give(batch.memory);
   }

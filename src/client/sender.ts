@@ -9,11 +9,12 @@ import type { Lane, Refusal } from '../actor/link.js';
 import type { Mailbox } from '../actor/mailbox.js';
 import type { ActorId, Space } from '../actor/space.js';
 import type { Clock } from '../clock.js';
+import type { FailedOutcome } from '../errors.js';
 import { BatchWriter } from '../machine/batch-writer.js';
 import { bytesIn, viewOf } from '../machine/bytes.js';
 import { batchHeaderBytes, op, stampBatch } from '../machine/command.js';
 import { clientFrame, readHeaderBytes } from '../machine/protocol.js';
-import { Batch, type ClientRoute, type WaitingBatches } from './batch.js';
+import { Batch, type ClientRoute, type ClientSession, type WaitingBatches } from './batch.js';
 import { nodeDown, tooLarge } from './failure.js';
 import type { Routing } from './routing.js';
 
@@ -42,15 +43,18 @@ export interface Keeper {
   readonly clock: Clock;
   /** Takes over a batch that the sender has made: a registration. */
   adopt(batch: Batch): void;
-  fail(batch: Batch, reason: unknown): void;
+  fail(batch: Batch, reason: unknown, outcome?: FailedOutcome): void;
 }
 
 const requestIdMax = 0x7fffffff;
 /** The shortest time in which a node that is not too busy can answer. */
 const lastAttemptMs = 25;
+/** Registrations under way. A longer burst would evict its own sessions before they are used. */
+const registrationsMax = 256;
 
 export class Sender {
-  readonly routes: ClientRoute[] = [];
+  /** Routes that `pumpAll` looks at. That of a named session is here only while it has work. */
+  readonly routes: Set<ClientRoute> = new Set();
   /** Attempts that may still get an answer, by request id. Refused ones are not among them. */
   readonly awaited: Map<number, Batch> = new Map();
   /** Batches sent, each attempt counted, and times that a batch found its ring full. */
@@ -58,6 +62,9 @@ export class Sender {
   readonly #room: ClientRoom;
   readonly #keeper: Keeper;
   #lastId = 0;
+  #registrations = 0;
+  /** Routes that wait until they may register, in their order. */
+  readonly #unregistered = new Set<ClientRoute>();
 
   constructor(room: ClientRoom, keeper: Keeper) {
     this.#room = room;
@@ -68,6 +75,13 @@ export class Sender {
     if (batch.attempts === 0) return;
     this.awaited.delete(batch.requestId);
     if (batch.attempts > 1) for (const id of batch.earlierIds.splice(0)) this.awaited.delete(id);
+  }
+
+  /** A registration has ended, with a session or without one. Its writes may go on. */
+  registered(route: ClientRoute, session: ClientSession): void {
+    session.registration = undefined;
+    this.#registrations -= 1;
+    this.routes.add(route);
   }
 
   /** There is a new node to ask: no batch waits for the end of a back-off. */
@@ -82,7 +96,22 @@ export class Sender {
     for (const route of this.routes) {
       this.pump(route, route.writes);
       this.pump(route, route.reads);
+      if (route.session.name !== '' && this.#hasNoWork(route)) this.routes.delete(route);
     }
+    for (const route of this.#unregistered) {
+      if (this.#registrations >= registrationsMax) break;
+      this.#unregistered.delete(route);
+      this.routes.add(route);
+      this.pump(route, route.writes);
+    }
+  }
+
+  /** Whether nothing of a named session can be sent until an answer or another call comes. */
+  #hasNoWork(route: ClientRoute): boolean {
+    const { writes, session } = route;
+    if (writes.repeats.peek() !== undefined) return false;
+    const isWaiting = session.registration !== undefined || this.#unregistered.has(route);
+    return isWaiting || writes.fresh.peek() === undefined;
   }
 
   /** Sends what may go. */
@@ -133,10 +162,16 @@ export class Sender {
    * The first write of a session opens it. The registration has the same time limit as that write.
    */
   #register(route: ClientRoute, waiting: Batch, nowMs: number): void {
-    const memory = Buffer.allocUnsafeSlow(batchHeaderBytes + 16 + 3 * route.session.name.length);
+    const { name } = route.session;
+    if (name !== '' && this.#registrations >= registrationsMax) {
+      this.#unregistered.add(route);
+      return;
+    }
+    this.#registrations += 1;
+    const memory = Buffer.allocUnsafeSlow(batchHeaderBytes + 24 + 3 * name.length);
     const writer = new BatchWriter();
     writer.reset(memory);
-    writer.add(op.register, route.session.name);
+    writer.add(op.register, name, undefined, name === '' ? undefined : []);
     const terms = { ...waiting.terms, signal: undefined };
     const batch = new Batch(terms, memory, waiting.deadlineMs);
     batch.byteLength = writer.finish(sessionless);
@@ -197,6 +232,14 @@ export class Sender {
       batch.outbox.lastWord = { nodeId, reason: 'full' };
     }
     return false;
+  }
+
+  /** Ends the batches that wait for their session, because the nodes do not open it. */
+  failWaiting({ writes }: ClientRoute, reason: unknown): void {
+    for (let batch = writes.fresh.peek(); batch; batch = writes.fresh.peek()) {
+      // The nodes have never heard of its name.
+      this.#keeper.fail(batch, reason, batch.doubts.outcome);
+    }
   }
 
   #failAll({ repeats, fresh }: WaitingBatches, nodeId: string): void {

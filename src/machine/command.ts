@@ -46,7 +46,10 @@ export const op = {
   delete: 2,
   /** The terms are the expected value. */
   cas: 3,
-  /** Opens a session. The key is its name, or empty. */
+  /**
+   * Opens a session. The key is its name, or empty. With terms, which are empty, it continues an
+   * evicted session of that name. Logs of data format 2 have none.
+   */
   register: 4,
   /** Terms: the revision to read. */
   get: 5,

@@ -1,6 +1,7 @@
 /**
  * Digests of the replicated state: a short text that is equal on replicas whose state is equal.
- * They are no protection against an adversary.
+ * They are no protection against an adversary. Snapshots store some (`evicted-names.ts`), so the
+ * function must never change.
  */
 import { viewOf } from './bytes.js';
 import type { SessionTable } from './session.js';
@@ -21,6 +22,7 @@ export function digestSessions(sessions: SessionTable, digest: Digest): void {
       digest.all(answer);
     }
   }
+  for (const [, rows] of sessions.evicted.images) digest.all(rows);
 }
 
 export function digestBytes(bytes: Uint8Array): string {

@@ -13,7 +13,7 @@ export const outcome = {
   mismatch: 3,
   /** The session is open. The answer has the id of the client, and its highest serial number. */
   registered: 4,
-  /** A new key above the store's `keysMax`, or more bytes than it may have. Nothing changed. */
+  /** More keys, bytes or names of sessions than the store may have. Nothing changed. */
   full: 5,
   /** The machine does not know the command, or not in this kind of batch. Nothing changed. */
   refused: 6,

@@ -17,9 +17,12 @@
  * Everything here follows from the log alone, and time is what the leaders write there. So all
  * replicas know the same clients at the same index. A session that was not used for long is
  * forgotten, and so is the least recently used one when there are too many, or too many answers.
- * Sessions with a name have such limits for themselves.
+ * Sessions with a name have such limits for themselves. One that is evicted loses its answers, but
+ * leaves its highest number behind until its time is over (`evicted-names.ts`). So its repeats are
+ * refused, and not done again.
  */
 import { checkOption, whole } from '../options.js';
+import { EvictedNames } from './evicted-names.js';
 
 export interface SessionLimits {
   /** Clients that are remembered, whole number > 0. Default 10,000. */
@@ -31,12 +34,15 @@ export interface SessionLimits {
   readonly serialWindowMax?: number;
   /** A session ends after this time without a batch. Whole ms > 0. Default: a day. */
   readonly sessionTtlMs?: number;
+  /** Evicted names that are remembered. No new name is accepted then. Default 8,388,608. */
+  readonly evictedNamesMax?: number;
 }
 
 /** Bytes of all answers that are kept for repeats. */
 const answerBytesMax = 2 ** 26;
 const sessions = whole({ min: 1, default: 10_000 });
 const serials = whole({ min: 1, default: 8_192 });
+const evictedNames = whole({ min: 1, default: 2 ** 23 });
 const ttl = whole({ min: 1, default: 86_400_000 });
 
 /** The serial numbers of a batch, as its header gives them. */
@@ -82,6 +88,13 @@ export class Session {
     return { clientId, name, usedAtMs, floor, highest, answers: [...this.#answers] };
   }
 
+  /** The highest number that has named a batch. */
+  get lastSerial(): number {
+    let last = this.floor - 1;
+    for (const serial of this.#answers.keys()) last = Math.max(last, serial);
+    return last;
+  }
+
   /** The first answer to a batch; `undefined` for a new one. */
   recall(firstSerial: number): Uint8Array | undefined {
     return this.#answers.get(firstSerial);
@@ -119,6 +132,12 @@ class Group {
   /** No session was last used before. */
   #oldestMs = 0;
   #newest: Session | undefined;
+  readonly #onEvicted: ((session: Session) => void) | undefined;
+
+  /** `onEvicted` hears of each session that is forgotten before its time is over. */
+  constructor(onEvicted?: (session: Session) => void) {
+    this.#onEvicted = onEvicted;
+  }
 
   /** It becomes the most recently used one. */
   add(session: Session, nowMs: number): Session {
@@ -163,6 +182,7 @@ class Group {
       this.#oldestMs = session.usedAtMs;
       if (!this.#mustForget(sinceMs, sizeMax)) return;
       this.remove(session);
+      if (session.usedAtMs >= sinceMs) this.#onEvicted?.(session);
     }
   }
 
@@ -176,13 +196,19 @@ export class SessionTable {
   readonly #sessionsMax: number;
   readonly #serialWindowMax: number;
   readonly #ttlMs: number;
+  readonly #evictedMax: number;
+  readonly evicted: EvictedNames = new EvictedNames();
   /** Ids are given in order, from 1, and never twice. */
   lastClientId = 0;
   readonly #unnamed = new Group();
   /** A program relies on a name for days. So clients without one never push it out. */
-  readonly #named = new Group();
+  readonly #named = new Group(({ name, lastSerial: serial, usedAtMs }) => {
+    if (serial > 0) this.evicted.add(name, { serial, usedAtMs });
+  });
 
-  constructor({ sessionsMax, serialWindowMax, sessionTtlMs }: SessionLimits = {}) {
+  constructor(limits: SessionLimits = {}) {
+    const { sessionsMax, serialWindowMax, sessionTtlMs, evictedNamesMax } = limits;
+    this.#evictedMax = checkOption(evictedNames, 'evictedNamesMax', evictedNamesMax);
     this.#sessionsMax = checkOption(sessions, 'sessionsMax', sessionsMax);
     this.#serialWindowMax = checkOption(serials, 'serialWindowMax', serialWindowMax);
     this.#ttlMs = checkOption(ttl, 'sessionTtlMs', sessionTtlMs);
@@ -193,7 +219,8 @@ export class SessionTable {
   }
 
   /**
-   * Opens a session, or finds the one with this name.
+   * Opens a session, or finds the one with this name. An evicted name begins anew, as the logs of
+   * data format 2 require; see `resume`.
    *
    * The id is not the log index of the registration, because many clients may register in one
    * entry.
@@ -206,6 +233,26 @@ export class SessionTable {
     group.forget(nowMs - this.#ttlMs, this.#sessionsMax - 1);
     this.lastClientId += 1;
     return group.add(new Session({ clientId: this.lastClientId, name, usedAtMs: nowMs }), nowMs);
+  }
+
+  /**
+   * As `register`, but the session of an evicted name refuses the numbers that it has seen.
+   * `undefined`: the name is new, and no more names can be remembered.
+   */
+  resume(name: string, nowMs: number): Session | undefined {
+    const sinceMs = nowMs - this.#ttlMs;
+    this.#named.forget(sinceMs, this.#sessionsMax);
+    if (name === '' || this.#named.named.has(name)) return this.register(name, nowMs);
+    const before = this.evicted.take(name);
+    if (before === undefined && this.evicted.size >= this.#evictedMax) return undefined;
+    const session = this.register(name, nowMs);
+    if (before === undefined || before.usedAtMs < sinceMs) return session;
+    return Object.assign(session, { floor: before.serial + 1, highest: before.serial });
+  }
+
+  /** Forgets some evicted names whose time is over. Call it for each entry of the log. */
+  sweep(index: number, nowMs: number): void {
+    if (this.evicted.size > 0) this.evicted.sweep(index, nowMs - this.#ttlMs);
   }
 
   /**

@@ -8,7 +8,7 @@
  * This part has the sessions and the time. `store/store-state-machine.ts` has the contents: keys,
  * leases and custom machines. Both are in the snapshot:
  *
- *     | header | session … | contents |
+ *     | header | session … | shard of evicted names … | contents |
  *
  * A state machine is deterministic. What it does depends only on the entries and their places in
  * the log, never on a clock, on chance, on who waits, or on reads in between. Its time is what the
@@ -18,8 +18,9 @@
 import { RaftError } from '../errors.js';
 import { AnswerWriter, numbersAsBytes } from './answer.js';
 import { type ByteRange, copyOf } from './bytes.js';
-import { BatchReader, checkPayload, op } from './command.js';
+import { BatchReader, checkPayload, commandFlag, op } from './command.js';
 import { Digest, digestSessions } from './digest.js';
+import type { ShardImage } from './evicted-names.js';
 import { type Outcome, outcome } from './outcome.js';
 import { type SessionLimits, type SessionRow, SessionTable } from './session.js';
 import {
@@ -30,8 +31,9 @@ import {
   valuePieces,
 } from './state-image.js';
 
-/** Only this version of an image is read. */
-const version = 6;
+/** The version of an image. Version 6 is read, too: it differs only by what it cannot have. */
+const version = 7;
+const versionMin = 6;
 /** A client that asks for more than this at once is refused. */
 const readBytesMax = 2 ** 28;
 
@@ -39,6 +41,8 @@ const readBytesMax = 2 ** 28;
 interface Header {
   readonly version: number;
   readonly sessions: number;
+  /** Shards of evicted names. Absent in version 6. */
+  readonly shards?: number;
   readonly lastClientId: number;
   readonly nowMs: number;
   readonly term: number;
@@ -118,6 +122,7 @@ export abstract class StateMachine {
       this.publish();
       answered?.(answer);
     }
+    this.#sessions.sweep(index, this.nowMs);
     return commands;
   }
 
@@ -147,8 +152,10 @@ export abstract class StateMachine {
     const contents = this.contents(bytesMax);
     const { lastClientId, rows } = this.#sessions;
     const time = { nowMs: this.nowMs, term: this.#term };
-    const header: Header = { version, sessions: rows.length, lastClientId, ...time };
-    const before = valuePieces([header, ...rows]);
+    const { images } = this.#sessions.evicted;
+    const counts = { sessions: rows.length, shards: images.length };
+    const header: Header = { version, ...counts, lastClientId, ...time };
+    const before = valuePieces([header, ...rows, ...images]);
     return {
       next: () => before.next().value ?? contents.next(),
       close: () => {
@@ -165,17 +172,24 @@ export abstract class StateMachine {
     const contents = this.intake();
     let header: Header | undefined;
     let sessionsLeft = 0;
+    let shardsLeft = 0;
     const read = (): void => {
       if (header === undefined) {
         header = readHeader(cursor);
         if (header === undefined) return;
         sessions.lastClientId = header.lastClientId;
         sessionsLeft = header.sessions;
+        shardsLeft = header.shards ?? 0;
       }
       for (; sessionsLeft > 0; sessionsLeft -= 1) {
         const row = cursor.value() as SessionRow | undefined;
         if (row === undefined) return;
         sessions.restore(row);
+      }
+      for (; shardsLeft > 0; shardsLeft -= 1) {
+        const shard = cursor.value() as ShardImage | undefined;
+        if (shard === undefined) return;
+        sessions.evicted.restore(shard);
       }
       contents.read(cursor);
     };
@@ -186,7 +200,7 @@ export abstract class StateMachine {
         cursor.settle();
       },
       finish: () => {
-        if (header === undefined || sessionsLeft > 0 || cursor.left > 0) {
+        if (header === undefined || sessionsLeft + shardsLeft > 0 || cursor.left > 0) {
           throw corruptImage(`it ends ${cursor.left} bytes into a part`);
         }
         contents.finish();
@@ -256,8 +270,12 @@ export abstract class StateMachine {
   }
 
   #register(batch: BatchReader, answer: AnswerWriter): void {
-    const { clientId, highest } = this.#sessions.register(batch.key(), this.nowMs);
-    answer.push(outcome.registered, numbersAsBytes(clientId, highest));
+    const sessions = this.#sessions;
+    const session = batch.has(commandFlag.hasTerms)
+      ? sessions.resume(batch.key(), this.nowMs)
+      : sessions.register(batch.key(), this.nowMs);
+    if (session === undefined) answer.push(outcome.full);
+    else answer.push(outcome.registered, numbersAsBytes(session.clientId, session.highest));
   }
 
   /** The answer to a batch of which nothing is applied. */
@@ -276,6 +294,6 @@ export function readHeader(cursor: PieceCursor): Header | undefined {
   const value = cursor.value();
   if (value === undefined) return undefined;
   const header = Object(value) as Header;
-  if (header.version === version) return header;
-  throw corruptImage(`it has version ${header.version}; version ${version} is known`);
+  if (header.version === version || header.version === versionMin) return header;
+  throw corruptImage(`it has version ${header.version}; ${versionMin} and ${version} are known`);
 }

@@ -55,3 +55,16 @@ test('a name has a session and a number', async (t) => {
   }
   t.truthy(await cluster.set('a', 1, { once: { session: 'é'.repeat(512), serial: 1 } }));
 });
+
+test('a burst of writes with a session each is done once', async (t) => {
+  await using cluster = await createCluster({ size: 1, sessionsMax: 1_000 });
+  const pay = (order: number): Promise<number> =>
+    cluster.increment('paid', 1, { once: { session: `${order}`, serial: 1 }, timeoutMs: 60_000 });
+
+  await Promise.all(Array.from({ length: 3_000 }, (_, order) => pay(order)));
+
+  const error = await t.throwsAsync(pay(0));
+  t.like(error, { code: 'RAFT_SESSION_EXPIRED', details: { outcome: 'unknown' } });
+  t.is(await pay(2_999), 3_000);
+  t.is(await cluster.get('paid'), 3_000);
+});

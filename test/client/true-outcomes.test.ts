@@ -216,3 +216,17 @@ test('the name of a write is refused for a write of another shape', async (t) =>
 
   t.is(other.summary, 'RAFT_INVALID_OPTION rejected');
 });
+
+test('a new name is refused at once when no more names can be remembered', async (t) => {
+  await using cluster = await ready({ store: { sessionsMax: 1, evictedNamesMax: 1 } });
+  const pay = (session: string) =>
+    ended(cluster, cluster.client.increment('paid', 1, { once: { session, serial: 1 } }));
+  await pay('ann');
+  await pay('bob');
+  const nowMs = cluster.clock.nowMs();
+
+  t.is((await pay('carl')).summary, 'RAFT_OVERLOADED rejected');
+  t.is((await pay('ann')).summary, 'RAFT_SESSION_EXPIRED unknown');
+  t.is(cluster.clock.nowMs(), nowMs);
+  t.is(cluster.machine.entries().get('paid'), 2);
+});

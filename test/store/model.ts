@@ -18,6 +18,7 @@ export interface Row {
   readonly leaseId: string | undefined;
 }
 
+type Limits = Required<Omit<StoreOptions, 'evictedNamesMax'>>;
 type State = ReadonlyMap<string, Row>;
 type Done = Pick<Answer, 'outcome' | 'result'>;
 
@@ -45,9 +46,9 @@ export class StoreModel {
   #term = 0;
   /** The state of the revision that is being made. */
   #next: Map<string, Row> = new Map();
-  readonly #limits: Required<StoreOptions>;
+  readonly #limits: Limits;
 
-  constructor(limits: Required<StoreOptions>) {
+  constructor(limits: Limits) {
     this.#limits = limits;
   }
 

@@ -109,6 +109,7 @@ export const importTable: ImportTable = {
 export const packageTable: PackageTable = {
   '@grpc/grpc-js': ['src/etcd/', 'test/etcd/'],
   ava: ['test/'],
+  balsa: ['examples/'],
   'cli-progress': ['src/cli/'],
   comlink: ['src/actor/control.ts', 'src/actor/comlink-node-adapter.d.ts'],
   commander: ['src/cli/'],

@@ -1,0 +1,43 @@
+/** The routes of a client: to the leader or to one node, and for a named session or for none. */
+import { unknownNode } from '../options.js';
+import type { ClientRoute } from './batch.js';
+import type { Requests } from './requests.js';
+
+/**
+ * Routes of named sessions that are kept. A program may name a session for each order. A name that
+ * comes again after so many others only has to register again.
+ */
+const namedMax = 1_024;
+
+export class Routes {
+  /** The route of calls without `node` and `once`. */
+  readonly usual: ClientRoute;
+  readonly #requests: Requests;
+  readonly #pinned = new Map<string, ClientRoute>();
+  /** From least to most recently used. */
+  readonly #named = new Map<string, ClientRoute>();
+
+  constructor(requests: Requests) {
+    this.#requests = requests;
+    this.usual = requests.addRoute(undefined);
+  }
+
+  /** Throws `RAFT_UNKNOWN_NODE`. */
+  to(node: string | undefined, session = ''): ClientRoute {
+    if (node === undefined && session === '') return this.usual;
+    const { routing } = this.#requests;
+    const slot = node === undefined ? undefined : routing.slotOfId(node);
+    if (slot === -1) throw unknownNode(`${node}`, routing.ids);
+    const routes = session === '' ? this.#pinned : this.#named;
+    const name = `${slot} ${session}`;
+    const route = routes.get(name) ?? this.#requests.addRoute(slot, session);
+    routes.delete(name);
+    routes.set(name, route);
+    if (this.#named.size > namedMax) {
+      // Its batches keep it as long as they need it.
+      const [oldest = ''] = this.#named.keys();
+      this.#named.delete(oldest);
+    }
+    return route;
+  }
+}
