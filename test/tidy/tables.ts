@@ -120,6 +120,8 @@ export const packageTable: PackageTable = {
   picocolors: ['src/cli/'],
   'playwright-core': ['test/web/'],
   piscina: ['src/lab/check/history-check.ts', 'src/cli/', 'benchmarks/', 'examples/', 'test/'],
+  // The list of public names comes from the compiler.
+  typescript: ['test/releases/'],
   uplot: ['web/dashboard/load-charts.ts'],
   yaml: ['src/lab/chistributed/configuration.ts'],
   zeromq: ['src/lab/chistributed/broker/', 'test/lab/chistributed/broker/'],
@@ -130,6 +132,7 @@ export const packageTable: PackageTable = {
   'node:diagnostics_channel': ['src/client/', 'src/cluster/', 'src/lab/live/', 'test/'],
   'node:events': ['src/actor/', 'benchmarks/', 'test/'],
   'node:fs': [
+    'src/replica/cpu-wait.ts',
     'src/replica/node-script.ts',
     // Whether the thread of a node is still beside a program that was bundled.
     'src/cluster/node-spec.ts',
