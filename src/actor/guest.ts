@@ -16,9 +16,10 @@ import {
   MessageChannel,
   type MessagePort,
   postMessageToThread,
+  receiveMessageOnPort,
   threadId,
 } from 'node:worker_threads';
-import { type ErrorRecord, unpackError } from '../errors.js';
+import { type ErrorRecord, packError, unpackError } from '../errors.js';
 import { checkOption, type Option } from '../options.js';
 import {
   type ActorContext,
@@ -67,30 +68,79 @@ export const guestLeft = 'guest-left';
  * `start` makes its behavior; by default it only tells and asks. A guest does not keep its process
  * alive, except for the time limit of a question that is open. It cannot be paused.
  *
+ * The promise is a `Guest` itself, for programs that do not await it. Its `context` blocks the
+ * thread until the supervisor has answered, for at most 10 s. Prefer `await`.
+ *
  * Rejects with `RAFT_INVALID_OPTION`, with `RAFT_STOPPED` when the supervisor is gone, with
  * `RAFT_OVERLOADED` when all of its actor ids are in use, and with what `start` throws.
  */
 export function openGuest(
   port: GuestPort,
   start: StartGuest = messageActor(() => ({})),
-): Promise<Guest> {
-  return new Promise((resolve, reject) => {
-    const control = callSupervisor(checkOption(portOption, 'port', port));
-    control.once('close', () => {
-      reject(rejected('RAFT_STOPPED', 'what the port leads to has been closed'));
-    });
-    control.once('message', (answer: ActorRecord | ErrorRecord) => {
+): Promise<Guest> & Guest {
+  let now: () => Guest;
+  const opening = new Promise<Guest>((resolve, reject) => {
+    let guest: Guest | undefined;
+    let control: MessagePort | undefined;
+    const fail = (error: unknown): void => {
+      reject(error);
+      control?.close();
+      now = () => {
+        // The caller gets the error here, so the promise need not report it.
+        opening.catch(() => {});
+        throw error;
+      };
+    };
+    const admit = (answer: ActorRecord | ErrorRecord): void => {
       try {
         if ('message' in answer) throw unpackError(answer);
         // Guests in the thread of the supervisor share its loop.
         const loop = port.threadId === threadId ? receptions.get(port.supervisor)?.loop : undefined;
-        resolve(enter(control, answer, { start, loop }));
+        guest = enter(control as MessagePort, answer, { start, loop });
+        resolve(guest);
       } catch (error) {
-        reject(error);
-        control.close();
+        fail(error);
       }
-    });
+    };
+    now = () => {
+      if (guest === undefined) {
+        control?.off('message', admit);
+        admit(waitForAnswer(control as MessagePort, port));
+      }
+      return guest ?? now();
+    };
+    try {
+      control = callSupervisor(checkOption(portOption, 'port', port));
+      control.once('close', () => guest ?? fail(portClosed()));
+      control.once('message', admit);
+    } catch (error) {
+      fail(error);
+    }
   });
+  const close = (): Promise<void> => opening.then((guest) => guest.close());
+  Object.assign(opening, { close, [Symbol.asyncDispose]: close });
+  Object.defineProperty(opening, 'context', { get: () => now().context });
+  return opening as Promise<Guest> & Guest;
+}
+
+/** How long a thread blocks for the answer of a supervisor, in ms. */
+const blockMsMax = 10_000;
+
+/** Blocks this thread. A supervisor on this thread has answered already. */
+function waitForAnswer(control: MessagePort, port: GuestPort): ActorRecord | ErrorRecord {
+  const sleeper = new Int32Array(new SharedArrayBuffer(4));
+  const space = new Space(port.space);
+  for (let waitedMs = 0; waitedMs < blockMsMax; waitedMs += 1) {
+    const answer = receiveMessageOnPort(control);
+    if (answer !== undefined) return answer.message;
+    if (space.incarnation(supervisorId) === 0) return packError(portClosed());
+    Atomics.wait(sleeper, 0, 0, 1);
+  }
+  return packError(rejected('RAFT_TIMEOUT', `the supervisor did not answer in ${blockMsMax} ms`));
+}
+
+function portClosed(): Error {
+  return rejected('RAFT_STOPPED', 'what the port leads to has been closed');
 }
 
 const portOption: Option<GuestPort> = {
