@@ -1,9 +1,10 @@
 /** A new cluster that begins with the state of a backup. */
 import { isRaftError, RaftError } from '../errors.js';
+import { readableImage } from '../legacy/format-2-image.js';
 import { corruptImage, PieceCursor } from '../machine/state-image.js';
 import { readHeader } from '../machine/state-machine.js';
 import { invalidOption } from '../options.js';
-import { BackupReader } from '../storage/backup-file.js';
+import { BackupReader, type BackupState } from '../storage/backup-file.js';
 import { lockDirectories } from '../storage/directory-lock.js';
 import { nodeFileSystem, readOnlyFileSystem } from '../storage/file-system.js';
 import { checkMachines } from '../storage/identity.js';
@@ -45,7 +46,7 @@ export async function restoreCluster(
  * Makes the directories of a new cluster. Rejects as `restoreDirectories` throws, and with
  * `RAFT_STORAGE_LOCKED` if a cluster uses one of them.
  */
-export async function foundFrom(backup: BackupReader, cluster: NewCluster): Promise<void> {
+export async function foundFrom(backup: BackupState, cluster: NewCluster): Promise<void> {
   const directories = Object.values(cluster.directories);
   for (const directory of directories) assertNew(nodeFileSystem, directory);
   using _locks = await lockDirectories(directories);
@@ -53,26 +54,43 @@ export async function foundFrom(backup: BackupReader, cluster: NewCluster): Prom
 }
 
 /**
- * Opens a backup and reads all of it once.
+ * Opens a backup of any format, and reads all of it once. `option` names where the path came from.
  *
  * Rejects with `RAFT_INVALID_OPTION` if the file cannot be opened, with `RAFT_SNAPSHOT_FOREIGN`,
  * `RAFT_SNAPSHOT_NEWER` and `RAFT_STORAGE_CORRUPT`.
  */
-export async function openBackup(file: string): Promise<BackupReader> {
-  const backup = openFile(file);
+export async function openBackup(
+  file: string,
+  option = 'restoreFrom',
+): Promise<BackupState & Disposable> {
+  const reader = openFile(file, option);
+  const close = (): void => reader[Symbol.dispose]();
   try {
-    const cursor = new PieceCursor();
-    cursor.add(backup.read(0, Math.min(headerBytesMax, backup.byteLength)));
-    if (!readHeader(cursor)) throw corruptImage('it has no beginning');
-    await inTurns(() => backup.parts());
-    return backup;
+    const image = readableImage(reader);
+    let byteLength = 0;
+    await inTurns(function* () {
+      for (const bytes of image.parts()) {
+        if (byteLength === 0) checkBeginning(bytes);
+        byteLength += bytes.length;
+        yield;
+      }
+    });
+    if (byteLength === 0) throw corruptImage('it has no beginning');
+    const { name, words } = reader;
+    return { name, words, byteLength, parts: () => image.parts(), [Symbol.dispose]: close };
   } catch (error) {
-    backup[Symbol.dispose]();
+    close();
     throw error;
   }
 }
 
-function openFile(file: string): BackupReader {
+function checkBeginning(bytes: Uint8Array): void {
+  const cursor = new PieceCursor();
+  cursor.add(bytes.subarray(0, headerBytesMax));
+  if (!readHeader(cursor)) throw corruptImage('it has no beginning');
+}
+
+function openFile(file: string, option: string): BackupReader {
   try {
     return new BackupReader(readOnlyFileSystem, file);
   } catch (error) {
@@ -80,7 +98,7 @@ function openFile(file: string): BackupReader {
     const { message } = error.cause as Error;
     throw new RaftError('RAFT_INVALID_OPTION', `${file} cannot be read: ${message}`, {
       cause: error,
-      details: { outcome: 'rejected', option: 'restoreFrom' },
+      details: { outcome: 'rejected', option },
     });
   }
 }

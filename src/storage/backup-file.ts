@@ -5,8 +5,11 @@
  */
 import { dirname, join } from 'node:path';
 import { RaftError } from '../errors.js';
+import { wordsOfAnyFormat } from '../legacy/export-words.js';
+import { readableImage } from '../legacy/format-2-image.js';
 import { type FileSystem, nodeFileSystem, readOnlyFileSystem } from './file-system.js';
-import { directoryIdOf, type Identity, type MachineNames } from './identity.js';
+import { dataFormat } from './format.js';
+import { directoryIdOf, type Identity, type MachineNames, type StoredCodec } from './identity.js';
 import { type FilePlace, type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
 import { markedName, removeLeftovers } from './process-mark.js';
 import { listSnapshots, SnapshotReader } from './snapshot-files.js';
@@ -17,10 +20,22 @@ import { corrupt } from './wal-segment.js';
 /** The description in a backup. */
 export interface BackupWords {
   readonly machines: MachineNames;
+  /** The codec of the values. Absent: it is not known. */
+  readonly codec?: StoredCodec | undefined;
+}
+
+/** The state in a backup of any format, as a node reads it. */
+export interface BackupState {
+  /** The last entry that it contains. */
+  readonly name: SnapshotName;
+  readonly words: BackupWords;
+  /** Bytes of all parts. */
+  readonly byteLength: number;
+  /** Each part is valid until the next one. It may be called several times. */
+  parts(): Iterable<Uint8Array>;
 }
 
 const magic = 'balsaBAK';
-const version = 1;
 
 /** Where to write a backup. Removes the leftovers of exports that were killed in its directory. */
 export function placeOfBackup(path: string): FilePlace {
@@ -32,8 +47,9 @@ export function placeOfBackup(path: string): FilePlace {
 export class BackupWriter extends PieceWriter {
   constructor(fs: FileSystem, place: FilePlace, name: SnapshotName, backupWords: BackupWords) {
     const text = JSON.stringify(backupWords);
-    const words = Buffer.from(text.padEnd(Math.ceil(text.length / 8) * 8));
-    super(fs, place, { magic, version, name, words });
+    const words = Buffer.alloc(Math.ceil(Buffer.byteLength(text) / 8) * 8, ' ');
+    words.write(text);
+    super(fs, place, { magic, version: dataFormat, name, words });
   }
 }
 
@@ -47,7 +63,7 @@ export class BackupReader extends PieceReader {
 
   constructor(fs: FileSystem, path: string) {
     super(fs, path, { magic, require: requireBackup });
-    this.words = JSON.parse(this.head.words.toString()) as BackupWords;
+    this.words = wordsOfAnyFormat(JSON.parse(this.head.words.toString()));
   }
 }
 
@@ -57,11 +73,15 @@ function requireBackup(head: FoundHead | undefined, path: string): FoundHead {
       details: { file: path },
     });
   }
-  if (head.version > version) {
-    const known = `version ${version} is known here`;
-    throw new RaftError('RAFT_SNAPSHOT_NEWER', `${path} has version ${head.version}; ${known}`, {
-      details: { file: path, version: head.version },
-    });
+  if (head.version > dataFormat) {
+    const known = `this release of balsa reads formats 1 to ${dataFormat}`;
+    throw new RaftError(
+      'RAFT_SNAPSHOT_NEWER',
+      `${path} has data format ${head.version}; ${known}`,
+      {
+        details: { file: path, version: head.version },
+      },
+    );
   }
   if (!head.isSound) throw corrupt(path, 0, 'its header is damaged');
   return head;
@@ -121,10 +141,11 @@ function copy({ directory, identity, name }: Found, place: FilePlace): number {
     using reader = new SnapshotReader(readOnlyFileSystem, { directory, directoryId }, name);
     writer = new BackupWriter(nodeFileSystem, place, name, {
       machines: identity.machines ?? {},
+      codec: identity.codec,
     });
-    for (const bytes of reader.parts()) writer.write(bytes);
+    for (const bytes of readableImage(reader).parts()) writer.write(bytes);
     writer.finish();
-    return reader.byteLength;
+    return writer.byteLength;
   } catch (error) {
     writer?.abandon();
     throw storageFailure(error, 'exporting a snapshot', place.path);

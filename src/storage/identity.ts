@@ -25,7 +25,11 @@ export interface Identity {
   readonly state: 'founding' | 'restoring' | 'founded';
   /** The custom state machines beside the store. Absent until the node has run. */
   readonly machines?: MachineNames;
+  /** The codec of the values. Absent: it is not known. */
+  readonly codec?: StoredCodec | undefined;
 }
+
+export type StoredCodec = 'balsa' | 'json' | 'bytes';
 
 /**
  * The custom state machines of a cluster, by their place in it. Each says its own name, or is

@@ -12,7 +12,7 @@
  */
 import { join } from 'node:path';
 import { RaftError } from '../errors.js';
-import type { BackupReader } from './backup-file.js';
+import type { BackupState } from './backup-file.js';
 import { type FileStorageOptions, openFileStorage } from './file.js';
 import { type FileSystem, nodeFileSystem } from './file-system.js';
 import { directoryIdOf, type Identity, readIdentity, writeIdentity } from './identity.js';
@@ -32,7 +32,7 @@ export interface NewCluster {
  * no directory has any data.
  */
 export function* restoreDirectories(
-  backup: BackupReader,
+  backup: BackupState,
   { clusterId, directories }: NewCluster,
   options: Partial<FileStorageOptions> = {},
 ): Generator<void> {
@@ -48,7 +48,7 @@ export function* restoreDirectories(
 }
 
 function* found(
-  backup: BackupReader,
+  backup: BackupState,
   { clusterId, directories }: NewCluster,
   options: Partial<FileStorageOptions> & { readonly fileSystem: FileSystem },
 ): Generator<void> {
@@ -96,7 +96,7 @@ function* tryTo(cleanUp: () => void): Generator<void> {
 }
 
 /** Puts the state of a backup into empty storages that have room for it. */
-export function* fillStorages(backup: BackupReader, storages: readonly Storage[]): Generator<void> {
+export function* fillStorages(backup: BackupState, storages: readonly Storage[]): Generator<void> {
   const { name, byteLength } = backup;
   const sinks = storages.map((storage) => storage.beginSnapshot(name));
   for (const bytes of backup.parts()) {
