@@ -16,6 +16,8 @@ export interface Option<T> {
   readonly expected: string;
   /** Holds when nothing is given. An option without a default has to be given. */
   readonly default?: T;
+  /** `null` does not stand for the default, because its author may mean something else. */
+  readonly refusesNull?: boolean;
   /** The value to go on with, or `undefined` to refuse it; `name` is for the names of its parts. */
   readonly accept: (value: unknown, name: string) => T | undefined;
 }
@@ -76,11 +78,22 @@ export function group<T>(table: OptionTable<T>, standard?: object): Option<T> {
       for (const key in table) {
         const entry: OptionEntry<T, T[typeof key]> = table[key];
         const option = typeof entry === 'function' ? entry(checked) : entry;
-        checked[key] = checkOption(option, prefix + key, (given as Partial<T>)[key]);
+        const value = (given as Partial<T>)[key];
+        const isDefault = value === null && nullIsDefault(option);
+        checked[key] = checkOption(option, prefix + key, isDefault ? undefined : value);
       }
       return checked;
     },
   };
+}
+
+/**
+ * JSON has no `undefined`, so a configuration says `null` for a default. But `null` never switches
+ * off an option that may be absent, such as a condition.
+ */
+function nullIsDefault(option: Option<unknown>): boolean {
+  if (option.refusesNull) return false;
+  return !('default' in option) || option.default !== undefined;
 }
 
 /** An object whose `kind` says which options it has. */

@@ -42,6 +42,11 @@ function refusalOf(act: () => unknown): RaftError {
   throw new Error('nothing was refused');
 }
 
+test('null stands for a default, but does not switch an option off', (t) => {
+  t.deepEqual(checkOptions(boat, { crew: null, seats: null, sail: null }), checkOptions(boat, {}));
+  t.regex(refusalOf(() => checkOptions(boat, { name: null })).message, /^name is null/);
+});
+
 test('an option that is not given has its default, which may follow from those above it', (t) => {
   const sail = { isSet: true, colour: 'white' } as const;
 
@@ -58,7 +63,6 @@ const refused: readonly (readonly [given: unknown, message: string])[] = [
   [{ crew: 0 }, 'crew is 0; expected a whole number from 1 to 1,000'],
   [{ crew: 1.5 }, 'crew is 1.5; expected a whole number from 1 to 1,000'],
   [{ crew: '2' }, "crew is '2'; expected a whole number from 1 to 1,000"],
-  [{ crew: null }, 'crew is null; expected a whole number from 1 to 1,000'],
   [{ crew: 3, seats: 2 }, 'seats is 2; expected a whole number from 3: one for each'],
   [{ name: '' }, "name is ''; expected a name"],
   [{ sail: { isSet: 1 } }, 'sail.isSet is 1; expected true or false'],

@@ -129,7 +129,7 @@ export interface VerbTerms {
 
 export function verbOptions({ requestTimeoutMs, hasSessions }: VerbTerms): VerbOptions {
   const call: OptionTable<CheckedCall> = {
-    timeoutMs: whole({ ...timeLimit, default: requestTimeoutMs }),
+    timeoutMs: { ...whole({ ...timeLimit, default: requestTimeoutMs }), refusesNull: true },
     signal: optional(abortSignal),
     node,
   };
@@ -143,7 +143,7 @@ export function verbOptions({ requestTimeoutMs, hasSessions }: VerbTerms): VerbO
       ...oneOf(Object.keys(consistencyCode) as Consistency[]),
       default: 'linearizable',
     },
-    revision: whole({ min: 1, default: 0 }),
+    revision: { ...whole({ min: 1, default: 0 }), refusesNull: true },
   };
   const range: OptionTable<CheckedRange> = {
     ...read,
