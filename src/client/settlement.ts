@@ -21,6 +21,14 @@ export interface ClaimSender {
   readonly submit: (claim: Batch) => void;
 }
 
+/** The call would have succeeded. A delete that finds no key does, too. */
+const doneOutcomes: ReadonlySet<number | undefined> = new Set([
+  outcome.ok,
+  outcome.done,
+  outcome.absent,
+  outcome.resultLost,
+]);
+
 /** Settles the call at a place of a batch. All calls of a batch share one claim. */
 export async function settleCall(sender: ClaimSender, batch: Batch, at: number): Promise<Settled> {
   batch.answers ??= claim(sender, batch);
@@ -38,7 +46,7 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
   if (code === outcome.sessionExpired || code === outcome.answeredLongAgo) {
     throw sessionExpired(batch);
   }
-  const isDone = code === outcome.ok || code === outcome.done || code === outcome.resultLost;
+  const isDone = doneOutcomes.has(code);
   return { done: isDone, revision: isDone ? answer?.revision : undefined };
 }
 

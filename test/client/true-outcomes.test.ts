@@ -230,3 +230,12 @@ test('a new name is refused at once when no more names can be remembered', async
   t.is(cluster.clock.nowMs(), nowMs);
   t.is(cluster.machine.entries().get('paid'), 2);
 });
+
+test('a delete that found no key is done', async (t) => {
+  await using cluster = await ready({ client: { requestTimeoutMs: 100 } });
+  allWrites(cluster, 'lose-answer');
+  const call = await ended(cluster, cluster.client.delete('nothing'));
+  allWrites(cluster, 'answer');
+
+  t.deepEqual((await settled(cluster, call)).value, { done: true, revision: 2 });
+});
