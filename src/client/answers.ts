@@ -6,16 +6,19 @@
  */
 import { RaftError } from '../errors.js';
 import type { AnswerReader } from '../machine/answer.js';
-import { op } from '../machine/command.js';
+import type { ByteRange } from '../machine/bytes.js';
+import { BatchReader, op } from '../machine/command.js';
 import { EntryReader, isLeftOut } from '../machine/entry.js';
 import { type Outcome, outcome, outcomeName } from '../machine/outcome.js';
+import { readHeaderBytes } from '../machine/protocol.js';
 import { decodeValue, type Value } from '../machine/value.js';
 import { invalidOption } from '../options.js';
 import type { Batch } from './batch.js';
 import { type Codec, codecs } from './codec.js';
 import { machineThrew, refusedForGood, resultLost, sessionExpired } from './failure.js';
 import { keyText } from './key-range.js';
-import type { LeaseId, SetResult, StoreEntry } from './store.js';
+import type { Key, LeaseId, SetResult, StoreEntry } from './store.js';
+import { unreadableAt } from './stored-value.js';
 
 /** How a command ended. */
 export class CommandAnswer {
@@ -109,15 +112,24 @@ export function answerReads(batch: Batch, reader: AnswerReader, codec: Codec): v
     const { outcome: code } = reader;
     if (code === outcome.ok && batch.codes[at] === op.get) {
       try {
-        batch.resolves[at]?.(decode(codec, reader.bytes, reader.valueStart, reader.valueEnd));
+        batch.resolves[at]?.(decodeRange(codec, reader.bytes, reader.valueStart, reader.valueEnd));
       } catch (error) {
-        batch.rejects[at]?.(error);
+        batch.rejects[at]?.(unreadableAt(keyOfRead(batch, at), error));
       }
       continue;
     }
     const answer = new CommandAnswer(reader, reader.revision);
     settle(batch, at, answer, () => (code === outcome.absent ? undefined : answer));
   }
+}
+
+/** The key of a read, from the bytes that were sent. */
+function keyOfRead({ memory, byteLength }: Batch, at: number): Uint8Array {
+  const sent = new BatchReader();
+  sent.reset({ bytes: memory, start: readHeaderBytes, end: byteLength });
+  sent.nextBatch();
+  for (let place = 0; place <= at; place += 1) sent.nextCommand();
+  return memory.subarray(sent.keyStart, sent.keyEnd);
 }
 
 /** All answers of a batch. The reader stands at the first one. */
@@ -208,7 +220,16 @@ export function machineValue(bytes: Buffer): Value {
   return decodeValue(bytes, 0, bytes.length);
 }
 
-export function decode(codec: Codec, bytes: Buffer, start: number, end: number): Value {
+/** The value of a key. If it cannot be read, the error names the key. */
+export function decode(codec: Codec, key: Key, { bytes, start, end }: ByteRange): Value {
+  try {
+    return decodeRange(codec, bytes, start, end);
+  } catch (error) {
+    throw unreadableAt(key, error);
+  }
+}
+
+function decodeRange(codec: Codec, bytes: Buffer, start: number, end: number): Value {
   // The usual codec needs no view of its own for each value.
   if (codec === codecs.balsa) return decodeValue(bytes, start, end);
   return codec.decode(bytes.subarray(start, end));
@@ -227,9 +248,11 @@ export function entriesOf(bytes: Buffer, codec: Codec, start = 0): StoreEntry[] 
 export function entryAt(reader: EntryReader, codec: Codec): StoreEntry {
   const { bytes, keyStart, keyEnd, valueStart, valueBytes, leaseId } = reader;
   const hasValue = valueBytes >= 0 && valueBytes !== isLeftOut;
+  const key = keyText(bytes.subarray(keyStart, keyEnd));
+  const stored = { bytes, start: valueStart, end: valueStart + valueBytes };
   return {
-    key: keyText(bytes.subarray(keyStart, keyEnd)),
-    value: hasValue ? decode(codec, bytes, valueStart, valueStart + valueBytes) : undefined,
+    key,
+    value: hasValue ? decode(codec, key, stored) : undefined,
     version: reader.version,
     createRevision: reader.createRevision,
     revision: reader.revision,

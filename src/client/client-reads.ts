@@ -13,7 +13,7 @@ import type { BatchTerms } from './batch.js';
 import type { ClientCore } from './core.js';
 import { stopped } from './failure.js';
 import type { Gathering } from './gathering.js';
-import { keyBytes, keyText, spanOf, watchedSpanOf } from './key-range.js';
+import { anyKey, keyBytes, keyText, spanOf, watchedSpanOf } from './key-range.js';
 import type { Page, PageQuery } from './operation.js';
 import { isOneEntry } from './pages.js';
 import { compacted, notYet, tryGet } from './refusal.js';
@@ -80,11 +80,11 @@ export abstract class ClientReads extends StoreVerbs {
       this.termsOf(call, true),
       (writer) => list.every((key) => writer.add(op.get, key, undefined, numbers)),
     );
-    return answers.map((answer) => {
+    return answers.map((answer, at) => {
       refuseRevision(answer, call.revision);
       const { bytes } = answer;
       if (answer.outcome !== outcome.ok) return undefined;
-      return decode(this.common.codec, bytes, 0, bytes.length) as T;
+      return decode(this.common.codec, list[at] ?? '', { bytes, start: 0, end: bytes.length }) as T;
     });
   }
 
@@ -96,7 +96,7 @@ export abstract class ClientReads extends StoreVerbs {
     const now = this.core.reader?.newestRevision ?? this.core.requests.newestRevision;
     const changes = new ClientWatch(() => {
       const { since = now, node, signal } = checkOption(this.common.options.watch, '', options);
-      const span = watchedSpanOf(target, this.common.keyBytesMax);
+      const span = watchedSpanOf(target, this.common);
       const signals = signal ? [this.closing.signal, signal] : [this.closing.signal];
       const { watches, questions } = this.core;
       const route = this.core.routes.to(node);
@@ -157,7 +157,7 @@ export abstract class ClientReads extends StoreVerbs {
         return { revision, entries, hasMore, count };
       }
       // A part without entries: there are many deleted keys, or they are only counted.
-      const next = spanOf(last.key, Number.MAX_SAFE_INTEGER);
+      const next = spanOf(last.key, anyKey);
       if (query.isReverse) end = next.start;
       else start = next.end ?? start;
     }
@@ -182,7 +182,7 @@ export abstract class ClientReads extends StoreVerbs {
 
   /** A key as it can be encoded. Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
   protected key(key: Key): Key {
-    const isPlain = typeof key === 'string' && key !== '' && isWellFormed(key);
+    const isPlain = typeof key === 'string' && isWellFormed(key);
     return isPlain ? key : keyBytes(key, this.common);
   }
 
@@ -212,7 +212,7 @@ export abstract class ClientReads extends StoreVerbs {
     const page = { revision: reader.revision, entries: [], hasMore: false, count: 0 };
     if (length === isAbsent) return page;
     const { leaseId, ...head } = reader.head;
-    const value = decode(this.common.codec, reader.bytes, 0, length);
+    const value = decode(this.common.codec, start, { bytes: reader.bytes, start: 0, end: length });
     const entry = { ...head, key: keyText(start), value, leaseId: leaseName(leaseId) };
     return { ...page, entries: [entry] };
   }
@@ -229,7 +229,8 @@ export abstract class ClientReads extends StoreVerbs {
     if (typeof own !== 'string') bytes.set(own);
     const length = reader.read(this.#probe, 0, end);
     if (length === isUnreadable) return unreadable;
-    return length === isAbsent ? undefined : decode(this.common.codec, reader.bytes, 0, length);
+    if (length === isAbsent) return undefined;
+    return decode(this.common.codec, key, { bytes: reader.bytes, start: 0, end: length });
   }
 }
 

@@ -58,6 +58,9 @@ export class Client extends ClientReads {
       requestTimeoutMs,
       keyBytesMax,
       operationsMax,
+      // Only the size of a log entry limits it.
+      setManyMax: Number.POSITIVE_INFINITY,
+      hasEmptyKey: true,
       hasSessions: true,
     };
     super(core, isHandle ? origin : { clock: origin.clock ?? systemClock, ...limits });
@@ -154,7 +157,7 @@ export class Client extends ClientReads {
     if (ifRevision !== undefined) {
       throw invalidOption('ifRevision', 'is given for a range', 'it for one key only');
     }
-    const span = spanOf(range, this.common.keyBytesMax);
+    const span = spanOf(range, this.common);
     return this.core.writes.addBy(terms, op.deleteSpan, (writer) =>
       writer.addSpan(op.deleteSpan, span),
     );
@@ -170,7 +173,7 @@ export class Client extends ClientReads {
       this.key(key),
       number,
     );
-    if (answer.outcome === outcome.notNumber) throw notANumber(keyText(keyBytes(key)));
+    if (answer.outcome === outcome.notNumber) throw notANumber(keyText(keyBytes(key, this.common)));
     return numberAt(answer.bytes, 0, answer.bytes.length) ?? 0;
   }
 
@@ -331,7 +334,10 @@ export class Client extends ClientReads {
         return writer.add(op.check, operation.key, undefined, [operation.revision]);
       case 'set': {
         const value = new EncodedValue(operation.value);
-        return writer.add(op.set, operation.key, value, this.#numbersOf(operation));
+        // Without terms, more commands fit into an entry.
+        const isPlain = operation.ttlMs === undefined && operation.leaseId === undefined;
+        const numbers = isPlain ? undefined : this.#numbersOf(operation);
+        return writer.add(op.set, operation.key, value, numbers);
       }
       case 'delete':
         return writer.addSpan(op.deleteSpan, operation.span);

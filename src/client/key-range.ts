@@ -4,7 +4,7 @@
  *     'a'                    a        up to and without  a 00
  *     { prefix: 'a' }        a        up to and without  b
  *     { gt: 'a', lte: 'b' }  a 00     up to and without  b 00
- *     {}                     00       up to the last key
+ *     {}                     the lowest key   up to the last key
  *
  * Other programs may use keys that are no text. `keyText` gives them a text all the same: each byte
  * that is not UTF-8 becomes half a character, from U+DC80 to U+DCFF, which no well-formed text has.
@@ -21,10 +21,10 @@ import type { Key, KeyRange } from './store.js';
 const keyBytesMaxDefault = 1_024;
 
 /** The bytes of a key. Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
-export function keyBytes(key: unknown, { name = 'key', keyBytesMax }: KeyTerms = {}): Uint8Array {
-  const bytes = bytesOf(key, { name, keyBytesMax });
-  if (bytes.length === 0) throw invalidOption(name, 'is empty', expectedKey);
-  return bytes;
+export function keyBytes(key: unknown, terms: KeyTerms = {}): Uint8Array {
+  const bytes = bytesOf(key, terms);
+  if (bytes.length > 0 || terms.hasEmptyKey) return bytes;
+  throw invalidOption(terms.name ?? 'key', 'is empty', `${expectedKey}, and at least one byte`);
 }
 
 /** How to check a key. */
@@ -33,6 +33,15 @@ export interface KeyTerms {
   readonly name?: string;
   /** Default 1,024. */
   readonly keyBytesMax?: number | undefined;
+  /** Whether a key may have no bytes. Default false, as in etcd. */
+  readonly hasEmptyKey?: boolean;
+}
+
+/** For a key that a store has returned. */
+export const anyKey: KeyTerms = { keyBytesMax: Number.MAX_SAFE_INTEGER, hasEmptyKey: true };
+
+function termsOf(limit: KeyTerms | number): KeyTerms {
+  return typeof limit === 'number' ? { keyBytesMax: limit } : limit;
 }
 
 /** The text of a key's bytes; `keyBytes` turns it back. */
@@ -56,7 +65,8 @@ export function fieldsOfRange(range: unknown): Record<string, unknown> {
 }
 
 /** The span of a range. If no key can be in it, it ends where it starts. */
-export function spanOfRange(range: unknown = {}, keyBytesMax?: number): KeySpan {
+export function spanOfRange(range: unknown = {}, terms: KeyTerms = {}): KeySpan {
+  const { keyBytesMax } = terms;
   const given: Partial<Record<End, Uint8Array>> = {};
   for (const [name, key] of Object.entries(fieldsOfRange(range))) {
     if (!isEnd(name)) throw invalidOption(name, 'does not exist', expectedRange);
@@ -68,8 +78,9 @@ export function spanOfRange(range: unknown = {}, keyBytesMax?: number): KeySpan 
     throw invalidOption(other, `is given beside ${one}`, expectedRange);
   }
   const { prefix } = given;
-  if (prefix) return { start: firstFrom(prefix), end: afterPrefix(prefix) };
-  return spanBetween(range, given);
+  const lowest = terms.hasEmptyKey ? nothing : new Uint8Array(1);
+  if (prefix) return { start: firstFrom(prefix, lowest), end: afterPrefix(prefix) };
+  return spanBetween(range, given, lowest);
 }
 
 /** Whether a range is meant, and not one key. */
@@ -78,14 +89,14 @@ export function isRange(target: Key | KeyRange): target is KeyRange {
 }
 
 /** The span of one key or of a range. */
-export function spanOf(target: Key | KeyRange, keyBytesMax?: number): KeySpan {
-  if (isRange(target)) return spanOfRange(target, keyBytesMax);
-  return spanOfKey(keyBytes(target, { keyBytesMax }));
+export function spanOf(target: Key | KeyRange, terms: KeyTerms | number = {}): KeySpan {
+  if (isRange(target)) return spanOfRange(target, termsOf(terms));
+  return spanOfKey(keyBytes(target, termsOf(terms)));
 }
 
 /** The same for a watch. Refuses a range that no key can be in, because it would wait for ever. */
-export function watchedSpanOf(target: Key | KeyRange, keyBytesMax?: number): KeySpan {
-  const span = spanOf(target, keyBytesMax);
+export function watchedSpanOf(target: Key | KeyRange, terms: KeyTerms | number = {}): KeySpan {
+  const span = spanOf(target, terms);
   if (isEmptySpan(span)) throw invalidOption('range', 'has no keys', 'one with keys to watch');
   return span;
 }
@@ -105,7 +116,7 @@ const exclusive: readonly (readonly [End, End])[] = [
   ['lt', 'lte'],
 ];
 
-const expectedKey = 'a well-formed text or bytes, and at least one byte';
+const expectedKey = 'a well-formed text or bytes';
 const expectedRange = '{ prefix }, or one of gt and gte, and one of lt and lte';
 
 function isEnd(name: string): name is End {
@@ -115,13 +126,14 @@ function isEnd(name: string): name is End {
 function spanBetween(
   range: unknown,
   { gt, gte, lt, lte }: Partial<Record<End, Uint8Array>>,
+  lowest: Uint8Array,
 ): KeySpan {
   const from = gt ?? gte;
   const to = lt ?? lte;
   if (from && to && Buffer.compare(from, to) > 0) {
     throw invalidValue('range', range, 'a range whose lower end is not above its upper end');
   }
-  const start = gt ? after(gt) : firstFrom(gte ?? nothing);
+  const start = gt ? after(gt) : firstFrom(gte ?? nothing, lowest);
   const stop = lte ? after(lte) : lt;
   // An empty span has one form, so that engines need not know others.
   return stop && Buffer.compare(start, stop) > 0 ? { start, end: start } : { start, end: stop };
@@ -129,9 +141,9 @@ function spanBetween(
 
 const nothing = new Uint8Array(0);
 
-/** The lowest key that is not below these bytes. No key is empty, so the lowest of all is 00. */
-function firstFrom(bytes: Uint8Array): Uint8Array {
-  return bytes.length === 0 ? new Uint8Array(1) : bytes;
+/** The first key that is not below these bytes. `lowest` is the lowest key of all. */
+function firstFrom(bytes: Uint8Array, lowest: Uint8Array): Uint8Array {
+  return bytes.length === 0 ? lowest : bytes;
 }
 
 /** The next possible key: the same with a zero byte behind it. */

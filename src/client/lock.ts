@@ -53,7 +53,7 @@ export async function takeLock(
 async function waitInLine(engine: LockEngine, name: string, options?: LeaseOptions): Promise<Lock> {
   const call = checkOption(engine.options.lease, '', options);
   const prefix = `${checkOption(lockName, 'name', name)}/`;
-  const span = spanOfRange({ prefix }, engine.keyBytesMax);
+  const span = spanOfRange({ prefix }, engine);
   const startMs = engine.clock.nowMs();
   const lease = await engine.lease(options);
   const spentMs = engine.clock.nowMs() - startMs;

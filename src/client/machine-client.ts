@@ -2,9 +2,10 @@
 
 import { RaftError } from '../errors.js';
 import { op } from '../machine/command.js';
-import type { Value } from '../machine/value.js';
+import { EncodedValue, type Value } from '../machine/value.js';
 import { type CommandAnswer, machineValue } from './answers.js';
 import type { BatchTerms } from './batch.js';
+import { codecs } from './codec.js';
 import type { Gathering } from './gathering.js';
 import type { ReadOptions, SubmitResult, WriteOptions } from './store.js';
 import { failureOf } from './write-outcome.js';
@@ -36,7 +37,7 @@ export function machineClient(
   return {
     submit: async (command, options) => {
       const own = terms(writes, options);
-      const answer = await writes.add<CommandAnswer>(own, op.command, place, command);
+      const answer = await writes.add<CommandAnswer>(own, op.command, place, sent(command));
       return { index: answer.index, result: resultOf(answer) };
     },
     query: async (question, options) => {
@@ -44,11 +45,16 @@ export function machineClient(
         terms(reads, options),
         op.query,
         place,
-        question,
+        sent(question),
       );
       return machineValue(answer.bytes);
     },
   };
+}
+
+/** `undefined` would be sent as no value at all, and the machine would get `null`. */
+function sent(value: Value): Value {
+  return value === undefined ? new EncodedValue(codecs.balsa.encode(value)) : value;
 }
 
 /** The command is done, even if its result cannot be read here. */

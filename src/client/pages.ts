@@ -1,5 +1,5 @@
 /** Reads a range at one revision, page by page. */
-import { keyBytes, spanOfKey } from './key-range.js';
+import { anyKey, keyBytes, spanOfKey } from './key-range.js';
 import type { KeySpan, Page, PageQuery } from './operation.js';
 import type { CheckedRange, ReadCall } from './verb-options.js';
 
@@ -36,7 +36,7 @@ export async function* pagesOf(
     left -= page.entries.length;
     const last = page.entries.at(-1);
     if (!page.hasMore || last === undefined || left <= 0) return;
-    const { start, end } = spanOfKey(keyBytes(last.key, { keyBytesMax: Number.MAX_SAFE_INTEGER }));
+    const { start, end } = spanOfKey(keyBytes(last.key, anyKey));
     rest = isReverse ? { start: span.start, end: start } : { start: end ?? start, end: span.end };
     revision = page.revision;
   }

@@ -10,7 +10,7 @@
  */
 import type { Clock } from '../clock.js';
 import { anyList, checkOption, type Option } from '../options.js';
-import { AtomicWrite } from './atomic.js';
+import { type AtomicTerms, AtomicWrite } from './atomic.js';
 import type { Codec } from './codec.js';
 import { fieldsOfRange, keyBytes, keyText, spanOfKey, spanOfRange } from './key-range.js';
 import { type LockEngine, takeLock } from './lock.js';
@@ -37,6 +37,10 @@ export interface EngineTerms extends VerbTerms {
   readonly keyBytesMax: number;
   /** The most checks, and the most writes, of one atomic write. */
   readonly operationsMax: number;
+  /** The most keys of one `setMany`. Default: `operationsMax`. */
+  readonly setManyMax?: number;
+  /** Whether a key may have no bytes. Default false. */
+  readonly hasEmptyKey?: boolean;
 }
 
 /** What all handles of one client share. */
@@ -179,15 +183,14 @@ export abstract class StoreVerbs implements api.Store {
         return [keyText(keyBytes(key, this.common)), value];
       }),
     );
-    const write = this.atomic();
+    const { operationsMax, setManyMax = operationsMax } = this.common;
+    const write = this.#atomic({ ...this.common, operationsMax: setManyMax });
     for (const [key, value] of last) write.set(key, value);
     return await write.commit(options);
   }
 
   atomic(): api.Atomic {
-    return new AtomicWrite(this.common, async (operations, options) => {
-      return await this.commit(operations, checkOption(this.common.options.write, '', options));
-    });
+    return this.#atomic(this.common);
   }
 
   transaction<T>(
@@ -203,6 +206,12 @@ export abstract class StoreVerbs implements api.Store {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  #atomic(terms: AtomicTerms): api.Atomic {
+    return new AtomicWrite(terms, async (operations, options) => {
+      return await this.commit(operations, checkOption(this.common.options.write, '', options));
+    });
   }
 
   #pages(
@@ -225,7 +234,7 @@ export abstract class StoreVerbs implements api.Store {
       reverse: options.reverse ?? reverse,
       revision: options.revision ?? revision,
     });
-    return { span: spanOfRange(ends, this.common.keyBytesMax), call };
+    return { span: spanOfRange(ends, this.common), call };
   }
 }
 

@@ -98,7 +98,7 @@ export class BatchWriter {
   /**
    * Adds a `set`; false if it does not fit. `terms` are those of `op.set`.
    *
-   * Throws `RAFT_KEY_TOO_LONG`, `RAFT_INVALID_OPTION` (a key that is empty, not well-formed, or
+   * Throws `RAFT_KEY_TOO_LONG`, `RAFT_INVALID_OPTION` (a key that is not well-formed, or
    * neither a string nor bytes), `RAFT_VALUE_TOO_LARGE` or `RAFT_VALUE_NOT_CLONEABLE`.
    */
   set(key: KeyText, value: Value, terms?: readonly number[]): boolean {

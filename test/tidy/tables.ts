@@ -198,6 +198,7 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   'node:zlib': [
+    'benchmarks/recovery-steps.ts',
     'src/replica/node-script.ts',
     'src/actor/envelope.ts',
     'src/replica/tape-file.ts',

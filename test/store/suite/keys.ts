@@ -39,7 +39,7 @@ const strangeKeys: readonly Key[] = [
   'k'.repeat(1_024),
 ];
 
-const wrongKeys: readonly unknown[] = ['', new Uint8Array(0), 'half \ud800', 1, null, undefined];
+const wrongKeys: readonly unknown[] = ['half \ud800', 1, null, undefined];
 
 /** Every call that takes a key. */
 const callsWithKey: readonly ((store: Store, key: Key) => unknown)[] = [
@@ -176,7 +176,7 @@ export function testKeys(fact: Fact): void {
       }
 
       t.true(answers > 0);
-      t.throws(() => store.peek(''), { code: 'RAFT_INVALID_OPTION' });
+      t.throws(() => store.peek('half \ud800'), { code: 'RAFT_INVALID_OPTION' });
     },
     'peek',
   );
