@@ -155,8 +155,12 @@ function placeText({ between = 'nodes' }: LinkOptions, links: readonly Link[]): 
 
 function delayText(delay: NonNullable<LinkOptions['delayMs']>): string {
   if (typeof delay === 'number') return timeText(delay);
-  if (delay.kind === 'exponential') return `about ${timeText(delay.meanMs)}`;
-  return `${timeText(delay.minMs)} to ${timeText(delay.maxMs)}`;
+  const times: Partial<Record<'ms' | 'meanMs' | 'minMs' | 'maxMs', number>> = delay;
+  const { ms, meanMs, minMs = 0, maxMs } = times;
+  if (ms !== undefined) return timeText(ms);
+  if (meanMs !== undefined) return `about ${timeText(meanMs)}`;
+  if (maxMs === undefined) return `at least ${timeText(minMs)}`;
+  return `${timeText(minMs)} to ${timeText(maxMs)}`;
 }
 
 function timeText(ms: number): string {
