@@ -52,6 +52,8 @@ export interface RunCounts {
   readonly info: number;
   readonly elections: number;
   readonly committed: number;
+  /** The longest virtual time from the end of the faults until the nodes agreed. */
+  readonly agreedAfterMs: number;
   /** How often each rare event happened that some runs should have. */
   readonly reached: Readonly<Record<string, number>>;
 }
@@ -107,6 +109,7 @@ class Simulation {
   readonly #nemesis: Nemesis;
   readonly #recording: Recording;
   readonly #observer: Observer | undefined;
+  #agreedAfterMs = 0;
   #verdict: HistoryVerdict['verdict'] = 'unknown';
 
   constructor(scenario: Scenario, { trace, camera }: TraceOptions) {
@@ -177,6 +180,7 @@ class Simulation {
         ...this.#recording.ended,
         elections: invariants.ledger.elections,
         committed: invariants.ledger.commitIndex,
+        agreedAfterMs: this.#agreedAfterMs,
         reached: Object.fromEntries([...this.#stage.reached].sort()),
       },
     };
@@ -190,6 +194,7 @@ class Simulation {
     while (stage.violation === undefined) {
       const missing = disagreement(nodes, stage.clients);
       const passedMs = stage.time.nowMs() - healedMs;
+      this.#agreedAfterMs = Math.max(this.#agreedAfterMs, passedMs);
       if (missing === undefined) return;
       if (passedMs > this.#scenario.livenessMs) {
         const text = `${Math.round(passedMs)} ms after the last fault: ${missing}`;

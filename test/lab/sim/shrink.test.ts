@@ -20,6 +20,7 @@ const nothing: Omit<RunResult, 'violation'> = {
     info: 0,
     elections: 0,
     committed: 0,
+    agreedAfterMs: 0,
     reached: {},
   },
 };
