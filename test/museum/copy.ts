@@ -10,7 +10,7 @@ const museum = new URL('../../museum/', import.meta.url);
 /** What the simulator needs, and nothing that starts a thread. */
 const rooms = [
   ...['actor', 'client', 'machine', 'network', 'raft', 'replica', 'storage', 'store'],
-  ...['lab/check', 'lab/faults', 'lab/film', 'lab/sim'],
+  ...['lab/check', 'lab/faults', 'lab/film', 'lab/sim', 'legacy'],
 ];
 
 /**
