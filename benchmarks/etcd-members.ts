@@ -114,6 +114,10 @@ export class EtcdMembers implements AsyncDisposable {
     return this.#members.map(({ port }) => `127.0.0.1:${port}`);
   }
 
+  get processIds(): readonly number[] {
+    return this.#members.flatMap(({ process: child }) => child.pid ?? []);
+  }
+
   /** Ends a member as a loss of power would. Resolves when it has ended. */
   async kill(port: number): Promise<void> {
     const member = this.#memberAt(port);
