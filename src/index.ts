@@ -45,6 +45,7 @@ export type { BackupOptions, ExportedSnapshot } from './cluster/backup.js';
 export { type Cluster, createCluster } from './cluster/cluster.js';
 export type { DiskFaults } from './cluster/disk-faults.js';
 export type { ClusterEvent, DownReason } from './cluster/event.js';
+export type { ImportedSnapshot } from './cluster/import.js';
 export type {
   Fault,
   FaultEffect,

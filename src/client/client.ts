@@ -43,6 +43,14 @@ const compactable = whole({ min: 1 });
 /** After this time the end of a lease is asked for again. */
 const revokeAgainMs = 1_000;
 
+/** `op.stage` or `op.adopt`. */
+interface ImportStep {
+  readonly code: number;
+  readonly id: string;
+  readonly part: Uint8Array | undefined;
+  readonly terms: readonly number[];
+}
+
 export class Client extends ClientReads {
   readonly #leave: () => Promise<void>;
   readonly #leases = new Set<ThreadLease>();
@@ -267,6 +275,16 @@ export class Client extends ClientReads {
     const { writes } = this.core;
     const answer = await writes.add<CommandAnswer>(terms, op.compact, '', undefined, [oldest]);
     refuseRevision(answer, oldest);
+  }
+
+  /** Sends a command of `Cluster.importSnapshot`. Programs do not call this. */
+  async importStep(
+    { code, id, part, terms }: ImportStep,
+    call: CheckedCall,
+  ): Promise<CommandAnswer> {
+    const { writes, owner } = this.core;
+    const value = part && new EncodedValue(part);
+    return await writes.add(this.termsOf(call, false), code, `${owner} ${id}`, value, terms);
   }
 
   // ── custom state machines ──

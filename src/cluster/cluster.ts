@@ -21,6 +21,7 @@ import { Assembly, stopped } from './assembly.js';
 import { type BackupOptions, exportSnapshot } from './backup.js';
 import { checkFaults, type DiskFaults } from './disk-faults.js';
 import { type ClusterEvent, publishEvent } from './event.js';
+import { type ImportedSnapshot, importSnapshot } from './import.js';
 import type { Fault, HeldMessage, InjectedMessage, SeenMessage } from './network-faults.js';
 import { type ClusterOptions, type ResolvedOptions, resolveOptions } from './options.js';
 import { type SlowMotionOptions, slowMotionOptions } from './slow-motion.js';
@@ -114,6 +115,22 @@ export class Cluster
     const waitForLeader = (limit: WaitOptions): Promise<NodeId> => this.waitForLeader(limit);
     const parts = { assembly: this.assembly, client: this.client, waitForLeader };
     return exportSnapshot(parts, path, options);
+  }
+
+  /**
+   * Replaces all keys and custom machines by those of an exported file: on all nodes in the same
+   * revision, or not at all. Sessions stay, and so do keys that belong to a living thread, such as
+   * those of locks. The nodes do nothing else during the last step, about a second for a million
+   * keys.
+   *
+   * Rejects for a bad file as `restoreFrom` does, and with `RAFT_STORAGE_FAILED` if it cannot be
+   * read. Rejects with `RAFT_OVERLOADED` if another import begins, or if the state and the file
+   * together exceed `snapshotBytesMax`. Can also reject as a write does.
+   *
+   * @deprecated Use `createCluster({ restoreFrom })`, which needs no room for two states.
+   */
+  async importSnapshot(path: string, options: BackupOptions = {}): Promise<ImportedSnapshot> {
+    return await importSnapshot(this, path, options);
   }
 
   // ── verbs ──

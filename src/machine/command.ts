@@ -81,6 +81,13 @@ export const op = {
    * counts the first one up while the question waits.
    */
   changes: 18,
+  /**
+   * A part of an import, which the key names. Terms: its offset, the bytes of all parts, the most
+   * bytes of both states, and the ms after which the import is given up.
+   */
+  stage: 19,
+  /** Ends an import. Terms: the bytes of all parts. With another number, it is given up. */
+  adopt: 20,
 } as const;
 
 const opNames = new Map<number, string>(Object.entries(op).map(([name, code]) => [code, name]));

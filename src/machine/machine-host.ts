@@ -39,14 +39,14 @@ export class MachineHost {
       const seed = `${index} ${command.clientId} ${command.firstSerial} ${answer.count}`;
       result = this.#machine.apply(valueAt(command), index, new Context(nowMs, seed));
     } catch (error) {
-      this.#pushMessage(answer, outcome.failed, error);
+      this.pushMessage(answer, outcome.failed, error);
       return;
     }
     try {
       const end = this.#encode(result, resultBytesMax, '; ask for more by a query');
       answer.push(outcome.done, this.#scratch, 0, end);
     } catch (error) {
-      this.#pushMessage(answer, outcome.resultLost, error);
+      this.pushMessage(answer, outcome.resultLost, error);
     }
   }
 
@@ -57,7 +57,7 @@ export class MachineHost {
       const end = this.#encode(value, answerBytesMax);
       answer.push(outcome.done, this.#scratch, 0, end);
     } catch (error) {
-      this.#pushMessage(answer, outcome.failed, error);
+      this.pushMessage(answer, outcome.failed, error);
     }
   }
 
@@ -93,7 +93,7 @@ export class MachineHost {
         }
         return false;
       },
-      finish: () => this.#restore(Buffer.concat(pieces)),
+      finish: () => this.restore(Buffer.concat(pieces)),
     };
   }
 
@@ -101,7 +101,17 @@ export class MachineHost {
     digest.text(digestBytes(bytesOf(this.contents())));
   }
 
-  #restore(image: Uint8Array): void {
+  get name(): string | undefined {
+    return this.#machine.name;
+  }
+
+  /** The whole state of this moment, as `restore` accepts it. */
+  state(): Uint8Array {
+    return Buffer.concat(Array.from(this.#pieces(), (piece) => new Uint8Array(piece)));
+  }
+
+  /** Throws `RAFT_MACHINE_FAILED`. */
+  restore(image: Uint8Array): void {
     try {
       this.#machine.restore(image);
     } catch (cause) {
@@ -125,7 +135,8 @@ export class MachineHost {
     return end;
   }
 
-  #pushMessage(answer: AnswerWriter, code: Outcome, error: unknown): void {
+  /** Adds an outcome with the message of an error. */
+  pushMessage(answer: AnswerWriter, code: Outcome, error: unknown): void {
     const end = this.#encode(messageOf(error).slice(0, messageMax), resultBytesMax);
     answer.push(code, this.#scratch, 0, end);
   }

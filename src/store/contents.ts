@@ -11,13 +11,14 @@ import { type Outcome, outcome } from '../machine/outcome.js';
 import { LeaseTable } from './lease-table.js';
 import type { Address, Pages } from './memory.js';
 import { Records } from './records.js';
+import type { StagedImport } from './staged-import.js';
 import { revisionOf, valueBytesOf, valueStartOf } from './version.js';
 
 /**
  * Bytes of all keys and values: 1.75 GiB. A record takes up to twice its length (`slab.ts`), and
  * the history needs memory, too. All that must fit into 4 GiB.
  */
-const stateBytesMax = 7 * 2 ** 28;
+export const stateBytesMax: number = 7 * 2 ** 28;
 /** Instead of a revision: every one will do. */
 export const anyRevision = -1;
 
@@ -26,6 +27,7 @@ export class Contents {
   readonly leases: LeaseTable = new LeaseTable();
   /** The state after an older revision may not be read. */
   compacted = 0;
+  staged: StagedImport | undefined;
   /** What the last command has to say besides its outcome. */
   result: Buffer | undefined;
   readonly #keysMax: number;

@@ -1,7 +1,7 @@
 /**
  * A store as a snapshot: its state of one moment, read a part at a time while it goes on changing.
  *
- *     numbers │ leases │ machines │ entries after `from` │ changes from there up to now │ end
+ *     numbers │ leases │ import │ machines │ entries after `from` │ changes up to now │ end
  *
  * The last changes are in it as changes, so that a node that starts with this snapshot can serve
  * watches that are a little behind.
@@ -23,6 +23,7 @@ import type { Contents } from './contents.js';
 import type { LeaseRow } from './lease-table.js';
 import { addEntry } from './range-read.js';
 import type { Records } from './records.js';
+import type { StagedImport } from './staged-import.js';
 
 export type Machines = ReadonlyMap<string, MachineHost>;
 
@@ -41,6 +42,8 @@ interface Numbers {
   readonly leases: number;
   /** The names of the machines, in the order of their parts. */
   readonly machines: readonly string[];
+  /** An import that is under way, and the number of its parts. Absent if there is none. */
+  readonly staged?: Omit<StagedImport, 'parts'> & { readonly parts: number };
 }
 
 export function imageOf(contents: Contents, machines: Machines, bytesMax: number): StateImage {
@@ -51,7 +54,11 @@ export function imageOf(contents: Contents, machines: Machines, bytesMax: number
   const room = Math.min(changesBytes, changesShare * bytesMax);
   const from = Math.max(compacted, records.history.before(room));
   const numbers = { revision, from, compacted, lastLeaseId, leases: rows.length, machines: names };
-  const values = valuePieces([numbers satisfies Numbers, ...rows]);
+  const { staged } = contents;
+  const head: Numbers = staged
+    ? { ...numbers, staged: { ...staged, parts: staged.parts.length } }
+    : numbers;
+  const values = valuePieces([head, ...rows, ...(staged?.parts ?? [])]);
   const parts = Array.from(machines.values(), (machine) => machine.contents());
   const owner = {};
   records.history.pin(owner, from);
@@ -129,12 +136,19 @@ export function intakeOf(contents: Contents, machines: Machines, done: () => voi
       leases.lastLeaseId = numbers.lastLeaseId;
       leasesLeft = numbers.leases;
       contents.compacted = numbers.compacted;
+      contents.staged = numbers.staged && { ...numbers.staged, parts: [] };
       records.history.oldest = numbers.from;
     }
     for (; leasesLeft > 0; leasesLeft -= 1) {
       const row = cursor.value() as LeaseRow | undefined;
       if (row === undefined) return false;
       leases.restore(row);
+    }
+    const { staged } = contents;
+    while (staged !== undefined && staged.parts.length < (numbers.staged?.parts ?? 0)) {
+      const part = cursor.value() as Uint8Array | undefined;
+      if (part === undefined) return false;
+      staged.parts.push(part);
     }
     for (; partsLeft > 0; partsLeft -= 1) if (!parts.at(-partsLeft)?.read(cursor)) return false;
     return true;
@@ -175,7 +189,8 @@ function machineNamed(name: string, machines: Machines): MachineHost {
 }
 
 /** Equal contents have equal digests, whatever their history was. */
-export function digestOf({ records, leases, compacted }: Contents, machines: Machines): string {
+export function digestOf(contents: Contents, machines: Machines): string {
+  const { records, leases, compacted, staged } = contents;
   const digest = new Digest();
   const entry = new Digest();
   const buffer = new PieceBuffer(2 ** 12);
@@ -192,6 +207,7 @@ export function digestOf({ records, leases, compacted }: Contents, machines: Mac
   for (const { leaseId, endsAtMs, owner } of leases.rows) {
     digest.text(`${leaseId} ${endsAtMs} ${owner}`);
   }
+  if (staged) digest.text(`${staged.id} ${staged.byteLength}`);
   for (const machine of machines.values()) machine.addTo(digest);
   return digest.toString();
 }

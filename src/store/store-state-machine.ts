@@ -21,7 +21,8 @@ import type { LeaseTable } from './lease-table.js';
 import { Pages, reserveStoreMemory } from './memory.js';
 import { publishPromise, publishTerm } from './published.js';
 import { addEntry, readChanges, readPage } from './range-read.js';
-import { firstRevision } from './records.js';
+import { firstRevision, type Records } from './records.js';
+import { adoptImport, stagePart } from './staged-import.js';
 import { valueBytesOf, valueStartOf } from './version.js';
 
 const keysLimit = 2 ** 23;
@@ -73,6 +74,10 @@ export class StoreStateMachine extends StateMachine {
     return this.#contents.records.revision;
   }
 
+  get records(): Records {
+    return this.#contents.records;
+  }
+
   get leases(): LeaseTable {
     return this.#contents.leases;
   }
@@ -116,7 +121,8 @@ export class StoreStateMachine extends StateMachine {
   }
 
   protected timePassed(): void {
-    const { records, leases } = this.#contents;
+    const { records, leases, staged } = this.#contents;
+    if (staged !== undefined && staged.endsAtMs < this.nowMs) this.#contents.staged = undefined;
     for (let id = leases.due(this.nowMs); id !== undefined; id = leases.due(this.nowMs)) {
       records.revision += 1;
       if (this.#contents.endLease(id) !== outcome.ok) records.revision -= 1;
@@ -137,6 +143,12 @@ export class StoreStateMachine extends StateMachine {
       return;
     }
     const contents = this.#contents;
+    if (command.op === op.stage || command.op === op.adopt) {
+      const { nowMs } = this;
+      if (command.op === op.stage) answer.push(stagePart(contents, command, nowMs));
+      else adoptImport({ contents, machines: this.#machines, nowMs }, command, answer);
+      return;
+    }
     const problem = contents.problemWith(command);
     if (problem !== undefined) {
       this.#explain(problem, command, answer);

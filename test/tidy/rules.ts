@@ -23,7 +23,8 @@ export type PackageTable = Readonly<Record<string, readonly string[]>>;
 export function roomOf(path: string): string {
   const [top = '', ...names] = path.replace(/(\.d)?\.[jt]s$/, '').split('/');
   if (top !== 'src') return top;
-  return names.slice(0, names[0] === 'lab' && names.length > 2 ? 2 : 1).join('/');
+  const hasRooms = names[0] === 'lab' || (names[0] === 'legacy' && names[1] === 'import');
+  return names.slice(0, hasRooms && names.length > 2 ? 2 : 1).join('/');
 }
 
 export function importsFollow(table: ImportTable): Rule {

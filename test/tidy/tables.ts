@@ -17,7 +17,9 @@ export const importTable: ImportTable = {
   raft: [],
   actor: ['clock', 'disposal', 'errors', 'events', 'lazy-memory', 'options'],
   network: ['actor', ...leaves],
-  storage: ['raft (types)', 'errors', 'lazy-memory', 'options', 'prng'],
+  legacy: ['raft (types)', 'storage (types)', 'machine', ...leaves],
+  'legacy/import': ['client', 'store', 'machine', ...leaves],
+  storage: ['raft (types)', 'legacy', 'errors', 'lazy-memory', 'options', 'prng'],
   machine: ['raft (types)', ...leaves],
   store: ['machine', ...leaves],
   // A client reads keys in the memory of the nodes.
@@ -25,6 +27,8 @@ export const importTable: ImportTable = {
   replica: ['raft', 'storage', 'store', 'machine', 'actor', 'network', ...leaves],
   cluster: [
     'raft (types)',
+    'legacy',
+    'legacy/import',
     'storage',
     'store',
     'machine',
@@ -160,6 +164,7 @@ export const packageTable: PackageTable = {
     'src/lab/sim/simulated-disk.ts',
     'src/cli/',
     'src/cluster/backup.ts',
+    'src/cluster/import.ts',
     'src/cluster/options.ts',
     'src/replica/tape-file.ts',
     'src/storage/',
@@ -168,7 +173,13 @@ export const packageTable: PackageTable = {
   ],
   'node:perf_hooks': ['src/replica/turn-watch.ts'],
   'node:readline': ['src/cli/', 'test/'],
-  'node:timers': ['src/lab/chistributed/run-script.ts', 'src/cli/', 'benchmarks/', 'test/'],
+  'node:timers': [
+    'src/legacy/import/',
+    'src/lab/chistributed/run-script.ts',
+    'src/cli/',
+    'benchmarks/',
+    'test/',
+  ],
   'node:tls': ['src/etcd/member.ts', 'test/etcd/wrong-server.test.ts'],
   'node:url': ['src/replica/node-script.ts', 'src/cli/report/', 'benchmarks/', 'test/'],
   'node:util': [

@@ -1,0 +1,97 @@
+/** Turns the state of an export into the payload that `store/staged-import.ts` applies. */
+import { setImmediate } from 'node:timers/promises';
+import { BatchWriter } from '../../machine/batch-writer.js';
+import { op } from '../../machine/command.js';
+import { MachineHost } from '../../machine/machine-host.js';
+import { EncodedValue } from '../../machine/value.js';
+import { anyRevision } from '../../store/contents.js';
+import { StoreStateMachine } from '../../store/store-state-machine.js';
+import { valueBytesOf, valueStartOf } from '../../store/version.js';
+
+/** An export whose checksums are right. */
+export interface ExportedState {
+  /** The names of its custom machines, by their place. */
+  readonly machines: Readonly<Record<string, string>>;
+  readonly parts: Iterable<Uint8Array>;
+}
+
+export interface ImportPayload {
+  readonly batches: readonly Buffer[];
+  /** Bytes of the states of the custom machines. */
+  readonly machineBytes: number;
+}
+
+interface Command {
+  readonly code: number;
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly terms?: readonly number[] | undefined;
+}
+
+const batchBytes = 2 ** 18;
+/** More than the headers and terms of a batch with one command need. */
+const headerBytesMax = 128;
+
+/** Other work on this thread goes on meanwhile. `check` throws to end it. */
+export async function payloadOf(state: ExportedState, check: () => void): Promise<ImportPayload> {
+  const commands: Command[] = [];
+  const hosts = Object.entries(state.machines).map(([place, name]) => {
+    const key = Buffer.from(JSON.stringify([place, name]));
+    return [place, keeper((value) => commands.push({ code: op.command, key, value }))] as const;
+  });
+  const store = new StoreStateMachine({}, { machines: new Map(hosts) });
+  const intake = store.restore();
+  for (const part of state.parts) {
+    intake.write(part);
+    await setImmediate();
+    check();
+  }
+  intake.finish();
+  const batches = [...batchesOf(commands)];
+  for (const batch of batchesOf(setsOf(store))) {
+    batches.push(batch);
+    await setImmediate();
+    check();
+  }
+  return { batches, machineBytes: commands.reduce((sum, { value }) => sum + value.length, 0) };
+}
+
+/** Stands in for a custom machine, whose module only the nodes load. */
+function keeper(restore: (state: Uint8Array) => void): MachineHost {
+  const nothing = (): undefined => undefined;
+  return new MachineHost({ apply: nothing, query: nothing, snapshot: () => [], restore });
+}
+
+/** A key keeps the time that it had left. Keys of threads are left out: these threads are gone. */
+function* setsOf({ records, leases, nowMs }: StoreStateMachine): Generator<Command> {
+  const endings = new Map(leases.rows.map(({ leaseId, endsAtMs }) => [leaseId, endsAtMs]));
+  const { all, memory } = records;
+  for (let key = records.next(all); key !== 0; key = records.next(all)) {
+    const version = records.newest(key);
+    if (version === 0) continue;
+    const endsAtMs = endings.get(records.leaseOf(version));
+    if (endsAtMs === Number.POSITIVE_INFINITY) continue;
+    const start = valueStartOf(version);
+    const value = memory.bytes.subarray(start, start + valueBytesOf(memory, version));
+    const terms =
+      endsAtMs === undefined ? undefined : [anyRevision, 0, Math.max(1, endsAtMs - nowMs)];
+    yield { code: op.set, key: records.textOf(key), value, terms };
+  }
+}
+
+function* batchesOf(commands: Iterable<Command>): Generator<Buffer> {
+  const writer = new BatchWriter({ keyBytesMax: 0xffff, valueBytesMax: 0x7fff_ffff });
+  let memory = Buffer.allocUnsafeSlow(batchBytes);
+  const finish = (): Buffer =>
+    memory.subarray(0, writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 }));
+  writer.reset(memory);
+  for (const { code, key, value, terms } of commands) {
+    while (!writer.add(code, key, new EncodedValue(value), terms)) {
+      yield finish();
+      const needed = headerBytesMax + key.length + value.length;
+      memory = Buffer.allocUnsafeSlow(Math.max(batchBytes, needed));
+      writer.reset(memory);
+    }
+  }
+  yield finish();
+}
