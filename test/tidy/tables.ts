@@ -105,7 +105,7 @@ export const importTable: ImportTable = {
   ],
   // Pages run in a browser.
   web: ['lab/check (types)', 'lab/film'],
-  examples: ['index', 'actor'],
+  examples: [],
   test: ['*'],
 };
 
