@@ -1,31 +1,35 @@
 /**
  * How a store turns values into bytes. All programs that use the store need the same codec.
  *
- *     balsa   anything that `structuredClone` accepts; only balsa reads it
+ *     balsa   the values of `structuredClone` (docs/values.md); only balsa reads it
  *     json    what JSON can say; a Date becomes a text, and a Map an empty object
  *     bytes   a Uint8Array as it is
  */
 import { isUint8Array } from 'node:util/types';
-import { RaftError } from '../errors.js';
-import { decodeValue, encodeValue } from '../machine/value.js';
+import { bufferOf } from '../machine/bytes.js';
+import { notCloneable } from '../machine/encoding/refusal.js';
+import { attached, decodeValue, isValueTag, unreadable, valueToBytes } from '../machine/value.js';
 import { invalidOption, invalidValue, type Option, oneOf } from '../options.js';
 import type { Value } from './store.js';
 
 export interface Codec {
   /** The bytes belong to the caller. Throws `RAFT_VALUE_NOT_CLONEABLE`. */
   readonly encode: (value: Value) => Uint8Array;
-  /** No bytes at all, which only other programs write, are `null`. */
+  /**
+   * No bytes at all, which only other programs write, are `null`. Throws `RAFT_INVALID_OPTION` for
+   * the bytes of another codec, and `RAFT_VALUE_UNREADABLE` for others that give no value here.
+   */
   readonly decode: (bytes: Uint8Array) => Value;
 }
 
 export type CodecName = 'balsa' | 'json' | 'bytes';
 
 export const codecs: Readonly<Record<CodecName, Codec>> = {
-  balsa: { encode: encodeBalsa, decode: decodeBalsa },
+  balsa: { encode: valueToBytes, decode: decodeBalsa },
   json: { encode: encodeJson, decode: decodeJson },
   bytes: {
     encode: (value) => {
-      if (isUint8Array(value)) return new Uint8Array(value);
+      if (isUint8Array(value)) return new Uint8Array(attached(value));
       throw invalidValue('value', value, "a Uint8Array, because the codec is 'bytes'");
     },
     decode: (bytes) => new Uint8Array(bytes),
@@ -43,20 +47,11 @@ export function checkValue(value: Value): void {
   if (value === undefined) throw invalidValue('value', value, 'a value; `delete` removes a key');
 }
 
-const firstBytes = 1_024;
-
-function encodeBalsa(value: Value): Uint8Array {
-  for (let byteLength = firstBytes; ; byteLength *= 4) {
-    const memory = Buffer.allocUnsafe(byteLength);
-    const end = encodeValue(value, memory, 0);
-    if (end >= 0) return memory.subarray(0, end);
-  }
-}
-
 function decodeBalsa(bytes: Uint8Array): Value {
   try {
     return decodeValue(bufferOf(bytes), 0, bytes.length);
   } catch (cause) {
+    if (isValueTag(bytes[0])) throw cause;
     const found = 'is balsa, but a value in the store has another format';
     throw invalidOption('codec', found, 'the codec that the values were written with', cause);
   }
@@ -64,30 +59,27 @@ function decodeBalsa(bytes: Uint8Array): Value {
 
 function encodeJson(value: Value): Uint8Array {
   let text: string | undefined;
-  let cause: unknown;
   try {
     text = JSON.stringify(value);
-  } catch (error) {
-    cause = error;
+  } catch (cause) {
+    throw notCloneable(cause);
   }
-  if (text !== undefined) return Buffer.from(text);
-  const reason = cause instanceof Error ? cause.message : `JSON has no ${typeof value}`;
-  throw new RaftError('RAFT_VALUE_NOT_CLONEABLE', `value cannot be stored: ${reason}`, {
-    ...(cause === undefined ? {} : { cause }),
-    details: { outcome: 'rejected', path: 'value' },
-  });
+  if (text === undefined) throw notCloneable(`JSON has no text for this ${typeof value}`);
+  return Buffer.from(text);
 }
 
 function decodeJson(bytes: Uint8Array): Value {
   if (bytes.length === 0) return null;
+  const text = bufferOf(bytes).toString();
+  let value: Value;
   try {
-    return JSON.parse(bufferOf(bytes).toString());
+    value = JSON.parse(text);
   } catch (cause) {
     const found = 'is json, but a value in the store is not JSON';
     throw invalidOption('codec', found, 'the codec that the values were written with', cause);
   }
-}
-
-function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
-  return Buffer.from(buffer, byteOffset, length);
+  // Another program has written it. Its characters must not become U+FFFD in silence.
+  const isUtf8 = !text.includes('\ufffd') || Buffer.from(text).equals(bytes);
+  if (!isUtf8) throw unreadable(new Error('it is not UTF-8'));
+  return value;
 }

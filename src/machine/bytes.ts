@@ -35,6 +35,11 @@ export function bytesIn({ bytes, start, end }: ByteRange): Uint8Array {
   );
 }
 
+/** The same bytes as a Buffer, without a copy. */
+export function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
+  return Buffer.from(buffer, byteOffset, length);
+}
+
 /** Copies a range. Throws a `RangeError` if the target has no room for it. */
 export function copyBytes(range: ByteRange, target: Uint8Array, at: number): void {
   const { bytes, start, end } = range;

@@ -1,6 +1,6 @@
 /** Numbers in the store, for `increment`. They may have been written by any codec. */
 import { readLatin1 } from './text.js';
-import { decodeValue, encodeValue, valueByteLength } from './value.js';
+import { decodeValue, isNumberTag, valueToBytes } from './value.js';
 
 /**
  * The number that stands at a place; `undefined` if it is another value. Programs in other
@@ -9,21 +9,27 @@ import { decodeValue, encodeValue, valueByteLength } from './value.js';
 export function numberAt(bytes: Buffer, start: number, end: number): number | undefined {
   if (start === end) return undefined;
   const isText = isDigitOrMinus(bytes[start]);
-  if (!isText && (bytes[start] ?? 0) > tagMax) return undefined;
-  const value = isText ? Number(readLatin1(bytes, start, end)) : decodeValue(bytes, start, end);
+  const value = isText ? Number(readLatin1(bytes, start, end)) : shortValueAt(bytes, start, end);
   return typeof value === 'number' && Number.isFinite(value) ? value : undefined;
 }
 
 /** The bytes of a number, written as the one that begins with the byte `like`. */
 export function numberLike(like: number | undefined, value: number): Buffer {
-  if (isDigitOrMinus(like)) return Buffer.from(`${value}`);
-  const bytes = Buffer.alloc(valueByteLength(value));
-  encodeValue(value, bytes, 0);
-  return bytes;
+  return isDigitOrMinus(like) ? Buffer.from(`${value}`) : valueToBytes(value);
 }
 
-/** The values of balsa begin with a byte up to this. */
-const tagMax = 6;
+/** No number of balsa has more bytes. */
+const numberBytesMax = 12;
+
+/** The codec `bytes` stores anything. An error here would stop every node at the same entry. */
+function shortValueAt(bytes: Buffer, start: number, end: number): unknown {
+  if (!isNumberTag(bytes[start]) || end - start > numberBytesMax) return undefined;
+  try {
+    return decodeValue(bytes, start, end);
+  } catch {
+    return undefined;
+  }
+}
 
 function isDigitOrMinus(byte = 0): boolean {
   return byte === 0x2d || (byte >= 0x30 && byte <= 0x39);

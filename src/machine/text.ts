@@ -3,8 +3,8 @@
  *
  * The documented `buffer.write(text, at, 'utf8')` and `buffer.toString('latin1', …)` look the
  * encoding up on each call. The methods below them do not, which saves 10 ns of the 250 that a
- * `set` may cost. Every Node.js has them since 0.x, and msgpackr and undici use them too. Only this
- * file relies on them.
+ * `set` may cost. Every Node.js has them since 0.x, and undici uses them too. Only this file
+ * relies on them.
  */
 
 interface RawBuffer {
@@ -47,6 +47,28 @@ export function writeUtf8(text: string, target: Buffer, at: number, end: number)
   // utf8Write says nothing when the room ends. A character takes at most 3 bytes.
   if (length * 3 > end - at && Buffer.byteLength(text) > end - at) return -1;
   return at + raw(target).utf8Write(text, at, end - at);
+}
+
+/**
+ * Writes `text` as UTF-8 and returns the offset after it, or -1 if a surrogate stands alone. The
+ * caller has made room for it.
+ */
+export function writeWellFormed(text: string, target: Buffer, at: number): number {
+  let to = at;
+  let done = 0;
+  for (; text.length <= loopCharsMax && done < text.length; done++) {
+    const code = text.charCodeAt(done);
+    if (code < 0x80) {
+      target[to++] = code;
+      continue;
+    }
+    if (code >= 0xd800 && code < 0xe000) break;
+    if (code >= 0x800) target[to++] = 0xe0 | (code >> 12);
+    target[to++] = code >= 0x800 ? 0x80 | ((code >> 6) & 0x3f) : 0xc0 | (code >> 6);
+    target[to++] = 0x80 | (code & 0x3f);
+  }
+  if (done === text.length) return to;
+  return isWellFormed(text) ? at + raw(target).utf8Write(text, at, target.length - at) : -1;
 }
 
 /** Writes `text` as UTF-16 and returns the offset after it, or -1 if it would end beyond `end`. */

@@ -1,46 +1,50 @@
 /**
- * Values as bytes, and back.
+ * Values as bytes, and back. docs/values.md says what is stored, and which values are equal.
  *
  *      byte 0   the rest
  *      1        a string, one ASCII byte a character      the fast path
  *      2        a string in UTF-8
  *      3        a string in UTF-16: it holds a lone surrogate, which UTF-8 cannot
  *      4        bytes: of a Uint8Array or Buffer; comes back as a Uint8Array
- *      5        MessagePack: a tree of plain data (see `isPlain`), and what comes back as one
- *      6        V8's structured clone: anything else that can be cloned
+ *      5        plain data, as MessagePack                encoding/plain-writer.ts
+ *      6        V8's wire format, which is only read      legacy/v8-value.ts
+ *      7        anything else that can be stored          encoding/structured-format.ts
  *
- * The form follows from the value alone, never from how much stack is left. A value may have 1,000
- * levels of objects within objects; deeper ones are refused.
- *
- * `cas` compares the bytes. These values have equal bytes if they are equal:
- *
- * - strings, numbers, booleans, null, dates, and bytes (a Buffer equals a Uint8Array);
- * - arrays and plain objects of those, up to 64 levels, if their keys were inserted in the same
- *   order;
- * - every value that came out of the store, and the value that is still there.
- *
- * These are not equal: 1 and 1n, 0 and -0, and two objects of which one holds the same part twice
- * and the other two equal parts.
+ * The bytes follow from the value alone: never from the version of Node.js, from what was encoded
+ * before, or from how much stack is left. So `cas` can compare them.
  *
  * `undefined` by itself is no value of the store. It stands for a key that is not there.
  */
 import { isUint8Array } from 'node:util/types';
-import { Packr, RESET_BUFFER_MODE } from 'msgpackr/pack';
 import { RaftError } from '../errors.js';
-import { copyOf } from './bytes.js';
-import { findRefused, isDeeperThan, isPlain } from './cloneable.js';
-import { deserialize, serialize } from './structured.js';
+import { readV8Value } from '../legacy/v8-value.js';
+import { bufferOf, copyBytes, copyOf } from './bytes.js';
+import { ByteReader } from './encoding/byte-reader.js';
+import { ByteWriter } from './encoding/byte-writer.js';
+import { bytesOfView } from './encoding/kind.js';
+import { Pattern } from './encoding/parts.js';
+import { readPlain } from './encoding/plain-reader.js';
+import { writePlain } from './encoding/plain-writer.js';
+import { notCloneable } from './encoding/refusal.js';
+import { readStructured } from './encoding/structured-reader.js';
+import { StructuredWriter } from './encoding/structured-writer.js';
 import { isWellFormed, readLatin1, readUtf8, readUtf16, writeUtf8, writeUtf16 } from './text.js';
 
-/** Any value that `structuredClone` accepts, except what belongs to its process, such as ports. */
+/** Any value that `structuredClone` accepts, except objects of the platform, such as a Blob. */
 export type Value = unknown;
 
 /** A value in bytes that somebody else has encoded. They are stored as they are. */
 export class EncodedValue {
-  readonly bytes: Uint8Array;
+  readonly #bytes: Uint8Array;
 
   constructor(bytes: Uint8Array) {
-    this.bytes = bytes;
+    this.#bytes = bytes;
+  }
+
+  /** `undefined` for any other value. `instanceof` would run the traps of a proxy. */
+  static bytesOf(value: Value): Uint8Array | undefined {
+    const isEncoded = typeof value === 'object' && value !== null && #bytes in value;
+    return isEncoded ? value.#bytes : undefined;
   }
 }
 
@@ -48,24 +52,19 @@ const tagAscii = 1;
 const tagUtf8 = 2;
 const tagUtf16 = 3;
 const tagBytes = 4;
-const tagMessagePack = 5;
-const tagStructured = 6;
+const tagPlain = 5;
+const tagV8 = 6;
+const tagStructured = 7;
 
-/** Half of what V8 can follow on the usual stack of a thread, 984 KiB. */
-const levelsMax = 1_000;
+/** Whether a value of balsa can begin with this byte. */
+export function isValueTag(byte = 0): boolean {
+  return byte >= tagAscii && byte <= tagStructured;
+}
 
-// Objects become MessagePack maps. Records would be shorter, but their bytes depend on what was
-// packed before. 'msgpackr/pack' is the build in pure JavaScript: a native one would have to be
-// loaded into every thread that starts.
-const packr = new Packr({
-  useRecords: false,
-  mapsAsObjects: true,
-  variableMapSize: true,
-  moreTypes: false,
-  useToJSON: false,
-  copyBuffers: true,
-  int64AsType: 'bigint',
-});
+/** Whether a number can begin with this byte. */
+export function isNumberTag(byte = 0): boolean {
+  return byte === tagPlain || byte === tagV8;
+}
 
 /**
  * Writes `value` to `target` from `at` on and returns the offset after it, or -1 if it would end
@@ -79,18 +78,18 @@ export function encodeValue(
   at: number,
   end: number = target.length,
 ): number {
-  if (at >= end) return value instanceof EncodedValue && value.bytes.length === 0 ? at : -1;
-  if (typeof value === 'string') return encodeString(value, target, at, end);
-  if (isUint8Array(value) && value.byteLength > 0) {
-    return encodeBytes(value, tagBytes, target, at, end);
+  if (typeof value === 'string') return at < end ? encodeString(value, target, at, end) : -1;
+  if (isUint8Array(value)) {
+    const valueEnd = place(attached(value), target, at + 1, end);
+    if (valueEnd >= 0) target[at] = tagBytes;
+    return valueEnd;
   }
-  if (value instanceof EncodedValue) {
-    if (at + value.bytes.length > end) return -1;
-    target.set(value.bytes, at);
-    return at + value.bytes.length;
-  }
-  const { tag, bytes } = formOf(value);
-  return encodeBytes(bytes, tag, target, at, end);
+  const encoded = EncodedValue.bytesOf(value);
+  if (encoded) return place(encoded, target, at, end);
+  const { bytes, at: length } = formOf(value);
+  if (at + length > end) return -1;
+  copyBytes({ bytes, start: 0, end: length }, target, at);
+  return at + length;
 }
 
 /** How many bytes `encodeValue` needs. For an object this costs as much as encoding it. */
@@ -98,18 +97,29 @@ export function valueByteLength(value: Value): number {
   if (typeof value === 'string') {
     return 1 + (isWellFormed(value) ? Buffer.byteLength(value) : value.length * 2);
   }
-  if (isUint8Array(value) && value.byteLength > 0) return 1 + value.byteLength;
-  if (value instanceof EncodedValue) return value.bytes.length;
-  return 1 + formOf(value).bytes.byteLength;
+  if (isUint8Array(value)) return 1 + attached(value).length;
+  return EncodedValue.bytesOf(value)?.length ?? formOf(value).at;
+}
+
+/** The bytes of a value, which belong to the caller. Throws as `encodeValue` does. */
+export function valueToBytes(value: Value): Buffer {
+  if (typeof value === 'string' || isUint8Array(value) || EncodedValue.bytesOf(value)) {
+    const bytes = Buffer.allocUnsafe(valueByteLength(value));
+    encodeValue(value, bytes, 0);
+    return bytes;
+  }
+  const { bytes, at } = formOf(value);
+  return Buffer.from(bytes.subarray(0, at));
 }
 
 /**
  * Decodes a value. The result is always a copy, so the memory may be used again. No bytes at all,
- * which only `EncodedValue` writes, are `null`.
+ * which only `EncodedValue` writes, are `null`. Throws `RAFT_VALUE_UNREADABLE`.
  */
 export function decodeValue(bytes: Buffer, start: number, end: number): Value {
   if (start === end) return null;
-  switch (bytes[start]) {
+  const tag = bytes[start];
+  switch (tag) {
     case tagAscii:
       return readLatin1(bytes, start + 1, end);
     case tagUtf8:
@@ -118,13 +128,63 @@ export function decodeValue(bytes: Buffer, start: number, end: number): Value {
       return readUtf16(bytes, start + 1, end);
     case tagBytes:
       return bytesOf(bytes, start + 1, end);
-    case tagMessagePack:
-      // The copy is no Buffer, because msgpackr returns bytes in the class of its source.
-      return packr.unpack(copyOf({ bytes, start: start + 1, end }));
-    case tagStructured:
-      return deserialize(bytes.subarray(start + 1, end));
     default:
-      throw new RaftError('RAFT_BROKEN_INVARIANT', `${bytes[start]} is not the tag of a value`);
+      return decodeParts(tag, new ByteReader(bytes, start + 1, end));
+  }
+}
+
+/** The error for stored bytes that give no value here. */
+export function unreadable(cause: Error): RaftError {
+  const message = `a stored value cannot be decoded: ${cause.message}`;
+  return new RaftError('RAFT_VALUE_UNREADABLE', message, { cause });
+}
+
+/**
+ * Whether `stored` is the value that `expected` encodes: the bytes are equal, or an earlier release
+ * has written other bytes for that value. For the codec `balsa` only.
+ *
+ * Nodes decide a `cas` with it, also when they replay their log. So its answer for the same bytes
+ * must be the same in every release, and on every version of Node.js.
+ */
+export function isSameValue(stored: Uint8Array, expected: Uint8Array): boolean {
+  if (Buffer.compare(stored, expected) === 0) return true;
+  const present = presentBytesOf(stored);
+  return present !== stored && Buffer.compare(present, expected) === 0;
+}
+
+/** What this release writes for the value in `stored`; `stored` itself if that is no value. */
+export function presentBytesOf(stored: Uint8Array): Uint8Array {
+  const tag = stored[0];
+  if (tag !== tagV8 && !(tag === tagPlain && mayHaveOtherNaN(bufferOf(stored)))) return stored;
+  const source = new ByteReader(bufferOf(stored), 1, stored.length);
+  try {
+    const value = tag === tagV8 ? readV8Value(source, Pattern) : readPlain(source);
+    source.finish();
+    return valueToBytes(value);
+  } catch {
+    return stored;
+  }
+}
+
+/** Earlier releases wrote a NaN with the bits that it had. All bits of its exponent are set. */
+function mayHaveOtherNaN(bytes: Buffer): boolean {
+  for (let at = bytes.indexOf(0xcb); at >= 0; at = bytes.indexOf(0xcb, at + 1)) {
+    if (at + 9 <= bytes.length && (bytes.readUInt16BE(at + 1) & 0x7ff0) === 0x7ff0) return true;
+  }
+  return false;
+}
+
+function decodeParts(tag: number | undefined, source: ByteReader): Value {
+  try {
+    let value: Value;
+    if (tag === tagPlain) value = readPlain(source);
+    else if (tag === tagStructured) value = readStructured(source);
+    else if (tag === tagV8) value = readV8Value(source);
+    else throw new Error(`${tag} is not the tag of a value; another codec may have written it`);
+    source.finish();
+    return value;
+  } catch (cause) {
+    throw unreadable(cause as Error);
   }
 }
 
@@ -158,77 +218,61 @@ function encodeString(text: string, target: Buffer, at: number, end: number): nu
   return writeUtf16(text, target, at + 1, end);
 }
 
-function encodeBytes(
-  bytes: Uint8Array,
-  tag: number,
-  target: Buffer,
-  at: number,
-  end: number,
-): number {
-  const bytesEnd = at + 1 + bytes.length;
-  if (bytesEnd > end) return -1;
-  target[at] = tag;
-  target.set(bytes, at + 1);
-  return bytesEnd;
+function place(bytes: Uint8Array, target: Buffer, at: number, end: number): number {
+  if (at + bytes.length > end) return -1;
+  target.set(bytes, at);
+  return at + bytes.length;
 }
 
-/** The bytes of an object or a primitive, valid until the next call. */
-function formOf(value: unknown): { readonly tag: number; readonly bytes: Uint8Array } {
-  const plain = packPlain(value);
-  if (plain) return { tag: tagMessagePack, bytes: plain };
-  // Encode what a reader will get: an instance of a class is a plain object by then. So a value
-  // that came out of the store has the same bytes when it is written again. V8 alone does not
-  // promise that. For an array that could have holes it writes other bytes than for an equal one
-  // that could not, and optimized code may turn the one into the other between two calls.
-  const back = clone(value);
-  const plainBack = packPlain(back);
-  if (plainBack) return { tag: tagMessagePack, bytes: plainBack };
-  return { tag: tagStructured, bytes: blaming(value, () => serialize(back)) };
-}
-
-/** A view of msgpackr's own buffer, or `undefined` if the value is not plain data. */
-function packPlain(value: unknown): Uint8Array | undefined {
+/** Refuses bytes whose buffer is gone. They look empty. */
+export function attached(bytes: Uint8Array): Uint8Array {
   try {
-    return isPlain(value) ? packr.pack(value, RESET_BUFFER_MODE) : undefined;
-  } catch (error) {
-    // The stack is at its end. V8 might still succeed, but with other bytes for the same value.
-    if (error instanceof RangeError) throw refusal('value', error.message, error);
-    return undefined; // A getter threw. The structured clone will say so, with the path.
-  }
-}
-
-/** Some objects of the platform can be serialized but not read back. They are refused here. */
-function clone(value: unknown): unknown {
-  if (isDeeperThan(value, levelsMax)) {
-    throw refusal('value', `it has more than ${levelsMax.toLocaleString('en-US')} levels`);
-  }
-  return blaming(value, () => deserialize(serialize(value)));
-}
-
-/** Does `attempt`. Its error is replaced by one that names the part that was refused. */
-function blaming<T>(value: unknown, attempt: () => T): T {
-  try {
-    return attempt();
+    return bytes.length > 0 ? bytes : bytesOfView(bytes);
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    // A RangeError means that the stack is at its end, so a search would fail too.
-    const path = cause instanceof RangeError ? 'value' : findRefused(value, isRefused);
-    throw refusal(path, reason, cause);
+    throw notCloneable(cause);
   }
 }
 
-function refusal(path: string, reason: string, cause?: unknown): RaftError {
-  return new RaftError('RAFT_VALUE_NOT_CLONEABLE', `${path} cannot be stored: ${reason}`, {
-    ...(cause === undefined ? {} : { cause }),
-    details: { outcome: 'rejected', path },
-  });
+/** Absent while it is in use, because a getter may encode another value. */
+let spare: ByteWriter | undefined;
+const spareBytesMax = 2 ** 21;
+
+/** The tag and the bytes of anything but a string or bytes, valid until the next call. */
+function formOf(value: Value): ByteWriter {
+  const out = spare ?? new ByteWriter();
+  spare = undefined;
+  if (!triesPlain(out, value)) writeStructured(out, value);
+  if (out.bytes.length <= spareBytesMax) spare = out;
+  return out;
 }
 
-function isRefused(part: unknown): boolean {
+function triesPlain(out: ByteWriter, value: Value): boolean {
   try {
-    deserialize(serialize(part));
-    return false;
+    out.at = 0;
+    out.uint8(tagPlain);
+    return writePlain(out, value);
   } catch {
-    return true;
+    // The other writer meets the same part, and knows the path to it.
+    return false;
+  }
+}
+
+function writeStructured(out: ByteWriter, value: Value): void {
+  out.at = 0;
+  out.uint8(tagStructured);
+  const writer = new StructuredWriter(out);
+  writer.write(value);
+  if (!writer.mayBePlain) return;
+  // A getter may have given plain data this time, or the stack was too short the first time.
+  // Plain data has one form only, or the value would not match itself after it was read.
+  const { at } = out;
+  try {
+    const copy = readStructured(new ByteReader(out.bytes, 1, at));
+    out.uint8(tagPlain);
+    const isPlain = writePlain(out, copy);
+    if (isPlain) out.bytes.copyWithin(0, at, out.at);
+    out.at = isPlain ? out.at - at : at;
+  } catch (cause) {
+    throw notCloneable(cause);
   }
 }

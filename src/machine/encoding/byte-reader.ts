@@ -1,0 +1,146 @@
+/**
+ * Reads the bytes of one value, which may be garbage. Nothing is read beyond their end, and nothing
+ * is allocated for a length that they cannot hold. Numbers are big endian.
+ */
+import { copyOf, viewOf } from '../bytes.js';
+import { readLatin1, readUtf8 } from '../text.js';
+
+/** The most levels of objects within objects. They need a fraction of the usual stack, 984 KiB. */
+export const levelsMax = 1_000;
+
+/** Up to this length a loop over the bytes is faster than a call into the runtime. */
+const shortBytesMax = 16;
+/** The character codes of a short string, by its length. */
+const codesOf = Array.from({ length: shortBytesMax + 1 }, (_, length) =>
+  Array.from({ length }, () => 0),
+);
+/** Keys of objects, by a hash of their bytes. V8 need not look a known one up again. */
+const recentKeys = new Array<string>(4_096).fill('');
+const keyBytesMax = 32;
+
+export class ByteReader {
+  readonly bytes: Buffer;
+  readonly end: number;
+  /** The next byte to read. */
+  at: number;
+  #view: DataView | undefined;
+
+  constructor(bytes: Buffer, start: number, end: number) {
+    this.bytes = bytes;
+    this.at = start;
+    this.end = end;
+  }
+
+  /** Covers `bytes`. Most small values need none. */
+  get view(): DataView {
+    this.#view ??= viewOf(this.bytes);
+    return this.#view;
+  }
+
+  /** Throws unless all bytes were read. */
+  finish(): void {
+    if (this.at < this.end) throw new Error(`${this.end - this.at} bytes follow its end`);
+  }
+
+  /** Goes past `count` bytes, and returns where they begin. */
+  skip(count: number): number {
+    if (count > this.end - this.at) throw new Error('its bytes end too early');
+    this.at += count;
+    return this.at - count;
+  }
+
+  uint8(): number {
+    return this.bytes[this.skip(1)] ?? 0;
+  }
+
+  uint16(): number {
+    const at = this.skip(2);
+    return ((this.bytes[at] ?? 0) << 8) | (this.bytes[at + 1] ?? 0);
+  }
+
+  uint32(): number {
+    return this.uint16() * 0x1_0000 + this.uint16();
+  }
+
+  float64(): number {
+    return this.view.getFloat64(this.skip(8));
+  }
+
+  /** See `ByteWriter.varint`. At most 49 bits, so that it is exact. */
+  varint(): number {
+    let value = 0;
+    for (let weight = 1; weight < 2 ** 49; weight *= 0x80) {
+      const byte = this.uint8();
+      value += (byte & 0x7f) * weight;
+      if (byte < 0x80) return value;
+    }
+    throw new Error('a length or number in it has too many bytes');
+  }
+
+  /** A varint that stands for 0, -1, 1, -2, 2 and so on. */
+  zigzag(): number {
+    const value = this.varint();
+    return (value >>> 1) ^ -(value & 1);
+  }
+
+  latin1(count: number): string {
+    return this.#shortAscii(count) ?? readLatin1(this.bytes, this.skip(count), this.at);
+  }
+
+  /** Keeps a leading U+FEFF, which a `TextDecoder` drops. */
+  utf8(count: number): string {
+    return this.#shortAscii(count) ?? readUtf8(this.bytes, this.skip(count), this.at);
+  }
+
+  /** Reads the key of a property. Most values have the same few. */
+  key(count: number, encoding: 'latin1' | 'utf8'): string {
+    if (count > keyBytesMax) return this[encoding](count);
+    const { bytes } = this;
+    const start = this.skip(count);
+    let hash = count;
+    for (let i = 0; i < count; i++) hash = (hash * 31 + (bytes[start + i] ?? 0)) & 0xfff;
+    const known = recentKeys[hash] ?? '';
+    let isKnown = known.length === count;
+    for (let i = 0; isKnown && i < count; i++) {
+      // Only ASCII has the same bytes in both encodings.
+      const code = known.charCodeAt(i);
+      isKnown = code < 0x80 && code === bytes[start + i];
+    }
+    if (isKnown) return known;
+    this.at = start;
+    const key = this[encoding](count);
+    recentKeys[hash] = key;
+    return key;
+  }
+
+  text(count: number, encoding: 'utf16le' | 'hex'): string {
+    return this.bytes.toString(encoding, this.skip(count), this.at);
+  }
+
+  /** The next `count` bytes, in memory of their own. */
+  copy(count: number): Uint8Array {
+    return copyOf({ bytes: this.bytes, start: this.skip(count), end: this.at });
+  }
+
+  #shortAscii(count: number): string | undefined {
+    const codes = count <= shortBytesMax ? codesOf[count] : undefined;
+    if (codes === undefined) return undefined;
+    const { bytes, at } = this;
+    for (let i = 0; i < count; i++) {
+      const byte = bytes[at + i] ?? 0;
+      if (byte >= 0x80) return undefined;
+      codes[i] = byte;
+    }
+    this.skip(count);
+    return String.fromCharCode.apply(undefined, codes);
+  }
+}
+
+/** Throws for an object that lies within `level - 1` others, if that is too deep. */
+export function checkLevel(level: number): void {
+  if (level > levelsMax) throw new Error(`it has more than ${levelsMax} levels`);
+}
+
+export function unknownMark(mark: number): Error {
+  return new Error(`it has a part of the unknown kind ${mark}`);
+}

@@ -1,0 +1,190 @@
+/**
+ * Writes plain data as MessagePack (https://github.com/msgpack/msgpack/blob/master/spec.md).
+ *
+ * Plain data is a tree of at most 64 levels. It holds null, undefined, booleans, numbers, 64-bit
+ * integers, well-formed strings, dates, bytes, arrays without holes, and objects. It does not hold
+ * -0, empty bytes or the key `__proto__`.
+ *
+ * `cas` compares these bytes with stored ones, so neither the bytes nor what counts as plain may
+ * change. Each property is read once, so a getter cannot pass a check and then give something else.
+ */
+import { isUint8Array } from 'node:util/types';
+import { writeWellFormed } from '../text.js';
+import type { ByteWriter } from './byte-writer.js';
+import { isDense, kindOf } from './kind.js';
+
+const plainLevelsMax = 64;
+const int64Min = -(2n ** 63n);
+const int64Max = 2n ** 63n - 1n;
+const uint64Max = 2n ** 64n - 1n;
+
+/** False if the value is not plain; then a part of it is written. Throws as `kindOf` does. */
+export function writePlain(out: ByteWriter, value: unknown): boolean {
+  return writePart(out, value, undefined, 1);
+}
+
+function writePart(
+  out: ByteWriter,
+  value: unknown,
+  seen: Set<object> | undefined,
+  level: number,
+): boolean {
+  switch (typeof value) {
+    case 'string':
+      return writeString(out, value);
+    case 'number':
+      writeNumber(out, value);
+      // -0 by itself is plain, so that `increment` finds every number under one tag.
+      return level === 1 || !Object.is(value, -0);
+    case 'boolean':
+      out.uint8(value ? 0xc3 : 0xc2);
+      return true;
+    case 'undefined':
+      // MessagePack has no such value. This is extension 0 with the byte 0.
+      out.uint8(0xd4);
+      out.uint16(0);
+      return true;
+    case 'bigint':
+      if (value < int64Min || value > uint64Max) return false;
+      out.uint8(value > int64Max ? 0xcf : 0xd3);
+      out.uint64(value);
+      return true;
+    case 'object':
+      if (value !== null) return writeObject(out, value, seen ?? new Set(), level);
+      out.uint8(0xc0);
+      return true;
+    default:
+      return false;
+  }
+}
+
+function writeObject(out: ByteWriter, value: object, seen: Set<object>, level: number): boolean {
+  const { size } = seen;
+  if (level > plainLevelsMax || seen.add(value).size === size) return false;
+  switch (kindOf(value)) {
+    case 'object':
+      return writeProperties(out, value as Record<string, unknown>, seen, level);
+    case 'array':
+      return writeElements(out, value as unknown[], seen, level);
+    case 'date':
+      writeDate(out, Date.prototype.getTime.call(value));
+      return true;
+    case 'view':
+      if (!isUint8Array(value) || value.length === 0) return false;
+      writeBytes(out, value);
+      return true;
+    default:
+      return false;
+  }
+}
+
+function writeProperties(
+  out: ByteWriter,
+  object: Record<string, unknown>,
+  seen: Set<object>,
+  level: number,
+): boolean {
+  const keys = Object.keys(object);
+  if (keys.length < 16) out.uint8(0x80 | keys.length);
+  else writeLength(out, keys.length, 0xde);
+  for (const key of keys) {
+    if (key === '__proto__' || !writeString(out, key)) return false;
+    const part = object[key];
+    // A getter may have deleted it.
+    if (part === undefined && !Object.hasOwn(object, key)) return false;
+    if (!writePart(out, part, seen, level + 1)) return false;
+  }
+  return true;
+}
+
+function writeElements(
+  out: ByteWriter,
+  array: unknown[],
+  seen: Set<object>,
+  level: number,
+): boolean {
+  const { length } = array;
+  if (!isDense(Object.keys(array), length)) return false;
+  if (length < 16) out.uint8(0x90 | length);
+  else writeLength(out, length, 0xdc);
+  for (let i = 0; i < length; i++) {
+    const part = array[i];
+    if (part === undefined && !Object.hasOwn(array, i)) return false;
+    if (!writePart(out, part, seen, level + 1)) return false;
+  }
+  return true;
+}
+
+/** `mark` announces a length of 16 bits, and the mark after it one of 32 bits. */
+function writeLength(out: ByteWriter, length: number, mark: number): void {
+  out.uint8(length < 0x1_0000 ? mark : mark + 1);
+  if (length < 0x1_0000) out.uint16(length);
+  else out.uint32(length);
+}
+
+function writeString(out: ByteWriter, text: string): boolean {
+  // The head depends on the number of bytes. Most strings have one byte for each character.
+  out.reserve(5 + (text.length < 0x1_0000 ? 3 * text.length : Buffer.byteLength(text)));
+  const { bytes, at } = out;
+  const start = at + headBytesOf(text.length);
+  const length = writeWellFormed(text, bytes, start) - start;
+  if (length < 0) return false;
+  const wanted = at + headBytesOf(length);
+  if (wanted !== start) bytes.copyWithin(wanted, start, start + length);
+  if (length < 32) out.uint8(0xa0 | length);
+  else if (length < 0x100) out.uint16(0xd900 | length);
+  else writeLength(out, length, 0xda);
+  out.at += length;
+  return true;
+}
+
+function headBytesOf(length: number): number {
+  if (length < 0x100) return length < 32 ? 1 : 2;
+  return length < 0x1_0000 ? 3 : 5;
+}
+
+function writeNumber(out: ByteWriter, value: number): void {
+  if (value >>> 0 === value && !Object.is(value, -0)) {
+    if (value < 0x80) out.uint8(value);
+    else if (value < 0x100) out.uint16(0xcc00 | value);
+    else writeLength(out, value, 0xcd);
+  } else if (value < 0 && (value | 0) === value) {
+    if (value >= -32) out.uint8(value & 0xff);
+    else if (value >= -0x80) out.uint16(0xd000 | (value & 0xff));
+    else writeNegative(out, value);
+  } else {
+    out.uint8(0xcb);
+    out.float64(value);
+  }
+}
+
+function writeNegative(out: ByteWriter, value: number): void {
+  out.uint8(value >= -0x8000 ? 0xd1 : 0xd2);
+  if (value >= -0x8000) out.uint16(value);
+  else out.uint32(value);
+}
+
+function writeBytes(out: ByteWriter, bytes: Uint8Array): void {
+  if (bytes.length < 0x100) out.uint16(0xc400 | bytes.length);
+  else writeLength(out, bytes.length, 0xc5);
+  out.raw(bytes);
+}
+
+/** The timestamp extension, in the shortest of its three forms. An invalid date has one byte. */
+function writeDate(out: ByteWriter, timeMs: number): void {
+  const ms = ((timeMs % 1_000) + 1_000) % 1_000;
+  const seconds = (timeMs - ms) / 1_000;
+  if (Number.isNaN(timeMs)) {
+    out.uint16(0xd4ff);
+    out.uint8(0xff);
+  } else if (seconds >= 0 && seconds < 2 ** 32) {
+    out.uint16(ms === 0 ? 0xd6ff : 0xd7ff);
+    if (ms !== 0) out.uint32(ms * 4e6);
+    out.uint32(seconds);
+  } else {
+    out.uint16(0xc70c);
+    out.uint8(0xff);
+    out.uint32(ms * 1e6);
+    out.uint64(BigInt(seconds));
+  }
+}

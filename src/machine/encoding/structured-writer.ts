@@ -1,0 +1,238 @@
+/**
+ * Writes any value that can be stored, in the form of `structured-format.ts`. It keeps what the
+ * structured clone keeps. The one difference: a view is stored with its own bytes only, never with
+ * the rest of a pool around it. So two views of one buffer do not share it afterwards.
+ */
+import * as types from 'node:util/types';
+import { isRaftError } from '../../errors.js';
+import { levelsMax } from './byte-reader.js';
+import type { ByteWriter } from './byte-writer.js';
+import { bytesOfView, hasElements, kindOf, type ObjectKind, viewNameOf } from './kind.js';
+import { Pattern } from './parts.js';
+import { mapKey, notCloneable, type PathStep } from './refusal.js';
+import { errorNames, mark, viewNames } from './structured-format.js';
+
+export class StructuredWriter {
+  /** False once the value has shown a part that plain data never has. */
+  mayBePlain = true;
+  readonly #out: ByteWriter;
+  readonly #numbers = new Map<object, number>();
+  /** To the part that is being written. An error leaves it as it is. */
+  #path: PathStep[] = [];
+
+  constructor(out: ByteWriter) {
+    this.#out = out;
+  }
+
+  /** Throws `RAFT_VALUE_NOT_CLONEABLE`, or `RAFT_VALUE_TOO_LARGE`. */
+  write(value: unknown): void {
+    try {
+      this.#part(value);
+    } catch (cause) {
+      throw isRaftError(cause, 'RAFT_VALUE_TOO_LARGE') ? cause : notCloneable(cause, this.#path);
+    }
+  }
+
+  #part(value: unknown): void {
+    const out = this.#out;
+    if (typeof value !== 'object' || value === null) {
+      writePrimitive(out, value);
+      return;
+    }
+    const number = this.#numbers.get(value);
+    if (number !== undefined) {
+      this.mayBePlain = false;
+      out.uint8(mark.reference);
+      out.varint(number);
+      return;
+    }
+    if (this.#path.length === levelsMax) {
+      this.#path = [];
+      throw new RangeError('it has more than 1,000 levels');
+    }
+    this.#numbers.set(value, this.#numbers.size);
+    this.#object(value, kindOf(value));
+  }
+
+  #object(value: object, kind: ObjectKind): void {
+    const out = this.#out;
+    if (!plainKinds.includes(kind)) this.mayBePlain = false;
+    if (kind === 'array') this.#array(value as unknown[]);
+    else if (kind === 'map') this.#map(value);
+    else if (kind === 'set') this.#set(value);
+    else if (kind === 'error' || kind === 'domException') this.#error(value as Error, kind);
+    else if (kind !== 'object') writeLeaf(out, value, kind);
+    else {
+      out.uint8(mark.object);
+      this.#properties(value, this.#read(value, Object.keys(value)));
+    }
+  }
+
+  #array(array: unknown[]): void {
+    const { length } = array;
+    const [keys, parts] = this.#read(array, Object.keys(array));
+    const elements = hasElements(keys, length) ? length : 0;
+    this.#out.uint8(elements === length ? mark.array : mark.sparseArray);
+    this.#out.varint(length);
+    for (let i = 0; i < elements; i++) this.#child(array, i, parts[i]);
+    this.#properties(array, [keys.slice(elements), parts.slice(elements)]);
+  }
+
+  /** Reads all properties before their count is written, because a getter may delete others. */
+  #read(parent: object, wanted: readonly string[]): Properties {
+    const step: PathStep = { parent, key: undefined };
+    const [keys, parts]: Properties = [[], []];
+    this.#path.push(step);
+    for (const key of wanted) {
+      if (!Object.hasOwn(parent, key)) continue;
+      step.key = key;
+      keys.push(key);
+      parts.push((parent as Record<string, unknown>)[key]);
+    }
+    this.#path.pop();
+    return [keys, parts];
+  }
+
+  #properties(parent: object, [keys, parts]: Properties): void {
+    this.#out.varint(keys.length);
+    for (const [i, key] of keys.entries()) {
+      writePrimitive(this.#out, `${Number(key) >>> 0}` === key ? Number(key) : key);
+      this.#child(parent, key, parts[i]);
+    }
+  }
+
+  #map(map: object): void {
+    const entries = [...Map.prototype.entries.call(map)];
+    this.#out.uint8(mark.map);
+    this.#out.varint(entries.length);
+    for (const [key, part] of entries) {
+      this.#child(map, mapKey, key);
+      this.#child(map, key, part);
+    }
+  }
+
+  #set(set: object): void {
+    const members = [...Set.prototype.values.call(set)];
+    this.#out.uint8(mark.set);
+    this.#out.varint(members.length);
+    for (const member of members) this.#child(set, undefined, member);
+  }
+
+  #error(error: Error, kind: 'error' | 'domException'): void {
+    const out = this.#out;
+    const { name, stack } = error;
+    out.uint8(mark[kind]);
+    if (kind === 'error') {
+      const message = ownValueOf(error, 'message');
+      out.uint8(Math.max(0, errorNames.indexOf(`${name}`)));
+      writePrimitive(out, message && `${message.value}`);
+    } else {
+      writePrimitive(out, `${name}`);
+      writePrimitive(out, `${error.message}`);
+    }
+    writePrimitive(out, typeof stack === 'string' ? stack : undefined);
+    const cause = ownValueOf(error, 'cause');
+    out.uint8(cause ? 1 : 0);
+    if (cause) this.#child(error, 'cause', cause.value);
+  }
+
+  #child(parent: object, key: unknown, part: unknown): void {
+    this.#path.push({ parent, key });
+    this.#part(part);
+    this.#path.pop();
+  }
+}
+
+type Properties = [keys: string[], parts: unknown[]];
+
+const plainKinds: readonly ObjectKind[] = ['object', 'array', 'date', 'view'];
+
+/** The structured clone leaves out a message or a cause that is inherited, or has a getter. */
+function ownValueOf(error: Error, key: string): PropertyDescriptor | undefined {
+  const property = Object.getOwnPropertyDescriptor(error, key);
+  return property && 'value' in property ? property : undefined;
+}
+
+function writePrimitive(out: ByteWriter, value: unknown): void {
+  if (typeof value === 'string') {
+    const isLatin1 = fitsLatin1(value);
+    out.uint8(isLatin1 ? mark.latin1 : mark.utf16);
+    out.varint(value.length);
+    out.reserve(isLatin1 ? value.length : 2 * value.length);
+    out.at += out.bytes.write(value, out.at, isLatin1 ? 'latin1' : 'utf16le');
+  } else if (typeof value === 'number') {
+    const isInteger = Object.is(value | 0, value);
+    out.uint8(isInteger ? mark.integer : mark.float);
+    if (isInteger) out.varint(value < 0 ? -2 * value - 1 : 2 * value);
+    else out.float64(value);
+  } else if (typeof value === 'bigint') {
+    const hex = value === 0n ? '' : (value < 0n ? -value : value).toString(16);
+    out.uint8(value < 0n ? mark.negativeBigint : mark.bigint);
+    writeBytes(out, Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex'));
+  } else if (typeof value === 'boolean') out.uint8(value ? mark.true : mark.false);
+  else if (value === undefined) out.uint8(mark.undefined);
+  else if (value === null) out.uint8(mark.null);
+  else throw new TypeError(`a ${typeof value} cannot be copied`);
+}
+
+/** V8 ends the process if the stack runs out while it compiles a regular expression. So none. */
+function fitsLatin1(text: string): boolean {
+  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) > 0xff) return false;
+  return true;
+}
+
+/** Writes an object that holds no others. It asks the built-in class, which a subclass may hide. */
+function writeLeaf(out: ByteWriter, value: object, kind: ObjectKind): void {
+  if (kind === 'date') {
+    out.uint8(mark.date);
+    out.float64(Date.prototype.getTime.call(value));
+  } else if (kind === 'regExp') {
+    const { source, flags } = value instanceof Pattern ? value : patternOf(value);
+    out.uint8(mark.regExp);
+    writePrimitive(out, source);
+    writePrimitive(out, flags);
+  } else if (kind === 'boxed') {
+    out.uint8(mark.boxed);
+    writePrimitive(out, primitiveIn(value));
+  } else if (kind === 'buffer') {
+    const { resizable, maxByteLength = 0 } = value as { resizable?: true; maxByteLength?: number };
+    out.uint8(resizable ? mark.resizableBuffer : mark.buffer);
+    if (resizable) out.varint(maxByteLength);
+    writeBytes(out, new Uint8Array(value as ArrayBuffer));
+  } else {
+    const name = viewNameOf(value as ArrayBufferView);
+    if (!viewNames.includes(name)) throw new TypeError(`balsa does not know a ${name}`);
+    out.uint8(mark.view);
+    out.uint8(viewNames.indexOf(name));
+    writeBytes(out, bytesOfView(value as ArrayBufferView));
+  }
+}
+
+const regExpFlags = {
+  d: 'hasIndices',
+  g: 'global',
+  i: 'ignoreCase',
+  m: 'multiline',
+  s: 'dotAll',
+  u: 'unicode',
+  v: 'unicodeSets',
+  y: 'sticky',
+};
+
+function patternOf(regExp: object): Pattern {
+  const field = (name: string): unknown => Reflect.get(RegExp.prototype, name, regExp);
+  const flags = Object.entries(regExpFlags).map(([flag, name]) => (field(name) ? flag : ''));
+  return new Pattern(`${field('source')}`, flags.join(''));
+}
+
+function primitiveIn(box: object): unknown {
+  if (types.isNumberObject(box)) return Number.prototype.valueOf.call(box);
+  if (types.isStringObject(box)) return String.prototype.valueOf.call(box);
+  if (types.isBooleanObject(box)) return Boolean.prototype.valueOf.call(box);
+  return BigInt.prototype.valueOf.call(box);
+}
+
+function writeBytes(out: ByteWriter, bytes: Uint8Array): void {
+  out.varint(bytes.length);
+  out.raw(bytes);
+}

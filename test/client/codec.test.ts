@@ -1,0 +1,51 @@
+import test from 'ava';
+import { codecs } from '../../src/client/codec.js';
+
+test('the codec balsa tells the data of another codec from a value that it cannot read', (t) => {
+  const { decode } = codecs.balsa;
+
+  t.throws(() => decode(codecs.json.encode({ a: 1 })), { code: 'RAFT_INVALID_OPTION' });
+  t.throws(() => decode(Uint8Array.of(7, 99)), { code: 'RAFT_VALUE_UNREADABLE' });
+});
+
+test('the codec balsa reads a long value once, and gives its bytes to the caller', (t) => {
+  const text = 'x'.repeat(100_000);
+  let reads = 0;
+
+  const bytes = codecs.balsa.encode({
+    get text() {
+      reads += 1;
+      return text;
+    },
+  });
+  codecs.balsa.encode({ other: 1 });
+
+  t.is(reads, 1);
+  t.deepEqual(codecs.balsa.decode(bytes), { text });
+});
+
+test('the codec json keeps every string and key', (t) => {
+  const { encode, decode } = codecs.json;
+
+  for (const text of ['\ufeffa', '\ud800', '\ufffd', '\0', '__proto__']) {
+    t.is(decode(encode(text)), text);
+    t.deepEqual(Object.entries(decode(encode({ [text]: text })) as object), [[text, text]]);
+  }
+});
+
+test('the codec json refuses a text that is not UTF-8, and the data of another codec', (t) => {
+  const { decode } = codecs.json;
+
+  t.throws(() => decode(Buffer.from('"é"', 'latin1')), { code: 'RAFT_VALUE_UNREADABLE' });
+  t.throws(() => decode(codecs.balsa.encode(1_000)), { code: 'RAFT_INVALID_OPTION' });
+});
+
+test('empty bytes are stored, and bytes whose buffer was transferred are refused', (t) => {
+  const moved = new Uint8Array(3);
+  structuredClone(moved.buffer, { transfer: [moved.buffer] });
+
+  for (const { encode, decode } of [codecs.balsa, codecs.bytes]) {
+    t.deepEqual(decode(encode(Buffer.alloc(0))), new Uint8Array(0));
+    t.throws(() => encode(moved), { code: 'RAFT_VALUE_NOT_CLONEABLE' });
+  }
+});

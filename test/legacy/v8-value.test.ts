@@ -1,0 +1,98 @@
+/** Values with tag 6, as the releases with data formats 1 and 2 have stored them. */
+import assert from 'node:assert/strict';
+import { DefaultSerializer } from 'node:v8';
+import test from 'ava';
+import fc from 'fast-check';
+import { isRaftError } from '../../src/errors.js';
+import { viewNames } from '../../src/machine/encoding/structured-format.js';
+import { numberAt } from '../../src/machine/number.js';
+import { isSameValue, valueToBytes } from '../../src/machine/value.js';
+import { anyValue, decoded, outline, withStack } from '../machine/values.js';
+import { times } from '../soak.js';
+
+const runs = { seed: 21, numRuns: times(500, 20_000) };
+const stored = (hex: string): Buffer => Buffer.from(`06ff0f${hex}`, 'hex');
+
+class ReleasedSerializer extends DefaultSerializer {
+  _writeHostObject(view: ArrayBufferView): void {
+    this.writeUint32(viewNames.indexOf(view.constructor.name));
+    this.writeUint32(view.byteLength);
+    this.writeRawBytes(new Uint8Array(view.buffer, view.byteOffset, view.byteLength));
+  }
+}
+
+/** What those releases write on this version of Node.js. */
+function released(value: unknown): Buffer {
+  const serializer = new ReleasedSerializer();
+  serializer.writeValue(value);
+  return stored(serializer.releaseBuffer().toString('hex'));
+}
+
+test('whatever V8 has written is read as the structured clone, and matches its value', (t) => {
+  const property = fc.property(anyValue, (value) => {
+    const bytes = released(value);
+
+    assert.deepStrictEqual(outline(decoded(bytes)), outline(structuredClone(value)));
+    assert.ok(isSameValue(bytes, valueToBytes(value)));
+    assert.ok(!isSameValue(bytes, valueToBytes([value])));
+  });
+
+  t.notThrows(() => fc.assert(property, runs));
+});
+
+test('an error with a cause is read, whether Node.js 20 or a later one has stored it', (t) => {
+  const error = withStack(new TypeError('m', { cause: withStack(new Error('w'), 'T') }));
+  const by20 = stored('72546d22016d63726d220177732201542e732201532e');
+  const by22 = stored('72546d22016d7322015363726d220177732201542e2e');
+
+  for (const bytes of [by20, by22]) {
+    t.deepEqual(outline(decoded(bytes)), outline(error));
+    t.true(isSameValue(bytes, valueToBytes(error)));
+  }
+});
+
+test('a pattern matches in cas even if this Node.js cannot compile it', (t) => {
+  // (?i:a), which needs Node.js 23.
+  const bytes = stored('522206283f693a612900');
+
+  t.true(isSameValue(bytes, Buffer.from('07110806283f693a61290800', 'hex')));
+});
+
+test('a stored -0 is a number for increment', (t) => {
+  const bytes = stored('4e0000000000000080');
+
+  t.is(numberAt(bytes, 0, bytes.length), -0);
+});
+
+test('a value of 1,000 levels is read', (t) => {
+  let value: unknown = 1;
+  for (let i = 0; i < 1_000; i++) value = [value];
+
+  t.true(isSameValue(released(value), valueToBytes(value)));
+});
+
+test('long texts and lists take no more bytes than they did, so they still fit', (t) => {
+  const numbers = Array.from({ length: 1_000 }, (_, i) => i * 1_000);
+  const parts = ['é'.repeat(999), '雪'.repeat(999), numbers, { ...numbers }, numbers.map(String)];
+
+  for (const part of parts) {
+    t.true(valueToBytes(new Set([part])).length <= released(new Set([part])).length);
+  }
+});
+
+test('damaged bytes give a value or RAFT_VALUE_UNREADABLE', (t) => {
+  const property = fc.property(anyValue, fc.nat(), fc.nat(255), (value, at, byte) => {
+    const bytes = released(value);
+    assert.throws(() => decoded(bytes.subarray(0, -1)), { code: 'RAFT_VALUE_UNREADABLE' });
+    bytes[at % bytes.length] = byte;
+
+    isSameValue(bytes, valueToBytes(value));
+    try {
+      decoded(bytes);
+    } catch (error) {
+      assert.ok(isRaftError(error, 'RAFT_VALUE_UNREADABLE'));
+    }
+  });
+
+  t.notThrows(() => fc.assert(property, runs));
+});
