@@ -206,13 +206,13 @@ interface Progress {
   isCommitting: boolean;
 }
 
-/** `Runs.failure` gives it its outcome. */
+/** `Runs.failure` makes it unknown if the commit may have written. */
 function late({ runs, isCommitting }: Progress, { timeoutMs }: CheckedCall): RaftError {
   const times = runs === 1 ? 'once' : `${runs} times`;
   const what = isCommitting ? 'its commit has no answer' : 'its code has not ended';
   const message = `no end within ${timeoutMs} ms; the transaction ran ${times}, and ${what}`;
   return new RaftError('RAFT_TIMEOUT', message, {
-    details: { outcome: isCommitting ? 'unknown' : 'rejected', timeoutMs, runs },
+    details: { outcome: 'rejected', timeoutMs, runs },
   });
 }
 
