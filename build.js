@@ -4,71 +4,131 @@
  *     dist/workers/replica-*  a node as one script with its bytecode (`src/replica/node-script.ts`)
  *     dist/web/               the pages
  *     dist/ava/worker.js      what ava starts for every test file: one file instead of 300
- *     lib/                    the same program as the package has it
+ *     lib/                    the same program as the package has it, with types and source maps
+ *     examples/*.js           the examples, because Node.js runs no TypeScript in node_modules
  *
- * In lib/ all packages are bundled but Piscina, which starts threads from files of its own, and
- * ZeroMQ and gRPC, which are optional. So an installation of balsa needs few packages. White space stays,
- * because Node.js prints the line that an uncaught error comes from.
+ * The thread of a node and a page must work without any other file. So they contain the packages
+ * that they use, and their licences. All other code imports the dependencies in package.json.
+ *
+ * msgpackr is the exception: it is bundled wherever values are encoded. As a dependency it would
+ * bring along a native addon with an install script, and balsa does not use that addon.
  */
-import { readFile, rm } from 'node:fs/promises';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { writeDeclarations } from './build/declarations.js';
+import { noticeComment, noticeFile, packagesIn } from './build/notices.js';
+import { compactMap } from './build/source-map.js';
 import { writeBytecode } from './dist/src/replica/node-script.js';
 
-/** @type {import('esbuild').BuildOptions} */
+/** @typedef {import('esbuild').BuildOptions} BuildOptions */
+
+const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
+
+/** The module in dist/src/ of each entry of the package. */
+const entries = {
+  index: 'index.js',
+  actor: 'actor/index.js',
+  chaos: 'lab/index.js',
+  dashboard: 'lab/live/index.js',
+  raft: 'raft/index.js',
+};
+
+/** The commands, and the threads that they and the library start. */
+const programs = [
+  'src/cli/main',
+  'src/cli/chistributed',
+  'src/cli/balsa-node',
+  'workers/check-history',
+  'workers/load',
+  'workers/mailbox-peer',
+  'workers/run-script',
+  'workers/simulate',
+  'workers/solo',
+];
+
+const adapter = 'comlink/dist/esm/node-adapter.mjs';
+
+/**
+ * The files of Comlink for each kind of module. Jest cannot require an ES module, and Node.js is
+ * slow to import CommonJS.
+ *
+ * Comlink keeps its transfer handlers in one table. If a program added one to the table that balsa
+ * uses, the nodes could not read their calls. Programs get the plain file, so balsa takes the other.
+ */
+const comlink = {
+  module: { comlink: 'comlink/dist/esm/comlink.min.mjs', [adapter]: adapter },
+  commonJs: {
+    comlink: 'comlink/dist/umd/comlink.min.js',
+    [adapter]: 'comlink/dist/umd/node-adapter.js',
+  },
+};
+
+/** @type {BuildOptions} */
 const common = {
   bundle: true,
   platform: 'node',
   target: 'node20.19',
   format: 'esm',
-  legalComments: 'none',
   logLevel: 'warning',
 };
 
-/** @type {import('esbuild').BuildOptions} */
+/** @type {BuildOptions} */
 const published = {
   ...common,
   // Modules before CommonJS: webpack warns of each `require` that it cannot follow.
   mainFields: ['module', 'main'],
-  external: ['@grpc/grpc-js', 'piscina', 'zeromq'],
+  legalComments: 'eof',
+  sourcemap: 'external',
+  sourcesContent: false,
 };
 
-/** Packages in CommonJS ask for the modules of Node.js with `require`. */
-const requireInModules =
-  "import { createRequire as makeRequire } from 'node:module';" +
-  'const require = makeRequire(import.meta.url);';
-
-const pages = {
-  entryPoints: ['./web/**/page.*'],
-  outbase: 'web',
-  bundle: true,
-  minify: true,
-  charset: 'utf8',
-  loader: { '.html': 'copy' },
-  logLevel: 'warning',
-};
-
-const avaWorker = fileURLToPath(new URL('../lib/worker', import.meta.resolve('ava')));
-const thread = 'workers/replica-bundle.js';
-const doors = {
-  'src/index': 'dist/src/index.js',
-  'src/actor': 'dist/src/actor/index.js',
-  'src/chaos': 'dist/src/lab/index.js',
-  'src/dashboard': 'dist/src/lab/live/index.js',
-  'src/raft': 'dist/src/raft/index.js',
-};
-
+/** @type {BuildOptions} */
 const commonJs = {
   format: 'cjs',
   define: { 'import.meta.url': 'fileUrl' },
   banner: { js: "const fileUrl = require('node:url').pathToFileURL(__filename).href;" },
 };
+
 /** Every thread reads all of its code before it can start. */
 const short = { minifySyntax: true, minifyWhitespace: true };
 
+/** Saves space. Lines stay short, because Node.js prints the line of an uncaught error. */
+const dense = { minifyWhitespace: true, lineLimit: 100 };
+
+/** The folders of all packages that have code in lib/. */
+const bundled = new Set();
+
+/**
+ * Runs esbuild and writes its files. A file ends with the licences of the packages in it, so they
+ * go with every copy.
+ * @param {BuildOptions} options
+ * @param {string[]} alsoOf Folders of more packages whose licence each file carries.
+ */
+async function bundle(options, alsoOf = []) {
+  const { metafile, outputFiles } = await build({ ...options, metafile: true, write: false });
+  for (const { path, text } of outputFiles) {
+    const packages = packagesIn([metafile.outputs[relative('.', path).replaceAll('\\', '/')]]);
+    for (const folder of packages) bundled.add(folder);
+    const notices = [...alsoOf, ...packages];
+    let content = path.endsWith('.map') ? compactMap(text) : text;
+    if (/\.(?:c?js|css)$/.test(path)) {
+      if (notices.length > 0) content += noticeComment(notices);
+      if (options.sourcemap) content += `//# sourceMappingURL=${basename(path)}.map\n`;
+    }
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, content, { mode: text.startsWith('#!') ? 0o755 : 0o644 });
+  }
+}
+
+/**
+ * @param {string} folder
+ * @param {BuildOptions} options
+ */
 async function buildNode(folder, options) {
   const outfile = `${folder}/workers/replica-script.js`;
-  await build({
+  await bundle({
     ...published,
     ...options,
     entryPoints: ['dist/src/replica/node.js'],
@@ -77,68 +137,109 @@ async function buildNode(folder, options) {
     banner: { js: "(function (module, require, importModule) { 'use strict';" },
     footer: { js: '})' },
   });
-  await build({
+  await bundle({
     ...published,
     ...commonJs,
     entryPoints: ['dist/workers/replica-start.js'],
     outfile: `${folder}/workers/replica-start.cjs`,
   });
   // V8 measures no coverage of bytecode from a file.
-  if (!options.sourcemap) writeBytecode(outfile);
+  if (folder === 'lib' || !process.argv.includes('--maps')) writeBytecode(outfile);
 }
 
-await rm('lib', { recursive: true, force: true });
-await Promise.all([
-  buildNode('dist', { sourcemap: process.argv.includes('--maps'), sourcesContent: false }),
-  buildNode('lib', short),
-  build({
-    ...published,
-    entryPoints: ['dist/workers/replica.js'],
-    outfile: `lib/${thread}`,
-    ...short,
-  }),
-  build({ ...pages, outdir: 'dist/web' }),
-  build({
-    ...common,
-    entryPoints: [`${avaWorker}/base.js`],
-    outfile: 'dist/ava/worker.js',
-    banner: { js: requireInModules },
-    // `import test from 'ava'` loads these as well, and must find the same state there.
-    external: [`${avaWorker}/*.cjs`],
-  }),
-  build({ ...pages, outdir: 'lib/web' }),
-]);
+/**
+ * Users save and share pages, so these carry the licence of balsa, too.
+ * @param {string} outdir
+ */
+function buildPages(outdir) {
+  const pages = { entryPoints: ['./web/**/page.*'], outbase: 'web', loader: { '.html': 'copy' } };
+  const small = { bundle: true, minify: true, charset: 'utf8' };
+  return bundle({ ...pages, ...small, outdir, logLevel: 'warning' }, ['.']);
+}
 
-// A program that is bundled itself has lost the file, so its text is in the program as well.
-const text = await readFile(`lib/${thread}`, 'utf8');
-const { version } = JSON.parse(await readFile('package.json', 'utf8'));
-const define = { NODE_THREAD: JSON.stringify(text), BALSA_VERSION: JSON.stringify(version) };
-/** Chunks lie in src/, too: `src/built-file.ts` counts on it. */
-const inPieces = { define, splitting: true, chunkNames: 'src/[name]-[hash]', outdir: 'lib' };
-await Promise.all([
-  build({ ...published, ...inPieces, entryPoints: doors }),
-  build({
-    ...published,
-    ...inPieces,
-    banner: { js: requireInModules },
-    entryPoints: {
-      'src/cli/main': 'dist/src/cli/main.js',
-      'src/cli/chistributed': 'dist/src/cli/chistributed.js',
-      'src/cli/balsa-node': 'dist/src/cli/balsa-node.js',
-      'workers/check-history': 'dist/workers/check-history.js',
-      'workers/load': 'dist/workers/load.js',
-      'workers/mailbox-peer': 'dist/workers/mailbox-peer.js',
-      'workers/run-script': 'dist/workers/run-script.js',
-      'workers/simulate': 'dist/workers/simulate.js',
-      'workers/solo': 'dist/workers/solo.js',
+function buildAvaWorker() {
+  const folder = fileURLToPath(new URL('../lib/worker', import.meta.resolve('ava')));
+  return build({
+    ...common,
+    entryPoints: [`${folder}/base.js`],
+    outfile: 'dist/ava/worker.js',
+    // Packages in CommonJS ask for the modules of Node.js with `require`.
+    banner: {
+      js:
+        "import { createRequire as makeRequire } from 'node:module';" +
+        'const require = makeRequire(import.meta.url);',
     },
-  }),
-  build({
-    ...published,
-    ...commonJs,
-    define: { ...define, ...commonJs.define },
-    entryPoints: doors,
-    outdir: 'lib',
-    outExtension: { '.js': '.cjs' },
-  }),
+    // `import test from 'ava'` loads these as well, and must find the same state there.
+    external: [`${folder}/*.cjs`],
+  });
+}
+
+async function buildLibrary() {
+  const outfile = 'lib/workers/replica-bundle.js';
+  await bundle({ ...published, ...short, entryPoints: ['dist/workers/replica.js'], outfile });
+  // A program that is bundled itself has lost the file, so its text is in the program as well.
+  const thread = { NODE_THREAD: JSON.stringify(withoutMap(outfile)) };
+  const version = { BALSA_VERSION: JSON.stringify(manifest.version) };
+  const external = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
+  const library = { ...published, outdir: 'lib', external };
+  const modules = {
+    ...library,
+    splitting: true,
+    // Chunks lie in src/, too: `src/built-file.ts` counts on it.
+    chunkNames: 'src/[name]-[hash]',
+    alias: comlink.module,
+  };
+  const doors = Object.entries(entries).map(([name, module]) => {
+    return { in: `dist/src/${module}`, out: `src/${name}` };
+  });
+  // The programs share no chunks with the library, which loads faster from fewer files.
+  await Promise.all([
+    bundle({
+      ...modules,
+      entryPoints: doors,
+      define: { ...thread, ...version },
+      // Debuggers and bundlers read these maps. The limit of 15 MB has room for the sources once.
+      sourcesContent: true,
+    }),
+    bundle({
+      ...modules,
+      ...dense,
+      entryPoints: programs.map((out) => ({ in: `dist/${out}.js`, out })),
+      define: version,
+    }),
+    bundle({
+      ...library,
+      ...commonJs,
+      ...dense,
+      entryPoints: doors,
+      outExtension: { '.js': '.cjs' },
+      define: { ...thread, ...version, ...commonJs.define },
+      alias: comlink.commonJs,
+    }),
+  ]);
+}
+
+/** @param {string} path */
+function withoutMap(path) {
+  return readFileSync(path, 'utf8').replace(/^\/\/# sourceMappingURL=.*\n?$/m, '');
+}
+
+function copyExamples() {
+  for (const name of readdirSync('examples').filter((name) => name.endsWith('.ts'))) {
+    const compiled = `examples/${name.replace(/ts$/, 'js')}`;
+    writeFileSync(compiled, withoutMap(`dist/${compiled}`));
+  }
+}
+
+rmSync('lib', { recursive: true, force: true });
+await Promise.all([
+  buildNode('dist', {}),
+  buildNode('lib', short),
+  buildPages('dist/web'),
+  buildPages('lib/web'),
+  buildAvaWorker(),
+  buildLibrary(),
 ]);
+writeDeclarations(entries);
+copyExamples();
+writeFileSync('lib/THIRD-PARTY-NOTICES.txt', noticeFile([...bundled].sort()));

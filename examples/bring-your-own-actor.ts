@@ -4,7 +4,7 @@
  * The runtime knows nothing of Raft; it comes as `balsa/actor`. This file is both sides: the main
  * thread supervises, and the worker thread that it starts from the same file is the actor.
  *
- *     node dist/examples/bring-your-own-actor.js
+ *     node examples/bring-your-own-actor.js
  */
 import { isMainThread } from 'node:worker_threads';
 import {
@@ -14,7 +14,7 @@ import {
   messageActor,
   runActor,
   Supervisor,
-} from '../src/actor/index.js';
+} from 'balsa/actor';
 
 /** What the actor understands, and what it answers. */
 type WordCounter = ReturnType<typeof wordCounter>;
@@ -41,7 +41,7 @@ function wordCounter(context: ActorContext<SharedArrayBuffer>) {
 }
 
 async function main(): Promise<void> {
-  await using supervisor = new Supervisor({ backoff: { initialMs: 10 } });
+  const supervisor = new Supervisor({ backoff: { initialMs: 10 } });
   supervisor.subscribe((event) => {
     if (event.kind === 'ready')
       console.log(`${event.id} is ready, incarnation ${event.incarnation}`);
@@ -50,7 +50,8 @@ async function main(): Promise<void> {
 
   const child = await supervisor.start({
     id: 'counter',
-    worker: new URL(import.meta.url),
+    // The JavaScript form of this file: a thread of Node.js 20 cannot start from TypeScript.
+    worker: new URL('./bring-your-own-actor.js', import.meta.url),
     restart: 'permanent',
     // Shared memory that this thread made: what is counted in it outlives the actor's thread.
     data: new SharedArrayBuffer(letters * Int32Array.BYTES_PER_ELEMENT),
@@ -76,6 +77,7 @@ async function main(): Promise<void> {
   await back;
   const after = await supervisor.ask(counter, { kind: 'total' });
   console.log(`${after.words} words still, says incarnation ${after.incarnation}`);
+  await supervisor[Symbol.asyncDispose]();
 }
 
 function untilReady(supervisor: Supervisor): Promise<void> {

@@ -1,13 +1,13 @@
 /**
- * A custom state machine beside the store: node dist/examples/bring-your-own-state-machine.js
+ * A custom state machine beside the store: node examples/bring-your-own-state-machine.js
  *
  * The machine is a queue of jobs, in `job-queue-machine.ts`. Each job is handed out once, although
  * the leader dies while workers take them. At the end every node has the same queue.
  */
-import { createCluster, RaftError } from '../src/index.js';
+import { createCluster, RaftError } from 'balsa';
 import type { Command, Question } from './job-queue-machine.js';
 
-await using cluster = await createCluster({
+const cluster = await createCluster({
   machines: { jobs: new URL('./job-queue-machine.js', import.meta.url) },
 });
 const machine = cluster.machine('jobs');
@@ -35,3 +35,4 @@ console.log('a bad command:', refusal instanceof RaftError && refusal.code);
 
 await cluster.waitForConverged();
 console.log('all nodes have the same queue');
+await cluster.close();

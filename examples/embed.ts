@@ -1,12 +1,12 @@
-/** The store, embedded: node dist/examples/embed.js */
-import { createCluster } from '../src/index.js';
+/** The store, embedded: node examples/embed.js */
+import { createCluster } from 'balsa';
 
 interface Account {
   readonly owner: string;
   readonly credit: number;
 }
 
-await using cluster = await createCluster({ size: 3 });
+const cluster = await createCluster({ size: 3 });
 const accounts = { prefix: 'account/' };
 
 // Every change that begins from now on is printed, in order.
@@ -51,3 +51,4 @@ console.log('the session is over:', await cluster.get('session/7'));
 
 await watch.return?.();
 await watching;
+await cluster.close();

@@ -5,7 +5,7 @@
  * So nothing here may depend on a clock, on chance or on anything outside. A machine that needs the
  * time or a random number gets them from the `context` of `apply`.
  */
-import type { Machine } from '../src/index.js';
+import type { Machine } from 'balsa';
 
 /** What `submit` takes. `take` gives the job, or null if there is none. */
 export type Command =

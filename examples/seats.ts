@@ -1,5 +1,5 @@
 /** The seats of a hall, each for one guest. It does not matter what keeps the store. */
-import type { Store } from '../src/index.js';
+import type { Store } from 'balsa';
 
 export const seats: readonly string[] = Array.from({ length: 10 }, (_, at) => `seat/${at + 1}`);
 

@@ -9,20 +9,41 @@
  * Bytecode fits only one version of Node.js. A thread that finds none compiles the script itself.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
 import { builtFile } from '../built-file.js';
 import type * as node from './node.js';
 
+const scriptName = 'replica-script.js';
 const checksumBytes = 4;
 
 /** Runs the script in this thread. Bytecode cannot use `import()`, so the caller lends its own. */
 export function loadNode(importModule: (url: string) => Promise<unknown>): typeof node {
   const module = { exports: {} as typeof node };
-  openScript().runInThisContext()(module, process.getBuiltinModule, importModule);
+  const script = process.sourceMapsEnabled ? openMappedScript() : openScript();
+  script.runInThisContext()(module, process.getBuiltinModule, importModule);
   return module.exports;
+}
+
+/**
+ * Compiles the script so that stack traces lead to its sources.
+ *
+ * Node.js looks for the source map of a module and of evaluated code, but not of a `Script`. So an
+ * empty function names the script and its map. Bytecode is not used: its stack traces have the path
+ * at which it was made, and Node.js finds no map for that.
+ */
+function openMappedScript(): Script {
+  const filename = scriptPath();
+  const { href } = pathToFileURL(filename);
+  try {
+    // In parts, so that no tool takes this text for the comment of this file.
+    new Function(['', `sourceURL=${href}`, `sourceMappingURL=${scriptName}.map`].join('\n//# '));
+  } catch {
+    // The process forbids code from strings. Then stack traces name lines of the script.
+  }
+  return new Script(readFileSync(filename, 'utf8'), { filename });
 }
 
 /** Compiles the script. `cachedDataRejected` of the result is false if V8 used the bytecode. */
@@ -65,7 +86,7 @@ function readBytecode(filename: string, source: Buffer): Buffer | undefined {
 }
 
 export function scriptPath(): string {
-  return fileURLToPath(builtFile('workers/replica-script.js'));
+  return fileURLToPath(builtFile(`workers/${scriptName}`));
 }
 
 function bytecodePath(filename: string): string {

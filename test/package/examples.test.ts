@@ -1,0 +1,29 @@
+/** The examples, as they lie in an installed package. */
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { run, unpacked } from './project.js';
+
+/** The last line of each example. Those with an empty one are modules of the others. */
+const lastLines: Readonly<Record<string, string>> = {
+  'bring-your-own-actor': 'counter is down: normal',
+  'bring-your-own-state-machine': 'all nodes have the same queue',
+  embed: 'the session is over: undefined',
+  'job-queue-machine': '',
+  seats: '',
+  'sell-seats': 'ann: seat/1',
+};
+
+test('each example runs where it is installed, with nothing but Node.js', async (t) => {
+  const cwd = await unpacked(t);
+  const folder = join(cwd, 'node_modules/balsa/examples');
+  const examples = readdirSync(folder).filter((name) => name.endsWith('.ts'));
+
+  const found: Record<string, string | undefined> = {};
+  for (const name of examples.map((file) => file.slice(0, -3))) {
+    const { stdout } = await run(cwd, process.execPath, join(folder, `${name}.js`), 'ann');
+    found[name] = stdout.trimEnd().split('\n').at(-1);
+  }
+
+  t.deepEqual(found, lastLines);
+});

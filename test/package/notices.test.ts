@@ -1,0 +1,94 @@
+/** What the package contains of other packages, and their licences. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import test from 'ava';
+import { webPage } from '../../src/lab/check/web-page.js';
+import { emptyProject, filesIn, manifest, root } from './project.js';
+
+const read = (...path: string[]): string => readFileSync(join(root, ...path), 'utf8');
+
+const notices: {
+  packagesIn(outputs: { inputs: Record<string, { bytesInOutput: number }> }[]): string[];
+  noticeComment(folders: string[]): string;
+} = await import(pathToFileURL(join(root, 'build/notices.js')).href);
+
+const scripts = filesIn(join(root, 'lib')).filter((path) => /(?<!\/page)\.c?js$/.test(path));
+
+/** The build asks the metafile. This asks the source map, so the two check each other. */
+function packagesIn(script: string): string[] {
+  const { sources } = JSON.parse(read('lib', `${script}.map`)) as { sources: string[] };
+  const names = sources.flatMap(
+    (source) => /^.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source)?.[1] ?? [],
+  );
+  return [...new Set(names)];
+}
+
+function licenceOf(name: string): string {
+  const file = readdirSync(join(root, 'node_modules', name)).find((file) => /^licen/i.test(file));
+  return read('node_modules', name, file ?? 'LICENSE')
+    .replaceAll('\r\n', '\n')
+    .trimEnd();
+}
+
+test('each file has the whole licence of each package in it, and so has the list', (t) => {
+  const list = read('lib/THIRD-PARTY-NOTICES.txt');
+
+  t.true(scripts.flatMap(packagesIn).includes('comlink'));
+  for (const script of scripts) {
+    for (const name of packagesIn(script)) {
+      t.true(read('lib', script).includes(licenceOf(name)), `${name} in ${script}`);
+      t.true(list.includes(licenceOf(name)), name);
+    }
+  }
+  t.true(list.includes(licenceOf('uplot')));
+  t.regex(read('lib/workers/replica-bundle.js'), /Copyright 20\d\d Google/);
+});
+
+test('only the thread of a node contains a dependency, and the rest only what a node needs', (t) => {
+  const ofNode = packagesIn('workers/replica-bundle.js');
+
+  for (const script of scripts.filter((path) => !path.startsWith('workers/replica-'))) {
+    const needless = packagesIn(script).filter(
+      (name) => name in manifest.dependencies || !ofNode.includes(name),
+    );
+    t.deepEqual(needless, [], script);
+  }
+});
+
+test('a page that users save has the licences of what it embeds', (t) => {
+  const content = { title: 'saved', data: null };
+  const own = read('LICENSE').trimEnd();
+
+  t.true(webPage('dashboard', content).includes(licenceOf('uplot')));
+  for (const name of ['dashboard', 'history']) t.true(webPage(name, content).includes(own), name);
+  t.true(read('lib/web/report/page.css').includes(own));
+  for (const file of ['page.js', 'page.css']) {
+    t.true(read('lib/web/dashboard', file).includes(licenceOf('uplot')), file);
+  }
+});
+
+test('the build finds packages inside packages, and none whose code was left out', (t) => {
+  const inputs = {
+    'dist/src/index.js': { bytesInOutput: 1 },
+    'node_modules/a/x.js': { bytesInOutput: 1 },
+    'node_modules/a/lib/y.js': { bytesInOutput: 1 },
+    'node_modules/a/node_modules/@b/c/z.js': { bytesInOutput: 1 },
+    'node_modules/unused/x.js': { bytesInOutput: 0 },
+  };
+
+  t.deepEqual(notices.packagesIn([{ inputs }]), [
+    'node_modules/a',
+    'node_modules/a/node_modules/@b/c',
+  ]);
+});
+
+test('the build copies a NOTICE, and stops at a licence that it cannot ship', (t) => {
+  const comment = (files: Record<string, string>): string =>
+    notices.noticeComment([emptyProject(t, { 'package.json': '{ "name": "a" }', ...files })]);
+
+  t.regex(comment({ 'LICENCE.md': 'the terms', NOTICE: 'the credit' }), /the terms\n\nthe credit/);
+  t.throws(() => comment({}), { message: /^a has no licence file/ });
+  t.throws(() => comment({ LICENSE: 'a */ b' }), { message: /would end its comment/ });
+  t.throws(() => comment({ LICENSE: '</script>' }), { message: /would end its comment/ });
+});

@@ -1,0 +1,79 @@
+/** Stack traces of the installed package lead to its sources. */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { filesIn, root, run, unpacked } from './project.js';
+
+/** Prints the stack of a call in a node, and that of an error of the library. */
+const program = `(async () => {
+  const { pathToFileURL } = await import('node:url');
+  const options = { size: 1, stateMachine: pathToFileURL('machine.js') };
+  const more = JSON.parse(process.argv[2], (key, value) =>
+    key === 'worker' ? pathToFileURL(value) : value);
+  const cluster = await createCluster({ ...options, ...more });
+  const { result: node } = await cluster.submit(1);
+  await cluster.close();
+  const { stack: library } = await createCluster({ size: 99 }).catch((error) => error);
+  console.log(JSON.stringify({ node, library }));
+})();`;
+
+const files = {
+  'app.js': `import { createCluster } from 'balsa';${program}`,
+  'app.cjs': `const { createCluster } = require('balsa');${program}`,
+  'machine.js': `export const createStateMachine = () =>
+    ({ apply: () => new Error().stack, query() {}, snapshot: () => [], restore() {} });`,
+};
+
+/** The text of the line of the source that the first frame in balsa names. */
+function firstLineOf(stack: string): string {
+  const [, path, line] = /node_modules\/balsa\/(\S+):(\d+):\d+/.exec(stack) ?? [];
+  if (!path?.endsWith('.ts')) return stack;
+  return readFileSync(join(root, path), 'utf8').split('\n')[Number(line) - 1] ?? '';
+}
+
+test('with --enable-source-maps, stacks of a node and of the library name the line', async (t) => {
+  const cwd = await unpacked(t, files);
+  const worker = 'node_modules/balsa/lib/workers/replica-bundle.js';
+
+  for (const [app, options] of [
+    ['app.js', {}],
+    ['app.js', { threads: 0 }],
+    ['app.js', { worker }],
+    ['app.cjs', {}],
+  ] as const) {
+    const words = ['--enable-source-maps', app, JSON.stringify(options)];
+    const { stdout } = await run(cwd, process.execPath, ...words);
+
+    const { node, library } = JSON.parse(stdout) as { node: string; library: string };
+    t.regex(firstLineOf(node), /^[^\n]*\.apply\([^\n]*$/, `${words}`);
+    t.regex(firstLineOf(library), /^[^\n]*new RaftError\([^\n]*$/, `${words}`);
+    t.notRegex(node + library, /balsa\/lib\//, `${words}`);
+  }
+
+  const flags = ['--enable-source-maps', '--disallow-code-generation-from-strings'];
+  await t.notThrowsAsync(run(cwd, process.execPath, ...flags, 'app.js', '{}'));
+});
+
+test('each script names its map, and each map names files of the repository', (t) => {
+  const lib = join(root, 'lib');
+  const scripts = filesIn(lib).filter((path) => /(?<!\/page)\.c?js$/.test(path));
+
+  for (const script of scripts) {
+    const text = readFileSync(join(lib, script), 'utf8');
+    const named = Array.from(text.matchAll(/\/\/# sourceMappingURL=(.*)/g), ([, name]) => name);
+    t.deepEqual(named, [`${script.split('/').at(-1)}.map`]);
+    const { sources } = JSON.parse(readFileSync(join(lib, `${script}.map`), 'utf8'));
+    for (const source of sources as string[]) {
+      t.true(existsSync(join(lib, script, '..', source)) && !source.includes('/dist/src'), source);
+    }
+  }
+});
+
+test('the map of the library has the text of its sources, for debuggers and bundlers', (t) => {
+  const map = readFileSync(join(root, 'lib/src/index.js.map'), 'utf8');
+  const { sources, sourcesContent } = JSON.parse(map) as Record<string, string[]>;
+
+  const at = sources?.indexOf('../../src/open-store.ts') ?? -1;
+
+  t.is(sourcesContent?.[at], readFileSync(join(root, 'src/open-store.ts'), 'utf8'));
+});

@@ -1,0 +1,72 @@
+/** The types of the installed package, in each kind of project. */
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { soak } from '../soak.js';
+import { addPackages, filesIn, installed, link, root, run, unpacked } from './project.js';
+
+/** A call that must not compile shows that an entry is not `any`. */
+const program = `
+  import { type Cluster, createCluster } from 'balsa';
+  import { Supervisor } from 'balsa/actor';
+  import { checkHistory } from 'balsa/chaos';
+  import { dashboard } from 'balsa/dashboard';
+  import { Raft } from 'balsa/raft';
+
+  export async function open(): Promise<Cluster> {
+    // @ts-expect-error
+    await createCluster({ size: 'three' });
+    // @ts-expect-error
+    new Supervisor(1);
+    // @ts-expect-error
+    await checkHistory(1);
+    // @ts-expect-error
+    await dashboard(1);
+    // @ts-expect-error
+    new Raft(1);
+    return await createCluster();
+  }
+`;
+
+const files = {
+  'package.json': '{ "private": true }',
+  'app.ts': program,
+  'app.mts': program,
+  'mixed.mts': `import type { Cluster } from 'balsa';
+    import { open } from './app.js';
+    export const cluster: Cluster = await open();`,
+};
+
+const strict = '--noEmit --strict --target es2022 --types node';
+const settings = [
+  '--module node16 app.ts app.mts mixed.mts',
+  '--module nodenext app.ts app.mts mixed.mts',
+  '--module esnext --moduleResolution bundler app.ts',
+  '--module commonjs app.ts',
+];
+
+function compile(cwd: string, project: string, words: string): Promise<unknown> {
+  const compiler = join(project, 'node_modules/typescript/bin/tsc');
+  return run(cwd, process.execPath, compiler, ...`${strict} ${words}`.split(' '));
+}
+
+test('CommonJS and ES modules have the same types, and the examples compile', async (t) => {
+  const cwd = await unpacked(t, files);
+  link(cwd, '@types/node');
+  const copy = join(cwd, 'examples');
+  cpSync(join(cwd, 'node_modules/balsa/examples'), copy, { recursive: true });
+  const examples = filesIn(copy).filter((name) => name.endsWith('.ts'));
+
+  for (const words of settings) await t.notThrowsAsync(compile(cwd, root, words), words);
+  const words = `--module esnext --moduleResolution bundler ${examples.join(' ')}`;
+  await t.notThrowsAsync(compile(copy, root, words));
+});
+
+// Only this version still resolves `--module commonjs` without the field `exports`.
+soak('the types work with TypeScript 5.9', async (t) => {
+  t.timeout(600_000);
+  const cwd = await installed(t, files);
+  await addPackages(cwd, 'typescript@5.9.3', '@types/node@20.19.43');
+
+  for (const words of settings) await t.notThrowsAsync(compile(cwd, cwd, words), words);
+});
