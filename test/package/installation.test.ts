@@ -1,0 +1,103 @@
+/** The two ways to install balsa, as the README shows them, and what an installation contains. */
+import { cpSync, existsSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { soak } from '../soak.js';
+import { apps, emptyProject, filesIn, manifest, root, run, unpacked } from './project.js';
+
+const bytesMax = 15_000_000;
+
+interface Locked {
+  readonly dev?: boolean;
+  readonly hasInstallScript?: boolean;
+  readonly resolved?: string;
+}
+
+function lockOf(folder: string): [string, Locked][] {
+  const text = readFileSync(join(folder, 'package-lock.json'), 'utf8');
+  return Object.entries(JSON.parse(text).packages);
+}
+
+function bytesIn(folder: string): number {
+  return filesIn(folder).reduce((sum, path) => sum + statSync(join(folder, path)).size, 0);
+}
+
+test('the package and its dependencies have less than 15 MB and no install script', async (t) => {
+  const folder = join(await unpacked(t), 'node_modules/balsa');
+  const dependencies = lockOf(root).filter(([path, { dev }]) => path !== '' && !dev);
+  // The lock also has the binaries of other platforms.
+  const folders = dependencies.map(([path]) => join(root, path)).filter(existsSync);
+  const { scripts } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
+
+  const bytes = [folder, ...folders].reduce((sum, path) => sum + bytesIn(path), 0);
+
+  t.true(bytes < bytesMax, `${bytes} bytes`);
+  t.deepEqual(
+    dependencies.filter(([, { hasInstallScript }]) => hasInstallScript),
+    [],
+  );
+  // npm counts `prepare` as an install script of a package that is not from a registry.
+  for (const name of ['preinstall', 'install', 'postinstall', 'prepare']) t.false(name in scripts);
+});
+
+test('the lock file names no registry', (t) => {
+  t.deepEqual(
+    lockOf(root).filter(([, { resolved }]) => resolved !== undefined),
+    [],
+  );
+});
+
+/** A repository with the files of the checkout as they are now, and nothing that is built. */
+async function freshClone(t: ExecutionContext): Promise<string> {
+  const clone = join(emptyProject(t), '../balsa');
+  const listed = await run(root, 'git', 'ls-files', '-z', '-co', '--exclude-standard');
+  for (const path of listed.stdout.split('\0').filter(Boolean)) {
+    if (existsSync(join(root, path))) cpSync(join(root, path), join(clone, path));
+  }
+  const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.org'];
+  await run(clone, 'git', 'init');
+  await run(clone, 'git', 'add', '.');
+  await run(clone, 'git', ...author, 'commit', '--no-gpg-sign', '--no-verify', '-m', 'all');
+  return clone;
+}
+
+/** Runs the command of the README that begins with these words, with the real path in it. */
+async function follow(cwd: string, start: string, clone: string): Promise<string> {
+  const lines = readFileSync(join(root, 'README.md'), 'utf8').split('\n');
+  const command = lines.find((line) => line.startsWith(start));
+  if (command === undefined) throw new Error(`the README has no command '${start}'`);
+  const { stderr } = await run(cwd, 'sh', '-c', command.replace('/path/to/balsa', clone));
+  return stderr;
+}
+
+async function checkInstallation(t: ExecutionContext, cwd: string, said: string): Promise<void> {
+  t.notRegex(said, /install.script/);
+  t.false(lockOf(cwd).some(([, { hasInstallScript }]) => hasInstallScript));
+  t.true(bytesIn(join(cwd, 'node_modules')) < bytesMax);
+  for (const app of Object.keys(apps)) {
+    t.is((await run(cwd, process.execPath, app)).stdout, 'served served\n');
+  }
+  const balsa = join(cwd, 'node_modules/.bin/balsa');
+  t.is((await run(cwd, balsa, '--version')).stdout, `${manifest.version}\n`);
+  t.regex((await run(cwd, balsa, 'start')).stdout, /leader/, 'the demonstration');
+}
+
+soak('balsa installs from a git URL, and runs the demonstration', async (t) => {
+  t.timeout(600_000);
+  const cwd = emptyProject(t, apps);
+
+  const said = await follow(cwd, 'npm install git+file://', await freshClone(t));
+
+  await checkInstallation(t, cwd, said);
+});
+
+soak('balsa installs from the archive of npm pack, and runs the demonstration', async (t) => {
+  t.timeout(600_000);
+  const cwd = emptyProject(t, apps);
+  const clone = await freshClone(t);
+
+  await follow(clone, 'npm ci && npm pack', clone);
+  const said = await follow(cwd, 'npm install /path/to/balsa/', clone);
+
+  await checkInstallation(t, cwd, said);
+});
