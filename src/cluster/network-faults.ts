@@ -25,7 +25,7 @@ import { Prng } from '../prng.js';
 import type { NodeId } from '../raft/index.js';
 import { type MessageRecord, recordOf } from '../replica/message-record.js';
 import { frameOfRecord } from '../replica/record-frame.js';
-import { frameName } from '../replica/wire.js';
+import { decodeMessage, frameName } from '../replica/wire.js';
 import type { ResolvedOptions } from './options.js';
 import type { Roster } from './roster.js';
 import { SlowMotion } from './slow-motion.js';
@@ -119,6 +119,8 @@ export class NetworkFaults implements Disposable {
       endOf: (actor) => roster.endOf(actor),
       actors: () => roster.ends(),
       kindOf: frameName,
+      contentOf: (frame) =>
+        decodeMessage(frame, roster.endOf(frame.source), roster.endOf(frame.destination)),
     });
     this.#slowMotion = new SlowMotion(
       this.#router.network,

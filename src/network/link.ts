@@ -27,6 +27,8 @@ export interface NetworkFrame<T> extends Link {
   readonly kind: string;
   /** The size on the wire: what bandwidth and queues are counted in. Whole bytes >= 0. */
   readonly byteLength: number;
+  /** Decodes the message, for rules with `content`. Valid only while the frame is submitted. */
+  readonly content?: () => unknown;
   readonly payload: T;
 }
 

@@ -38,6 +38,8 @@ export interface RouterOptions extends NetworkOptions {
   readonly actors: () => ReadonlyMap<string, ActorId>;
   /** The name of a frame's kind, which rules may ask for. */
   readonly kindOf: (kind: number) => string;
+  /** The message in a frame, or `undefined`. Called only for rules with `content`. */
+  readonly contentOf?: (frame: Frame) => unknown;
 }
 
 /** Frames that may wait for room in the ring of one destination. Any more are lost. */
@@ -71,7 +73,7 @@ export class Router implements Disposable {
    * arrives; `undefined` if it is lost or held.
    */
   route(frame: Frame): number | undefined {
-    const { endOf, kindOf, clock } = this.#options;
+    const { endOf, kindOf, contentOf, clock } = this.#options;
     const { source, destination, lane } = frame;
     const bytes = Buffer.from(frame.bytes.subarray(frame.start - envelopeBytes, frame.end));
     const nowMs = clock.nowMs();
@@ -81,6 +83,7 @@ export class Router implements Disposable {
         destination: endOf(destination),
         kind: kindOf(frame.kind),
         byteLength: frame.end - frame.start,
+        content: () => contentOf?.(frame),
         payload: { bytes, lane, source, destination },
       },
       nowMs,

@@ -1,8 +1,8 @@
 /**
  * A rule: which frames, and what happens to them.
  *
- * Rules are plain data, so they can be written in a script, sent to another thread and printed.
- * `verdict.ts` applies them to frames.
+ * Rules are plain data, unless their `content` is a function. So they can be written in a script,
+ * sent to another thread and printed. `verdict.ts` applies them to frames.
  */
 
 import {
@@ -20,6 +20,7 @@ import {
   variants,
   whole,
 } from '../options.js';
+import { type ContentPredicate, type ContentTest, contentOption } from './content.js';
 import { type CheckedDelay, type Distribution, delayMsMax, delayOption } from './distribution.js';
 import { type Link, linkOption } from './link.js';
 import { LinkSet } from './partition.js';
@@ -31,10 +32,17 @@ export interface Rule {
   readonly between?: Between;
   /** Only messages of these kinds. Default: all. */
   readonly kinds?: readonly string[];
+  /** Only messages of Raft with this content: `{ term: 2 }`. Default: all frames. */
+  readonly content?: ContentPredicate;
   /** Leaves this many matching frames alone before it begins. Default: 0. */
   readonly skip?: number;
   /** Applies to this many frames, then to no more. Default: `Infinity`. */
   readonly limit?: number;
+  /**
+   * Fixes the random choices of this rule, whatever the seed of the cluster is. A safe integer or
+   * a string. Default: derived from the seed of the cluster and the number of earlier rules.
+   */
+  readonly seed?: number | string;
   /** What the rule is called in lists and traces. Default: the kind of its effect. */
   readonly name?: string;
 }
@@ -112,6 +120,8 @@ export interface CheckedRule {
   readonly covers: Covers;
   /** Only frames of these kinds; `undefined`: all. */
   readonly kinds: readonly string[] | undefined;
+  readonly content: ContentTest | undefined;
+  readonly seed: number | string | undefined;
 }
 
 /** Whether a rule, or a partition, acts on the link between two ends. */
@@ -121,6 +131,7 @@ export type Covers = (source: string, destination: string) => boolean;
 interface Scope {
   readonly between: Covers;
   readonly kinds: readonly string[] | undefined;
+  readonly content: ContentTest | undefined;
 }
 
 const rate = decimal({ min: 0, max: 1, default: 1 });
@@ -150,6 +161,7 @@ export function checkRule(rule: Rule, participants: Participants): CheckedRule {
       ...scopeIn(participants),
       skip: whole({ min: 0, default: 0 }),
       limit: limitOption,
+      seed: optional(seedOption),
       name: ({ effect }) => ({ ...text('a name'), default: effect.kind }),
     },
     rule,
@@ -168,10 +180,17 @@ const limitOption: Option<number> = {
   },
 };
 
+const seedOption: Option<number | string> = {
+  expected: 'a safe integer or a string',
+  accept: (seed) =>
+    typeof seed === 'string' || Number.isSafeInteger(seed) ? (seed as number | string) : undefined,
+};
+
 function scopeIn(participants: Participants): OptionTable<Scope> {
   return {
     between: betweenIn(participants),
     kinds: optional(listOf(text('a kind'), 'message kinds')),
+    content: optional(contentOption),
   };
 }
 
@@ -250,7 +269,7 @@ function checkEnd(end: string, participants: Participants): void {
 }
 
 /** Everything that can be wrong with links at once; see `checkLink`. */
-export interface LinkOptions extends Pick<Rule, 'between' | 'kinds'> {
+export interface LinkOptions extends Pick<Rule, 'between' | 'kinds' | 'content'> {
   /** The share of frames that is lost. Default: 0. */
   readonly lossRate?: number;
   /** The delay of each frame: ms, or a distribution. Default: 0. */
@@ -290,11 +309,11 @@ export function checkLink(options: LinkOptions, participants: Participants): Che
     }),
   };
   const checked = checkOptions(table, options, 'link');
-  const { between, kinds, reorderWithinMs: _, ...effects } = checked;
+  const { between, kinds, content, reorderWithinMs: _, ...effects } = checked;
   return Object.values(effects).flatMap((effect) => {
     if (effect === undefined) return [];
-    const always = { skip: 0, limit: Number.POSITIVE_INFINITY };
-    return { name: effect.kind, effect, ...always, covers: between, kinds };
+    const always = { skip: 0, limit: Number.POSITIVE_INFINITY, seed: undefined };
+    return { name: effect.kind, effect, ...always, covers: between, kinds, content };
   });
 }
 

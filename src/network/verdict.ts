@@ -12,7 +12,7 @@
  */
 
 import { assertNever } from '../errors.js';
-import type { Prng } from '../prng.js';
+import { Prng } from '../prng.js';
 import { drawMs } from './distribution.js';
 import type { Corruption } from './link.js';
 import type { CheckedEffect, CheckedRule } from './rule.js';
@@ -40,6 +40,7 @@ export interface RuleLane {
 interface Sight {
   readonly kind: string;
   readonly byteLength: number;
+  readonly content?: () => unknown;
 }
 
 /** A rule that acts on the current frame, with its random numbers for this frame. */
@@ -83,14 +84,21 @@ export function takersOf(
   rules: readonly { readonly rule: ActiveRule; readonly lane: RuleLane }[],
 ): Taker[] {
   const takers: Taker[] = [];
-  for (const { rule, lane } of rules) {
-    if (rule.kinds?.includes(frame.kind) === false) continue;
+  // All rules are asked first, so a predicate that throws changes no count.
+  for (const { rule, lane } of rules.filter((one) => matches(one.rule, frame))) {
     rule.matched += 1;
     if (rule.matched <= rule.skip) continue;
     takers.push({ rule, lane, draws: lane.prng.fork(lane.frames) });
     lane.frames += 1;
   }
   return takers;
+}
+
+function matches({ kinds, content: isMeant }: CheckedRule, frame: Sight): boolean {
+  if (kinds?.includes(frame.kind) === false) return false;
+  if (isMeant === undefined) return true;
+  const content = frame.content?.();
+  return content !== undefined && isMeant(content);
 }
 
 /** Whether a rule loses the frame. */
@@ -161,7 +169,8 @@ export function fateOf(frame: Sight, takers: readonly Taker[], nowMs: number): F
 
 /** A rule, installed. */
 export function activate(rule: CheckedRule, number: number, prng: Prng): ActiveRule {
-  return { ...rule, number, prng: prng.fork(number), matched: 0 };
+  const own = rule.seed === undefined ? prng.fork(number) : new Prng(rule.seed);
+  return { ...rule, number, prng: own, matched: 0 };
 }
 
 function drawCorruption(byteLength: number, rate: number, draws: Prng): Corruption | undefined {

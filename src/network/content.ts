@@ -1,0 +1,23 @@
+/** How a rule picks messages by what they say. */
+import type { Option } from '../options.js';
+
+/**
+ * A function of the message, or the fields that the message must have, compared by `Object.is`.
+ * The message is a `Message` of `balsa/raft`. Its bytes are valid only during the call.
+ */
+export type ContentPredicate =
+  | ((content: unknown) => boolean)
+  | Readonly<Record<string, string | number | boolean>>;
+
+/** Whether a rule applies to a message. */
+export type ContentTest = (content: unknown) => boolean;
+
+export const contentOption: Option<ContentTest> = {
+  expected: 'an object with fields, or a function',
+  accept: (predicate) => {
+    if (typeof predicate === 'function') return predicate as ContentTest;
+    if (typeof predicate !== 'object' || predicate === null) return undefined;
+    const fields = Object.entries(predicate);
+    return (content) => fields.every(([name, value]) => Object.is(Object(content)[name], value));
+  },
+};
