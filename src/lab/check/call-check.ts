@@ -1,5 +1,5 @@
 /** Checks the calls of any object against any model. It knows no rules but those of the model. */
-import { systemClock } from '../../clock.js';
+import { type Clock, systemClock } from '../../clock.js';
 import { RaftError } from '../../errors.js';
 import {
   anyList,
@@ -7,6 +7,7 @@ import {
   checkOptions,
   decimal,
   describe,
+  type Option,
   type OptionTable,
 } from '../../options.js';
 import { EntryList, type Positions, positionsOf, stuckAfter } from './entry-list.js';
@@ -21,11 +22,22 @@ export interface CheckOptions {
   readonly timeoutMs?: number;
   /** Configurations that are remembered, of about 100 bytes each. >= 0, default 4,000,000. */
   readonly cacheMax?: number;
+  /** Tells the time for `timeoutMs`. Default: the clock of the machine. */
+  readonly clock?: Pick<Clock, 'nowMs'> & Partial<Clock>;
 }
 
-export const bounds: OptionTable<Required<CheckOptions>> = {
+/** The limits of every check. */
+export type Bounds = Required<Omit<CheckOptions, 'clock'>>;
+
+export const bounds: OptionTable<Bounds> = {
   timeoutMs: decimal({ min: Number.MIN_VALUE, default: 60_000 }),
   cacheMax: decimal({ min: 0, default: 4_000_000 }),
+};
+
+const clockOption: Option<Pick<Clock, 'nowMs'>> = {
+  expected: 'an object with the function nowMs',
+  default: systemClock,
+  accept: (clock) => (typeof Object(clock).nowMs === 'function' ? (clock as Clock) : undefined),
 };
 
 /** The result of a check. Calls are numbers in the given list. */
@@ -56,7 +68,8 @@ export function checkCalls<State, Input, Output>(
   calls: readonly Call<Input, Output>[],
   options: CheckOptions = {},
 ): CallsResult {
-  const { timeoutMs, cacheMax } = checkOptions(bounds, options);
+  const table = { ...bounds, clock: clockOption };
+  const { timeoutMs, cacheMax, clock } = checkOptions<Required<CheckOptions>>(table, options);
   const list = checkOption(anyList<Call<Input, Output>>('calls'), 'calls', calls);
   for (const [number, call] of list.entries()) checkCall(call ?? {}, number);
   const numbered = list.map((call, number) => ({ call, number }));
@@ -72,8 +85,8 @@ export function checkCalls<State, Input, Output>(
   );
   const sorted = all.map(({ call }) => call);
   const space = new ModelSpace(model, sorted, positions);
-  const deadlineMs = systemClock.nowMs() + timeoutMs;
-  const limits = { clock: systemClock, deadlineMs, cacheMax, stepsMax: Number.POSITIVE_INFINITY };
+  const deadlineMs = clock.nowMs() + timeoutMs;
+  const limits = { clock, deadlineMs, cacheMax, stepsMax: Number.POSITIVE_INFINITY };
   const { verdict, exhausted, order } = search(space, limits);
   const numberOf = (operation: number): number => all[operation]?.number ?? -1;
   const stuck = verdict === 'linearizable' ? [] : stuckAfter(positions, required.length, order);

@@ -9,21 +9,30 @@ import {
   checkOptions,
   type OptionTable,
   optional,
+  whole,
 } from '../../options.js';
-import { bounds, type CheckOptions } from './call-check.js';
+import { type Bounds, bounds } from './call-check.js';
 import type { CheckTask } from './check-task.js';
 import type { Operation } from './operation.js';
 import { checkPart, type Part, type PartResult, partsOf, problemOf } from './part.js';
 import type { Exhausted, Verdict } from './search.js';
 
 /** How to check a history. */
-export interface HistoryCheckOptions extends CheckOptions {
+export interface HistoryCheckOptions extends Partial<Bounds> {
+  /** The most threads for parts that take long. A whole number from 1; default: that of Piscina. */
+  readonly threads?: number;
   /** Rejects with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 
-const table: OptionTable<Required<CheckOptions> & { signal: AbortSignal | undefined }> = {
+interface PoolOptions {
+  readonly threads: number | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
+const table: OptionTable<Bounds & PoolOptions> = {
   ...bounds,
+  threads: optional(whole({ min: 1 })),
   signal: optional(abortSignal),
 };
 
@@ -72,7 +81,7 @@ export async function checkHistory(
   operations: readonly Operation[],
   options: HistoryCheckOptions = {},
 ): Promise<HistoryResult> {
-  const { timeoutMs, cacheMax, signal } = checkOptions(table, options);
+  const { timeoutMs, cacheMax, threads, signal } = checkOptions(table, options);
   const list = checkOption(anyList<Operation>('operations'), 'operations', operations);
   const deadlineMs = systemClock.nowMs() + timeoutMs;
   const keys: (KeyResult | undefined)[] = [];
@@ -92,7 +101,7 @@ export async function checkHistory(
       hard.push({ at, problem, deadlineMs, cacheMax });
     } else keys[at] = keyResult(part, result);
   }
-  for (const { at, result } of await inParallel(hard, signal)) {
+  for (const { at, result } of await inParallel(hard, { threads, signal })) {
     keys[at] = keyResult(parts[at] as Part, result);
   }
   const results = keys as KeyResult[];
@@ -122,10 +131,11 @@ const worker = builtFile('workers/check-history.js');
 
 async function inParallel(
   tasks: readonly (CheckTask & { readonly at: number })[],
-  signal: AbortSignal | undefined,
+  { threads, signal }: PoolOptions,
 ): Promise<{ readonly at: number; readonly result: PartResult }[]> {
   if (tasks.length === 0) return [];
-  const pool = new Piscina<CheckTask, PartResult>({ ...poolOptions(worker), minThreads: 1 });
+  const size = { minThreads: 1, ...(threads === undefined ? {} : { maxThreads: threads }) };
+  const pool = new Piscina<CheckTask, PartResult>({ ...poolOptions(worker), ...size });
   try {
     const runs = tasks.map(async ({ at, ...task }) => {
       const result = await pool.run(task, signal === undefined ? {} : { signal });

@@ -30,7 +30,7 @@ export interface SearchSpace {
 
 /** When a search gives up. */
 export interface SearchLimits {
-  readonly clock: Clock;
+  readonly clock: Pick<Clock, 'nowMs'>;
   /** On `clock`, in ms. */
   readonly deadlineMs: number;
   /** Configurations that are remembered, of about 100 bytes each. */
