@@ -6,6 +6,8 @@
  * Raft.
  */
 import '../disposal.js';
+import type { RingOptions } from './link.js';
+import type { AskOptions } from './wait.js';
 
 export { type ActorContext, type Behavior, runActor, type StartActor } from './actor.js';
 export type { Child, ChildSpec, ChildState, RestartType } from './child.js';
@@ -22,3 +24,9 @@ export { type ActorName, Supervisor } from './supervisor.js';
 export type * from './supervisor-event.js';
 export type { Backoff, Strategy, SupervisorOptions } from './supervisor-options.js';
 export type { AskOptions } from './wait.js';
+
+/** @deprecated Use `AskOptions`. */
+export type CallOptions = AskOptions;
+
+/** @deprecated Use `RingOptions`. */
+export type LinkOptions = RingOptions;

@@ -98,6 +98,7 @@
 export { InvariantError } from './assert.js';
 export type { Configuration, ConfigurationOptions } from './configuration.js';
 export type * from './message.js';
+export type * from './message-names.js';
 export type { RaftOptions, RecoveredLog } from './options.js';
 export { Raft, type TickOptions } from './raft.js';
 export type * from './ready.js';

@@ -162,13 +162,16 @@ export const messageFields = {
 
 export type MessageKind = keyof typeof messageFields;
 
+/** The fields of a row that a transport may leave out. An absent flag means false. */
+type Optional<F> = {
+  [N in keyof F]: F[N] extends 'number?' ? N : N & ('isResting' | 'refused');
+}[keyof F];
+
+type ValueOf<Type> = Type extends 'boolean' ? boolean : number;
+
 /** The fields of a row as properties. */
-type Properties<F> = {
-  readonly [N in keyof F as F[N] extends 'number?' ? never : N]: F[N] extends 'boolean'
-    ? boolean
-    : number;
-} & {
-  readonly [N in keyof F as F[N] extends 'number?' ? N : never]?: number;
+type Properties<F> = { readonly [N in Exclude<keyof F, Optional<F>>]: ValueOf<F[N]> } & {
+  readonly [N in Optional<F>]?: ValueOf<F[N]>;
 };
 
 /** What some messages carry beside their fields when they leave, and when they arrive. */
