@@ -189,7 +189,8 @@ export abstract class ClusterView extends StoreAccess {
   }
 
   /**
-   * How long the turns of a node were since the last call. The first call starts the measurement.
+   * How long the turns of a node were since the last call. The first call starts the measurement,
+   * whose timer then wakes the thread of the node every ms.
    * Rejects with `RAFT_NODE_DOWN`.
    */
   async turns(node: NodeId, options: WaitOptions = {}): Promise<TurnReport> {

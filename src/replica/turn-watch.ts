@@ -2,8 +2,8 @@
  * How long the turns of a node are, and how late its event loop is. The time during a save of its
  * state is measured separately.
  */
-import { monitorEventLoopDelay } from 'node:perf_hooks';
-import { systemClock } from '../clock.js';
+import { createHistogram } from 'node:perf_hooks';
+import { systemClock, type Timer } from '../clock.js';
 import { CpuWait } from './cpu-wait.js';
 
 export interface LongTurns {
@@ -49,10 +49,12 @@ export class TurnWatch {
   #saved: Save[] = [];
   /** The current save, up to the end of its latest turn. */
   #save: Save | undefined;
-  #isClosed = false;
+  /** Whether a turn has saved since the timer was set. */
+  #hasSaved = false;
+  #timer: Timer | undefined;
 
   constructor() {
-    this.#otherwise.delay.enable();
+    this.#setTimer();
   }
 
   /** A turn begins. */
@@ -62,20 +64,14 @@ export class TurnWatch {
 
   /** A turn has ended. `isSaving`: the state was being saved before it, or is now. */
   note(tookMs: number, isSaving: boolean): void {
-    if (this.#isClosed) return;
     const endedMs = systemClock.nowMs();
     const before = this.#waitedBeforeMs;
     const waitedMs = before === undefined ? before : (this.#cpuWait.totalMs() ?? before) - before;
-    const [times, others] = isSaving
-      ? [this.#saving, this.#otherwise]
-      : [this.#otherwise, this.#saving];
-    times.note(tookMs, waitedMs);
+    (isSaving ? this.#saving : this.#otherwise).note(tookMs, waitedMs);
+    this.#hasSaved ||= isSaving;
     const save = this.#save;
     this.#save = isSaving ? { beganMs: save?.beganMs ?? endedMs - tookMs, endedMs } : undefined;
-    if (isSaving === (save !== undefined)) return;
-    others.delay.disable();
-    times.delay.enable();
-    if (save !== undefined && this.#saved.length < savesMax) this.#saved.push(save);
+    if (!isSaving && save !== undefined && this.#saved.length < savesMax) this.#saved.push(save);
   }
 
   /** What was seen since the last call. */
@@ -88,17 +84,26 @@ export class TurnWatch {
 
   /** Stops the timer: the thread may outlive its node. */
   close(): void {
-    this.#isClosed = true;
-    this.#saving.delay.disable();
-    this.#otherwise.delay.disable();
+    this.#timer?.[Symbol.dispose]();
     this.#cpuWait.close();
+  }
+
+  /** Not `monitorEventLoopDelay`: after a pause, it reports the whole pause as one delay. */
+  #setTimer(): void {
+    const dueMs = systemClock.nowMs() + resolutionMs;
+    const fire = (): void => {
+      (this.#hasSaved ? this.#saving : this.#otherwise).noteDelay(systemClock.nowMs() - dueMs);
+      this.#hasSaved = false;
+      this.#setTimer();
+    };
+    this.#timer = systemClock.setTimer(resolutionMs, fire, { keepsAlive: false });
   }
 }
 
 const none: LongTurns = { longestMs: 0, longTurns: 0 };
 
 class Times {
-  readonly delay = monitorEventLoopDelay({ resolution: resolutionMs });
+  readonly #delayMicros = createHistogram();
   #turns = 0;
   #all = none;
   #own: LongTurns | undefined;
@@ -109,9 +114,14 @@ class Times {
     if (waitedMs !== undefined) this.#own = withTurn(this.#own ?? none, tookMs - waitedMs);
   }
 
+  noteDelay(lateMs: number): void {
+    this.#delayMicros.record(Math.max(1, Math.round(1_000 * lateMs)));
+  }
+
   take(): TurnTimes {
-    const { delay } = this;
-    const lateMs = (nanos: number): number => Math.max(0, nanos / 1e6 - resolutionMs);
+    const delay = this.#delayMicros;
+    // A percentile is the end of its bucket, which may lie above the maximum.
+    const lateMs = (micros: number): number => Math.min(micros, delay.max) / 1_000;
     const loopDelayMs = {
       p99: lateMs(delay.percentile(99)),
       p999: lateMs(delay.percentile(99.9)),
