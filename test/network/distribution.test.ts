@@ -75,3 +75,18 @@ for (const [what, delay, option] of invalid) {
     t.true(error?.message.startsWith(`${option} `));
   });
 }
+
+test('an exponential delay begins at minMs, and keeps its mean', (t) => {
+  const values = draws({ kind: 'exponential', minMs: 15, meanMs: 20 });
+
+  t.true(Math.min(...values) >= 15);
+  t.true(Math.abs(meanOf(values) - 20) < 0.2);
+});
+
+test('pareto delays have the tail (minMs / x) ^ shape, up to their maximum', (t) => {
+  const values = draws({ kind: 'pareto', minMs: 10, shape: 2, maxMs: 100 });
+
+  t.true(Math.min(...values) >= 10);
+  t.is(Math.max(...values), 100);
+  t.true(Math.abs(shareAbove(values, 20) - 0.25) < 0.015);
+});

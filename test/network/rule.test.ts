@@ -205,3 +205,28 @@ test('a rule for an end that is not there is refused with RAFT_UNKNOWN_NODE', (t
     t.regex(error.message, /'n9'.*n1, n2, n3, c1/);
   }
 });
+
+test('a rule with a seed makes the same choices in any network', (t) => {
+  const survivorsIn = (seed: number, own: Pick<Rule, 'seed'>): number[] => {
+    const network = createNetwork({ seed });
+    network.install({ effect: { kind: 'drop', rate: 0.5 }, ...own });
+    submitAll(network, [1, 50]);
+    return arrived(network, 0);
+  };
+
+  t.deepEqual(survivorsIn(1, { seed: 7 }), survivorsIn(2, { seed: 7 }));
+  t.notDeepEqual(survivorsIn(1, { seed: 7 }), survivorsIn(1, { seed: 8 }));
+  t.notDeepEqual(survivorsIn(1, {}), survivorsIn(2, {}));
+});
+
+test('a rule with content counts only matching messages, and none without content', (t) => {
+  const network = createNetwork();
+  network.install({ effect: drop, content: { term: 2 }, limit: 1 });
+
+  network.submit(frame(0), 0);
+  for (const [at, term] of [1, 2, 2].entries()) {
+    network.submit(frame(at + 1, { content: () => ({ term }) }), 0);
+  }
+
+  t.deepEqual(arrived(network, 0), [0, 1, 3]);
+});
