@@ -6,14 +6,20 @@
  * Raft.
  */
 import '../disposal.js';
-import type { RingOptions } from './link.js';
-import type { AskOptions } from './wait.js';
 
 export { type ActorContext, type Behavior, runActor, type StartActor } from './actor.js';
 export type { Child, ChildSpec, ChildState, RestartType } from './child.js';
 export type { ControlMethods } from './control.js';
 export { type Guest, type GuestPort, openGuest, type StartGuest } from './guest.js';
-export type { Lane, LinkCounters, LinkWriter, Refusal, RingOptions } from './link.js';
+export type {
+  Lane,
+  LinkCounters,
+  LinkWriter,
+  Refusal,
+  RingOptions,
+  /** @deprecated Use `RingOptions`. */
+  RingOptions as LinkOptions,
+} from './link.js';
 export type { DrainBudget, Frame, Mailbox, MailboxCounters } from './mailbox.js';
 export type * from './message.js';
 export { actorRef } from './message.js';
@@ -23,10 +29,8 @@ export { type ActorId, supervisorId } from './space.js';
 export { type ActorName, Supervisor } from './supervisor.js';
 export type * from './supervisor-event.js';
 export type { Backoff, Strategy, SupervisorOptions } from './supervisor-options.js';
-export type { AskOptions } from './wait.js';
-
-/** @deprecated Use `AskOptions`. */
-export type CallOptions = AskOptions;
-
-/** @deprecated Use `RingOptions`. */
-export type LinkOptions = RingOptions;
+export type {
+  AskOptions,
+  /** @deprecated Use `AskOptions`. */
+  AskOptions as CallOptions,
+} from './wait.js';

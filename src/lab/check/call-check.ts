@@ -27,9 +27,9 @@ export interface CheckOptions {
 }
 
 /** The limits of every check. */
-export type Bounds = Required<Omit<CheckOptions, 'clock'>>;
+export type CheckLimits = Required<Omit<CheckOptions, 'clock'>>;
 
-export const bounds: OptionTable<Bounds> = {
+export const bounds: OptionTable<CheckLimits> = {
   timeoutMs: decimal({ min: Number.MIN_VALUE, default: 60_000 }),
   cacheMax: decimal({ min: 0, default: 4_000_000 }),
 };

@@ -11,14 +11,14 @@ import {
   optional,
   whole,
 } from '../../options.js';
-import { type Bounds, bounds } from './call-check.js';
+import { bounds, type CheckLimits } from './call-check.js';
 import type { CheckTask } from './check-task.js';
 import type { Operation } from './operation.js';
 import { checkPart, type Part, type PartResult, partsOf, problemOf } from './part.js';
 import type { Exhausted, Verdict } from './search.js';
 
 /** How to check a history. */
-export interface HistoryCheckOptions extends Partial<Bounds> {
+export interface HistoryCheckOptions extends Partial<CheckLimits> {
   /** The most threads for parts that take long. A whole number from 1; default: that of Piscina. */
   readonly threads?: number;
   /** Rejects with the signal's reason. */
@@ -30,7 +30,7 @@ interface PoolOptions {
   readonly signal: AbortSignal | undefined;
 }
 
-const table: OptionTable<Bounds & PoolOptions> = {
+const table: OptionTable<CheckLimits & PoolOptions> = {
   ...bounds,
   threads: optional(whole({ min: 1 })),
   signal: optional(abortSignal),
