@@ -3,9 +3,8 @@
  * heals, and has lost nothing. Everything told was measured; nothing is played back.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { stripVTControlCharacters } from 'node:util';
 import { clientHere } from '../../benchmarks/clients.js';
-import { endLeader, leaderOf, statusOf } from '../../benchmarks/failover.js';
+import { type EndedLeader, endLeader, leaderOf, statusOf } from '../../benchmarks/failover.js';
 import { count, counted, micros, ms, seconds } from '../../benchmarks/figures.js';
 import { type LoadLedger, verifyLoad } from '../../benchmarks/ledger.js';
 import { SteadyLoad } from '../../benchmarks/steady-load.js';
@@ -17,7 +16,8 @@ import { type Cluster, createCluster } from '../cluster/cluster.js';
 import { type FailedOutcome, isRaftError, RaftError } from '../errors.js';
 import type { NodeId } from '../raft/index.js';
 import { showLivePage, untilEnded } from './live-page.js';
-import type { Output, Terminal } from './terminal.js';
+import { Narrator } from './narrator.js';
+import type { Terminal } from './terminal.js';
 
 export interface DemonstrationOptions {
   /** Nodes, 3 to 9. */
@@ -31,7 +31,9 @@ export interface DemonstrationOptions {
    * is slower, so nothing is measured then.
    */
   readonly open: boolean;
-  readonly terminal: Pick<Terminal, 'stdout' | 'signal'>;
+  /** Whether to print JSON lines instead of text. */
+  readonly json: boolean;
+  readonly terminal: Terminal;
 }
 
 /** Writes a second while the leader is lost: enough to catch whatever a fault could lose. */
@@ -44,28 +46,28 @@ const isolatedTimeoutMs = 1_000;
 const storyKeys = 100_000;
 const ghostKey = 'ghost';
 
-/** Verbs stand in a column of their own, so that times and names line up. */
-const verbWidth = 9;
-/** Times begin here, counted from the end of the verb. */
-const whenColumn = 51;
-
 /**
  * Plays the story once, and resolves to whether every write was kept and no rejected one was done.
  * Rejects with the signal's reason when aborted, its cluster closed.
  */
 export async function demonstrate(options: DemonstrationOptions): Promise<boolean> {
-  const { size, seed, open, terminal } = options;
-  const { signal, stdout: output } = terminal;
-  const { bold, dim, green, red } = output.colours;
+  const { size, seed, open, json, terminal } = options;
+  const { signal } = terminal;
+  const say = new Narrator(terminal.stdout, { json });
+  // Programs find nothing but events on standard output.
+  const forPeople = json ? { ...terminal, stdout: terminal.stderr } : terminal;
+  const { bold, dim, green, red } = say.colours;
   const elapsed = stopwatch();
   await using cluster = await createCluster({ size, ...(seed === undefined ? {} : { seed }) });
   signal.throwIfAborted();
   const startedMs = systemClock.nowMs();
-  const how = dim(`(started in ${ms(elapsed().ms)}, seed ${cluster.options.seed})`);
-  output.write(`${bold(`${size} nodes`)} in one process, each in a thread of its own ${how}\n`);
+  const started = { nodes: cluster.nodes, seed: cluster.options.seed, tookMs: elapsed().ms };
+  say.event('cluster-started', started);
+  const how = dim(`(started in ${ms(started.tookMs)}, seed ${started.seed})`);
+  say.line(`${bold(`${size} nodes`)} in one process, each in a thread of its own ${how}`);
 
-  await using _page = open ? await showLivePage(cluster, { port: 0, open }, terminal) : undefined;
-  const story = new Story(cluster, terminal);
+  await using _page = open ? await showLivePage(cluster, { port: 0, open }, forPeople) : undefined;
+  const story = new Story(cluster, say, signal);
   await story.elect(startedMs);
   await story.serve();
   const steady = { rate: writesPerSecond, keys: storyKeys, keyPrefix: 'story:' };
@@ -80,10 +82,13 @@ export async function demonstrate(options: DemonstrationOptions): Promise<boolea
   const { undead } = checked;
   const isWell = lost === 0 && undead === 0;
   const judgement = isWell ? green('Nothing was lost') : red(`LOST ${lost}, UNDEAD ${undead}`);
-  const writes = `${count(checked.acknowledged + measured.acknowledged)} acknowledged writes`;
-  const elections = counted((await cluster.metrics()).elections, 'election');
-  output.write(`\n${judgement}: ${writes}, ${elections}, ${seconds(elapsed().ms / 1_000)}.\n`);
-  if (open) await untilEnded(terminal);
+  const acknowledged = checked.acknowledged + measured.acknowledged;
+  const { elections } = await cluster.metrics();
+  const tookMs = elapsed().ms;
+  say.event('summary', { acknowledged, lost, undead, elections, tookMs });
+  const sums = `${count(acknowledged)} acknowledged writes, ${counted(elections, 'election')}`;
+  say.line(`\n${judgement}: ${sums}, ${seconds(tookMs / 1_000)}.`);
+  if (open) await untilEnded(forPeople);
   return isWell;
 }
 
@@ -93,16 +98,16 @@ const nothing = { acknowledged: 0, lost: 0 };
 class Story {
   readonly #cluster: Cluster;
   readonly #signal: AbortSignal;
-  readonly #output: Output;
+  readonly #say: Narrator;
   /** What the first readers of the story wrote by hand; it has to be there at the end. */
   readonly #written: Map<string, string> = new Map();
   #ghost: FailedOutcome | undefined;
   #chapter = 0;
 
-  constructor(cluster: Cluster, { signal, stdout }: DemonstrationOptions['terminal']) {
+  constructor(cluster: Cluster, say: Narrator, signal: AbortSignal) {
     this.#cluster = cluster;
     this.#signal = signal;
-    this.#output = stdout;
+    this.#say = say;
   }
 
   async elect(startedMs: number): Promise<void> {
@@ -123,18 +128,22 @@ class Story {
 
   async loseLeader(load: SteadyLoad): Promise<void> {
     this.#open('The leader dies under load');
-    this.#tell('load', `${count(writesPerSecond)} writes a second from here on`);
+    this.#say.event('load-started', { writesPerSecond });
+    this.#say.row('load', `${count(writesPerSecond)} writes a second from here on`);
     await pause(loadMs, undefined, { signal: this.#signal });
     const ended = await endLeader(this.#cluster, load, {
       signal: this.#signal,
-      onDown: (nodeId) => this.#tell('killed', `the thread of ${nodeId}`, soFar(load)),
+      onDown: (nodeId) => {
+        this.#say.event('leader-killed', { nodeId, acknowledged: load.acknowledged });
+        this.#say.row('killed', `the thread of ${nodeId}`, soFar(load));
+      },
       onRestarted: (nodeId, afterMs) => {
-        this.#tell('back', `${nodeId} runs again`, `after ${ms(afterMs)}`);
+        this.#say.event('node-restarted', { nodeId, afterMs });
+        this.#say.row('back', `${nodeId} runs again`, `after ${ms(afterMs)}`);
       },
     });
-    const { nodeId, term, afterMs } = ended.successor;
-    this.#tell('elected', `${nodeId} leads term ${term}`, `after ${ms(afterMs)}`);
-    this.#tell('writes', 'flow again', `after ${ms(ended.resumedAfterMs)}`);
+    this.#tellElected(ended.successor);
+    this.#tellResumed(ended.resumedAfterMs);
     await pause(loadMs, undefined, { signal: this.#signal });
   }
 
@@ -146,26 +155,30 @@ class Story {
     const cutMs = systemClock.nowMs();
     {
       using _cut = this.#cluster.isolate([nodeId]);
-      this.#tell('cut off', `${nodeId} from all others`, soFar(load));
+      this.#say.event('leader-isolated', { nodeId, acknowledged: load.acknowledged });
+      this.#say.row('cut off', `${nodeId} from all others`, soFar(load));
       const succeeded = Promise.all([
         load.nextAcknowledged(),
         this.#cluster.waitForLeader({ signal, among: others, afterTerm }).then((leaderId) => {
           this.#tellLeader(leaderId, cutMs);
         }),
-      ]).then(([atMs]) => this.#tell('writes', 'flow again', `after ${ms(atMs - cutMs)}`));
+      ]).then(([atMs]) => this.#tellResumed(atMs - cutMs));
       await Promise.all([this.#refusedSet(nodeId), succeeded]);
     }
-    this.#tell('healed', 'all nodes hear each other');
+    this.#say.event('healed');
+    this.#say.row('healed', 'all nodes hear each other');
     await pause(loadMs, undefined, { signal });
   }
 
   async converge(): Promise<void> {
     this.#open('All nodes agree again');
     const elapsed = stopwatch();
-    const { digest } = await this.#cluster.waitForConverged({ signal: this.#signal });
+    const { lastApplied, digest } = await this.#cluster.waitForConverged({ signal: this.#signal });
+    const { nodes } = this.#cluster;
+    this.#say.event('converged', { nodes, lastApplied, digest, tookMs: elapsed().ms });
     // People compare only the first digits.
     const same = `hold the same, digest ${digest.slice(0, 8)}`;
-    this.#tell('agreed', `${this.#cluster.nodes.join(', ')} ${same}`, ms(elapsed().ms));
+    this.#say.row('agreed', `${nodes.join(', ')} ${same}`, ms(elapsed().ms));
   }
 
   async check(ledger: LoadLedger) {
@@ -181,13 +194,14 @@ class Story {
     const undead = load.ghosts + Number(isGhostThere && isRejected);
     const unknown = load.unknown + Number(!isRejected);
     const unknownDone = load.unknownDone + Number(isGhostThere && !isRejected);
-    const { red, yellow } = this.#output.colours;
+    this.#say.event('checked', { acknowledged, lost, rejected, undead, unknown, unknownDone });
+    const { red, yellow } = this.#say.colours;
     const verdict = lost === 0 ? 'all are there' : red(`${count(lost)} LOST`);
-    this.#tell('read', `${count(acknowledged)} acknowledged writes`, verdict);
+    this.#say.row('read', `${count(acknowledged)} acknowledged writes`, verdict);
     const refused = `${counted(rejected, 'rejected write')}, ${count(undead)} of them done`;
-    if (rejected > 0) this.#tell('', undead === 0 ? refused : red(refused));
+    if (rejected > 0) this.#say.row('', undead === 0 ? refused : red(refused));
     const open = `${counted(unknown, 'unanswered write')}, ${count(unknownDone)} of them done`;
-    if (unknown > 0) this.#tell('', yellow(open));
+    if (unknown > 0) this.#say.row('', yellow(open));
     return { acknowledged, lost, undead };
   }
 
@@ -202,44 +216,50 @@ class Story {
     await windows.measure(seconds);
     const verified = await judge(this.#cluster, windows.ledgers, this.#signal);
     const { opsPerSecond, latencyMicros } = windows.summary();
-    const sets = `${this.#output.colours.bold(count(opsPerSecond))} committed sets a second`;
-    this.#tell('measured', sets, `${count(outstanding)} outstanding, ${valueBytes}-byte values`);
-    this.#tell('', `p50 ${micros(latencyMicros.p50)}, p99 ${micros(latencyMicros.p99)}`);
+    const late = { p50Micros: latencyMicros.p50, p99Micros: latencyMicros.p99 };
+    this.#say.event('benchmark', { opsPerSecond, seconds, outstanding, valueBytes, ...late });
+    const sets = `${this.#say.colours.bold(count(opsPerSecond))} committed sets a second`;
+    this.#say.row('measured', sets, `${count(outstanding)} outstanding, ${valueBytes}-byte values`);
+    this.#say.row('', `p50 ${micros(latencyMicros.p50)}, p99 ${micros(latencyMicros.p99)}`);
     return verified;
   }
 
   #open(title: string): void {
     this.#signal.throwIfAborted();
     this.#chapter += 1;
-    this.#output.write(`\n${this.#output.colours.bold(`${this.#chapter}  ${title}`)}\n`);
-  }
-
-  #tell(verb: string, what: string, when = ''): void {
-    // Bold text has characters that are not shown.
-    const looks = stripVTControlCharacters(what).length;
-    const gap = ' '.repeat(Math.max(1, whenColumn - looks));
-    const rest = when === '' ? '' : gap + this.#output.colours.dim(when);
-    this.#output.write(`   ${verb.padEnd(verbWidth)}${what}${rest}\n`);
+    this.#say.event('chapter', { number: this.#chapter, title });
+    this.#say.line(`\n${this.#say.colours.bold(`${this.#chapter}  ${title}`)}`);
   }
 
   #tellLeader(nodeId: NodeId, sinceMs: number): void {
     const term = statusOf(this.#cluster, nodeId).currentTerm;
-    const after = `after ${ms(systemClock.nowMs() - sinceMs)}`;
-    this.#tell('elected', `${nodeId} leads term ${term}`, after);
+    this.#tellElected({ nodeId, term, afterMs: systemClock.nowMs() - sinceMs });
+  }
+
+  #tellElected({ nodeId, term, afterMs }: EndedLeader['successor']): void {
+    this.#say.event('leader-elected', { nodeId, term, afterMs });
+    this.#say.row('elected', `${nodeId} leads term ${term}`, `after ${ms(afterMs)}`);
+  }
+
+  #tellResumed(afterMs: number): void {
+    this.#say.event('writes-resumed', { afterMs });
+    this.#say.row('writes', 'flow again', `after ${ms(afterMs)}`);
   }
 
   async #set(nodeId: NodeId, key: string, value: string): Promise<void> {
     const elapsed = stopwatch();
     await this.#cluster.set(key, value, { node: nodeId, signal: this.#signal });
     this.#written.set(key, value);
-    this.#tell('set', `at ${nodeId}  ${key} = ${JSON.stringify(value)}`, ms(elapsed().ms));
+    this.#say.event('written', { nodeId, key, value, tookMs: elapsed().ms });
+    this.#say.row('set', `at ${nodeId}  ${key} = ${JSON.stringify(value)}`, ms(elapsed().ms));
   }
 
   async #get(nodeId: NodeId, key: string): Promise<void> {
     const elapsed = stopwatch();
     const value = await this.#cluster.get(key, { node: nodeId, signal: this.#signal });
+    this.#say.event('read', { nodeId, key, value, tookMs: elapsed().ms });
     const found = JSON.stringify(value) ?? 'nothing';
-    this.#tell('get', `at ${nodeId}  ${key} = ${found}`, ms(elapsed().ms));
+    this.#say.row('get', `at ${nodeId}  ${key} = ${found}`, ms(elapsed().ms));
   }
 
   /** A write at a node that reaches no quorum: all that may come of it is an error. */
@@ -258,7 +278,8 @@ class Story {
     const { code, details } = error;
     const outcome = details.outcome ?? 'unknown';
     this.#ghost = outcome;
-    this.#tell('set', `at ${nodeId}  not acknowledged: ${code}, ${outcome}`, ms(elapsed().ms));
+    this.#say.event('write-refused', { nodeId, code, outcome, tookMs: elapsed().ms });
+    this.#say.row('set', `at ${nodeId}  not acknowledged: ${code}, ${outcome}`, ms(elapsed().ms));
   }
 }
 

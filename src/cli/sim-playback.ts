@@ -2,10 +2,11 @@
 
 import { basename, join, resolve } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import type { ValuesOf } from '../../benchmarks/benchmark.js';
+import { setting, type ValuesOf } from '../../benchmarks/benchmark.js';
 import { RaftError } from '../errors.js';
 import { playBack, type TapedLine } from '../lab/sim/playback.js';
 import { TapeCamera } from '../lab/sim/tape-camera.js';
+import { flag } from '../options.js';
 import type { TapeRecord } from '../replica/tape.js';
 import { readTape, tapesIn } from '../replica/tape-file.js';
 import { type CommandMaker, exitCode } from './command.js';
@@ -16,7 +17,7 @@ import { tryFile } from './output-file.js';
 import { readShots } from './tape-shots.js';
 import type { Terminal } from './terminal.js';
 
-const options = { html: pageSetting };
+const options = { json: setting('print one JSON object', flag(false)), html: pageSetting };
 
 export const playbackCommand: CommandMaker = define({
   name: 'playback',
@@ -31,24 +32,25 @@ export const playbackCommand: CommandMaker = define({
 });
 
 async function run(
-  { html }: ValuesOf<typeof options>,
+  { json, html }: ValuesOf<typeof options>,
   { stdout, signal }: Terminal,
   directory: string,
 ): Promise<number> {
   if (html !== undefined) await tryFile('--html', html);
   const tapes = await readTapes(directory);
   const camera = html === undefined ? undefined : new TapeCamera();
-  const { departure, turns, frames, elections, commitIndex, digests } = await playBack(
-    paced(inOrder(tapes), signal),
-    camera,
-  );
+  const result = await playBack(paced(inOrder(tapes), signal), camera);
+  const { departure, turns, frames, elections, commitIndex, digests } = result;
   const cut = tapes.filter(({ records }) => records.at(-1)?.kind !== 'end').length;
   const where = departure && `${departure.tape}, line ${departure.line}: ${departure.text}\n`;
   const ends = cut === 0 ? '' : `, ${cut} of them cut off by the end of a thread`;
+  const report = { ...result, tapes: tapes.length, tapesCutOff: cut, departure: departure ?? null };
   stdout.write(
-    `${tapes.length} tapes${ends}\n${turns} turns with ${frames} frames, ` +
-      `${elections} elections, ${commitIndex} entries; ${digests} digests compared\n` +
-      `${where ?? 'every turn had the same result as on its thread\n'}`,
+    json
+      ? `${JSON.stringify(report)}\n`
+      : `${tapes.length} tapes${ends}\n${turns} turns with ${frames} frames, ` +
+          `${elections} elections, ${commitIndex} entries; ${digests} digests compared\n` +
+          `${where ?? 'every turn had the same result as on its thread\n'}`,
   );
   if (html !== undefined && camera !== undefined) {
     await writeFilm(html, camera.finish(basename(resolve(directory)), await readShots(directory)));

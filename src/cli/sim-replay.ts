@@ -18,6 +18,7 @@ const options = {
   ),
   history: setting('print the history of the clients as JSON lines', flag(false)),
   scenario: setting('print the cluster, load and faults of the seed as JSON', flag(false)),
+  json: setting('print the result as one JSON object', flag(false)),
   html: pageSetting,
 };
 
@@ -37,7 +38,6 @@ With --history or --scenario, the result goes to standard error:
   run,
 });
 
-/** Any seed of the swarm. */
 /** `balsa sim` draws seeds up to a thousand times 2^32. */
 export const seedMax: number = 2 ** 42;
 export const seedOption: Option<number> = whole({ min: 0, max: seedMax });
@@ -54,7 +54,7 @@ async function run(
   if (flags.scenario) stdout.write(`${JSON.stringify(scenario, undefined, 2)}\n`);
   const write = (line: string): void => stdout.write(`${line}\n`);
   const watch = flags.trace ? { trace: write } : {};
-  const { history, verdict, violation, digest } =
+  const { history, verdict, violation, digest, counts } =
     html === undefined
       ? await runScenario(scenario, watch)
       : await filmTo(html, await filmScenario(seed, scenario, watch));
@@ -62,7 +62,9 @@ async function run(
   // A program that reads the output must find nothing else in it.
   const isForPrograms = flags.history || flags.scenario;
   const say = (line: string): void => (isForPrograms ? stderr : stdout).write(`${line}\n`);
-  if (violation === undefined) {
+  if (flags.json) {
+    write(JSON.stringify({ seed, digest, verdict, counts, violation: violation ?? null }));
+  } else if (violation === undefined) {
     say(`seed ${seed} broke nothing; its history is ${verdict}; trace ${digest}`);
   } else {
     say(`seed ${seed} broke '${violation.invariant}' at ${violation.atMs.toFixed(3)} ms`);

@@ -1,4 +1,4 @@
-/** What `balsa sim` says about a swarm. */
+/** What `balsa sim` says about a swarm, to people and to programs. */
 import type { SeedReport } from '../lab/sim/simulation.js';
 import type { Output } from './terminal.js';
 
@@ -41,10 +41,31 @@ export function swarmText(swarm: Swarm, colours: Output['colours']): string {
     lines.push(
       colours.red(`seed ${failure.seed} broke '${invariant}' at ${atMs.toFixed(3)} ms`),
       `  ${text}`,
-      `  balsa sim replay ${failure.seed} --trace`,
+      `  ${replayOf(failure)}`,
     );
   }
   return `${lines.join('\n')}\n`;
+}
+
+/** One line. `speed` is the simulated time divided by the real time. */
+export function swarmJson(swarm: Swarm, range: object): string {
+  const { seeds, sums, reached, undecided, seconds, failure } = swarm;
+  const { simulatedMs = 0, ok = 0, fail = 0, info = 0 } = sums;
+  const { events = 0, deliveries = 0, elections = 0, committed = 0 } = sums;
+  const simulatedSeconds = simulatedMs / 1_000;
+  const report = {
+    ...{ range, seeds, simulatedSeconds, events, deliveries, operations: ok + fail + info },
+    ...{ elections, committed, reached, undecided, seconds },
+    seedsPerSecond: Math.round((10 * seeds) / seconds) / 10,
+    speed: Math.round((10 * simulatedSeconds) / seconds) / 10,
+    eventsPerSecond: Math.round(events / seconds),
+    failure: failure === undefined ? null : { ...failure, replay: replayOf(failure) },
+  };
+  return `${JSON.stringify(report)}\n`;
+}
+
+function replayOf({ seed }: SeedReport): string {
+  return `balsa sim replay ${seed} --trace`;
 }
 
 /** Faults by kind, and what they and the load led to. */

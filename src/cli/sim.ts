@@ -5,14 +5,14 @@ import { setting, type ValuesOf } from '../../benchmarks/benchmark.js';
 import { builtFile, poolOptions } from '../built-file.js';
 import { systemClock } from '../clock.js';
 import type { SeedReport, SeedsTask } from '../lab/sim/simulation.js';
-import { decimal, type Option, optional, whole } from '../options.js';
+import { decimal, flag, type Option, optional, whole } from '../options.js';
 import { type CommandMaker, exitCode } from './command.js';
 import { define } from './definition.js';
 import { createProgress } from './progress.js';
 import { playbackCommand } from './sim-playback.js';
 import { replayCommand, seedMax } from './sim-replay.js';
 import { shrinkCommand } from './sim-shrink.js';
-import { type Swarm, swarmText } from './sim-text.js';
+import { type Swarm, swarmJson, swarmText } from './sim-text.js';
 import type { Terminal } from './terminal.js';
 
 export interface SeedRange {
@@ -42,6 +42,7 @@ const options = {
     whole({ min: 1, max: 64, default: Math.min(64, availableParallelism()) }),
   ),
   minutes: setting('stop after this time', optional(decimal({ min: 0.01, max: 10_000 }))),
+  json: setting('print one JSON object', flag(false)),
 };
 
 type Flags = ValuesOf<typeof options>;
@@ -90,7 +91,7 @@ async function run(flags: Flags, { stdout, stderr, signal }: Terminal): Promise<
   const range = flags.seeds ?? freshRange();
   if (flags.seeds === undefined) stderr.write(`base seed ${range.first}\n`);
   const report = await runSwarm(range, flags, { stderr, signal });
-  stdout.write(swarmText(report, stdout.colours));
+  stdout.write(flags.json ? swarmJson(report, range) : swarmText(report, stdout.colours));
   if (report.failure !== undefined) return exitCode.failed;
   return report.undecided === 0 ? exitCode.ok : exitCode.unknown;
 }

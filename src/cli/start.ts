@@ -18,6 +18,7 @@ const options = {
   ),
   seed: setting('makes election timeouts repeatable', optional(clusterSeed)),
   open: setting('show it live in a browser, without the benchmark at the end', flag(false)),
+  json: setting('print events as JSON lines; the last one is the summary', flag(false)),
 };
 
 export const startCommand: CommandMaker = define({
@@ -33,9 +34,10 @@ export const startCommand: CommandMaker = define({
 Examples:
   balsa start
   balsa start --open
-  balsa start --nodes 5 --seconds 1`,
-  run: async ({ nodes: size, seconds: benchSeconds, seed, open }, terminal) => {
-    const isWell = await demonstrate({ size, seed, benchSeconds, open, terminal });
+  balsa start --nodes 5 --seconds 1
+  balsa start --json | jq -r .event`,
+  run: async ({ nodes: size, seconds: benchSeconds, seed, open, json }, terminal) => {
+    const isWell = await demonstrate({ size, seed, benchSeconds, open, json, terminal });
     return isWell ? exitCode.ok : exitCode.failed;
   },
 });
