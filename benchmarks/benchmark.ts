@@ -99,6 +99,8 @@ interface Definition<Values, R extends Result, Row> {
   readonly examples: Readonly<Record<string, string>>;
   /** Options for the smallest run that still shows that everything works. */
   readonly tiny: string;
+  /** The limit for keys times the length of a value. Each node holds it all. Default: 256 MiB. */
+  readonly dataBytesMax?: number;
   readonly run: (options: Values, context: Context) => Promise<R>;
   /** Default: the result is the only row. */
   readonly rows?: (result: R) => readonly Row[];
@@ -120,6 +122,7 @@ export interface Benchmark
 /** Gives a record the form that the command and the page need. */
 export function benchmark<Values, R extends Result, Row = R>({
   columns,
+  dataBytesMax = 2 ** 28,
   drawings = [],
   options,
   rows = (result) => [result as unknown as Row],
@@ -135,7 +138,7 @@ export function benchmark<Values, R extends Result, Row = R>({
     ...rest,
     options: options as Benchmark['options'],
     run: async (values, context) => {
-      assertFits(values);
+      assertFits(values, dataBytesMax);
       return await run(values as Values, context);
     },
     table: (runs) => ({

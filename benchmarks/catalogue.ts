@@ -8,22 +8,29 @@ import { failover } from './failover.js';
 import { idle } from './idle.js';
 import { mailbox } from './mailbox.js';
 import { outgrow } from './outgrow.js';
+import { pauses } from './pauses.js';
 import { recovery } from './recovery.js';
 import { reelection } from './reelection.js';
 import { restart } from './restart.js';
+import { simulation } from './simulation.js';
 import { single } from './single.js';
+import { sizes } from './sizes.js';
+import { snapshot } from './snapshot.js';
 import { start } from './start.js';
+import { sync } from './sync.js';
 import { throughput } from './throughput.js';
 import { verbs } from './verbs.js';
 
 export const benchmarks: readonly Benchmark[] = [
   throughput,
+  sizes,
   single,
   verbs,
   start,
   idle,
   compare,
   mailbox,
+  sync,
   etcd,
   outgrow,
   failover,
@@ -32,6 +39,9 @@ export const benchmarks: readonly Benchmark[] = [
   restart,
   recovery,
   catchUp,
+  pauses,
+  snapshot,
+  simulation,
 ];
 
 /** `balsa bench failover`. */

@@ -4,6 +4,7 @@
  *
  *     disk │ for each number outstanding: warm-up both │ balsa etcd balsa etcd … │ count both
  */
+import { loadGrpc } from '../src/etcd/grpc.js';
 import {
   type Benchmark,
   benchmark,
@@ -13,9 +14,10 @@ import {
   type ValuesOf,
 } from './benchmark.js';
 import { clientHere } from './clients.js';
+import { cpuSecondsOf, openEtcdLoad } from './etcd-load.js';
 import { EtcdMembers, etcdVersion } from './etcd-members.js';
 import { count } from './figures.js';
-import { h2load, h2loadKey, h2loadVersion } from './h2load.js';
+import { h2loadVersion } from './h2load.js';
 import type { LoadLedger } from './ledger.js';
 import * as settings from './settings.js';
 import { spreadOf } from './spread.js';
@@ -35,6 +37,8 @@ interface Case {
   readonly etcd: Figures;
   readonly ratio?: number;
   readonly p99Ratio?: number;
+  /** @deprecated Repeats `etcd` and the ratios, if h2load made the load. */
+  readonly h2load?: Figures;
 }
 
 const options = {
@@ -45,8 +49,8 @@ const options = {
     default: [64, 1_024],
   },
   valueBytes: settings.valueBytes,
-  keys: { ...settings.keys, help: 'keys to write in balsa; etcd gets only one' },
-  dataDir: settings.dataDir,
+  keys: { ...settings.keys, help: 'keys to write; h2load writes only one' },
+  dataDir: { ...settings.dataDir, isBare: true },
   seconds: { ...settings.seconds, help: 'time that is measured, of each' },
   warmup: settings.warmup,
 };
@@ -59,14 +63,14 @@ export const etcd: Benchmark = benchmark({
     'turn, on one disk. balsa gets its load from one thread of Node.js. etcd gets it from ' +
     '`h2load`, which is written in C and needs little CPU. `ratio` is the speed of balsa ' +
     'divided by that of etcd, and `p99 ratio` compares their 99th percentiles. ' +
-    'docs/durability.md says what is the same and what is not. Skipped if etcd or h2load is ' +
-    'not installed.',
+    'docs/durability.md says what is the same and what is not. Without `h2load`, etcd gets its ' +
+    'load from Node.js, too, through `@grpc/grpc-js`. Skipped if etcd is not installed.',
   options,
   examples: { 'durable sets': '' },
   tiny: '--seconds 0.1 --keys 100 --outstanding 16',
   run,
   rows: ({ cases }: Comparison) =>
-    cases.flatMap(({ outstanding, balsa, etcd: theirs, ...ratios }) => [
+    cases.flatMap(({ outstanding, balsa, etcd: theirs, h2load: _, ...ratios }) => [
       { outstanding, store: 'balsa', ...balsa },
       { outstanding, store: 'etcd', ...theirs, ...ratios },
     ]),
@@ -97,18 +101,20 @@ async function run(
 ): Promise<Comparison> {
   const version = await etcdVersion();
   const generator = await h2loadVersion();
-  if (version === undefined || generator === undefined) {
-    const [name, packageName] =
-      version === undefined ? ['etcd', 'etcd-server'] : ['h2load', 'nghttp2-client'];
-    const skipped = `${name} is not installed (on Debian: apt-get install ${packageName})`;
-    return { skipped, cases: [] };
+  if (version === undefined) return skipped('etcd', 'on Debian: apt-get install etcd-server');
+  if (generator === undefined && (await loadGrpc().catch(() => undefined)) === undefined) {
+    return skipped(
+      'h2load',
+      'on Debian: apt-get install nghttp2-client; or npm install @grpc/grpc-js',
+    );
   }
   using subject = new Subject({ dataDir, syncPolicy: 'always' }, context);
   await using cluster = await subject.open({ size });
   const { path: directory } = subject;
   await using members = await EtcdMembers.start({ size, directory, signal: subject.signal });
   const signal = AbortSignal.any([subject.signal, members.signal]);
-  const port = async (): Promise<number> => (await members.leader(signal)).port;
+  const party = { seed: context.seed, signal };
+  await using theirs = await openEtcdLoad(members, { ...party, directory, generator });
   const ledgers: Record<'balsa' | 'etcd', LoadLedger[]> = { balsa: [], etcd: [] };
   const measured: Case[] = [];
   for (const outstanding of cases) {
@@ -118,50 +124,67 @@ async function run(
     };
     const { keys, valueBytes } = load;
     const writes = { keys, valueBytes, outstanding };
-    const party = { seed: context.seed, signal };
     const turns = {
       balsa: new Windows(clientHere(cluster, writes, party, ledgers.balsa.length + 1)),
-      etcd: new Windows(h2load({ directory, valueBytes, outstanding, port, signal })),
+      etcd: new Windows(theirs.clients(writes, ledgers.etcd.length + 1)),
     };
     tell(0, 'warming up');
     for (const windows of Object.values(turns)) await windows.warmUp(settings.warmupOf(load));
+    let memberSeconds = 0;
     for (let round = 0; round < rounds; round += 1) {
       for (const [name, windows] of Object.entries(turns)) {
         tell(round, `measuring ${name}`);
         await pause(restMs, signal);
+        const before = cpuSecondsOf(members);
         await windows.measure(load.seconds / rounds);
+        if (name === 'etcd') memberSeconds += cpuSecondsOf(members) - before;
       }
     }
     ledgers.balsa.push(...turns.balsa.ledgers);
     ledgers.etcd.push(...turns.etcd.ledgers);
-    measured.push(caseOf(outstanding, figuresOf(turns.balsa), figuresOf(turns.etcd)));
+    const figures = figuresOf(turns.etcd, memberSeconds);
+    const ratios = ratiosOf(figuresOf(turns.balsa), figures);
+    const alias = generator !== undefined && { h2load: { ...figures, ...ratios } };
+    measured.push({
+      outstanding,
+      balsa: figuresOf(turns.balsa),
+      etcd: figures,
+      ...ratios,
+      ...alias,
+    });
   }
   context.tell(1, 'counting the writes');
-  const verified = await judge(cluster, ledgers.balsa, signal);
-  const acknowledged = ledgers.etcd.reduce((sum, ledger) => sum + ledger.acknowledged, 0);
-  const done = await members.version(h2loadKey, signal);
-  const lost = `etcd did ${done} writes and acknowledged ${acknowledged}`;
+  const ours = await judge(cluster, ledgers.balsa, signal);
+  const found = await theirs.judge(ledgers.etcd);
+  const { acknowledged, done, problem } = found;
+  const verified = { ...ours, ...(problem !== undefined && { problem }), balsa: ours, etcd: found };
   return {
-    cases: measured,
-    verified: done >= acknowledged ? verified : { ...verified, problem: lost },
-    disk: subject.disk,
-    etcd: { version, generator, acknowledged, done },
+    ...{ cases: measured, verified, rounds, disk: subject.disk },
+    etcd: { version, generator: generator ?? '@grpc/grpc-js', acknowledged, done },
+    h2load: generator && { version: generator },
   };
+}
+
+function skipped(program: string, advice: string): Comparison {
+  return { skipped: `${program} is not installed (${advice})`, cases: [] };
 }
 
 type Figures = ReturnType<typeof figuresOf>;
 
-function figuresOf(windows: Windows) {
-  const { windows: speeds, latencyMicros, errors } = windows.summary();
-  return { writesPerSecond: spreadOf(speeds), latencyMicros, errors };
+/** `cores` is the CPU time of this process divided by the time; `memberCores` that of etcd. */
+function figuresOf(windows: Windows, memberSeconds = Number.NaN) {
+  const { windows: speeds, latencyMicros, errors, cpuSeconds, seconds } = windows.summary();
+  return {
+    ...{ writesPerSecond: spreadOf(speeds), latencyMicros, errors, cores: cpuSeconds / seconds },
+    ...(Number.isFinite(memberSeconds) && { memberCores: memberSeconds / seconds }),
+  };
 }
 
 /** There is no ratio if etcd got nothing done. */
-function caseOf(outstanding: number, balsa: Figures, theirs: Figures): Case {
+function ratiosOf(balsa: Figures, theirs: Figures): Pick<Case, 'ratio' | 'p99Ratio'> {
   const speed = theirs.writesPerSecond.median;
   const { p99 } = theirs.latencyMicros;
   return {
-    ...{ outstanding, balsa, etcd: theirs },
     ...(speed > 0 ? { ratio: balsa.writesPerSecond.median / speed } : {}),
     ...(p99 > 0 ? { p99Ratio: balsa.latencyMicros.p99 / p99 } : {}),
   };

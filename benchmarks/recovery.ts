@@ -15,6 +15,7 @@ import { RaftError } from '../src/errors.js';
 import { invalidOption, whole } from '../src/options.js';
 import { type Benchmark, benchmark, type Context, setting } from './benchmark.js';
 import { mebibytes, ms } from './figures.js';
+import { measureSteps, type RecoverySteps, stepNames } from './recovery-steps.js';
 import { bytesIn } from './restart.js';
 import * as settings from './settings.js';
 import { spreadOf } from './spread.js';
@@ -31,7 +32,8 @@ export const recovery: Benchmark = benchmark({
     'Writes a long log on one node without saving its state, and ends its thread. `serves` ' +
     'is the time from the call of `createCluster` until a linearizable read is answered. ' +
     '`CPU` is the CPU time of the whole process until then. `cold` means that the files were ' +
-    'not in the cache of the operating system. The node must have the same state as before.',
+    'not in the cache of the operating system. The node must have the same state as before. ' +
+    'The columns on the right are the steps of a start, measured once more on one thread.',
   options: {
     // A log has its first segment of 16 MiB before anything is written, and the next one soon. A
     // node that may hold 2 GiB begins to save its state at half of that.
@@ -75,7 +77,9 @@ export const recovery: Benchmark = benchmark({
       // Until a read was answered, and the CPU time of the whole process until then.
       const servedMs = served.map((one) => one.ms);
       const cpuMs = served.map((one) => one.cpuMs);
-      cases.push({ cache, servedMs, servedMsSpread: spreadOf(servedMs), cpuMs });
+      if (cache === 'cold') await forget(path);
+      const steps = await measureSteps(join(path, nodeId), { logBytesMax, signal: subject.signal });
+      cases.push({ cache, servedMs, servedMsSpread: spreadOf(servedMs), cpuMs, steps });
     }
     const { writes, entries } = written;
     return { logBytes, entries, writes, cases, disk: subject.disk };
@@ -86,6 +90,9 @@ export const recovery: Benchmark = benchmark({
     { head: 'serves', show: ms, hasRange: true, of: ({ servedMsSpread }) => servedMsSpread.median },
     { head: 'max', show: ms, of: ({ servedMsSpread }) => servedMsSpread.max },
     { head: 'CPU', show: ms, of: ({ cpuMs }) => spreadOf(cpuMs).median },
+    ...stepNames.map((head) => {
+      return { head, show: ms, of: ({ steps }: { steps: RecoverySteps }) => steps[head].ms };
+    }),
   ],
 });
 
@@ -99,6 +106,7 @@ const callBytes = 2 ** 15;
 /** What a command has around its value, about. */
 const commandBytes = 24;
 const callsUnderWay = 8;
+const logBytesMax = 2 ** 31;
 
 /**
  * A log of this length is never saved by itself: nothing is due below half of it. Small entries, or
@@ -106,7 +114,7 @@ const callsUnderWay = 8;
  */
 const longest: ClusterOptions = {
   nodes: [nodeId],
-  ...{ logBytesMax: 2 ** 31, checkpointBytes: 2 ** 30, entryBytesMax: 2 ** 16 },
+  ...{ logBytesMax, checkpointBytes: 2 ** 30, entryBytesMax: 2 ** 16 },
   ...{ requestTimeoutMs: 600_000, startTimeoutMs: 600_000 },
 };
 

@@ -11,14 +11,19 @@ import type { Benchmark, Result } from './benchmark.js';
 import { commandOf } from './catalogue.js';
 import { describeMachine } from './machine.js';
 import { plotFile } from './plot.js';
+import type { Section } from './sections.js';
 import { markdownLines, withoutEmpty } from './table.js';
 
 export interface ReportOptions {
-  readonly benchmarks: readonly Benchmark[];
+  readonly benchmarks: readonly Section[];
   /** Runs of each command. */
   readonly runs: number;
   /** Time that is measured, where a benchmark has that option. Default: that of the benchmark. */
   readonly seconds: number | undefined;
+  /** For `failover`. Default: that of the benchmark. */
+  readonly kills: number | undefined;
+  /** For `reelection`. Default: that of the benchmark. */
+  readonly trials: number | undefined;
   /** Whether to make the smallest runs that there are. */
   readonly tiny: boolean;
   readonly signal: AbortSignal;
@@ -121,9 +126,17 @@ export function withFigures(readme: string, page: string, { question }: Benchmar
 }
 
 /** The options that all commands of a benchmark get beside their own. */
-function sizeOf({ tiny, options }: Benchmark, asked: ReportOptions): string {
+function sizeOf({ name, tiny, options, wordsFor }: Section, asked: ReportOptions): string {
   if (asked.tiny) return tiny;
-  return asked.seconds !== undefined && 'seconds' in options ? `--seconds ${asked.seconds}` : '';
+  if (wordsFor !== undefined) return wordsFor(asked.seconds);
+  const given = {
+    seconds: 'seconds' in options ? asked.seconds : undefined,
+    kills: name === 'failover' ? asked.kills : undefined,
+    trials: name === 'reelection' ? asked.trials : undefined,
+  };
+  return Object.entries(given)
+    .flatMap(([flag, value]) => (value === undefined ? [] : `--${flag} ${value}`))
+    .join(' ');
 }
 
 async function measure(command: string, signal: AbortSignal): Promise<RunReport> {

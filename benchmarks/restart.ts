@@ -32,6 +32,8 @@ export const restart: Benchmark = benchmark({
   },
   examples: { '100,000 writes': '', '2,000,000 writes': '--writes 2000000' },
   tiny: '--keys 100 --writes 1000 --restarts 1',
+  // A state must fit into `snapshotBytesMax`.
+  dataBytesMax: 2 ** 29 - 2 ** 26,
   run: async ({ restarts, writes = 0, dataDir, ...size }, context) => {
     using subject = new Subject({ dataDir }, context);
     const { disk, signal } = subject;
@@ -46,13 +48,14 @@ export const restart: Benchmark = benchmark({
     await first.close();
 
     const directoryBytes = bytesOfFullest(subject);
+    const openedMs: number[] = [];
     const served: Elapsed[] = [];
     const closed: Elapsed[] = [];
     let verified: LoadVerdict | undefined;
     while (served.length < restarts && verified?.problem === undefined) {
       context.tell(0.8 + (0.2 * served.length) / restarts, 'opening the cluster again');
       const opening = stopwatch();
-      await using cluster = await subject.open(patience);
+      await using cluster = await subject.open(patience, () => openedMs.push(opening().ms));
       await cluster.get('key0');
       served.push(opening());
       verified = await judge(cluster, [written.ledger], signal);
@@ -65,6 +68,7 @@ export const restart: Benchmark = benchmark({
       writesPerSecond: written.operations / written.seconds,
       directoryBytes,
       directoryBytesMost: Math.max(directoryBytes, directoryBytesMost),
+      openedMs,
       servedMs,
       servedMsSpread: spreadOf(servedMs),
       cpuMs: served.map((one) => one.cpuMs),

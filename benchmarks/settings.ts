@@ -28,6 +28,11 @@ export const outstanding: Setting<number> = setting(
   whole({ min: 1, max: 65_536, default: 1_024 }),
 );
 
+export const readRatio: Setting<number> = setting(
+  'share of linearizable gets',
+  decimal({ min: 0, max: 1, default: 0 }),
+);
+
 /** Of an open loop. */
 export const rate: Setting<number> = setting(
   'writes a second',
@@ -116,13 +121,13 @@ export const dataDir: Setting<string> = {
   default: tmpdir(),
 };
 
-/** Every node holds all of it, and again as much while it saves its state. */
-const dataBytesMax = 2 ** 28;
-
 /** Throws `RAFT_INVALID_OPTION` for more data than a benchmark should put into memory. */
-export function assertFits(data: { readonly keys?: number; readonly valueBytes?: number }): void {
+export function assertFits(
+  data: { readonly keys?: number; readonly valueBytes?: number },
+  dataBytesMax: number,
+): void {
   const { keys: count = 0, valueBytes: length = 0 } = data;
   if (count * length <= dataBytesMax) return;
   const found = `is '${count}', with values of ${length} bytes`;
-  throw invalidOption('--keys', found, 'at most 256 MiB of values');
+  throw invalidOption('--keys', found, `at most ${mebibytes(dataBytesMax)} of values`);
 }

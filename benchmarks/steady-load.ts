@@ -9,6 +9,8 @@ import { countLatency, emptyLatencies, type LatencyMicros, summarizeLatencies } 
 import { type LoadOptions, type LoadReport, runLoad } from './load.js';
 
 export interface StageFigures {
+  /** How long the stage lasted. */
+  readonly seconds: number;
   /** Writes that were acknowledged. */
   readonly writes: number;
   readonly latencyMicros: LatencyMicros;
@@ -17,6 +19,7 @@ export interface StageFigures {
 class Stage {
   readonly counts = emptyLatencies();
   writes = 0;
+  ms = 0;
 }
 
 interface Waiting {
@@ -33,6 +36,7 @@ export class SteadyLoad implements Disposable {
   readonly #waiting = new Set<Waiting>();
   readonly #stages = new Map<string, Stage>();
   #stage: Stage | undefined;
+  #stageBeganMs = 0;
   #acknowledged = 0;
   #lastMs = systemClock.nowMs();
   #silenceMs = 0;
@@ -74,6 +78,9 @@ export class SteadyLoad implements Disposable {
 
   /** What is answered from now on belongs to this stage; without a name to none. */
   begin(name?: string): void {
+    const nowMs = systemClock.nowMs();
+    if (this.#stage !== undefined) this.#stage.ms += nowMs - this.#stageBeganMs;
+    this.#stageBeganMs = nowMs;
     this.#stage = undefined;
     if (name === undefined) return;
     this.#stage = this.#stages.get(name) ?? new Stage();
@@ -82,8 +89,8 @@ export class SteadyLoad implements Disposable {
 
   /** What a stage came to that has ended. */
   figures(name: string): StageFigures {
-    const { counts, writes } = this.#stages.get(name) ?? new Stage();
-    return { writes, latencyMicros: summarizeLatencies([counts]) };
+    const { counts, writes, ms } = this.#stages.get(name) ?? new Stage();
+    return { seconds: ms / 1_000, writes, latencyMicros: summarizeLatencies([counts]) };
   }
 
   /** Ends it and resolves when all is answered. May be repeated. */

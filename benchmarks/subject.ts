@@ -44,8 +44,9 @@ export class Subject implements Disposable {
   }
 
   /** Resolves when the cluster has a leader. Rejects as `createCluster` does. */
-  async open(options: ClusterOptions): Promise<Cluster> {
+  async open(options: ClusterOptions, onCreated?: () => void): Promise<Cluster> {
     const cluster = await createCluster({ ...this.#options, ...options });
+    onCreated?.();
     cluster.on('storage-failed', ({ nodeId, code, message }) => {
       const details = { nodeId, code };
       this.#failure.abort(new RaftError('RAFT_STORAGE_FAILED', message, { details }));

@@ -5,32 +5,59 @@
  *     machine │ warm-up │ warm-up │ cluster  one │ cluster  one │ … │ read back, compare
  */
 import type { Store } from '../src/client/store.js';
-import { decimal, flag, invalidOption, optional, whole } from '../src/options.js';
+import { flag, invalidOption, optional, whole } from '../src/options.js';
 import { createBaseline } from './baseline.js';
 import {
   type Benchmark,
   benchmark,
   type Context,
   latencyColumns,
+  type Result,
   setting,
-  type ValuesOf,
 } from './benchmark.js';
 import { type Clients, clientHere, clientsOn, openLoadPool } from './clients.js';
+import type { DiskFigures } from './disk.js';
 import { count, mebibytes, micros } from './figures.js';
 import { verifyLoad } from './ledger.js';
 import { writeKeys } from './load.js';
 import { measureRing, measureRoundTrip } from './mailbox.js';
 import * as settings from './settings.js';
 import { Subject } from './subject.js';
-import { judge } from './verdict.js';
+import { judge, type LoadVerdict } from './verdict.js';
 import { Windows, type WindowsSummary } from './windows.js';
+
+export interface ThroughputOptions extends settings.Durability {
+  readonly nodes: number;
+  readonly outstanding: number;
+  readonly valueBytes: number;
+  readonly keys: number;
+  readonly readRatio: number;
+  readonly rate: number | undefined;
+  readonly clients: number;
+  readonly baseline: boolean;
+  readonly seconds: number;
+  readonly warmup: number | undefined;
+}
+
+export interface Throughput extends WindowsSummary {
+  readonly baseline: Baseline | undefined;
+  readonly machine: { readonly roundTripMicros: number; readonly ringMessagesPerSecond: number };
+  readonly disk: DiskFigures | undefined;
+  readonly verified: LoadVerdict;
+  readonly elections: number;
+}
+
+/** The same load without consensus. `ratio` is the speed of the cluster divided by this one. */
+interface Baseline extends Pick<WindowsSummary, 'opsPerSecond' | 'latencyMicros' | 'windows'> {
+  readonly ratio: number;
+}
 
 const options = {
   nodes: settings.nodes,
   outstanding: settings.outstanding,
   valueBytes: settings.valueBytes,
   keys: settings.keys,
-  readRatio: setting('share of linearizable gets', decimal({ min: 0, max: 1, default: 0 })),
+  readRatio: settings.readRatio,
   rate: setting(
     'calls a second, each timed from when it was due; by default each call follows an answer',
     optional(whole({ min: 1, max: 100_000_000 })),
@@ -71,7 +98,7 @@ export const throughput: Benchmark = benchmark({
     'never synced': '--data-dir --no-baseline --sync-policy none',
   },
   tiny: '--seconds 0.1 --keys 100',
-  run,
+  run: measureThroughput,
   columns: [
     { head: 'operations/s', hasRange: true, of: ({ opsPerSecond }) => opsPerSecond },
     { head: 'ratio', digits: 2, of: ({ baseline }) => baseline?.ratio },
@@ -97,10 +124,10 @@ export const throughput: Benchmark = benchmark({
   ],
 });
 
-async function run(
-  { baseline, clients, nodes: size, ...load }: ValuesOf<typeof options>,
+export async function measureThroughput(
+  { baseline, clients, nodes: size, ...load }: ThroughputOptions,
   context: Context,
-) {
+): Promise<Throughput & Result> {
   const { outstanding, seconds, keys, valueBytes, readRatio } = load;
   if (outstanding < clients) {
     throw invalidOption(
@@ -144,7 +171,7 @@ async function run(
 async function alternate(
   measured: Windows,
   without: Windows | undefined,
-  { tell, ...time }: Pick<ValuesOf<typeof options>, 'seconds' | 'warmup'> & Context,
+  { tell, ...time }: Pick<ThroughputOptions, 'seconds' | 'warmup'> & Context,
 ): Promise<void> {
   const { seconds } = time;
   const warmupSeconds = settings.warmupOf(time);
@@ -179,8 +206,7 @@ async function assertKept(
   throw new Error(`the store without consensus has wrong values at ${samples.join(', ')}`);
 }
 
-/** The same without consensus, and how the speed of the cluster stands to it. */
-function baselineOf(measured: WindowsSummary, without: WindowsSummary) {
+function baselineOf(measured: WindowsSummary, without: WindowsSummary): Baseline {
   const { opsPerSecond, latencyMicros, windows } = without;
   const ratio = measured.opsPerSecond / Math.max(1, opsPerSecond);
   return { opsPerSecond, ratio, latencyMicros, windows };

@@ -15,6 +15,8 @@ export interface WindowsSummary {
   readonly seconds: number;
   /** The most memory that was resident, sampled. */
   readonly rssBytes: number;
+  /** The resident memory when the first window began. */
+  readonly rssBytesAtStart: number;
   /** Operations a second in each window. */
   readonly windows: readonly number[];
   /** Calls that failed, by code, warm-up included. */
@@ -34,6 +36,7 @@ export class Windows {
   #seconds = 0;
   #cpuMicros = 0;
   #rssBytes = 0;
+  #rssBytesAtStart = 0;
 
   constructor(clients: Clients) {
     this.#clients = clients;
@@ -45,6 +48,8 @@ export class Windows {
   }
 
   async measure(seconds: number): Promise<void> {
+    this.#sampleMemory();
+    this.#rssBytesAtStart ||= this.#rssBytes;
     const cpuBefore = process.cpuUsage();
     const beganMs = systemClock.nowMs();
     const sampling = setInterval(() => this.#sampleMemory(), sampleEveryMs);
@@ -66,6 +71,7 @@ export class Windows {
       cpuSeconds: this.#cpuMicros / 1e6,
       seconds: this.#seconds,
       rssBytes: this.#rssBytes,
+      rssBytesAtStart: this.#rssBytesAtStart,
       windows: this.#perWindow.map(Math.round),
       errors: this.#errors,
     };

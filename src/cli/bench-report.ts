@@ -2,9 +2,9 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setting, type ValuesOf } from '../../benchmarks/benchmark.js';
-import { benchmarks } from '../../benchmarks/catalogue.js';
 import { compare } from '../../benchmarks/compare.js';
 import { type MeasuredPage, measureReport, withFigures } from '../../benchmarks/report.js';
+import { defaultSections, sections } from '../../benchmarks/sections.js';
 import { decimal, flag, invalidValue, optional, text, whole } from '../options.js';
 import { type CommandMaker, exitCode } from './command.js';
 import { define } from './definition.js';
@@ -18,6 +18,14 @@ const settings = {
     'measured time, for benchmarks that have this option',
     optional(decimal({ min: 0.1, max: 3_600 })),
   ),
+  kills: setting(
+    'kills of the leader in a run of failover',
+    optional(whole({ min: 1, max: 1_000 })),
+  ),
+  trials: setting(
+    'failures of each kind in a run of reelection',
+    optional(whole({ min: 1, max: 100_000 })),
+  ),
   tiny: setting('make the smallest possible runs, as a test', flag(false)),
   out: { help: 'where to write the page', ...text('a file'), default: 'docs/benchmarks.md' },
 };
@@ -28,8 +36,8 @@ export const reportCommand: CommandMaker = define({
   description:
     'Runs the examples of the other benchmarks several times, each in its own process. Writes ' +
     'a page with the medians, the machine, the commit and the commands, and its plots to the ' +
-    'folder plots beside it. One run of all benchmarks takes about ten minutes.',
-  words: { '[names...]': 'what to measure (default: all)' },
+    'folder plots beside it. One run of all benchmarks takes about a quarter of an hour.',
+  words: { '[names...]': `what to measure: ${[...sections.keys()].join(', ')} (default: all)` },
   options: settings,
   examples: `
 Examples:
@@ -48,7 +56,8 @@ async function run(
   { stdout, stderr, signal }: Terminal,
   names: readonly string[],
 ): Promise<number> {
-  const known = benchmarks.map(({ name }) => name);
+  const known = [...sections.keys()];
+  const wanted = names.length === 0 ? defaultSections : names;
   const stranger = names.find((name) => !known.includes(name));
   if (stranger !== undefined) throw invalidValue('names', stranger, `some of ${known.join(', ')}`);
   // Found out now: at the end it would cost the whole measurement.
@@ -58,7 +67,7 @@ async function run(
     using progress = createProgress(stderr);
     page = await measureReport({
       ...options,
-      benchmarks: benchmarks.filter(({ name }) => names.length === 0 || names.includes(name)),
+      benchmarks: [...sections].flatMap(([name, one]) => (wanted.includes(name) ? one : [])),
       signal,
       plotFolder,
       onRun: (done, command) => progress.update(done, command),

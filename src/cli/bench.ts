@@ -7,10 +7,12 @@ import type { DiskFigures } from '../../benchmarks/disk.js';
 import { PeerFailure } from '../../benchmarks/etcd-members.js';
 import { count, counted, micros, rounded } from '../../benchmarks/figures.js';
 import { describeCommit, describeMachine } from '../../benchmarks/machine.js';
+import type { Durability } from '../../benchmarks/settings.js';
 import { alignedLines, withoutEmpty } from '../../benchmarks/table.js';
 import type { LoadVerdict } from '../../benchmarks/verdict.js';
 import { resolveOptions } from '../cluster/options.js';
-import { flag, optional, whole } from '../options.js';
+import { flag, oneOf, optional, whole } from '../options.js';
+import { withAliases } from './bench-aliases.js';
 import { reportCommand } from './bench-report.js';
 import { type CommandMaker, exitCode } from './command.js';
 import { define } from './definition.js';
@@ -25,6 +27,8 @@ const common = {
   ),
   json: setting('print one JSON object', flag(false)),
 };
+
+const peers = setting('deprecated, use balsa bench etcd', optional(oneOf(['etcd'])));
 
 type Options = ValuesOf<typeof common>;
 
@@ -41,6 +45,8 @@ const [bench, ...others] = benchmarks.map((benchmark) => ({
 export const benchCommand: CommandMaker = define({
   ...(bench as NonNullable<typeof bench>),
   name: 'bench',
+  // `withCommand` of command-line.ts replaces `--peers etcd`, so only other values arrive here.
+  options: { ...bench?.options, ...common, peers },
   summary: 'measure throughput and latency; its subcommands measure the rest',
   commands: [...others.map((benchmark) => define(benchmark)), reportCommand],
 });
@@ -67,22 +73,30 @@ async function run(benchmark: Benchmark, given: Options, terminal: Terminal): Pr
     stderr.write(`${stderr.colours.red(`balsa: ${error.message}`)}\n`);
     return exitCode.failed;
   }
-  const config = { ...options, seed };
-  if (json) stdout.write(`${JSON.stringify(await reportOf(config, result), rounded)}\n`);
-  else stdout.write(textOf(benchmark, { config, ...result }, stdout));
+  const config = { ...options, ...syncPolicyOf(options), seed };
+  if (json) {
+    const report = await reportOf(withAliases(benchmark.name, config, result));
+    stdout.write(`${JSON.stringify(report, rounded)}\n`);
+  } else stdout.write(textOf(benchmark, { config, ...result }, stdout));
   const problem = result.verified?.problem;
   if (problem === undefined) return exitCode.ok;
   stderr.write(`balsa: ${problem}\n`);
   return exitCode.failed;
 }
 
+/** The policy in force, for a benchmark that has this option and runs on disk. */
+function syncPolicyOf(options: Partial<Durability>): Partial<Durability> {
+  const isOnDisk = 'syncPolicy' in options && options.dataDir !== undefined;
+  return isOnDisk ? { syncPolicy: options.syncPolicy ?? 'always' } : {};
+}
+
 /** The result, and where it comes from. */
-async function reportOf(config: object, result: Result): Promise<object> {
+async function reportOf(result: Result): Promise<object> {
   const { skipped } = result;
   if (skipped !== undefined) return { skipped };
   const command = ['balsa', ...process.argv.slice(2)].join(' ');
   const machine = { ...result.machine, ...describeMachine() };
-  return { config, ...result, machine, commit: await describeCommit(), command };
+  return { ...result, machine, commit: await describeCommit(), command };
 }
 
 const lineWidth = 90;

@@ -35,14 +35,22 @@ export function runCommandLine(
  */
 function withCommand(args: readonly string[]): readonly string[] {
   const [first] = args;
-  const peers = args.indexOf('--peers');
-  if (first === 'bench' && args[peers + 1] === 'etcd' && peers > 0) {
-    return ['bench', 'etcd', ...args.slice(1, peers), ...args.slice(peers + 2)];
+  const others = without(args, '--peers', 'etcd');
+  if (first === 'bench' && others.length < args.length) {
+    // The comparison always syncs, and has no baseline.
+    const rest = without(others.slice(1), '--sync-policy', 'always');
+    return ['bench', 'etcd', ...rest.filter((word) => word !== '--no-baseline')];
   }
   const isForProgram = first !== undefined && ['-h', '--help', '-V', '--version'].includes(first);
   return first === undefined || (first.startsWith('-') && !isForProgram)
     ? [defaultCommand, ...args]
     : args;
+}
+
+/** The words without `FLAG VALUE` and `FLAG=VALUE`. */
+function without(args: readonly string[], flag: string, value: string): readonly string[] {
+  const begins = (at: number): boolean => args[at] === flag && args[at + 1] === value;
+  return args.filter((word, at) => word !== `${flag}=${value}` && !begins(at) && !begins(at - 1));
 }
 
 const makers: readonly CommandMaker[] = [

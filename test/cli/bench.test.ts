@@ -110,8 +110,8 @@ test.serial('more clients than calls is an option out of range', async (t) => {
   t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: --outstanding is '2'; expected at least/);
 });
 
-/** The smallest runs of these take several seconds. */
-const slow = ['etcd', 'outgrow', 'recovery', 'start', 'verbs'];
+/** The smallest runs of these take several seconds, or test/releases makes them. */
+const slow = 'backup etcd outgrow recovery sizes snapshot start verbs'.split(' ');
 
 for (const benchmark of benchmarks) {
   const [, , ...words] = `${commandOf(benchmark)} ${benchmark.tiny}`.split(' ');

@@ -1,0 +1,112 @@
+/** How long a node works on a large state without a break. No disk and no thread is involved. */
+import { setImmediate } from 'node:timers/promises';
+import { systemClock } from '../src/clock.js';
+import { RaftError } from '../src/errors.js';
+import { BatchWriter } from '../src/machine/batch-writer.js';
+import { whole } from '../src/options.js';
+import { Prng } from '../src/prng.js';
+import { StoreStateMachine } from '../src/store/store-state-machine.js';
+import { type Benchmark, benchmark, setting } from './benchmark.js';
+import { ms } from './figures.js';
+import * as settings from './settings.js';
+
+const entrySets = 1_000;
+
+export const pauses: Benchmark = benchmark({
+  name: 'pauses',
+  question: 'How long does a large state keep its node busy at a time?',
+  method:
+    'Fills the state machine with keys of 100 bytes, takes a snapshot while more sets are ' +
+    'applied, and restores it. Times each step that a node cannot interrupt. `longest` comes ' +
+    'from the least disturbed round.',
+  options: {
+    keys: { ...settings.keys, default: 1_000_000 },
+    rounds: setting('snapshots', whole({ min: 1, max: 100, default: 3 })),
+  },
+  examples: { '1,000,000 keys': '' },
+  tiny: '--keys 10000 --rounds 1',
+  run: async ({ keys, rounds }, { seed, signal, tell }) => {
+    const store = new FilledStore();
+    const times = new Times();
+    const prng = new Prng(seed);
+    const breathe = (): Promise<void> => setImmediate().then(() => signal.throwIfAborted());
+    for (let first = 0; first < keys; first += entrySets) {
+      times.measure(
+        '1,000 sets of new keys',
+        store.entry((at) => (first + at) % keys),
+      );
+      await breathe();
+    }
+    for (; times.round < rounds; times.round += 1) {
+      tell(times.round / rounds, 'taking and restoring a snapshot');
+      const copy = new StoreStateMachine();
+      const intake = copy.restore();
+      const image = times.measure('a snapshot begins', () => store.machine.snapshot());
+      for (;;) {
+        const piece = times.measure('a piece is made', () => image.next());
+        if (piece === undefined) break;
+        times.measure('a piece is restored', () => intake.write(piece));
+        times.measure(
+          '1,000 sets between two pieces',
+          store.entry(() => prng.int(0, keys - 1)),
+        );
+        await breathe();
+      }
+      image.close();
+      times.measure('a restore ends', () => intake.finish());
+      if (copy.size !== keys) {
+        throw new RaftError('RAFT_BROKEN_INVARIANT', `${copy.size} of ${keys} keys came back`);
+      }
+    }
+    return { keys, pauses: times.summary() };
+  },
+  rows: (result) => result.pauses,
+  columns: [
+    { head: 'work', of: ({ name }) => name },
+    { head: 'longest', show: ms, hasRange: true, of: ({ longestMs }) => longestMs },
+    { head: 'mean', show: ms, of: ({ meanMs }) => meanMs },
+    { head: 'times', of: ({ count }) => count },
+  ],
+});
+
+class FilledStore {
+  readonly machine = new StoreStateMachine();
+  readonly #writer = new BatchWriter();
+  readonly #bytes = Buffer.alloc(2 ** 20);
+  readonly #value = 'v'.repeat(100);
+  #index = 0;
+
+  /** Encodes an entry of sets, and returns the function that applies it. */
+  entry(keyAt: (at: number) => number): () => void {
+    const bytes = this.#bytes;
+    this.#writer.reset(bytes);
+    for (let at = 0; at < entrySets; at += 1) this.#writer.set(`key${keyAt(at)}`, this.#value);
+    const end = this.#writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
+    this.#index += 1;
+    return () => this.machine.apply({ bytes, start: 0, end }, { index: this.#index, term: 1 });
+  }
+}
+
+/** The times of each kind of work. */
+class Times {
+  round = 0;
+  readonly #kinds = new Map<string, { count: number; sumMs: number; longestMs: number[] }>();
+
+  measure<T>(name: string, work: () => T): T {
+    const beganMs = systemClock.nowMs();
+    const result = work();
+    const tookMs = systemClock.nowMs() - beganMs;
+    const kind = this.#kinds.get(name) ?? { count: 0, sumMs: 0, longestMs: [] };
+    this.#kinds.set(name, kind);
+    kind.count += 1;
+    kind.sumMs += tookMs;
+    kind.longestMs[this.round] = Math.max(kind.longestMs[this.round] ?? 0, tookMs);
+    return result;
+  }
+
+  summary() {
+    return Array.from(this.#kinds, ([name, { count, sumMs, longestMs }]) => {
+      return { name, longestMs: Math.min(...longestMs), meanMs: sumMs / count, count };
+    });
+  }
+}

@@ -1,0 +1,83 @@
+/** How fast virtual time passes in the simulator, on one thread. */
+import { setImmediate } from 'node:timers/promises';
+import { RaftError } from '../src/errors.js';
+import type { PlannedOperation, Scenario } from '../src/lab/sim/scenario.js';
+import { runScenario } from '../src/lab/sim/simulation.js';
+import { drawScenario } from '../src/lab/sim/swarm.js';
+import { whole } from '../src/options.js';
+import { type Benchmark, benchmark, setting } from './benchmark.js';
+import { stopwatch } from './stopwatch.js';
+
+const scenarios = { swarm: drawScenario, calm };
+
+export const simulation: Benchmark = benchmark({
+  name: 'simulation',
+  question: 'How fast does virtual time pass?',
+  method:
+    'Runs the seeds from 1 on, on one thread. `swarm` has the clusters, faults and checks of ' +
+    '`balsa sim`. `calm` has three nodes, no faults, and 100 calls a simulated second. `speed` ' +
+    'is the simulated time divided by the real time, or by the CPU time of the process.',
+  options: { seeds: setting('runs of each', whole({ min: 1, max: 100_000, default: 200 })) },
+  examples: { 'one thread': '' },
+  tiny: '--seeds 1',
+  run: async ({ seeds }, { signal, tell }) => {
+    const kinds = [];
+    for (const [name, scenarioOf] of Object.entries(scenarios)) {
+      const sums = { simulatedMs: 0, events: 0, deliveries: 0 };
+      const elapsed = stopwatch();
+      for (let seed = 1; seed <= seeds; seed += 1) {
+        tell((kinds.length + (seed - 1) / seeds) / 2, name);
+        const { counts, violation } = await runScenario(scenarioOf(seed));
+        if (violation !== undefined) {
+          throw new RaftError('RAFT_BROKEN_INVARIANT', `${name}, seed ${seed}: ${violation.text}`);
+        }
+        sums.simulatedMs += counts.simulatedMs;
+        sums.events += counts.events;
+        sums.deliveries += counts.deliveries;
+        await setImmediate();
+        signal.throwIfAborted();
+      }
+      const { ms, cpuMs } = elapsed();
+      kinds.push({
+        name,
+        seedsPerSecond: (1_000 * seeds) / ms,
+        simulatedSecondsPerSecond: sums.simulatedMs / ms,
+        simulatedSecondsPerCpuSecond: sums.simulatedMs / cpuMs,
+        eventsPerSecond: (1_000 * sums.events) / ms,
+        framesPerSecond: (1_000 * sums.deliveries) / ms,
+      });
+    }
+    return { kinds };
+  },
+  rows: ({ kinds }) => kinds,
+  columns: [
+    { head: 'clusters', of: ({ name }) => name },
+    { head: 'speed', hasRange: true, of: (kind) => kind.simulatedSecondsPerSecond },
+    { head: 'by CPU time', of: (kind) => kind.simulatedSecondsPerCpuSecond },
+    { head: 'events/s', of: ({ eventsPerSecond }) => eventsPerSecond },
+    { head: 'frames/s', of: ({ framesPerSecond }) => framesPerSecond },
+    { head: 'seeds/s', digits: 1, of: ({ seedsPerSecond }) => seedsPerSecond },
+  ],
+});
+
+/** Three nodes in memory, with the timing of a real cluster, for ten seconds. */
+function calm(seed: number): Scenario {
+  const drawn = drawScenario(1);
+  const { syncMs: _syncMs, disk: _disk, ...options } = drawn.options;
+  const operations = Array.from({ length: 1_000 }, (_, at): PlannedOperation => {
+    const call = { process: at % 8, at: 10 * at, key: `k${at % 16}` };
+    return at % 2 === 0 ? { ...call, op: 'set', value: at } : { ...call, op: 'get' };
+  });
+  return {
+    ...{ seed, nodes: 3, clients: 2, clockRates: [1, 1, 1], operations, faults: [], absent: [] },
+    ...{ safetyMs: 10_000, livenessMs: drawn.livenessMs },
+    options: {
+      ...options,
+      ...{ tickMs: 10, heartbeatTicks: 5, electionTicksMin: 15, electionTicksMax: 30 },
+      ...{ preVote: true, checkQuorum: true, leaseDriftTicks: 2, requestTimeoutMs: 3_000 },
+      ...{ inflightEntriesMax: 1_024, sessionsMax: 1_000, serialWindowMax: 256 },
+      ...{ forwardsMax: 1_024, controlBytes: 2 ** 16, bulkBytes: 2 ** 16, answerBytes: 2 ** 16 },
+      latencyMs: { minMs: 0.02, maxMs: 0.1 },
+    },
+  };
+}

@@ -1,0 +1,67 @@
+/** What another node costs. On few cores this is CPU time at least as much as messages. */
+import { whole } from '../src/options.js';
+import { type Benchmark, benchmark, latencyColumns } from './benchmark.js';
+import { mebibytes } from './figures.js';
+import * as settings from './settings.js';
+import { measureThroughput, type Throughput } from './throughput.js';
+
+interface Size extends Throughput {
+  readonly nodes: number;
+  /** CPU time of one operation, on all threads together. */
+  readonly cpuMicrosPerOp: number;
+  /** This speed divided by that of the first size. */
+  readonly ratioToFirst: number;
+  readonly seed: number;
+}
+
+export const sizes: Benchmark = benchmark({
+  name: 'sizes',
+  question: 'What does another node cost?',
+  method:
+    'Puts the same load on clusters of different sizes, one after the other. All nodes share ' +
+    'the cores of the machine. `ratio` is the speed divided by that of the first size.',
+  options: {
+    sizes: {
+      help: 'nodes of each cluster',
+      ...settings.listOf(whole({ min: 1, max: 9 })),
+      default: [1, 3, 5, 7],
+    },
+    outstanding: settings.outstanding,
+    valueBytes: settings.valueBytes,
+    keys: settings.keys,
+    readRatio: settings.readRatio,
+    seconds: { ...settings.seconds, help: 'time that is measured, of each', default: 5 },
+    warmup: settings.warmup,
+  },
+  examples: { '1,024 sets at a time': '' },
+  tiny: '--sizes 1,2 --seconds 0.1 --keys 100',
+  run: async ({ sizes: counts, ...load }, context) => {
+    const plain = { rate: undefined, clients: 1, baseline: false };
+    const inMemory = { dataDir: undefined, syncPolicy: undefined };
+    const measured: Size[] = [];
+    for (const [at, nodes] of counts.entries()) {
+      const tell = (done: number, what: string): void =>
+        context.tell((at + done) / counts.length, what);
+      const options = { ...load, ...plain, ...inMemory, nodes };
+      const one = await measureThroughput(options, { ...context, tell });
+      const speed = Math.max(1, one.opsPerSecond);
+      measured.push({
+        ...{ nodes, ...one, seed: context.seed },
+        cpuMicrosPerOp: (one.cpuSeconds * 1e6) / (speed * one.seconds),
+        ratioToFirst: speed / Math.max(1, measured[0]?.opsPerSecond ?? speed),
+      });
+    }
+    const wrong = measured.find(({ verified }) => verified.problem !== undefined);
+    return { sizes: measured, ...(wrong && { verified: wrong.verified }) };
+  },
+  rows: (result) => result.sizes,
+  columns: [
+    { head: 'nodes', of: ({ nodes }) => nodes },
+    { head: 'operations/s', hasRange: true, of: ({ opsPerSecond }) => opsPerSecond },
+    { head: 'ratio', digits: 2, of: ({ ratioToFirst }) => ratioToFirst },
+    ...latencyColumns,
+    { head: 'CPU µs each', digits: 2, of: ({ cpuMicrosPerOp }) => cpuMicrosPerOp },
+    { head: 'memory', show: mebibytes, of: ({ rssBytes }) => rssBytes },
+    { head: 'lost', of: ({ verified }) => verified.lost },
+  ],
+});

@@ -1,0 +1,175 @@
+/** How long the saving of a large state holds up a node, and what its clients notice. */
+import { systemClock } from '../src/clock.js';
+import type { Cluster } from '../src/cluster/cluster.js';
+import { invalidOption } from '../src/options.js';
+import { Prng } from '../src/prng.js';
+import type { LongTurns, Save, TurnReport, TurnTimes } from '../src/replica/turn-watch.js';
+import {
+  type Benchmark,
+  benchmark,
+  type Context,
+  latencyColumns,
+  type ValuesOf,
+} from './benchmark.js';
+import { ms } from './figures.js';
+import { countLatency, emptyLatencies, type LatencyMicros, summarizeLatencies } from './latency.js';
+import { runLoad, writeKeys } from './load.js';
+import * as settings from './settings.js';
+import { Subject } from './subject.js';
+import { judge } from './verdict.js';
+
+const options = {
+  nodes: settings.nodes,
+  keys: { ...settings.keys, default: 1_000_000 },
+  valueBytes: settings.valueBytes,
+  rate: settings.rate,
+  seconds: { ...settings.seconds, default: 30 },
+  ...settings.durability,
+};
+
+/** The time in which a node saved its state, or the rest. */
+interface Side extends TurnTimes {
+  readonly name: string;
+  readonly writes: number;
+  readonly latencyMicros: LatencyMicros;
+  readonly snapshots?: number;
+  readonly snapshotMs?: number | undefined;
+}
+
+export const snapshot: Benchmark = benchmark({
+  name: 'snapshot',
+  question: 'What does the saving of a large state cost those who write?',
+  method:
+    'Writes at a steady rate to a cluster with many keys, whose nodes save their states when ' +
+    'that is due. `turn` is the longest time in which a node did nothing else. `own` is the ' +
+    'same without the time in which it waited for a CPU. `loop` is how late its event loop ' +
+    'was (p99). The percentiles on the right are those of the writes.',
+  options,
+  examples: { 'in memory': '', 'on disk': '--data-dir' },
+  tiny: '--keys 10 --value-bytes 100000 --rate 300 --seconds 1',
+  run,
+  rows: ({
+    saving,
+    otherwise,
+    snapshots,
+    snapshotMs,
+  }: Awaited<ReturnType<typeof run>>): readonly Side[] => [
+    { name: 'saving', ...saving, snapshots, snapshotMs },
+    { name: 'otherwise', ...otherwise },
+  ],
+  columns: [
+    { head: 'while', of: ({ name }) => name },
+    { head: 'saves', of: ({ snapshots }) => snapshots },
+    { head: 'each', show: ms, of: ({ snapshotMs }) => snapshotMs },
+    { head: 'turn', show: ms, hasRange: true, of: ({ longestMs }) => longestMs },
+    { head: 'own', show: ms, of: ({ own }) => own?.longestMs },
+    { head: 'loop', show: ms, of: ({ loopDelayMs }) => loopDelayMs.p99 },
+    { head: 'writes', of: ({ writes }) => writes },
+    ...latencyColumns,
+  ],
+});
+
+/** With a short log, states are saved often. */
+const limits = { logBytesMax: 2 ** 27, checkpointBytes: 2 ** 20 };
+const warmupSecondsMax = 2;
+
+async function run(
+  { nodes: size, rate, seconds, ...data }: ValuesOf<typeof options>,
+  context: Context,
+) {
+  const { keys, valueBytes } = data;
+  using subject = new Subject(data, context);
+  await using cluster = await subject.open({ size, ...limits });
+  const { signal, disk } = subject;
+  const target = { store: cluster, keys, valueBytes, signal };
+  context.tell(0, 'writing the keys');
+  const written = await writeKeys({ ...target, calls: keys });
+  const steady = { ...target, rate, outstanding: 16_384, prng: new Prng(context.seed) };
+  context.tell(0.2, 'warming up');
+  const warm = await runLoad({
+    ...steady,
+    loadId: 2,
+    seconds: Math.min(seconds, warmupSecondsMax),
+  });
+  await turnsOf(cluster);
+  const beganMs = systemClock.nowMs();
+  const calls: number[] = [];
+  const { ledger, errors } = await runLoad({
+    ...{ ...steady, loadId: 3, seconds },
+    onDone: (startMs, endMs) => calls.push(startMs, endMs),
+    onProgress: () => {
+      const done = (systemClock.nowMs() - beganMs) / (1_000 * seconds);
+      context.tell(0.3 + 0.6 * Math.min(1, done), 'saving states under load');
+    },
+  });
+  signal.throwIfAborted();
+  const reports = await turnsOf(cluster);
+  const saved = reports.flatMap((report) => report.saved);
+  const current = reports.flatMap(({ savingSinceMs }) =>
+    savingSinceMs === undefined
+      ? []
+      : { beganMs: savingSinceMs, endedMs: Number.POSITIVE_INFINITY },
+  );
+  if (saved.length + current.length === 0) {
+    throw invalidOption(
+      '--seconds',
+      `is '${seconds}', and no state was saved in that time`,
+      'more',
+    );
+  }
+  const writes = splitCalls(calls, [...saved, ...current]);
+  const savingMs = sum(saved.map((one) => one.endedMs - one.beganMs));
+  return {
+    snapshots: saved.length,
+    snapshotMs: saved.length === 0 ? undefined : savingMs / saved.length,
+    saving: { ...join(reports.map(({ saving }) => saving)), ...writes.saving },
+    otherwise: { ...join(reports.map(({ otherwise }) => otherwise)), ...writes.otherwise },
+    verified: await judge(cluster, [written.ledger, warm.ledger, ledger], signal),
+    elections: (await cluster.metrics()).elections,
+    ...{ disk, errors },
+  };
+}
+
+function turnsOf(cluster: Cluster): Promise<TurnReport[]> {
+  return Promise.all(cluster.nodes.map((node) => cluster.turns(node)));
+}
+
+/** The calls that overlap a save, and the others. `calls` has the start and end of each in turn. */
+function splitCalls(calls: readonly number[], saves: readonly Save[]) {
+  const sides = [emptyLatencies(), emptyLatencies()] as const;
+  let saving = 0;
+  for (let at = 0; at < calls.length; at += 2) {
+    const [startMs = 0, endMs = 0] = calls.slice(at, at + 2);
+    const isDuring = saves.some((save) => startMs <= save.endedMs && endMs >= save.beganMs);
+    countLatency(sides[isDuring ? 0 : 1], endMs - startMs);
+    if (isDuring) saving += 1;
+  }
+  return {
+    saving: { writes: saving, latencyMicros: summarizeLatencies([sides[0]]) },
+    otherwise: { writes: calls.length / 2 - saving, latencyMicros: summarizeLatencies([sides[1]]) },
+  };
+}
+
+/** The turns of all nodes: counts are added, and the longest time stands. */
+function join(all: readonly TurnTimes[]): TurnTimes {
+  const latest = (name: keyof TurnTimes['loopDelayMs']): number =>
+    Math.max(...all.map(({ loopDelayMs }) => loopDelayMs[name]));
+  const own = all.flatMap((times) => times.own ?? []);
+  return {
+    turns: sum(all.map(({ turns }) => turns)),
+    ...longestOf(all),
+    ...(own.length > 0 && { own: longestOf(own) }),
+    loopDelayMs: { p99: latest('p99'), p999: latest('p999'), max: latest('max') },
+  };
+}
+
+function longestOf(all: readonly LongTurns[]): LongTurns {
+  return {
+    longestMs: Math.max(...all.map(({ longestMs }) => longestMs)),
+    longTurns: sum(all.map(({ longTurns }) => longTurns)),
+  };
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}

@@ -1,0 +1,53 @@
+/** What it costs to wait for a disk in the thread pool of Node.js instead of in the call. */
+import { fdatasyncSync, writeSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
+import { systemClock } from '../src/clock.js';
+import { type Benchmark, benchmark, latencyColumns } from './benchmark.js';
+import { countLatency, emptyLatencies, summarizeLatencies } from './latency.js';
+import * as settings from './settings.js';
+import { Subject } from './subject.js';
+
+/** As long as a segment of the log. */
+const fileBytes = 2 ** 24;
+
+export const sync: Benchmark = benchmark({
+  name: 'sync',
+  question: 'How long does a sync take in the call, and through the thread pool?',
+  method:
+    'Writes 4 KiB and syncs them with `fdatasync`. Uses the synchronous calls and those of the ' +
+    'thread pool in turn, on one file.',
+  options: { seconds: { ...settings.seconds, default: 2 }, dataDir: settings.dataDir },
+  examples: { '4 KiB': '' },
+  tiny: '--seconds 0.1',
+  run: async ({ seconds, dataDir }, context) => {
+    using subject = new Subject({ dataDir }, context);
+    await using file = await open(join(subject.path, 'sync'), 'w');
+    await file.writeFile(Buffer.alloc(fileBytes));
+    await file.datasync();
+    const page = Buffer.alloc(4_096, 'a');
+    const [inTheCall, throughThePool] = [emptyLatencies(), emptyLatencies()];
+    const endMs = systemClock.nowMs() + 1_000 * seconds;
+    for (let at = 0; systemClock.nowMs() < endMs; at = (at + page.length) % fileBytes) {
+      context.signal.throwIfAborted();
+      const beganMs = systemClock.nowMs();
+      writeSync(file.fd, page, 0, page.length, at);
+      fdatasyncSync(file.fd);
+      const betweenMs = systemClock.nowMs();
+      await file.write(page, 0, page.length, at);
+      await file.datasync();
+      countLatency(throughThePool, systemClock.nowMs() - betweenMs);
+      countLatency(inTheCall, betweenMs - beganMs);
+    }
+    return {
+      inTheCall: summarizeLatencies([inTheCall]),
+      throughThePool: summarizeLatencies([throughThePool]),
+      disk: subject.disk,
+    };
+  },
+  rows: ({ inTheCall, throughThePool }) => [
+    { how: 'in the call', latencyMicros: inTheCall },
+    { how: 'through the thread pool', latencyMicros: throughThePool },
+  ],
+  columns: [{ head: 'how', of: ({ how }) => how }, ...latencyColumns],
+});
