@@ -148,9 +148,15 @@ export function unreadable(cause: Error): RaftError {
  */
 export function isSameValue(stored: Uint8Array, expected: Uint8Array): boolean {
   if (Buffer.compare(stored, expected) === 0) return true;
+  // This also bounds the work of a node by the length of the command.
+  const lengthMax = stored[0] === tagV8 ? v8BytesPerByteMax * expected.length : expected.length;
+  if (stored.length > lengthMax) return false;
   const present = presentBytesOf(stored);
   return present !== stored && Buffer.compare(present, expected) === 0;
 }
+
+/** At worst V8 writes an element with its index and as a float, where one byte is enough. */
+const v8BytesPerByteMax = 16;
 
 /** What this release writes for the value in `stored`; `stored` itself if that is no value. */
 export function presentBytesOf(stored: Uint8Array): Uint8Array {

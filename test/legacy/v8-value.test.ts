@@ -64,6 +64,13 @@ test('a stored -0 is a number for increment', (t) => {
   t.is(numberAt(bytes, 0, bytes.length), -0);
 });
 
+test('a list matches even if V8 has written each small number with its index and as a float', (t) => {
+  const list = new Array<number>(20_000).fill(0.5).fill(1);
+
+  t.true(released(list).length > 12 * valueToBytes(list).length);
+  t.true(isSameValue(released(list), valueToBytes(list)));
+});
+
 test('a value of 1,000 levels is read', (t) => {
   let value: unknown = 1;
   for (let i = 0; i < 1_000; i++) value = [value];

@@ -1,0 +1,27 @@
+/**
+ * Whether a stored value is the one that a `cas` expects.
+ *
+ * A value may fill half of a batch. If the new and the expected one do not fit into a batch
+ * together, the command has the SHA-256 hash of the expected one in its place.
+ */
+import { isSameValue, presentBytesOf } from './value.js';
+
+/** What a `cas` says about the value that it expects. */
+export interface ExpectedValue {
+  readonly bytes: Uint8Array;
+  /** The bytes are the hash of the value. */
+  readonly isHash: boolean;
+  /** The codec is `balsa`, so the value also matches in the bytes of an earlier release. */
+  readonly isOfBalsa: boolean;
+}
+
+export function isExpected(stored: Uint8Array, expected: ExpectedValue): boolean {
+  const { bytes, isHash, isOfBalsa } = expected;
+  if (!isHash) return isOfBalsa ? isSameValue(stored, bytes) : Buffer.compare(stored, bytes) === 0;
+  return hashOf(isOfBalsa ? presentBytesOf(stored) : stored).equals(bytes);
+}
+
+export function hashOf(bytes: Uint8Array): Buffer {
+  // An import would load the module at the start of every thread, and few of them need it.
+  return process.getBuiltinModule('node:crypto').createHash('sha256').update(bytes).digest();
+}
