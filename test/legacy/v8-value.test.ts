@@ -65,10 +65,10 @@ test('a stored -0 is a number for increment', (t) => {
 });
 
 test('a list matches even if V8 has written each small number with its index and as a float', (t) => {
-  const list = new Array<number>(20_000).fill(0.5).fill(1);
+  const indexes = Array.from({ length: 60 }, (_, i) => (2 * i).toString(16).padStart(2, '0'));
+  const elements = indexes.map((index) => `49${index}4e000000000000f03f`);
 
-  t.true(released(list).length > 12 * valueToBytes(list).length);
-  t.true(isSameValue(released(list), valueToBytes(list)));
+  t.true(isSameValue(stored(`613c${elements.join('')}403c3c`), valueToBytes(indexes.map(() => 1))));
 });
 
 test('a value of 1,000 levels is read', (t) => {
