@@ -118,6 +118,11 @@ export class EtcdMembers implements AsyncDisposable {
     return this.#members.flatMap(({ process: child }) => child.pid ?? []);
   }
 
+  /** Where a member keeps its data. */
+  dataDirectoryOf(port: number): string {
+    return join(this.#memberAt(port).directory, 'data');
+  }
+
   /** Ends a member as a loss of power would. Resolves when it has ended. */
   async kill(port: number): Promise<void> {
     const member = this.#memberAt(port);

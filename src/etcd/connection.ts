@@ -2,23 +2,34 @@
  * Calls to etcd: sent to the right member, repeated where that does no harm, and always settled.
  *
  *     call ── a member? ── send ──> answer
- *                │          ├─────> refused   rejected
- *                │          ├─────> busy      again, until the time limit
- *                │          └─────> lost      again if a repeat does no harm; otherwise unknown
- *                └── none until the time limit: rejected, unless an attempt was lost before
+ *                │          ├─────> a final failure
+ *                │          ├─────> a write that is in doubt and cannot be repeated
+ *                │          └─────> any other failure: again, until the time limit
+ *                └── none until the time limit
+ *
+ * Its errors are those of a read: `rejected`. A write gets its outcome from its `WriteFate`.
  */
 import { stopped } from '../client/failure.js';
 import type { CheckedCall } from '../client/verb-options.js';
 import { type Clock, sleep } from '../clock.js';
-import { etcdText, isAbout, meaningOf } from './failure.js';
-import { type Repeats, RequestFate } from './fate.js';
+import { RaftError } from '../errors.js';
+import type { WriteFate } from './fate.js';
 import type { GrpcPackage } from './grpc.js';
-import { Login } from './login.js';
+import { KeySpace } from './key-space.js';
 import { EtcdMember } from './member.js';
 import { Members } from './members.js';
-import type { MethodName, Received, RequestOf, ResponseOf } from './messages.js';
+import {
+  type Given,
+  keyMethods,
+  type MethodName,
+  type Received,
+  type RequestOf,
+  type ResponseOf,
+} from './messages.js';
 import { Newest } from './newest.js';
 import type { ResolvedEtcdOptions } from './options.js';
+import { type Before, RestoreCheck, versionIn } from './restore-check.js';
+import { responsesOf, type WatchAttempts } from './watch-attempt.js';
 
 /**
  * After this time a request that may be repeated goes to another member. Each repeat gets twice the
@@ -27,19 +38,13 @@ import type { ResolvedEtcdOptions } from './options.js';
 const attemptTimeoutMs = 1_000;
 /** The waits before a repeat. The last one counts for all that follow. */
 const pausesMs = [0, 20, 50, 100] as const;
-
-interface Attempt {
-  readonly method: MethodName;
-  readonly member: EtcdMember;
-  /** Whether etcd may have the request. */
-  readonly isSent: boolean;
-}
+const checkCall = { timeoutMs: 5_000, signal: undefined, node: undefined };
 
 export class Connection {
   readonly clock: Clock;
+  readonly restores: RestoreCheck;
   readonly #newest: Newest;
   readonly #members: Members;
-  readonly #login: Login;
   #raftTerm = 0;
   #isStopped = false;
   #isClosed = false;
@@ -51,105 +56,100 @@ export class Connection {
     options: ResolvedEtcdOptions,
   ) {
     this.clock = clock;
-    const all = addresses.map((address) => new EtcdMember(grpc, address, options));
+    const all = addresses.map((address) => new EtcdMember(clock, grpc, address, options));
+    const { key } = new KeySpace(options.prefix).nothing;
     this.#newest = Newest.of(addresses);
-    this.#members = new Members(clock, all, new grpc.Metadata());
-    this.#login = new Login(grpc, options);
-  }
-
-  /** Changes that begin from now on have higher revisions. */
-  get newest(): number {
-    return this.#newest.revision;
+    this.#members = new Members(clock, all, key);
+    this.restores = new RestoreCheck(clock, this.#newest, key, (request) => {
+      return this.call('range', request, checkCall);
+    });
   }
 
   /** The call with the time that is left for it, whenever it is asked. */
-  restOf(call: CheckedCall): () => CheckedCall {
+  restOf<Call extends CheckedCall>(call: Call): () => Call {
     const endMs = this.clock.nowMs() + call.timeoutMs;
     return () => ({ ...call, timeoutMs: Math.max(1, Math.ceil(endMs - this.clock.nowMs())) });
   }
 
-  /** Rejects as `Store` says. */
+  /** `write` counts the attempts. Without it, the request reads, or its effect does not matter. */
   async call<Method extends MethodName>(
     method: Method,
     request: RequestOf<Method>,
     call: CheckedCall,
-    repeats: Repeats = 'harmless',
+    write?: WriteFate,
   ): Promise<ResponseOf<Method>> {
     const { signal } = call;
     const endMs = this.clock.nowMs() + call.timeoutMs;
-    const fate = new RequestFate(call, repeats);
-    for (;;) {
+    const isRepeatable = write?.isRepeatable ?? true;
+    let last: RaftError | undefined;
+    for (let attempts = 0; ; attempts += 1) {
       const member = await this.#memberFor(method, call, endMs);
       const leftMs = endMs - this.clock.nowMs();
-      if (member === undefined || leftMs <= 0) throw this.#nobody(fate);
-      const patienceMs = attemptTimeoutMs * 2 ** fate.attempts;
-      const timeoutMs = repeats === 'harmful' ? leftMs : Math.min(leftMs, patienceMs);
+      if (member === undefined || leftMs <= 0) throw this.#nobody(call, attempts, last);
+      const patienceMs = Math.min(leftMs, attemptTimeoutMs * 2 ** attempts);
       let isSent = false;
       try {
-        if (this.#login.isNeeded) await this.#login.ready(member, timeoutMs);
+        const isReady = member.isReady;
+        if (!isReady) await member.prepare({ timeoutMs: patienceMs, signal });
+        this.#checkOpen(method, signal);
+        const restMs = isReady ? leftMs : Math.max(1, endMs - this.clock.nowMs());
+        const timeoutMs = isRepeatable ? Math.min(restMs, patienceMs) : restMs;
+        const { before } = this.restores;
         isSent = true;
-        const terms = { metadata: this.#login.metadata, timeoutMs, signal };
-        const answer = await member.call(method, request, terms);
-        this.observe(answer.header);
+        write?.sent();
+        const answer = await member.call(method, request, { timeoutMs, signal });
+        this.#observe(before, method, request, answer);
         return answer;
       } catch (failure) {
-        signal?.throwIfAborted();
-        this.#judge(fate, failure, { method, member, isSent });
+        this.#checkOpen(method, signal);
+        const { effect, isFinal, error } = member.explain(failure);
+        if (isSent) write?.ended(effect);
+        if (isFinal) throw error;
+        this.#members.leave(member);
+        if (!isRepeatable && write?.isInDoubt) throw error;
+        last = error;
       }
-      const pauseMs = pausesMs[Math.min(fate.attempts, pausesMs.length) - 1] ?? 0;
+      const pauseMs = pausesMs[Math.min(attempts, pausesMs.length - 1)] ?? 0;
       if (pauseMs > 0) await sleep(this.clock, pauseMs, signal ? { signal } : {});
     }
   }
 
   /**
-   * The responses to a watch. If it breaks, it goes on with a new `request`, at `node` or at any
+   * The responses to a watch. If it breaks, it goes on with a new `create`, at `node` or at any
    * member. Throws the reason of the signal, and errors that no other member can help with.
    */
   async *watch(
-    request: () => RequestOf<'watch'>,
+    create: () => Given<'WatchCreateRequest'>,
     signal: AbortSignal,
     node?: string,
   ): AsyncGenerator<Received<'WatchResponse'>> {
     const call = { timeoutMs: Number.POSITIVE_INFINITY, signal, node };
-    const fate = new RequestFate(call, 'harmless');
-    let hasNewToken = false;
+    const attempts: WatchAttempts = { stalls: 0, wasDenied: false };
     for (;;) {
       const member = await this.#memberFor('watch', call, call.timeoutMs);
-      if (member === undefined) throw this.#nobody(fate);
+      if (member === undefined) throw this.#nobody(call, 0, undefined);
       try {
-        if (this.#login.isNeeded) await this.#login.ready(member, attemptTimeoutMs);
-        using stream = member.watch(request(), this.#login.metadata, signal);
-        for await (const response of stream) {
-          this.observe(response.header);
-          // etcd 3.4 reports an expired token as a missing permission. So log in again, once.
-          hasNewToken = !hasNewToken && response.created && response.canceled;
-          if (hasNewToken) {
-            this.#login.expire();
-            break;
-          }
-          yield response;
-        }
+        if (member.login.isNeeded) await member.prepare({ timeoutMs: attemptTimeoutMs, signal });
+        this.#checkOpen('watch', signal);
+        yield* responsesOf(member, create(), signal, attempts);
       } catch (failure) {
-        signal.throwIfAborted();
-        this.#judge(fate, failure, { method: 'watch', member, isSent: false });
+        this.#checkOpen('watch', signal);
+        const { isFinal, error } = member.explain(failure);
+        if (isFinal) throw error;
+        this.#members.leave(member);
+        member.watches.redial();
       }
+      // The next stream must not go on in another history.
+      const checked = this.restores.check();
       await sleep(this.clock, pausesMs.at(-1) ?? 0, { signal });
+      await sleep(this.clock, checkCall.timeoutMs, { signal, until: checked });
     }
-  }
-
-  /** Remembers what an answer says about the store. */
-  observe(header: Received<'Header'> | undefined): void {
-    if (header === undefined) return;
-    this.#newest.see(header.revision);
-    if (header.raftTerm <= this.#raftTerm) return;
-    // Another member leads now, and calls are quicker there.
-    if (this.#raftTerm > 0) void this.#members.look();
-    this.#raftTerm = header.raftTerm;
   }
 
   /** All calls reject with `RAFT_STOPPED`, except those that end a lease. */
   stop(): void {
     this.#isStopped = true;
+    this.restores[Symbol.dispose]();
     this.#members.cancel();
   }
 
@@ -159,8 +159,27 @@ export class Connection {
     this.#members.close();
   }
 
-  #isOver(method: MethodName): boolean {
-    return this.#isClosed || (this.#isStopped && method !== 'leaseRevoke');
+  /** Remembers what an answer says about the store. */
+  #observe(before: Before, method: MethodName, request: object, answer: Answer): void {
+    const { header } = answer;
+    if (header === undefined) return;
+    const { timeline } = before;
+    const { serializable } = request as Given<'RangeRequest'>;
+    if (keyMethods.has(method) && !serializable) this.restores.compare(before, header);
+    timeline.see(header.revision);
+    const version = versionIn(method, request, answer);
+    if (version) this.restores.remember(timeline, version);
+    if (timeline !== this.restores.timeline) this.#raftTerm = 0;
+    if (header.raftTerm <= this.#raftTerm) return;
+    // Another member leads now, and calls are quicker there.
+    if (this.#raftTerm > 0) void this.#members.look();
+    this.#raftTerm = header.raftTerm;
+  }
+
+  /** Throws if the call has been aborted, or the store closed. */
+  #checkOpen(method: MethodName, signal: AbortSignal | undefined): void {
+    signal?.throwIfAborted();
+    if (this.#isClosed || (this.#isStopped && method !== 'leaseRevoke')) throw stopped('rejected');
   }
 
   /** Resolves to `undefined` if there is none until the end. */
@@ -170,30 +189,32 @@ export class Connection {
     endMs: number,
   ): Promise<EtcdMember | undefined> {
     for (;;) {
-      signal?.throwIfAborted();
-      if (this.#isOver(method)) throw stopped('rejected');
+      this.#checkOpen(method, signal);
       const member = node === undefined ? this.#members.chosen : this.#members.named(node);
       const leftMs = endMs - this.clock.nowMs();
       if (member || leftMs <= 0) return member;
+      this.restores.doubt();
       const until = this.#members.look();
       await sleep(this.clock, leftMs, signal ? { signal, until } : { until });
+      this.#checkOpen(method, signal);
       if (this.#members.isHopeless) return undefined;
     }
   }
 
-  #nobody(fate: RequestFate): Error {
+  /** The time is over, or no member will ever serve. `last`: why the last attempt has failed. */
+  #nobody({ timeoutMs }: CheckedCall, attempts: number, last: RaftError | undefined): RaftError {
     const { problem, isHopeless } = this.#members;
-    return isHopeless && problem ? fate.ended(problem) : fate.timedOut(problem);
+    if (isHopeless && problem) return problem;
+    const known = [last, problem].flatMap((error) => error?.message ?? []);
+    const why = [...new Set(known)].join('; ') || 'no member has answered';
+    const cause = last ?? problem;
+    return new RaftError('RAFT_TIMEOUT', `no answer within ${timeoutMs} ms; ${why}`, {
+      ...(cause && { cause }),
+      details: { outcome: 'rejected', timeoutMs, attempts },
+    });
   }
+}
 
-  /** Throws unless the request shall be sent again. */
-  #judge(fate: RequestFate, failure: unknown, { method, member, isSent }: Attempt): void {
-    const { kind, error } = meaningOf(member.address, failure);
-    fate.failed(error, isSent && kind === 'lost');
-    if (this.#isOver(method)) throw stopped(fate.isInDoubt ? 'unknown' : 'rejected');
-    if (isAbout(failure, etcdText.badToken)) this.#login.expire();
-    if (kind === 'refused') throw fate.ended(error);
-    this.#members.leave(member);
-    if (fate.isFinal) throw fate.ended(error);
-  }
+interface Answer {
+  readonly header: Received<'Header'> | undefined;
 }

@@ -1,6 +1,7 @@
 /** What etcd says of a key, as the store says it. */
 import type { Codec } from '../client/codec.js';
 import type { Change, StoreEntry } from '../client/store.js';
+import { decodeAt } from '../client/stored-value.js';
 import type { KeySpace } from './key-space.js';
 import type { Received } from './messages.js';
 
@@ -11,7 +12,17 @@ export interface Reading {
 }
 
 export function entryOf(kv: Received<'KeyValue'>, { space, codec }: Reading): StoreEntry {
-  return { ...keyOf(kv, space), value: codec.decode(kv.value) };
+  const entry = keyOf(kv, space);
+  return { ...entry, value: decodeAt(codec, kv.value, entry.key) };
+}
+
+/** What a failed check has found. An unreadable value is left out, and does not fail the write. */
+export function foundEntryOf(kv: Received<'KeyValue'>, reading: Reading): StoreEntry {
+  try {
+    return entryOf(kv, reading);
+  } catch {
+    return keyOf(kv, reading.space);
+  }
 }
 
 /** An entry whose value was not read. */

@@ -1,143 +1,179 @@
 /**
- * What a failed call to etcd means.
+ * What a failed request to etcd means: whether it may have had an effect, and whether to repeat it.
  *
- *     refused   etcd has said no, or the call itself is wrong: nothing was done
- *     busy      nothing was done, but the same call may succeed later, or at another member
- *     lost      nobody knows whether it was done
- *
- * Programs have to tell the errors of etcd apart by their texts.
+ * Only an answer of etcd itself proves anything, and etcd tells its errors apart by their texts. A
+ * proxy may give any status and any text after it has passed the request on. So an answer counts
+ * only if its whole text is in `answers`. The status does not count: `etcd grpc-proxy` replaces it.
  */
-import { type ErrorCode, RaftError } from '../errors.js';
+import { type ErrorCode, isRaftError, RaftError } from '../errors.js';
 
-/** What grpc-js says of a failed call. */
-interface GrpcFailure {
-  readonly code: number;
-  readonly details: string;
-}
+/** What a failed attempt has done to the store. */
+export type AttemptEffect =
+  /** Nothing, and it never will. */
+  | 'none'
+  /** It may have been done. If not, it never will be. */
+  | 'past'
+  /** It may have been done, or may still be. */
+  | 'open';
 
 export interface FailureMeaning {
-  readonly kind: 'refused' | 'busy' | 'lost';
+  readonly effect: AttemptEffect;
+  /** A repeat would fail in the same way, at any member. */
+  readonly isFinal: boolean;
+  /** As a read reports it. A write gets its outcome from `WriteFate`. */
   readonly error: RaftError;
 }
 
-/** Texts of etcd that callers treat in a special way; see `isAbout`. */
-export const etcdText: Readonly<
-  Record<'compacted' | 'future' | 'leaseNotFound' | 'authOff' | 'badToken', RegExp>
-> = {
-  compacted: /required revision has been compacted/,
-  future: /required revision is a future revision/,
-  leaseNotFound: /requested lease not found/,
-  authOff: /authentication is not enabled/,
-  badToken: /invalid auth token|revision of auth store is old/,
-};
-
 interface Row {
   readonly text: RegExp;
-  readonly kind: FailureMeaning['kind'];
   readonly code: ErrorCode;
-  /** Follows the text of etcd or grpc-js. */
+  /** The same request may succeed later, or at another member. */
+  readonly mayPass?: true;
+  /** Follows the text of the failure. */
   readonly advice?: string;
 }
 
+export const needsMajority = 'a majority of the members has to run and to be connected';
+const checkUser = 'check username and password, and the roles of the user';
+const sizeLimit = 'etcd accepts 1.5 MiB in one write, unless --max-request-bytes says otherwise';
 const wrongPort =
   'is this the client port of an etcd, and are credentials given if, and only if, it has TLS?';
 
-/** The first row whose text is found counts. */
-const rows: readonly Row[] = [
-  { text: etcdText.badToken, kind: 'busy', code: 'RAFT_ACCESS_DENIED' },
-  {
-    text: /authentication failed|permission denied/,
-    kind: 'refused',
+export type EtcdAnswer =
+  | ('badToken' | 'noUser' | 'badUser' | 'denied' | 'authOff')
+  | ('tooLarge' | 'invalid' | 'compacted' | 'future' | 'leaseNotFound')
+  | ('busy' | 'noLeader' | 'learner' | 'full');
+
+/** The answers of etcd, without the word before the first colon. All but `full` prove no effect. */
+const answers: Readonly<Record<EtcdAnswer, Row>> = {
+  badToken: {
+    text: /^(?:invalid auth token|revision of auth store is old|revision in header is old)$/,
     code: 'RAFT_ACCESS_DENIED',
-    advice: 'check username and password, and the roles of the user',
+    mayPass: true,
   },
-  {
-    text: /user name is empty/,
-    kind: 'refused',
+  noUser: {
+    text: /^user name is empty$/,
     code: 'RAFT_ACCESS_DENIED',
     advice: 'this etcd has authentication enabled: give a username and a password',
   },
-  {
-    text: /request is too large|received message larger than max/,
-    kind: 'refused',
-    code: 'RAFT_VALUE_TOO_LARGE',
-    advice: 'etcd accepts 1.5 MiB in one write, unless --max-request-bytes says otherwise',
+  badUser: {
+    text: /^authentication failed, invalid user ID or password$/,
+    code: 'RAFT_ACCESS_DENIED',
+    advice: checkUser,
   },
-  {
-    text: /too many operations in txn request|duplicate key given/,
-    kind: 'refused',
+  denied: { text: /^permission denied$/, code: 'RAFT_ACCESS_DENIED', advice: checkUser },
+  authOff: { text: /^authentication is not enabled$/, code: 'RAFT_WRONG_SERVER' },
+  tooLarge: { text: /^request is too large$/, code: 'RAFT_VALUE_TOO_LARGE', advice: sizeLimit },
+  invalid: {
+    text: /^(?:(?:too many operations|duplicate key given) in txn request|too large lease TTL)$/,
     code: 'RAFT_INVALID_OPTION',
   },
-  {
-    text: /database space exceeded/,
-    kind: 'refused',
+  compacted: { text: /^mvcc: required revision has been compacted$/, code: 'RAFT_COMPACTED' },
+  future: { text: /^mvcc: required revision is a future revision$/, code: 'RAFT_INVALID_OPTION' },
+  leaseNotFound: { text: /^requested lease not found$/, code: 'RAFT_LEASE_ENDED' },
+  busy: { text: /^too many requests$/, code: 'RAFT_OVERLOADED', mayPass: true },
+  noLeader: { text: /^no leader$/, code: 'RAFT_NO_LEADER', mayPass: true, advice: needsMajority },
+  learner: { text: /^rpc not supported for learner$/i, code: 'RAFT_NOT_LEADER', mayPass: true },
+  // etcd also says this after it has applied the write that crosses its quota.
+  full: {
+    text: /^mvcc: database space exceeded$/,
     code: 'RAFT_OVERLOADED',
     advice: 'compact and defragment etcd, and then disarm its alarm (etcdctl alarm disarm)',
   },
-  { text: /too many requests/, kind: 'busy', code: 'RAFT_OVERLOADED' },
-  { text: /etcdserver: no leader/, kind: 'busy', code: 'RAFT_NO_LEADER' },
+};
+
+/** What gRPC and proxies say. It explains a failure, and proves nothing. The first row counts. */
+const hints: readonly Row[] = [
+  { text: /message larger than max|code 413/, code: 'RAFT_VALUE_TOO_LARGE', advice: sizeLimit },
   {
     text: /certificate|altnames|self.signed|CERT_|wrong version number/i,
-    kind: 'refused',
     code: 'RAFT_WRONG_SERVER',
     advice: 'check the option credentials',
   },
-  { text: /Protocol error/, kind: 'refused', code: 'RAFT_WRONG_SERVER', advice: wrongPort },
+  { text: /Protocol error/, code: 'RAFT_WRONG_SERVER', advice: wrongPort },
   {
-    text: /before secure TLS connection/,
-    kind: 'busy',
+    text: /before secure TLS connection|without gRPC status/,
     code: 'RAFT_WRONG_SERVER',
+    mayPass: true,
     advice: wrongPort,
   },
-  { text: /without gRPC status/, kind: 'lost', code: 'RAFT_WRONG_SERVER', advice: wrongPort },
+  { text: /HTTP status code (?:408|429|5\d\d)/, code: 'RAFT_NODE_DOWN', mayPass: true },
+  { text: /HTTP status code 40[13]/, code: 'RAFT_ACCESS_DENIED' },
   {
     text: /does not implement|unknown (?:method|service)|Received HTTP status code/,
-    kind: 'refused',
     code: 'RAFT_WRONG_SERVER',
     advice: 'this is not an etcd of version 3.4 or newer',
   },
   // The server has closed the connection at once.
-  { text: /Failed to connect/, kind: 'busy', code: 'RAFT_NODE_DOWN', advice: wrongPort },
+  { text: /Failed to connect/, code: 'RAFT_NODE_DOWN', mayPass: true, advice: wrongPort },
   {
-    text: /No connection established|Name resolution failed|Waiting for LB pick/,
-    kind: 'busy',
+    text: /No connection established|Name resolution failed|Connection dropped|ECONNRESET/,
     code: 'RAFT_NODE_DOWN',
+    mayPass: true,
   },
-  { text: /Connection dropped|ECONNRESET/, kind: 'lost', code: 'RAFT_NODE_DOWN' },
-  { text: /deadline exceeded/i, kind: 'lost', code: 'RAFT_TIMEOUT' },
+  { text: /deadline exceeded/i, code: 'RAFT_TIMEOUT', mayPass: true },
 ];
 
-/**
- * INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED, FAILED_PRECONDITION, OUT_OF_RANGE and
- * UNIMPLEMENTED: etcd has looked at the request and done nothing.
- */
-const refusals: readonly number[] = [3, 5, 7, 9, 11, 12];
+/** The statuses of gRPC that say that a repeat is useless. */
+const finalStatuses: Readonly<Record<number, ErrorCode>> = {
+  3: 'RAFT_WRONG_SERVER', // INVALID_ARGUMENT
+  5: 'RAFT_WRONG_SERVER', // NOT_FOUND
+  7: 'RAFT_ACCESS_DENIED', // PERMISSION_DENIED
+  9: 'RAFT_WRONG_SERVER', // FAILED_PRECONDITION
+  11: 'RAFT_WRONG_SERVER', // OUT_OF_RANGE
+  12: 'RAFT_WRONG_SERVER', // UNIMPLEMENTED
+  16: 'RAFT_ACCESS_DENIED', // UNAUTHENTICATED
+};
 
-/** Whether a call has failed with this text, or an error that `meaningOf` has made of it. */
-export function isAbout(failure: unknown, text: RegExp): boolean {
-  return text.test(detailsOf(failure).details);
+/** What grpc-js says of a failed call. `EtcdMember` adds the length of the request. */
+interface GrpcFailure {
+  readonly code: number;
+  readonly details: string;
+  readonly requestBytes?: number;
 }
 
-/** `member`: its address. */
-export function meaningOf(member: string, failure: unknown): FailureMeaning {
-  const { code, details } = detailsOf(failure);
-  const isRefused = refusals.includes(code);
-  const row = rows.find(({ text }) => text.test(details));
-  const kind = row?.kind ?? (isRefused ? 'refused' : 'lost');
-  const advice = row?.advice === undefined ? '' : `; ${row.advice}`;
+/** The answer of etcd in a failure of grpc-js, or in the error that `meaningOf` has made of it. */
+export function answerIn(failure: unknown): EtcdAnswer | undefined {
+  if (isRaftError(failure)) return failure.details?.['answer'] as EtcdAnswer | undefined;
+  const { details, requestBytes } = detailsOf(failure);
+  // With the length of this request it cannot be about an answer. So nobody has read the request.
+  if (details.startsWith(`grpc: received message larger than max (${requestBytes} vs. `)) {
+    return 'tooLarge';
+  }
+  const text = /^(?:etcdserver|auth): (.*)$/.exec(details)?.[1] ?? '';
+  return (Object.keys(answers) as EtcdAnswer[]).find((name) => answers[name].text.test(text));
+}
+
+/** Who was asked. */
+export interface Asked {
+  readonly address: string;
+  /** What to say about HTTP proxies if there is no connection. */
+  readonly proxyNote?: string | undefined;
+}
+
+export function meaningOf({ address, proxyNote }: Asked, failure: unknown): FailureMeaning {
+  const { code: status, details } = detailsOf(failure);
+  const answer = answerIn(failure);
+  const row: Row | undefined = answer
+    ? answers[answer]
+    : hints.find(({ text }) => text.test(details));
   const error = new RaftError(
-    row?.code ?? (isRefused ? 'RAFT_WRONG_SERVER' : 'RAFT_NO_QUORUM'),
-    `${member}: ${plain(details)}${advice}`,
-    { details: { outcome: kind === 'lost' ? 'unknown' : 'rejected', nodeId: member } },
+    row?.code ?? finalStatuses[status] ?? 'RAFT_NO_QUORUM',
+    [`${address}: ${plain(details)}`, row?.advice, proxyNote].filter(Boolean).join('; '),
+    { details: { outcome: 'rejected', nodeId: address, ...(answer && { answer }) } },
   );
-  return { kind, error };
+  return {
+    effect: answer === undefined ? 'open' : answer === 'full' ? 'past' : 'none',
+    isFinal: row ? !row.mayPass : status in finalStatuses,
+    error,
+  };
 }
 
 /** Also of an error that no call has caused, such as an answer that is no message. */
 function detailsOf(failure: unknown): GrpcFailure {
-  const { code, details } = failure as Partial<GrpcFailure>;
-  if (typeof details === 'string' && typeof code === 'number') return { code, details };
-  return { code: -1, details: failure instanceof Error ? failure.message : String(failure) };
+  const { code, details } = (failure ?? {}) as Partial<GrpcFailure>;
+  if (typeof details === 'string' && typeof code === 'number') return failure as GrpcFailure;
+  return { code: -1, details: failure instanceof Error ? failure.message : 'no answer' };
 }
 
 /** Without what only grpc-js needs. */

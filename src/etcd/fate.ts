@@ -1,93 +1,79 @@
-/** What has happened to one request so far, and the error that tells it. */
-import type { CheckedCall } from '../client/verb-options.js';
-import { type ErrorCode, isRaftError, RaftError, type Settled } from '../errors.js';
+/**
+ * What is known of one write, from the call to its end.
+ *
+ * A write may take many requests: it reads counters, opens leases, and asks what has happened.
+ * Their errors say nothing about the write. Only its own attempts do, and they are counted here.
+ */
+import { Attempts, failureOf, type Settle } from '../client/write-outcome.js';
+import { isRaftError, RaftError } from '../errors.js';
+import type { AttemptEffect } from './failure.js';
 
-/** What happens if etcd gets a request twice. */
-export type Repeats =
-  /** It reads, or its second effect does not matter. */
-  | 'harmless'
-  /** It may be done twice. So it is repeated only if it was surely not done. */
-  | 'harmful'
-  /** etcd does it once. */
-  | MarkedRequest;
+export class WriteFate {
+  /** Whether a second attempt does no harm while the first one is in doubt. */
+  isRepeatable = false;
+  /** Absent if nobody can find out what has happened. */
+  settle: Settle | undefined;
+  #attempts = new Attempts();
+  #open = 0;
 
-export interface MarkedRequest {
-  /** Finds out whether etcd has done it, and makes sure that it never will if not. */
-  readonly settle: () => Promise<Settled>;
-  /** An attempt was lost: etcd may have done it, or may still do it. */
-  isInDoubt: boolean;
+  /** Whether it may have been done, or may still be. */
+  get isInDoubt(): boolean {
+    return this.#attempts.outcome === 'unknown';
+  }
+
+  /** Whether an attempt may still reach etcd. */
+  get mayLand(): boolean {
+    return this.#open > 0;
+  }
+
+  sent(): void {
+    this.#attempts.sent();
+    this.#open += 1;
+  }
+
+  /** An attempt has ended. */
+  ended(effect: AttemptEffect): void {
+    if (effect === 'none') this.#attempts.refused();
+    if (effect !== 'open') this.#open -= 1;
+  }
+
+  /** No attempt was done, and none can be any more. */
+  notDone(): void {
+    this.#attempts = new Attempts();
+    this.#open = 0;
+    this.settle = undefined;
+  }
+
+  /** It was done. A failure from now on stays `unknown`, and `settle` tells the rest. */
+  done(revision: number): void {
+    this.settle = async () => ({ done: true, revision });
+  }
+
+  /** What the caller gets if `reason` ends the write. */
+  failure(reason: unknown): unknown {
+    const { outcome } = this.#attempts;
+    return failureOf(reason, outcome, this.settle ?? nobodyKnows(reason, this.isRepeatable));
+  }
 }
 
-export class RequestFate {
-  readonly #call: CheckedCall;
-  readonly #repeats: Repeats;
-  #attempts = 0;
-  #last: RaftError | undefined;
-  /** Whether the request may have been done, or may still be. */
-  isInDoubt = false;
-
-  constructor(call: CheckedCall, repeats: Repeats) {
-    this.#call = call;
-    this.#repeats = repeats;
-  }
-
-  get attempts(): number {
-    return this.#attempts;
-  }
-
-  /** Whether it must not be sent again. */
-  get isFinal(): boolean {
-    return this.isInDoubt && this.#repeats === 'harmful';
-  }
-
-  /** An attempt has failed. `isLost`: nobody knows whether it has been done. */
-  failed(error: RaftError, isLost: boolean): void {
-    this.#attempts += 1;
-    this.#last = error;
-    if (!isLost || this.#repeats === 'harmless') return;
-    this.isInDoubt = true;
-    if (this.#repeats !== 'harmful') this.#repeats.isInDoubt = true;
-  }
-
-  /** The time is over. `problem`: what the members said when somebody was to be chosen. */
-  timedOut(problem: RaftError | undefined): RaftError {
-    const known = [this.#last, problem].flatMap((error) => error?.message ?? []);
-    const why = [...new Set(known)].join('; ') || 'no member has answered';
-    const message = `no answer within ${this.#call.timeoutMs} ms; ${why}`;
-    return this.#error('RAFT_TIMEOUT', message, this.#last ?? problem);
-  }
-
-  /** It is over before its time. */
-  ended(error: RaftError): RaftError {
-    if (!this.isInDoubt) return error;
-    const message = `${error.message}; the request was sent and may have been done`;
-    return this.#error(error.code, message, error);
-  }
-
-  #error(code: ErrorCode, message: string, cause: RaftError | undefined): RaftError {
-    const { timeoutMs } = this.#call;
-    const outcome = this.isInDoubt ? 'unknown' : 'rejected';
-    return new RaftError(code, message, {
-      ...(cause ? { cause } : {}),
-      details: { outcome, timeoutMs, attempts: this.#attempts },
-      settle: typeof this.#repeats === 'object' ? this.#repeats.settle : nobodyKnows(code),
-    });
+/** Runs a write, and passes each of its errors through its fate. */
+export async function withFate<T>(write: (fate: WriteFate) => Promise<T>): Promise<T> {
+  const fate = new WriteFate();
+  try {
+    return await write(fate);
+  } catch (reason) {
+    throw fate.failure(reason);
   }
 }
 
 /** etcd does not remember who wrote what. */
-function nobodyKnows(code: ErrorCode): () => Promise<Settled> {
+function nobodyKnows(reason: unknown, isRepeatable: boolean): Settle {
+  const code = isRaftError(reason) ? reason.code : 'RAFT_STOPPED';
+  const advice = isRepeatable
+    ? 'it does no harm to repeat the call'
+    : 'a store that is opened with exactlyOnce: true can find out';
   return async () => {
-    const message =
-      'the outcome stays unknown; a store that is opened with exactlyOnce: true can find out';
-    throw new RaftError(code, message, { details: { outcome: 'unknown' } });
+    const details = { outcome: 'unknown' } as const;
+    throw new RaftError(code, `the outcome stays unknown; ${advice}`, { details });
   };
-}
-
-/** A follow-up request has failed. The write may still be done, so its outcome is unknown. */
-export function inDoubt(cause: unknown, settle: () => Promise<Settled>): unknown {
-  if (!isRaftError(cause)) return cause;
-  const details = { ...cause.details, outcome: 'unknown' } as const;
-  const message = `${cause.message}; the write was sent and may have been done`;
-  return new RaftError(cause.code, message, { cause, details, settle });
 }

@@ -4,7 +4,8 @@ import type { Lease, LeaseId } from '../client/store.js';
 import type { CheckedCall } from '../client/verb-options.js';
 import type { Timer } from '../clock.js';
 import type { Connection } from './connection.js';
-import { etcdText, isAbout } from './failure.js';
+import { answerIn } from './failure.js';
+import { withFate } from './fate.js';
 
 /** A lease is renewed when this part of its time has passed. */
 const renewalShare = 1 / 3;
@@ -26,7 +27,7 @@ export async function grantLease(
   { ttlMs, ...call }: CheckedCall & { readonly ttlMs: number },
 ): Promise<Grant> {
   const beganMs = connection.clock.nowMs();
-  // A second lease, if the first answer is lost, has no keys and ends by itself.
+  // A lease whose answer is lost does not matter: nobody knows its id, and it ends by itself.
   const { id, ttl } = await connection.call('leaseGrant', { ttl: Math.ceil(ttlMs / 1_000) }, call);
   return { id, ttlMs: ttl * 1_000, endMs: beganMs + ttl * 1_000 };
 }
@@ -34,11 +35,14 @@ export async function grantLease(
 /** Ends a lease and deletes its keys. One that has ended before is no error. */
 export async function revokeLease(connection: Connection, id: LeaseId): Promise<void> {
   const call = { timeoutMs: revokeTimeoutMs, signal: undefined, node: undefined };
-  try {
-    await connection.call('leaseRevoke', { id }, call);
-  } catch (error) {
-    if (!isAbout(error, etcdText.leaseNotFound)) throw error;
-  }
+  await withFate(async (fate) => {
+    fate.isRepeatable = true;
+    try {
+      await connection.call('leaseRevoke', { id }, call, fate);
+    } catch (error) {
+      if (answerIn(error) !== 'leaseNotFound') throw error;
+    }
+  });
 }
 
 export class EtcdLease implements Lease {

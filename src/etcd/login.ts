@@ -1,53 +1,81 @@
-/** The headers of all calls, and the token in them that says who calls. */
+/**
+ * The headers of the requests to one member, and the token in them that says who calls.
+ *
+ * Each member has a login of its own, so one that hangs delays no other.
+ */
 import type { Metadata } from '@grpc/grpc-js';
-import { etcdText, isAbout } from './failure.js';
+import { answerIn } from './failure.js';
 import type { GrpcPackage } from './grpc.js';
-import type { EtcdMember } from './member.js';
+import type { RequestOf, ResponseOf } from './messages.js';
 import type { ResolvedEtcdOptions } from './options.js';
 
+type Authenticate = (
+  user: RequestOf<'authenticate'>,
+  metadata: Metadata,
+) => Promise<ResponseOf<'authenticate'>>;
+
 export class Login {
-  readonly metadata: Metadata;
-  readonly #options: ResolvedEtcdOptions;
+  readonly #anonymous: Metadata;
+  readonly #user: RequestOf<'authenticate'> | undefined;
+  readonly #authenticate: Authenticate;
+  #metadata: Metadata;
   #isNeeded: boolean;
   #login: Promise<void> | undefined;
 
-  constructor(grpc: GrpcPackage, options: ResolvedEtcdOptions) {
-    this.metadata = new grpc.Metadata();
+  constructor(grpc: GrpcPackage, options: ResolvedEtcdOptions, authenticate: Authenticate) {
+    const { username: name, password } = options;
+    this.#anonymous = new grpc.Metadata();
     // A member without a leader says so at once, instead of taking what it cannot do.
-    this.metadata.set('hasleader', 'true');
-    this.#options = options;
-    this.#isNeeded = options.username !== undefined;
+    this.#anonymous.set('hasleader', 'true');
+    this.#metadata = this.#anonymous;
+    this.#user = name === undefined ? undefined : { name, password };
+    this.#authenticate = authenticate;
+    this.#isNeeded = name !== undefined;
   }
 
-  /** Whether calls have to wait for `ready`. */
+  /** Another object after each login. */
+  get metadata(): Metadata {
+    return this.#metadata;
+  }
+
+  /** Whether requests have to wait for `ready`. */
   get isNeeded(): boolean {
     return this.#isNeeded;
   }
 
-  /** The token is not accepted any more. */
-  expire(): void {
-    this.#isNeeded = this.#options.username !== undefined;
+  get hasUser(): boolean {
+    return this.#user !== undefined;
   }
 
-  /** Gets a token from a member. Calls that come meanwhile wait for the same one. */
-  ready(member: EtcdMember, timeoutMs: number): Promise<void> {
-    this.#login ??= this.#authenticate(member, timeoutMs).finally(() => {
-      this.#login = undefined;
+  /** etcd has refused these headers. A later login may have replaced them already. */
+  expire(used: Metadata): void {
+    if (used === this.#metadata) this.#isNeeded = this.hasUser;
+  }
+
+  /** Gets a token. Requests that come meanwhile wait for the same one. */
+  ready(): Promise<void> {
+    if (this.#login) return this.#login;
+    const login = this.#logIn().finally(() => {
+      if (this.#login === login) this.#login = undefined;
     });
-    return this.#login;
+    this.#login = login;
+    return login;
   }
 
-  async #authenticate(member: EtcdMember, timeoutMs: number): Promise<void> {
-    const { username: name, password } = this.#options;
-    this.metadata.remove('token');
+  /** The next request does not wait for a login that is under way. Its token is still welcome. */
+  giveUp(): void {
+    this.#login = undefined;
+  }
+
+  async #logIn(): Promise<void> {
+    const metadata = this.#anonymous.clone();
     try {
-      const terms = { metadata: this.metadata, timeoutMs };
-      const { token } = await member.call('authenticate', { name, password }, terms);
-      this.metadata.set('token', token);
+      metadata.set('token', (await this.#authenticate(this.#user ?? {}, this.#anonymous)).token);
     } catch (failure) {
       // Then anybody may do everything.
-      if (!isAbout(failure, etcdText.authOff)) throw failure;
+      if (answerIn(failure) !== 'authOff') throw failure;
     }
+    this.#metadata = metadata;
     this.#isNeeded = false;
   }
 }

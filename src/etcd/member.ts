@@ -1,149 +1,190 @@
-/** One member of etcd: its connection, its calls and its streams. */
-import type {
-  ChannelCredentials,
-  ClientDuplexStream,
-  Client as GrpcClient,
-  Metadata,
-} from '@grpc/grpc-js';
-import { onAbort } from '../client/ending.js';
-import { calendarMs } from '../clock.js';
-import { invalidOption } from '../options.js';
+/** One address of the URL: a member of etcd, or a proxy or load balancer before several. */
+import type { ClientDuplexStream, Client as GrpcClient, Metadata } from '@grpc/grpc-js';
+import { Ending, onAbort } from '../client/ending.js';
+import { type Clock, calendarMs } from '../clock.js';
+import { asIs, Dialer } from './dialer.js';
+import { answerIn, type FailureMeaning, meaningOf } from './failure.js';
 import type { GrpcPackage } from './grpc.js';
+import { Login } from './login.js';
 import {
+  keyMethods,
   type MethodName,
   methods,
-  type Received,
   type RequestOf,
   type ResponseOf,
 } from './messages.js';
-import type { Certificates, ResolvedEtcdOptions } from './options.js';
+import type { ResolvedEtcdOptions } from './options.js';
+import { WatchPool } from './watch-pool.js';
 import { decode, encode } from './wire.js';
 
 export interface CallTerms {
-  readonly metadata: Metadata;
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Messages are encoded and decoded here, not in grpc-js. */
-const asIs = (bytes: Buffer): Buffer => bytes;
+/** etcd checks a password slowly, on purpose. */
+const loginTimeoutMs = 10_000;
+/** A connection is replaced at this age at the earliest. It doubles while nothing is answered. */
+const redialMsMin = 250;
+const redialMsMax = 8_000;
 
-const channelOptions = {
-  // An answer may hold many large values.
-  'grpc.max_receive_message_length': -1,
-  // The waits between two attempts to connect. The defaults reach two minutes.
-  'grpc.initial_reconnect_backoff_ms': 100,
-  'grpc.max_reconnect_backoff_ms': 1_000,
-  // Finds connections that are dead but were never closed. etcd allows a ping every 5 s.
-  'grpc.keepalive_time_ms': 10_000,
-  'grpc.keepalive_timeout_ms': 5_000,
-  // Stores are closed one by one, so they share no connection.
-  'grpc.use_local_subchannel_pool': 1,
-};
+type Ended = (failure: unknown, answer?: Buffer) => void;
 
 export class EtcdMember {
   /** `HOST:PORT` */
   readonly address: string;
   /** What etcd calls it; known once it has answered. */
   id: string | undefined;
-  readonly #client: GrpcClient;
-  readonly #readyState: number;
+  readonly login: Login;
+  readonly watches: WatchPool;
+  readonly #clock: Clock;
+  readonly #dialer: Dialer;
   readonly #calls = new Set<{ cancel(): void }>();
+  #client: GrpcClient;
+  #dialedAtMs: number;
+  #redialMs = redialMsMin;
+  #isClosed = false;
 
-  constructor(grpc: GrpcPackage, address: string, options: ResolvedEtcdOptions) {
-    const { credentials: given } = options;
-    // grpc-js sends the host as the name of the server, and newer versions of Node.js refuse an IP
-    // address there. So another name is sent, and the certificate is checked against the host.
-    const host = address.replace(/^\[|\]?:\d+$/g, '');
-    const isIp = process.getBuiltinModule('node:net').isIP(host) > 0;
-    const name = given && isIp ? { 'grpc.ssl_target_name_override': 'etcd.invalid' } : {};
-    const credentials = given ? tlsOf(grpc, host, given) : grpc.credentials.createInsecure();
+  constructor(clock: Clock, grpc: GrpcPackage, address: string, options: ResolvedEtcdOptions) {
     this.address = address;
-    this.#client = new grpc.Client(address, credentials, { ...channelOptions, ...name });
-    this.#readyState = grpc.connectivityState.READY;
+    this.#clock = clock;
+    this.#dialer = new Dialer(grpc, address, options);
+    this.#client = this.#dialer.dial();
+    this.#dialedAtMs = clock.nowMs();
+    this.watches = new WatchPool(clock, this.#dialer);
+    this.login = new Login(grpc, options, (user, metadata) => {
+      return this.#send('authenticate', user, { timeoutMs: loginTimeoutMs }, metadata);
+    });
   }
 
   /** Whether a request would be sent at once. */
   get isConnected(): boolean {
-    return this.#client.getChannel().getConnectivityState(false) === this.#readyState;
+    return this.#dialer.isConnected(this.#client);
   }
 
-  /** Rejects with what grpc-js says (`GrpcFailure`), or with the reason of the signal. */
-  async call<Method extends MethodName>(
+  /** Whether a request need not wait for `prepare`. */
+  get isReady(): boolean {
+    return !this.login.isNeeded && this.isConnected;
+  }
+
+  /**
+   * Logs in and connects. If this fails, it is certain that the request which waits was not sent.
+   * The failure of the request itself could not prove that. Rejects as `call` does.
+   */
+  async prepare({ timeoutMs, signal }: CallTerms): Promise<void> {
+    const late = (): Error => new Error('Deadline exceeded after a login');
+    using ending = new Ending({ clock: this.#clock, signals: [signal], timeoutMs, late });
+    if (this.login.isNeeded) await Promise.race([this.login.ready(), ending.reached]);
+    if (this.isConnected) return;
+    await this.call('status', {}, { timeoutMs, signal }).catch((failure) => {
+      if (!this.isConnected) throw failure;
+    });
+  }
+
+  /** Rejects with what grpc-js says, which `explain` understands. */
+  call<Method extends MethodName>(
     method: Method,
     request: RequestOf<Method>,
-    { metadata, timeoutMs, signal }: CallTerms,
+    terms: CallTerms,
+  ): Promise<ResponseOf<Method>> {
+    return this.#send(method, request, terms, this.login.metadata);
+  }
+
+  explain(failure: unknown): FailureMeaning {
+    const proxyNote = this.isConnected ? undefined : this.#dialer.proxyNote;
+    const meaning = meaningOf({ address: this.address, proxyNote }, failure);
+    // Authentication was enabled after the login. The next attempt has a token.
+    const willLogIn = answerIn(failure) === 'noUser' && this.login.hasUser;
+    return willLogIn ? { ...meaning, isFinal: false } : meaning;
+  }
+
+  /**
+   * Takes a new connection, which a load balancer may lead to another member. Requests that are
+   * under way go on.
+   */
+  redial(): void {
+    const nowMs = this.#clock.nowMs();
+    if (this.#isClosed || nowMs < this.#dialedAtMs + this.#redialMs) return;
+    this.#client.close();
+    this.#client = this.#dialer.dial();
+    this.#dialedAtMs = nowMs;
+    this.#redialMs = Math.min(2 * this.#redialMs, redialMsMax);
+    this.login.giveUp();
+  }
+
+  /** Ends all calls and watches that are under way. */
+  cancel(): void {
+    for (const call of this.#calls) call.cancel();
+    this.watches.close();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.cancel();
+    this.#client.close();
+  }
+
+  async #send<Method extends MethodName>(
+    method: Method,
+    request: RequestOf<Method>,
+    { timeoutMs, signal }: CallTerms,
+    metadata: Metadata,
   ): Promise<ResponseOf<Method>> {
     const [path, requestName, responseName] = methods[method];
     const bytes = encode(requestName, request as object);
     // etcd learns the deadline, too, and does not begin what nobody waits for any more.
     const options = { deadline: calendarMs() + timeoutMs };
-    const answer = await new Promise<Buffer>((resolve, reject) => {
-      const ended = (failure: unknown, received?: Buffer): void => {
+    const received = await new Promise<Buffer>((resolve, reject) => {
+      const ended: Ended = (failure, answer) => {
         this.#calls.delete(call);
         listener?.[Symbol.dispose]();
-        if (received) resolve(received);
-        else reject(failure);
+        if (answer) resolve(answer);
+        else reject(this.#failed(failure, metadata, bytes));
       };
       const client = this.#client;
-      const call = client.makeUnaryRequest(path, asIs, asIs, bytes, metadata, options, ended);
+      const call =
+        method === 'leaseKeepAlive'
+          ? askOnce(client.makeBidiStreamRequest(path, asIs, asIs, metadata, options), bytes, ended)
+          : client.makeUnaryRequest(path, asIs, asIs, bytes, metadata, options, ended);
       this.#calls.add(call);
       const listener = signal && onAbort(signal, () => call.cancel());
     });
-    return decode(responseName, answer) as ResponseOf<Method>;
+    const answer = decode(responseName, received) as ResponseOf<Method>;
+    // An empty message would read as a transaction whose conditions have failed.
+    if (keyMethods.has(method) && answer.header === undefined) {
+      throw new Error('the answer is not from etcd: it has no header');
+    }
+    this.#redialMs = redialMsMin;
+    return answer;
   }
 
-  /** Opens a watch, which ends with the signal. */
-  watch(request: RequestOf<'watch'>, metadata: Metadata, signal: AbortSignal): WatchStream {
-    const [path, requestName] = methods.watch;
-    const stream = this.#client.makeBidiStreamRequest(path, asIs, asIs, metadata, {});
-    this.#calls.add(stream);
-    stream.on('status', () => this.#calls.delete(stream));
-    return new WatchStream(stream, encode(requestName, request), signal);
-  }
-
-  /** Ends all calls that are under way. */
-  cancel(): void {
-    for (const call of this.#calls) call.cancel();
-  }
-
-  close(): void {
-    this.cancel();
-    this.#client.close();
+  #failed(failure: unknown, metadata: Metadata, request: Buffer): unknown {
+    const answer = answerIn(failure);
+    if (answer === 'badToken' || answer === 'noUser') this.login.expire(metadata);
+    if (answer !== undefined) this.#redialMs = redialMsMin;
+    return Object.assign(failure ?? new Error('no answer'), { requestBytes: request.length });
   }
 }
 
-function tlsOf(grpc: GrpcPackage, host: string, given: Certificates): ChannelCredentials {
-  const { checkServerIdentity } = process.getBuiltinModule('node:tls');
-  try {
-    return grpc.credentials.createSsl(given.rootCertificate, given.privateKey, given.certChain, {
-      checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
-    });
-  } catch (cause) {
-    const expected = 'a certChain and the privateKey that belongs to it';
-    throw invalidOption('credentials', `cannot be used (${cause})`, expected, cause);
-  }
-}
-
-/** The responses to one watch. They wait at etcd until they are read. */
-class WatchStream implements Disposable {
-  readonly #stream: ClientDuplexStream<Buffer, Buffer>;
-  readonly #listener: Disposable;
-
-  constructor(stream: ClientDuplexStream<Buffer, Buffer>, request: Buffer, signal: AbortSignal) {
-    this.#stream = stream;
-    this.#listener = onAbort(signal, () => stream.cancel());
-    // While nobody reads, an error has no other listener, and would end the process.
-    stream.on('error', () => {});
-    stream.write(request);
-  }
-
-  async *[Symbol.asyncIterator](): AsyncGenerator<Received<'WatchResponse'>> {
-    for await (const bytes of this.#stream) yield decode('WatchResponse', bytes as Buffer);
-  }
-
-  [Symbol.dispose](): void {
-    this.#listener[Symbol.dispose]();
-    this.#stream.cancel();
-  }
+/**
+ * One request and its answer on a stream. The stream stays open until the answer has come:
+ * `etcd grpc-proxy` drops what it was asked as soon as the client has finished.
+ */
+function askOnce(
+  stream: ClientDuplexStream<Buffer, Buffer>,
+  request: Buffer,
+  ended: Ended,
+): { cancel(): void } {
+  let isOver = false;
+  const end: Ended = (failure, answer) => {
+    if (isOver) return;
+    isOver = true;
+    stream.end();
+    ended(failure, answer);
+  };
+  stream.on('data', (answer: Buffer) => end(undefined, answer));
+  stream.on('error', end);
+  stream.on('end', () => end(new Error('the stream has ended without an answer')));
+  stream.write(request);
+  return stream;
 }

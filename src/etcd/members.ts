@@ -4,12 +4,14 @@
  * A member that has lost its leader still names it for an election timeout, and what it is sent
  * meanwhile gets lost. So when the leader cannot be reached any more, calls wait until another one
  * leads.
+ *
+ * Some versions of etcd tell only root who leads. For other users any member that serves a read is
+ * chosen.
  */
-import type { Metadata } from '@grpc/grpc-js';
 import { type Clock, sleep } from '../clock.js';
-import { RaftError } from '../errors.js';
+import { type ErrorCode, RaftError } from '../errors.js';
 import { unknownNode } from '../options.js';
-import { meaningOf } from './failure.js';
+import { needsMajority } from './failure.js';
 import type { EtcdMember } from './member.js';
 import type { ResponseOf } from './messages.js';
 
@@ -25,6 +27,8 @@ interface Word {
   readonly member: EtcdMember;
   /** The id of the leader, if it knows one. */
   readonly leader?: string;
+  /** It leads, or it serves and nobody will tell who leads. */
+  readonly isBest?: boolean;
   /** Why it cannot be used. */
   readonly problem?: RaftError;
   /** Whether that will not change by itself. */
@@ -34,17 +38,18 @@ interface Word {
 export class Members {
   readonly #clock: Clock;
   readonly #all: readonly EtcdMember[];
-  readonly #metadata: Metadata;
+  readonly #key: Uint8Array;
   #chosen: EtcdMember | undefined;
   #looking: Promise<void> | undefined;
   /** Of the last look, if it chose nobody. */
   #words: readonly Word[] = [];
   #lostLeaderAtMs: number | undefined;
 
-  constructor(clock: Clock, all: readonly EtcdMember[], metadata: Metadata) {
+  /** `key`: one that the user may read. */
+  constructor(clock: Clock, all: readonly EtcdMember[], key: Uint8Array) {
     this.#clock = clock;
     this.#all = all;
-    this.#metadata = metadata;
+    this.#key = key;
   }
 
   /** The member to call, if one is known and connected. */
@@ -100,8 +105,8 @@ export class Members {
     const asked = this.#all.map((member) => this.#ask(member));
     // The word of the leader is enough. Others may take their time, or never answer.
     const leading = asked.map(async (asking) => {
-      const { member, leader } = await asking;
-      if (leader === undefined || leader !== member.id) throw new Error('it does not lead');
+      const { member, isBest } = await asking;
+      if (!isBest) throw new Error('it does not lead');
       return member;
     });
     try {
@@ -127,25 +132,44 @@ export class Members {
     return hasAnswered && isWorthWaiting ? undefined : follower.member;
   }
 
+  /** Never rejects. */
   async #ask(member: EtcdMember): Promise<Word> {
-    let answer: ResponseOf<'status'>;
-    try {
-      const terms = { metadata: this.#metadata, timeoutMs: lookTimeoutMs };
-      answer = await member.call('status', {}, terms);
-    } catch (failure) {
-      const meaning = meaningOf(member.address, failure);
-      return { member, problem: meaning.error, isRefused: meaning.kind === 'refused' };
-    }
-    const { version, leader, header } = answer;
-    member.id = header?.memberId;
-    if (!isNewEnough(version)) {
-      const why = `this is etcd ${version || 'of an unknown version'}; 3.4 or newer is needed`;
-      return { member, problem: problemOf(member, 'RAFT_WRONG_SERVER', why), isRefused: true };
-    }
-    if (leader !== '0') return { member, leader };
-    const why = 'it knows no leader; a majority of the members has to run and to be connected';
-    return { member, problem: problemOf(member, 'RAFT_NO_LEADER', why) };
+    const word = await this.#wordOf(member).catch((failure): Word => {
+      const { error, isFinal } = member.explain(failure);
+      return { member, problem: error, isRefused: isFinal };
+    });
+    if (word.problem && !word.isRefused) member.redial();
+    return word;
   }
+
+  async #wordOf(member: EtcdMember): Promise<Word> {
+    const terms = { timeoutMs: lookTimeoutMs };
+    if (member.login.isNeeded) await member.prepare(terms);
+    try {
+      return wordIn(await member.call('status', {}, terms), member);
+    } catch (failure) {
+      if (!member.explain(failure).isFinal) throw failure;
+    }
+    // Neither a learner nor a member without a leader serves a linearizable read.
+    await member.call('range', { key: this.#key }, terms);
+    return { member, isBest: true };
+  }
+}
+
+function wordIn(status: ResponseOf<'status'>, member: EtcdMember): Word {
+  const { version, leader, header, isLearner } = status;
+  member.id = header?.memberId;
+  if (!isNewEnough(version)) {
+    const why = `this is etcd ${version || 'of an unknown version'}; 3.4 or newer is needed`;
+    return { member, problem: problemOf(member, 'RAFT_WRONG_SERVER', why), isRefused: true };
+  }
+  if (isLearner) {
+    const why = 'it is a learner, which serves no client; name a member that votes';
+    return { member, problem: problemOf(member, 'RAFT_NOT_LEADER', why) };
+  }
+  if (leader !== '0') return { member, leader, isBest: leader === member.id };
+  const why = `it knows no leader; ${needsMajority}`;
+  return { member, problem: problemOf(member, 'RAFT_NO_LEADER', why) };
 }
 
 function isNewEnough(version: string): boolean {
@@ -153,11 +177,7 @@ function isNewEnough(version: string): boolean {
   return major > 3 || (major === 3 && minor >= 4);
 }
 
-function problemOf(
-  { address }: EtcdMember,
-  code: 'RAFT_NO_LEADER' | 'RAFT_WRONG_SERVER',
-  why: string,
-): RaftError {
+function problemOf({ address }: EtcdMember, code: ErrorCode, why: string): RaftError {
   const details = { outcome: 'rejected', nodeId: address } as const;
   return new RaftError(code, `${address}: ${why}`, { details });
 }

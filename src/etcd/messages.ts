@@ -11,7 +11,7 @@
  */
 
 export const messages = {
-  Header: { revision: [3, 'number'], raftTerm: [4, 'number'] },
+  Header: { clusterId: [1, 'id'], revision: [3, 'number'], raftTerm: [4, 'number'] },
   StatusHeader: {
     clusterId: [1, 'id'],
     memberId: [2, 'id'],
@@ -93,6 +93,7 @@ export const messages = {
     rangeEnd: [2, 'bytes'],
     startRevision: [3, 'number'],
     progressNotify: [4, 'flag'],
+    watchId: [7, 'number'],
   },
   WatchResponse: {
     header: [1, 'Header'],
@@ -114,7 +115,12 @@ export const messages = {
   LeaseResponse: { header: [1, 'Header'], id: [2, 'id'], ttl: [3, 'number'] },
 
   StatusRequest: {},
-  StatusResponse: { header: [1, 'StatusHeader'], version: [2, 'text'], leader: [4, 'id'] },
+  StatusResponse: {
+    header: [1, 'StatusHeader'],
+    version: [2, 'text'],
+    leader: [4, 'id'],
+    isLearner: [10, 'flag'],
+  },
   AuthenticateRequest: { name: [1, 'text'], password: [2, 'text'] },
   AuthenticateResponse: { header: [1, 'Header'], token: [2, 'text'] },
 } as const;
@@ -134,6 +140,9 @@ export const methods = {
   status: ['/etcdserverpb.Maintenance/Status', 'StatusRequest', 'StatusResponse'],
   authenticate: ['/etcdserverpb.Auth/Authenticate', 'AuthenticateRequest', 'AuthenticateResponse'],
 } as const;
+
+/** The calls that read or write keys. Their answers have the revision of the store. */
+export const keyMethods: ReadonlySet<MethodName> = new Set(['range', 'put', 'deleteRange', 'txn']);
 
 type Messages = typeof messages;
 export type MessageName = keyof Messages;

@@ -4,11 +4,33 @@
  * A new watch starts after it. So it has every change that begins later, whoever makes it, and none
  * that another store of this thread has waited for.
  */
+import { RaftError } from '../errors.js';
+import { WatchStarts } from './watch-starts.js';
+
+/** One history of an etcd. A restore from a backup ends it, and begins another. */
+export class Timeline {
+  revision = 0;
+  /** '0' until a member has named it. */
+  clusterId = '0';
+  /** The newest revision that was seen of the histories before. */
+  readonly lostRevision: number;
+  readonly ending: AbortController = new AbortController();
+  readonly starts: WatchStarts = new WatchStarts();
+
+  constructor(lostRevision: number) {
+    this.lostRevision = lostRevision;
+  }
+
+  see(revision: number): void {
+    if (revision > this.revision) this.revision = revision;
+  }
+}
+
 export class Newest implements Disposable {
   static readonly #all = new Map<string, Newest>();
   readonly #name: string;
   #users = 0;
-  revision = 0;
+  #timeline = new Timeline(0);
 
   private constructor(name: string) {
     this.#name = name;
@@ -23,8 +45,16 @@ export class Newest implements Disposable {
     return newest;
   }
 
-  see(revision: number): void {
-    if (revision > this.revision) this.revision = revision;
+  get timeline(): Timeline {
+    return this.#timeline;
+  }
+
+  /** etcd no longer has this history. It is at `revision` of another one. */
+  lose(lost: Timeline, revision: number): void {
+    if (lost !== this.#timeline) return;
+    this.#timeline = new Timeline(Math.max(lost.revision, lost.lostRevision));
+    this.#timeline.see(revision);
+    lost.ending.abort(restored(revision));
   }
 
   /** The next etcd at these addresses may be a new one, which counts from 1. */
@@ -32,4 +62,13 @@ export class Newest implements Disposable {
     this.#users -= 1;
     if (this.#users === 0) Newest.#all.delete(this.#name);
   }
+}
+
+/** What ends a watch whose history is gone. `revision`: the one that etcd is at. */
+export function restored(revision: number): RaftError {
+  const message =
+    'etcd has lost revisions that this client has seen: it was restored from a backup, or ' +
+    `replaced; read the range again, and go on from revision ${revision}`;
+  const details = { outcome: 'rejected', revision, isRestored: true } as const;
+  return new RaftError('RAFT_COMPACTED', message, { details });
 }

@@ -42,6 +42,11 @@ export interface EtcdOptions {
    * write takes longer with them; docs/outgrow.md has figures. Default false.
    */
   readonly exactlyOnce?: boolean;
+  /**
+   * Connects through the HTTP proxy in the variable `grpc_proxy`, `https_proxy` or `http_proxy`,
+   * unless `no_proxy` names the host. Default false: the store connects directly.
+   */
+  readonly httpProxy?: boolean;
 }
 
 /** `EtcdCredentials`, checked. */
@@ -60,6 +65,7 @@ export interface ResolvedEtcdOptions {
   readonly codec: CodecName;
   readonly requestTimeoutMs: number;
   readonly exactlyOnce: boolean;
+  readonly httpProxy: boolean;
 }
 
 const pem: Option<Buffer | undefined> = {
@@ -98,6 +104,7 @@ const table: OptionTable<ResolvedEtcdOptions> = {
   codec: codecOption,
   requestTimeoutMs: whole({ min: 1, max: 86_400_000, default: 5_000 }),
   exactlyOnce: flag(false),
+  httpProxy: flag(false),
 };
 
 export function resolveEtcdOptions(options?: EtcdOptions): ResolvedEtcdOptions {

@@ -11,13 +11,15 @@ import type { Key, KeyRange, Value } from '../client/store.js';
 import { sightOf, Turn } from '../client/turns.js';
 import type { CheckedCall, ReadCall } from '../client/verb-options.js';
 import { StoreVerbs } from '../client/verbs.js';
+import { failureOf } from '../client/write-outcome.js';
 import { sleep, systemClock } from '../clock.js';
 import { RaftError } from '../errors.js';
 import { checkOption, invalidOption, whole } from '../options.js';
 import { refuseClusterVerbs } from './cluster-verbs.js';
 import { Connection } from './connection.js';
-import { changeOf, entryOf, keyOf, type Reading } from './entry.js';
-import { etcdText, isAbout } from './failure.js';
+import { changeOf, entryOf, foundEntryOf, keyOf, type Reading } from './entry.js';
+import { answerIn } from './failure.js';
+import { withFate } from './fate.js';
 import { loadGrpc } from './grpc.js';
 import { KeySpace } from './key-space.js';
 import { EtcdLease, grantLease } from './lease.js';
@@ -28,7 +30,8 @@ import {
   type ResolvedEtcdOptions,
   resolveEtcdOptions,
 } from './options.js';
-import { revisionIs, valueIs } from './request.js';
+import { ReverseReader } from './reverse-reader.js';
+import { compareAndSwap } from './swap.js';
 import { oldestRevision, Watch } from './watch.js';
 import { Writer, type Written } from './writer.js';
 
@@ -37,7 +40,6 @@ const operationsMax = 128;
 const keyBytesMax = 1_024;
 /** Bytes of a page of entries, as far as the last page tells how long entries are. */
 const pageBytesMax = 4 * 2 ** 20;
-const downwards = 2;
 /** How long a store that is closed waits for its leases to end. Later they end by themselves. */
 const closingTimeoutMs = 1_000;
 
@@ -63,6 +65,7 @@ export class EtcdStore extends StoreVerbs {
   readonly #marks: Marks | undefined;
   readonly #writer: Writer;
   readonly #leases = new Set<EtcdLease>();
+  readonly #reverseReaders = new WeakMap<ReadCall, ReverseReader>();
   #entryBytes = 2 ** 16;
   #ended: Promise<void> | undefined;
 
@@ -111,7 +114,7 @@ export class EtcdStore extends StoreVerbs {
     if (ifRevision !== undefined && isRange(target)) {
       throw invalidOption('ifRevision', 'is given for a range', 'it for one key only');
     }
-    const span = spanOf(target, this.common.keyBytesMax);
+    const span = spanOf(target, this.common);
     const checks = checkOf(span.start, ifRevision);
     const written = await this.#writer.commit([...checks, { kind: 'delete', span }], call);
     const { deleted } = written;
@@ -135,7 +138,9 @@ export class EtcdStore extends StoreVerbs {
       late: () => late(call),
     });
     try {
-      const seen = await Promise.race([turn.take(name), ending.reached]);
+      const seen = await Promise.race([turn.take(name), ending.reached]).catch((reason) => {
+        throw failureOf(reason, 'rejected');
+      });
       const { revision, sums } = await this.#writer.commit([add], rest(), seen && [seen]);
       turn.tell(name, sightOf(sums[0]?.value, revision, revision));
       return sums[0]?.total ?? 0;
@@ -155,16 +160,10 @@ export class EtcdStore extends StoreVerbs {
     const own = this.#space.inside(keyBytes(key, this.common));
     const wanted = expected === undefined ? undefined : codec.encode(expected);
     const encoded = value === undefined ? undefined : codec.encode(value);
-    const { succeeded, revision, responses } = await this.#writer.send(
-      {
-        compare: [wanted ? valueIs(own, wanted) : revisionIs(own, 0)],
-        success: [encoded ? { put: { key: own, value: encoded } } : { deleteRange: { key: own } }],
-        failure: [{ range: { key: own } }],
-      },
-      call,
-    );
-    const found = succeeded ? undefined : responses?.[0]?.range?.kvs[0];
-    const entries = [found && entryOf(found, this.#reading)];
+    const terms = { connection: this.#connection, writer: this.#writer, codec };
+    const swap = { key: own, expected: wanted, value: encoded };
+    const { succeeded, revision, found } = await compareAndSwap(terms, swap, call);
+    const entries = [found && foundEntryOf(found, this.#reading)];
     return resultOf({ succeeded, revision, entries });
   }
 
@@ -176,7 +175,7 @@ export class EtcdStore extends StoreVerbs {
     try {
       const watch = new Watch(
         this.#connection,
-        this.#space.span(watchedSpanOf(target, this.common.keyBytesMax)),
+        this.#space.span(watchedSpanOf(target, this.common)),
         checkOption(this.common.options.watch, '', options),
         (event) => changeOf(event, reading),
       );
@@ -188,7 +187,8 @@ export class EtcdStore extends StoreVerbs {
 
   async lease(options?: api.LeaseOptions): Promise<api.Lease> {
     const call = checkOption(this.common.options.lease, '', options);
-    const lease = new EtcdLease(this.#connection, await grantLease(this.#connection, call));
+    const grant = await withFate(() => grantLease(this.#connection, call));
+    const lease = new EtcdLease(this.#connection, grant);
     this.#leases.add(lease);
     lease.signal.addEventListener('abort', () => this.#leases.delete(lease));
     return lease;
@@ -204,8 +204,18 @@ export class EtcdStore extends StoreVerbs {
   async compact(revision: number, options?: api.CallOptions): Promise<void> {
     const call = checkOption(this.common.options.call, '', options);
     const checked = checkOption(whole({ min: 1 }), 'revision', revision);
-    await this.#past(checked, call, () => {
-      return this.#connection.call('compact', { revision: checked }, call);
+    const rest = this.#connection.restOf(call);
+    await this.#connection.restores.timeline.starts.over(this.common.clock, call);
+    await withFate((fate) => {
+      fate.isRepeatable = true;
+      return this.#past(checked, call, async () => {
+        try {
+          await this.#connection.call('compact', { revision: checked }, rest(), fate);
+        } catch (error) {
+          // The repeat of an attempt that was done finds nothing left to do.
+          if (!fate.isInDoubt || answerIn(error) !== 'compacted') throw error;
+        }
+      });
     });
   }
 
@@ -221,13 +231,16 @@ export class EtcdStore extends StoreVerbs {
       ...this.#space.span(query),
       limit: Math.min(query.limit, most),
       revision,
-      sortOrder: isReverse ? downwards : 0,
       serializable: call.consistency === 'stale',
       keysOnly: what === 'keys',
       countOnly: what === 'count',
     };
     const { header, kvs, more, count } = await this.#past(revision, call, () => {
-      return this.#connection.call('range', request, call);
+      if (!isReverse) return this.#connection.call('range', request, call);
+      // All pages of one range are read with the same call.
+      const reader = this.#reverseReaders.get(call) ?? new ReverseReader(this.#connection);
+      this.#reverseReaders.set(call, reader);
+      return reader.read(request, call, most);
     });
     if (what === 'entries' && kvs.length > 1) {
       const bytes = kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
@@ -263,10 +276,11 @@ export class EtcdStore extends StoreVerbs {
     try {
       return await run();
     } catch (error) {
-      if (isAbout(error, etcdText.compacted)) {
+      call.signal?.throwIfAborted();
+      if (answerIn(error) === 'compacted') {
         throw compacted(revision, await oldestRevision(this.#connection, this.#space, call));
       }
-      if (!isAbout(error, etcdText.future)) throw error;
+      if (answerIn(error) !== 'future') throw error;
       throw notYet(revision, (await this.commit([], call)).revision);
     }
   }

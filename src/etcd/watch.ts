@@ -1,32 +1,50 @@
 /**
- * The changes of a range: each revision once, in order, whole.
+ * The changes of a range: each revision once, in order, whole, or else an error.
  *
- * etcd keeps what was not read yet. If a watch breaks, the next one starts after the last revision
- * that has come. etcd also says from time to time how far an idle watch is, so that it need not
- * start in a past that is forgotten.
+ * etcd keeps what was not read yet. If a stream breaks, the next one goes on after the last
+ * revision that has come. etcd also says from time to time how far an idle watch is, so that it
+ * need not go on in a past that is forgotten.
+ *
+ * Before 3.4.36 and 3.5.18, a stream that has to catch up from the very revision of a compaction
+ * misses the deletes of that revision. So such a stream starts one revision earlier than it has to.
+ * Then etcd refuses it.
  */
-import { Ending } from '../client/ending.js';
+import { Ending, onAbort } from '../client/ending.js';
 import { compacted } from '../client/refusal.js';
 import type { Change, RevisionChanges } from '../client/store.js';
 import type { CheckedCall, CheckedWatch } from '../client/verb-options.js';
+import { sleep } from '../clock.js';
 import { timedOut } from '../waiting.js';
 import type { Connection } from './connection.js';
-import { meaningOf } from './failure.js';
 import type { EtcdSpan, KeySpace } from './key-space.js';
-import type { Received } from './messages.js';
+import type { Given, Received } from './messages.js';
+import { restored, type Timeline } from './newest.js';
 
 type Response = Received<'WatchResponse'>;
+
+/** A stream that catches up gets so many revisions at once. The rest is a new start for etcd. */
+const batchRevisions = 1_000;
+/** A read counts as made at the call if it leaves and is answered within these times. */
+const leavingMsMax = 15;
+const answerMsMax = 100;
 
 export class Watch implements AsyncIterableIterator<RevisionChanges> {
   readonly #connection: Connection;
   readonly #span: EtcdSpan;
   readonly #node: string | undefined;
   readonly #changeOf: (event: Received<'Event'>) => Change | undefined;
+  readonly #timeline: Timeline;
   readonly #ending = new AbortController();
-  readonly #signal: AbortSignal;
+  readonly #held: Disposable[] = [];
+  readonly #starting: Disposable;
   readonly #changes: AsyncGenerator<RevisionChanges>;
   /** All changes before this revision have come. */
   #next: number;
+  /** Whether its streams start one revision early. */
+  #overlaps = false;
+  /** The revision of etcd at the call, for a watch without `since` that has had no change yet. */
+  #atCall: Promise<number> | undefined;
+  #isReturned = false;
 
   constructor(
     connection: Connection,
@@ -38,14 +56,22 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     this.#span = span;
     this.#node = node;
     this.#changeOf = changeOf;
-    const ending = this.#ending.signal;
-    this.#signal = signal ? AbortSignal.any([signal, ending]) : ending;
-    this.#next = (since ?? connection.newest) + 1;
-    const responses = this.#open();
+    const { timeline } = connection.restores;
+    this.#timeline = timeline;
+    this.#next = (since ?? timeline.revision) + 1;
+    if (since && since > timeline.revision && since <= timeline.lostRevision) {
+      throw restored(timeline.revision);
+    }
+    const endsWith = (one: AbortSignal): Disposable => onAbort(one, () => this.#end(one.reason));
+    this.#starting = timeline.starts.begin();
+    this.#held.push(this.#starting, connection.restores.watch(), endsWith(timeline.ending.signal));
+    if (signal) this.#held.push(endsWith(signal));
+    if (since === undefined) this.#atCall = revisionNow(connection);
+    const responses = this.#responses();
     // The first read opens the watch. Nobody may be there yet to hear that it failed.
     const first = responses.next();
-    first.catch(() => {});
-    this.#changes = this.#read(responses, first, since === undefined);
+    first.catch(() => this.#release());
+    this.#changes = this.#read(responses, first);
   }
 
   [Symbol.asyncIterator](): this {
@@ -57,63 +83,122 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   }
 
   async return(): Promise<IteratorResult<RevisionChanges>> {
-    this.#ending.abort();
+    this.#isReturned = true;
+    this.#end(undefined);
     return await this.#changes.return(undefined);
   }
 
-  #open(): AsyncGenerator<Response> {
-    const create = () => ({ ...this.#span, startRevision: this.#next, progressNotify: true });
-    return this.#connection.watch(() => ({ create: create() }), this.#signal, this.#node);
+  #end(reason: unknown): void {
+    this.#ending.abort(reason);
+    this.#release();
+  }
+
+  #release(): void {
+    for (const held of this.#held.splice(0)) held[Symbol.dispose]();
   }
 
   async *#read(
-    opened: AsyncGenerator<Response>,
-    first: Promise<IteratorResult<Response>>,
-    isFromNow: boolean,
+    responses: AsyncGenerator<Response, never>,
+    first: Promise<IteratorResult<Response, never>>,
   ): AsyncGenerator<RevisionChanges> {
-    let responses = opened;
     try {
-      for (let count = 1; ; count += 1) {
-        const { value: response, done } = await (count === 1 ? first : responses.next());
-        if (done) return;
-        if (response.canceled) {
-          // The first two responses are 'created' and this one: the client has heard nothing for so
-          // long that even the start of a new watch is forgotten.
-          const isStart = isFromNow && count === 2 && response.compactRevision > 0;
-          if (!isStart) throw this.#refusal(response);
-          await responses.return(undefined);
-          this.#next = response.compactRevision + 1;
-          responses = this.#open();
-        } else {
-          yield* this.#revisionsOf(response);
-        }
+      for (let { value } = await first; ; { value } = await responses.next()) {
+        yield* this.#revisionsOf(value);
       }
     } catch (error) {
-      if (!this.#ending.signal.aborted) throw error;
+      if (!this.#isReturned) throw error;
     } finally {
-      this.#ending.abort();
+      this.#end(undefined);
     }
   }
 
-  *#revisionsOf({ created, events, header }: Response): Generator<RevisionChanges> {
+  /** The responses that have changes. The next one is read when all of them were delivered. */
+  async *#responses(): AsyncGenerator<Response, never> {
+    const { signal } = this.#ending;
+    for (;;) {
+      for await (const response of this.#connection.watch(
+        () => this.#create(),
+        signal,
+        this.#node,
+      )) {
+        if (response.compactRevision > 0) {
+          await this.#skipTo(response.compactRevision);
+          break;
+        }
+        this.#remember(response);
+        if (response.events.length > 0) yield response;
+        if (!this.#goesOn(response)) break;
+      }
+    }
+  }
+
+  #create(): Given<'WatchCreateRequest'> {
+    // A stream that need not catch up gets its first change up to 100 ms sooner.
+    this.#overlaps ||= this.#timeline.revision >= this.#next;
+    const startRevision = this.#overlaps ? Math.max(1, this.#next - 1) : this.#next;
+    return { ...this.#span, startRevision, progressNotify: true };
+  }
+
+  /** Takes note of a response. Returns false if another stream has to follow. */
+  #goesOn({ created, events, header }: Response): boolean {
+    const revision = header?.revision ?? 0;
+    if (created) {
+      if (!this.#overlaps && revision >= this.#next) {
+        this.#overlaps = true;
+        return false;
+      }
+      if (this.#overlaps) this.#timeline.starts.catchesUp(this.#connection.clock);
+      this.#starting[Symbol.dispose]();
+      return true;
+    }
+    this.#atCall = undefined;
     // Without events it says that all changes up to its revision have come.
-    if (!created && events.length === 0)
-      this.#next = Math.max(this.#next, (header?.revision ?? 0) + 1);
-    const changes = events.flatMap((event) => this.#changeOf(event) ?? []);
-    for (let at = 0; at < changes.length; ) {
-      const revision = changes[at]?.revision ?? 0;
+    if (events.length === 0) this.#next = Math.max(this.#next, revision + 1);
+    if (events.length < batchRevisions) return true;
+    return new Set(events.map(({ kv }) => kv?.modRevision)).size < batchRevisions;
+  }
+
+  /**
+   * The start of the stream is forgotten. That is no loss if it was so at the call already: this
+   * client has heard nothing for a while, and has started earlier than it had to.
+   */
+  async #skipTo(oldest: number): Promise<void> {
+    if (oldest > ((await this.#atCall) ?? 0)) throw compacted(this.#next - 1, oldest);
+    this.#next = oldest + 1;
+    this.#overlaps = true;
+  }
+
+  *#revisionsOf({ events }: Response): Generator<RevisionChanges> {
+    for (let at = 0; at < events.length; ) {
+      const revision = events[at]?.kv?.modRevision ?? 0;
       const start = at;
-      while (changes[at]?.revision === revision) at += 1;
+      while (at < events.length && (events[at]?.kv?.modRevision ?? 0) === revision) at += 1;
       if (revision < this.#next) continue;
+      this.#ending.signal.throwIfAborted();
       this.#next = revision + 1;
-      yield { revision, changes: changes.slice(start, at) };
+      yield {
+        revision,
+        changes: events.slice(start, at).flatMap((one) => this.#changeOf(one) ?? []),
+      };
     }
   }
 
-  #refusal({ compactRevision, cancelReason }: Response): Error {
-    if (compactRevision > 0) return compacted(this.#next - 1, compactRevision);
-    return meaningOf('etcd', new Error(cancelReason)).error;
+  #remember({ events }: Response): void {
+    this.#timeline.see(events.at(-1)?.kv?.modRevision ?? 0);
+    const put = events.findLast(({ type }) => type === 0)?.kv;
+    if (put) this.#connection.restores.remember(this.#timeline, put);
   }
+}
+
+/** The revision of etcd at this moment, or 0 if the answer is too late to tell that. */
+async function revisionNow({ clock, restores }: Connection): Promise<number> {
+  const startMs = clock.nowMs();
+  const checking = restores.check();
+  // A request leaves when the thread returns to its event loop.
+  await sleep(clock, 1);
+  if (clock.nowMs() > startMs + leavingMsMax) return 0;
+  const revision = (await checking) ?? 0;
+  return clock.nowMs() > startMs + answerMsMax ? 0 : revision;
 }
 
 /** The oldest revision that can be read, if the history was ever shortened. */
@@ -127,7 +212,7 @@ export async function oldestRevision(
   using ending = new Ending({ clock, signals: [signal], timeoutMs, late });
   // Only the end of a watch that starts before it names it.
   const create = { ...space.nothing, startRevision: 1 };
-  for await (const response of connection.watch(() => ({ create }), ending.signal)) {
+  for await (const response of connection.watch(() => create, ending.signal)) {
     if (response.compactRevision > 0) return response.compactRevision;
   }
   return 1;

@@ -5,11 +5,10 @@ import type { StoreOperation } from '../client/operation.js';
 import { leaseEnded, notANumber } from '../client/refusal.js';
 import type { LeaseId, StoreEntry } from '../client/store.js';
 import type { CheckedCall } from '../client/verb-options.js';
-import { isRaftError } from '../errors.js';
 import type { Connection } from './connection.js';
-import { entryOf } from './entry.js';
-import { etcdText, isAbout } from './failure.js';
-import { inDoubt } from './fate.js';
+import { foundEntryOf } from './entry.js';
+import { answerIn } from './failure.js';
+import { type WriteFate, withFate } from './fate.js';
 import type { KeySpace } from './key-space.js';
 import { grantLease, revokeLease } from './lease.js';
 import type { MarkedAnswer, Marks } from './marks.js';
@@ -51,59 +50,99 @@ export class Writer {
   }
 
   /** `known`: what the keys of the increments may be. They are read if it is not given. */
-  async commit(
+  commit(
     operations: readonly StoreOperation[],
     call: CheckedCall,
     known?: readonly Counter[],
   ): Promise<Written> {
     const { connection, space, marks } = this.#terms;
     const [only] = operations.length === 1 ? operations : [];
-    if (only?.kind === 'set' && !marks && !only.ttlMs && !only.leaseId) {
-      // Most writes are like this. The way below costs the client a third more.
-      const put = { key: space.inside(only.key), value: only.value };
-      const { header } = await connection.call('put', put, call, 'harmful');
-      const revision = header?.revision ?? 0;
-      return { succeeded: true, revision, entries: [], deleted: 0, sums: [] };
-    }
-    const rest = connection.restOf(call);
-    const leases = await this.#grantFor(operations, call);
-    try {
-      const written = await this.#write(operations, { leases, rest, known });
-      if (!written.succeeded) this.#revoke(leases);
-      return written;
-    } catch (error) {
-      // If the write may still happen, its keys need them.
-      if (!isRaftError(error) || error.details.outcome !== 'rejected') throw error;
-      this.#revoke(leases);
-      throw isAbout(error, etcdText.leaseNotFound) ? missingLease(operations) : error;
-    }
+    return withFate(async (fate) => {
+      if (only?.kind === 'set' && !marks && !only.ttlMs && !only.leaseId) {
+        // Most writes are like this. The way below costs the client a third more.
+        const put = { key: space.inside(only.key), value: only.value };
+        const { header } = await connection.call('put', put, call, fate);
+        const revision = header?.revision ?? 0;
+        return { succeeded: true, revision, entries: [], deleted: 0, sums: [] };
+      }
+      const rest = connection.restOf(call);
+      const leases = await this.#grantFor(operations, call);
+      try {
+        const written = await this.#write(operations, { leases, rest, known, fate });
+        if (!written.succeeded) this.#revoke(leases);
+        return written;
+      } catch (error) {
+        // If the write may have happened, its keys need them.
+        if (!fate.isInDoubt) this.#revoke(leases);
+        throw answerIn(error) === 'leaseNotFound' ? (missingLease(operations) ?? error) : error;
+      }
+    });
   }
 
   /** Sends a transaction. The responses are those of the branch that was taken. */
-  async send(transaction: EtcdTransaction, call: CheckedCall): Promise<MarkedAnswer> {
-    const { connection, marks } = this.#terms;
+  async send(
+    transaction: EtcdTransaction,
+    rest: () => CheckedCall,
+    fate: WriteFate,
+  ): Promise<MarkedAnswer> {
+    const answer =
+      (await this.#sendMarked(transaction, rest, fate)) ??
+      (await this.#sendUnmarked(transaction, rest(), fate));
+    if (answer.succeeded) fate.done(answer.revision);
+    else fate.notDone();
+    return answer;
+  }
+
+  /** Resolves to `undefined` if the transaction has to go without a mark. */
+  async #sendMarked(
+    transaction: EtcdTransaction,
+    rest: () => CheckedCall,
+    fate: WriteFate,
+  ): Promise<MarkedAnswer | undefined> {
+    const { marks } = this.#terms;
+    const { success } = transaction;
+    if (marks === undefined || success.length === 0) return undefined;
+    try {
+      return await marks.write(transaction, rest, fate);
+    } catch (error) {
+      // An etcd that is full takes no mark, but it must be possible to empty it.
+      if (answerIn(error) !== 'full' || success.some(({ put }) => put)) throw error;
+      const revision = fate.isInDoubt ? (await fate.settle?.())?.revision : undefined;
+      if (revision) return { succeeded: true, revision, responses: undefined };
+      fate.notDone();
+      fate.isRepeatable = false;
+      return undefined;
+    }
+  }
+
+  async #sendUnmarked(
+    transaction: EtcdTransaction,
+    call: CheckedCall,
+    fate: WriteFate,
+  ): Promise<MarkedAnswer> {
+    const { connection } = this.#terms;
     const { compare, success } = transaction;
-    if (marks && success.length > 0) return await marks.write(transaction, call);
     // A write without conditions costs etcd half as much as a transaction.
     const [only] = compare.length === 0 && success.length === 1 ? success : [];
     if (only?.put) {
-      const { header } = await connection.call('put', only.put, call, 'harmful');
+      const { header } = await connection.call('put', only.put, call, fate);
       return { succeeded: true, revision: header?.revision ?? 0, responses: [] };
     }
     if (only?.deleteRange) {
-      const deleteRange = await connection.call('deleteRange', only.deleteRange, call, 'harmful');
+      const deleteRange = await connection.call('deleteRange', only.deleteRange, call, fate);
       const revision = deleteRange.header?.revision ?? 0;
       return { succeeded: true, revision, responses: [{ deleteRange }] };
     }
-    const repeats = success.length === 0 ? 'harmless' : 'harmful';
-    const { header, ...answer } = await connection.call('txn', transaction, call, repeats);
+    // Checks alone are a read.
+    const write = success.length === 0 ? undefined : fate;
+    const { header, ...answer } = await connection.call('txn', transaction, call, write);
     return { ...answer, revision: header?.revision ?? 0 };
   }
 
   /** Repeats the write as long as somebody else is faster to change what it increments. */
   async #write(
     operations: readonly StoreOperation[],
-    { leases, rest, known }: WriteTerms,
+    { leases, rest, known, fate }: WriteTerms,
   ): Promise<Written> {
     const { space } = this.#terms;
     const checks = operations.filter((one) => one.kind === 'check');
@@ -113,7 +152,7 @@ export class Writer {
     for (;;) {
       const sums = increments.map((one, at) => this.#sum(one, counters[at]));
       const transaction = transactionOf(operations, { space, sums, leases });
-      const { succeeded, revision, responses } = await this.send(transaction, rest());
+      const { succeeded, revision, responses } = await this.send(transaction, rest, fate);
       if (succeeded) {
         const deleted = responses
           ? responses.reduce((sum, { deleteRange }) => sum + (deleteRange?.deleted ?? 0), 0)
@@ -123,7 +162,9 @@ export class Writer {
       const found = responses?.map(({ range }) => range?.kvs[0]) ?? [];
       const hold = checks.every((check, at) => check.revision === (found[at]?.modRevision ?? 0));
       if (!hold) {
-        const entries = found.slice(0, checks.length).map((kv) => kv && entryOf(kv, this.#terms));
+        const entries = found
+          .slice(0, checks.length)
+          .map((kv) => kv && foundEntryOf(kv, this.#terms));
         return { succeeded, revision, entries, deleted: 0, sums };
       }
       counters = found.slice(checks.length).map(counterOf);
@@ -158,9 +199,7 @@ export class Writer {
             )
           : { count: 0 },
       ),
-    ).catch((error) => {
-      throw inDoubt(error, async () => ({ done: true, revision: after }));
-    });
+    );
     return answers.reduce((sum, { count }) => sum + count, 0);
   }
 
@@ -191,13 +230,14 @@ interface WriteTerms {
   /** The call with the time that is left for it. */
   readonly rest: () => CheckedCall;
   readonly known: readonly Counter[] | undefined;
+  readonly fate: WriteFate;
 }
 
 function counterOf(kv: Received<'KeyValue'> | undefined): Counter {
   return { value: kv?.value, revision: kv?.modRevision ?? 0 };
 }
 
-function missingLease(operations: readonly StoreOperation[]): Error {
+function missingLease(operations: readonly StoreOperation[]): Error | undefined {
   const ids = operations.flatMap((one) => (one.kind === 'set' && one.leaseId) || []);
-  return leaseEnded(ids.join(', '));
+  return ids.length > 0 ? leaseEnded(ids.join(', ')) : undefined;
 }

@@ -1,4 +1,4 @@
-/** A real etcd with three members for the tests of one file. It ends with them. */
+/** A real etcd for the tests of one file. It ends with them. */
 import test from 'ava';
 import { EtcdMembers, etcdVersion } from '../../benchmarks/etcd-members.js';
 import { ScratchDirectory } from '../../benchmarks/scratch-directory.js';
@@ -6,8 +6,22 @@ import { ScratchDirectory } from '../../benchmarks/scratch-directory.js';
 /** Without it, these tests are skipped. */
 export const isEtcdInstalled: boolean = (await etcdVersion()) !== undefined;
 
+/** A test that runs in `npm test` if etcd is installed. */
+export const withEtcd: typeof test.serial.skip = isEtcdInstalled ? test.serial : test.serial.skip;
+
+export interface EtcdPlan {
+  readonly size: number;
+  readonly flags?: readonly string[];
+}
+
+/** One member that starts at once, never waits for its disk, and grants leases of one second. */
+export const quickEtcd: Required<EtcdPlan> = {
+  size: 1,
+  flags: ['--heartbeat-interval=20', '--election-timeout=100', '--unsafe-no-fsync'],
+};
+
 /** The first call starts the members. */
-export function etcdOfFile(): () => Promise<EtcdMembers> {
+export function etcdOfFile(plan: EtcdPlan = { size: 3 }): () => Promise<EtcdMembers> {
   let starting: Promise<EtcdMembers> | undefined;
   const giveUp = new AbortController();
   const directory = new ScratchDirectory();
@@ -19,11 +33,39 @@ export function etcdOfFile(): () => Promise<EtcdMembers> {
   });
   const { signal } = giveUp;
   return () => {
-    starting ??= EtcdMembers.start({ size: 3, directory: directory.path, signal });
+    starting ??= EtcdMembers.start({ ...plan, directory: directory.path, signal });
     return starting;
   };
 }
 
-export function urlOf({ addresses }: EtcdMembers): string {
+export function urlOf({ addresses }: { readonly addresses: readonly string[] }): string {
   return `etcd://${addresses.join()}`;
+}
+
+/** The parts of an answer of the JSON gateway that tests use. Numbers are texts. */
+interface GatewayAnswer {
+  readonly header: { readonly revision: string };
+  readonly token: string;
+  readonly leases: readonly { readonly ID: string }[];
+}
+
+/** Another program asks the first member, through the JSON gateway. Rejects if etcd refuses. */
+export async function ask(
+  { addresses: [address] }: EtcdMembers,
+  path: string,
+  question: object,
+  token?: string,
+): Promise<GatewayAnswer> {
+  const response = await fetch(`http://${address}/v3/${path}`, {
+    method: 'POST',
+    headers: token === undefined ? {} : { authorization: token },
+    body: JSON.stringify(question),
+  });
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${path}: ${text}`);
+  return JSON.parse(text);
+}
+
+export function base64(text: string): string {
+  return Buffer.from(text).toString('base64');
 }

@@ -1,0 +1,124 @@
+/**
+ * The responses to one watch, read ahead up to a limit.
+ *
+ * A stream that is silent may have no news, or lead to a member that hangs. A ping tells them
+ * apart. It goes through the stream itself, because a proxy may send other requests elsewhere.
+ */
+import type { ClientDuplexStream } from '@grpc/grpc-js';
+import type { Given, Received } from './messages.js';
+import { decode, encode } from './wire.js';
+
+/** If more waits for the program, the stream ends. The watch opens another when it has read all. */
+const readAheadBytesMax = 4 * 2 ** 20;
+/** About the memory that a response takes beside its bytes. */
+const responseBytes = 512;
+
+type Response = Received<'WatchResponse'>;
+
+export class WatchStream implements Disposable {
+  /** Ticks that a request may stay without an answer. */
+  readonly patienceTicks: number;
+  /** Whether it was ended because a request had no answer. */
+  hasStalled = false;
+  /** Whether a ping was answered. */
+  isProven = false;
+  readonly #stream: ClientDuplexStream<Buffer, Buffer>;
+  readonly #ping: Buffer;
+  #queue: Response[] = [];
+  #queuedBytes = 0;
+  #isCreated = false;
+  #isAsking = true;
+  #silentTicks = 0;
+  #end: { readonly failure: unknown } | undefined;
+  #wake: (() => void) | undefined;
+
+  constructor(
+    stream: ClientDuplexStream<Buffer, Buffer>,
+    create: Given<'WatchCreateRequest'>,
+    patienceTicks: number,
+  ) {
+    this.#stream = stream;
+    this.patienceTicks = patienceTicks;
+    // etcd refuses a watch of an empty range at once. `etcd grpc-proxy` does not know the request
+    // for progress. Old versions drop the watch whose id a refusal names, so the ping has its own.
+    const { key } = create;
+    this.#ping = encode('WatchRequest', { create: { key, rangeEnd: key, watchId: 1 } });
+    stream.on('data', (bytes: Buffer) => this.#receive(bytes));
+    stream.on('error', (failure) => this.end(failure));
+    stream.on('end', () => this.end());
+    stream.write(encode('WatchRequest', { create }));
+  }
+
+  get isOver(): boolean {
+    return this.#end !== undefined;
+  }
+
+  /** Whether a request waits for its answer. */
+  get isAsking(): boolean {
+    return this.#isAsking;
+  }
+
+  /** Ticks since the last request or response. */
+  get silentTicks(): number {
+    return this.#silentTicks;
+  }
+
+  tick(): void {
+    this.#silentTicks += 1;
+  }
+
+  ping(): void {
+    this.#isAsking = true;
+    this.#silentTicks = 0;
+    this.#stream.write(this.#ping);
+  }
+
+  /** The reader gets what has come, and then the failure, if there is one. */
+  end(failure?: unknown): void {
+    if (this.#end) return;
+    this.#end = { failure };
+    this.#stream.cancel();
+    this.#wake?.();
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Response> {
+    while (this.#queue.length > 0 || !this.#end) {
+      if (this.#queue.length === 0) {
+        await new Promise<void>((resolve) => {
+          this.#wake = resolve;
+        });
+      }
+      const responses = this.#queue;
+      this.#queue = [];
+      this.#queuedBytes = 0;
+      yield* responses;
+    }
+    if (this.#end.failure) throw this.#end.failure;
+  }
+
+  [Symbol.dispose](): void {
+    this.end();
+  }
+
+  #receive(bytes: Buffer): void {
+    if (this.#end) return;
+    this.#isAsking = false;
+    this.#silentTicks = 0;
+    let response: Response;
+    try {
+      response = decode('WatchResponse', bytes);
+    } catch (failure) {
+      this.end(failure);
+      return;
+    }
+    if (response.created && this.#isCreated) {
+      this.isProven = true;
+      return;
+    }
+    this.#isCreated ||= response.created;
+    this.#queue.push(response);
+    this.#queuedBytes += bytes.length + responseBytes;
+    if (this.#queuedBytes > readAheadBytesMax) this.end();
+    this.#wake?.();
+  }
+}

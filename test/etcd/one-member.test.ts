@@ -1,0 +1,22 @@
+/** One member of a real etcd is a store. The soak runs the same suite on three members. */
+import { systemClock } from '../../src/clock.js';
+import { openEtcdStore } from '../../src/etcd/store.js';
+import { testStore } from '../store/suite.js';
+import { etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
+
+const etcd = etcdOfFile(quickEtcd);
+
+testStore('one etcd', {
+  // The last of 200 transactions waits for all others.
+  open: async () => await openEtcdStore(urlOf(await etcd()), { requestTimeoutMs: 60_000 }),
+  supports: {
+    peek: false,
+    namedWrites: false,
+    anyValue: true,
+    visibleRevisions: true,
+    operationsMax: 128,
+    ttlMsMin: 1_000,
+    clock: systemClock,
+  },
+  register: withEtcd,
+});

@@ -1,0 +1,295 @@
+/** What a write says when it fails. A proxy before a real etcd loses, delays and forges answers. */
+import type { ExecutionContext } from 'ava';
+import { RaftError } from '../../src/errors.js';
+import { type EtcdOptions, openStore } from '../../src/index.js';
+import { ask, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
+import { type Exchange, Relay } from './relay.js';
+
+const etcd = etcdOfFile(quickEtcd);
+const write = /^(?:Put|Txn|DeleteRange)$/;
+const notDone = { done: false, revision: undefined };
+const unknown = { details: { outcome: 'unknown' } };
+const rejected = { details: { outcome: 'rejected' } };
+const marked = { exactlyOnce: true };
+
+/** An empty store behind a proxy, and the same store without it. */
+async function stage(t: ExecutionContext, options: EtcdOptions = {}) {
+  const members = await etcd();
+  const relay = await Relay.before(t, members.addresses);
+  const store = await openStore(relay.url, { requestTimeoutMs: 60_000, ...options });
+  const direct = await openStore(urlOf(members), { requestTimeoutMs: 60_000 });
+  t.teardown(async () => void (await Promise.all([store.close(), direct.close()])));
+  await direct.delete({});
+  return { members, relay, store, direct };
+}
+
+/** etcd does the request, and then the proxy gives its own answer. */
+const after = (answer: (exchange: Exchange) => void) => async (exchange: Exchange) => {
+  await exchange.apply();
+  answer(exchange);
+};
+const refuse = (exchange: Exchange): void => exchange.fail(3, 'refused by a filter');
+const drop = (exchange: Exchange): void => exchange.fail(14, 'upstream reset');
+
+const forgeries: readonly ((exchange: Exchange) => void)[] = [
+  ...Array.from({ length: 16 }, (_, at) => (one: Exchange) => one.fail(at + 1, 'upstream')),
+  ...[200, 400, 401, 403, 404, 413, 429, 502, 503, 504].map((status) => {
+    return (one: Exchange) => one.respond({ ':status': status });
+  }),
+  ...[
+    'permission denied',
+    'too many requests',
+    'upstream said: etcdserver: no leader',
+    'etcdserver: request timed out',
+    'etcdserver: mvcc: database space exceeded',
+    'No connection established. Last error: Failed to connect',
+    'TLS error: certificate has expired',
+    'grpc: received message larger than max (5000000 vs. 4194304)',
+  ].map((text) => (one: Exchange) => one.fail(14, text)),
+  (one) => one.answer(Buffer.alloc(0)),
+];
+
+withEtcd(
+  'whatever a proxy says of a write is unknown, and the write is not repeated',
+  async (t) => {
+    const { relay, store, direct } = await stage(t);
+
+    for (const [at, forgery] of forgeries.entries()) {
+      void relay.next(write, after(forgery));
+      const error = await t.throwsAsync<RaftError>(
+        store.cas(`k${at}`, undefined, 1),
+        undefined,
+        `${at}`,
+      );
+
+      t.like(error, unknown, error.message);
+      t.like(await t.throwsAsync(error.settle()), unknown);
+      t.like(await direct.entry(`k${at}`), { version: 1 });
+    }
+  },
+);
+
+withEtcd('a marked write is done once and settled, whatever a proxy says', async (t) => {
+  const { relay, store, direct } = await stage(t, marked);
+
+  for (const [at, forgery] of forgeries.entries()) {
+    void relay.next(write, after(forgery));
+    const { revision } = await store.set(`k${at}`, 1).catch((error: RaftError) => error.settle());
+
+    t.like(await direct.entry(`k${at}`), { version: 1, revision }, `${at}`);
+  }
+});
+
+withEtcd('an answer of etcd that comes before any effect is a proof', async (t) => {
+  const { relay, store } = await stage(t);
+
+  void relay.next(write, (one) => one.fail(7, 'etcdserver: permission denied'));
+  t.like(await t.throwsAsync(store.set('a', 1)), { code: 'RAFT_ACCESS_DENIED', ...rejected });
+  for (const bytes of [1.6 * 2 ** 20, 3 * 2 ** 20]) {
+    const error = await t.throwsAsync(store.set('a', Buffer.alloc(bytes)));
+    t.like(error, { code: 'RAFT_VALUE_TOO_LARGE', ...rejected });
+  }
+  void relay.next(write, (one) => one.fail(14, 'etcdserver: no leader'));
+  await store.set('a', 1);
+  t.like(await store.entry('a'), { version: 1 });
+});
+
+withEtcd('a write to a member that cannot be reached is rejected', async (t) => {
+  await using store = await openStore(`${urlOf(await etcd())},127.0.0.1:1`);
+
+  const error = await t.throwsAsync(store.set('a', 1, { node: '127.0.0.1:1', timeoutMs: 200 }));
+
+  t.like(error, { code: 'RAFT_TIMEOUT', ...rejected });
+});
+
+withEtcd('a read is repeated after an error of a gateway, and rejected after others', async (t) => {
+  const { relay, store } = await stage(t);
+  await store.set('a', 1);
+
+  void relay.next(/Range/, (one) => one.respond({ ':status': 502 }));
+  t.is(await store.get('a'), 1);
+  void relay.next(/Range/, refuse);
+  t.like(await t.throwsAsync(store.get('a')), rejected);
+});
+
+withEtcd('the reason of a signal neither decides an outcome nor frees a mark', async (t) => {
+  const { relay, store, direct } = await stage(t, marked);
+  const controller = new AbortController();
+  const holding = relay.next(write, (one) => one.hold());
+  const failing = t.throwsAsync<RaftError>(store.set('late', 1, { signal: controller.signal }));
+  const deliver = await holding;
+
+  controller.abort(
+    new RaftError('RAFT_TIMEOUT', 'of another call', { details: { outcome: 'rejected' } }),
+  );
+  const error = await failing;
+  await deliver();
+
+  t.like(error, unknown);
+  t.true((await store.cas('next', undefined, 1)).succeeded);
+  const { revision } = (await direct.entry('late')) ?? {};
+  t.deepEqual(await error.settle(), { done: true, revision });
+});
+
+withEtcd('a write that is aborted before it is sent does not settle as another', async (t) => {
+  const { store } = await stage(t, marked);
+  const settle = async () => ({ done: true, revision: 7 });
+  const reason = new RaftError('RAFT_TIMEOUT', 'other', {
+    details: { outcome: 'unknown' },
+    settle,
+  });
+  const options = { signal: AbortSignal.abort(reason) };
+  const calls: readonly (() => Promise<unknown>)[] = [
+    () => store.set('a', 1, options),
+    () => store.set('a', 1, { ...options, ttlMs: 5_000 }),
+    () => store.delete('a', options),
+    () => store.increment('a', 1, options),
+    () => store.cas('a', 1, 2, options),
+    () => store.compact(1, options),
+    () => store.lease(options),
+  ];
+
+  for (const call of calls) {
+    const error = await t.throwsAsync<RaftError>(call());
+    t.deepEqual(await error.settle(), notDone, `${call}`);
+  }
+});
+
+withEtcd('a write that was settled as not done never lands, and stays settled', async (t) => {
+  const { relay, store, direct } = await stage(t, marked);
+  const holding = relay.next(write, (one) => one.hold().finally(() => refuse(one)));
+  const error = await t.throwsAsync<RaftError>(store.set('late', 1));
+
+  t.deepEqual(await Promise.all([error.settle(), error.settle()]), [notDone, notDone]);
+  await Promise.all([store.set('a', 1), store.set('b', 1)]);
+  await (await holding)();
+
+  t.deepEqual(await direct.getMany(['late', 'a', 'b']), [undefined, 1, 1]);
+  t.deepEqual(await error.settle(), notDone);
+});
+
+withEtcd('a condition that has failed on a repeat stops the first attempt, too', async (t) => {
+  const { relay, store, direct } = await stage(t, marked);
+  const holding = relay.next(write, (one) => one.hold().finally(() => drop(one)));
+
+  t.false((await store.cas('a', 1, 2)).succeeded);
+  await direct.set('a', 1);
+  await (await holding)();
+
+  t.is(await direct.get('a'), 1);
+});
+
+withEtcd('a marked write that a proxy sends twice is done once, and says so', async (t) => {
+  const { relay, store, direct } = await stage(t, marked);
+  void relay.next(write, (one) => one.passTwice());
+
+  const { succeeded, revision } = await store.cas('a', undefined, 1);
+
+  t.true(succeeded);
+  t.like(await direct.entry('a'), { version: 1, revision });
+});
+
+withEtcd(
+  'a delete that was done is not called rejected if its keys cannot be counted',
+  async (t) => {
+    const { relay, store } = await stage(t, marked);
+    const { revision } = await store.set('a', 1);
+    void relay.next(write, after(drop));
+    void relay.next(/Range/, (one) => one.fail(7, 'etcdserver: permission denied'));
+
+    const error = await t.throwsAsync<RaftError>(store.delete('a'));
+
+    t.like(error, unknown);
+    t.deepEqual(await error.settle(), { done: true, revision: revision + 1 });
+  },
+);
+
+withEtcd('a settle that fails says unknown, and can be repeated', async (t) => {
+  const { relay, store } = await stage(t, marked);
+  void relay.next(write, after(refuse));
+  const error = await t.throwsAsync<RaftError>(store.set('a', 1));
+  void relay.next(/Range/, refuse);
+
+  const failure = await t.throwsAsync<RaftError>(error.settle());
+
+  t.like(failure, unknown);
+  t.like(await failure.settle(), { done: true });
+});
+
+withEtcd('a write in doubt stays so if its repeat finds that a lease has ended', async (t) => {
+  const { relay, store } = await stage(t, marked);
+  void relay.next(write, drop);
+
+  const error = await t.throwsAsync<RaftError>(store.set('a', 1, { leaseId: 'abc' }));
+
+  t.like(error, { code: 'RAFT_LEASE_ENDED', ...unknown });
+  t.deepEqual(await error.settle(), notDone);
+});
+
+withEtcd('when the marks have ended, writes go on and settle does not guess', async (t) => {
+  const { members, relay, store } = await stage(t, marked);
+  await Promise.all([store.set('a', 1), store.set('b', 1)]);
+  void relay.next(write, after(refuse));
+  const error = await t.throwsAsync<RaftError>(store.set('b', 2));
+
+  const { leases } = await ask(members, 'lease/leases', {});
+  for (const lease of leases) await ask(members, 'lease/revoke', lease);
+
+  t.true((await store.cas('a', 1, 2)).succeeded);
+  t.like(await t.throwsAsync(error.settle()), { code: 'RAFT_SESSION_EXPIRED', ...unknown });
+});
+
+withEtcd('closing a lease and compacting are writes, too', async (t) => {
+  const { relay, store } = await stage(t);
+  const lease = await store.lease();
+  const { revision } = await store.set('a', 1, { leaseId: lease.id });
+
+  void relay.next(/Compact/, after(drop));
+  await t.notThrowsAsync(store.compact(revision));
+  void relay.next(/LeaseRevoke/, after(refuse));
+  t.like(await t.throwsAsync(lease.close()), unknown);
+  void relay.next(/Compact/, after(refuse));
+  t.like(await t.throwsAsync(store.compact(revision + 1)), unknown);
+});
+
+withEtcd('first writes ask for one lease, and the signal of one aborts no other', async (t) => {
+  const { relay, store } = await stage(t, marked);
+
+  await Promise.all(['a', 'b', 'c'].map((key) => store.set(key, 1)));
+
+  t.is(relay.methods.filter((method) => method === 'LeaseGrant').length, 1);
+  const other = await stage(t, marked);
+  const writes = [
+    other.store.set('a', 1, { signal: AbortSignal.abort() }),
+    other.store.set('b', 1),
+  ];
+  t.like(await Promise.allSettled(writes), [{ status: 'rejected' }, { status: 'fulfilled' }]);
+});
+
+const small = etcdOfFile({ size: 1, flags: [...quickEtcd.flags, '--quota-backend-bytes=2000000'] });
+
+withEtcd('an etcd that runs full leaves outcomes unknown, and settle finds them out', async (t) => {
+  await using store = await openStore(urlOf(await small()), {
+    ...marked,
+    requestTimeoutMs: 60_000,
+  });
+  const fill = async (name: number): Promise<readonly [string, RaftError]> => {
+    for (let at = 0; ; at += 1) {
+      const key = `${name}/${at}`;
+      const error = await store.set(key, 'x'.repeat(8_000)).then(
+        () => undefined,
+        (one) => one,
+      );
+      if (error) return [key, error];
+    }
+  };
+
+  const failures = await Promise.all(Array.from({ length: 32 }, (_, name) => fill(name)));
+
+  for (const [key, error] of failures) {
+    const revision = (await store.entry(key))?.revision;
+    t.like(error, { code: 'RAFT_OVERLOADED', ...unknown });
+    t.deepEqual(await error.settle(), { done: revision !== undefined, revision });
+  }
+  t.true((await store.delete({})).deleted > 0);
+});

@@ -1,0 +1,154 @@
+/** A watch gives every change or ends with an error, whatever happens to the history of etcd. */
+import { cpSync, renameSync, rmSync } from 'node:fs';
+import type { ExecutionContext } from 'ava';
+import type { RevisionChanges, Store } from '../../src/client/store.js';
+import { openStore } from '../../src/index.js';
+import { inShort } from '../store/suite/stage.js';
+import { ask, base64, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
+import { Balancer, Relay } from './relay.js';
+
+const etcd = etcdOfFile(quickEtcd);
+const otherEtcd = etcdOfFile(quickEtcd);
+const patient = { requestTimeoutMs: 60_000 };
+
+/** The next changes in short, or the code of the error. */
+function nextOf(watch: AsyncIterator<RevisionChanges>): Promise<string> {
+  return watch.next().then(
+    ({ value }) => inShort(value),
+    (error) => error.code,
+  );
+}
+
+async function compactAt(revision: number | string): Promise<void> {
+  await ask(await etcd(), 'kv/compaction', { revision, physical: true });
+}
+
+withEtcd('a delete at the revision of a compaction is not left out', async (t) => {
+  const members = await etcd();
+  await using store = await openStore(urlOf(members), patient);
+  const { revision: since } = await store.set('a/1', 1);
+  // The store does not hear of it, so its watch does not know that it has to catch up.
+  const { header } = await ask(members, 'kv/deleterange', { key: base64('a/1') });
+  await compactAt(header.revision);
+
+  const unaware = store.watch({ prefix: 'a/' }, { since });
+  await store.set('a/2', 2);
+  const aware = store.watch({ prefix: 'a/' }, { since });
+
+  t.deepEqual([await nextOf(unaware), await nextOf(aware)], ['RAFT_COMPACTED', 'RAFT_COMPACTED']);
+});
+
+withEtcd('a new watch does not skip changes that are compacted before etcd has it', async (t) => {
+  const relay = await Relay.before(t, (await etcd()).addresses);
+  await using store = await openStore(relay.url, patient);
+  const holding = relay.next(/Watch/, (one) => one);
+  const watch = store.watch('b');
+  const held = await holding;
+
+  await store.set('b', 1);
+  await compactAt((await store.set('b', 2)).revision);
+  await store.set('b', 3);
+  held.pass();
+
+  t.true(['b=1', 'RAFT_COMPACTED'].includes(await nextOf(watch)));
+});
+
+withEtcd('a compaction does not overtake a watch of the same thread', async (t) => {
+  const members = await etcd();
+  await using store = await openStore(urlOf(members), patient);
+  await ask(members, 'kv/put', { key: base64('other') });
+
+  const watch = store.watch('c');
+  await store.set('c', 1);
+  await store.compact((await store.set('c', 2)).revision);
+
+  t.is(await nextOf(watch), 'c=1');
+});
+
+withEtcd('a reader that falls far behind gets every change once', async (t) => {
+  await using store = await openStore(urlOf(await etcd()), patient);
+  const watch = store.watch({ prefix: 'd/' });
+  const { revision: since } = await store.set('d/large', 0);
+  for (let at = 0; at < 12; at += 1) await store.set('d/large', 'x'.repeat(2 ** 20));
+  await Promise.all(Array.from({ length: 1_200 }, (_, at) => store.set(`d/${at}`, at)));
+  const { revision: last } = await store.delete({ prefix: 'd/' });
+
+  for (const [one, first] of [
+    [watch, since],
+    [store.watch({ prefix: 'd/' }, { since: since + 12 }), since + 13],
+  ] as const) {
+    const seen: number[] = [];
+    while (seen.at(-1) !== last) seen.push((await one.next()).value.revision);
+    t.deepEqual(
+      seen,
+      Array.from({ length: last - first + 1 }, (_, at) => first + at),
+    );
+  }
+});
+
+/**
+ * A store that has written since a backup of etcd. `restore` goes back to it, and lets another
+ * program write before the store can connect again.
+ */
+async function backedUp(t: ExecutionContext) {
+  const members = await etcd();
+  const { port } = await members.leader();
+  const directory = members.dataDirectoryOf(port);
+  await members.kill(port);
+  cpSync(directory, `${directory}.backup`, { recursive: true });
+  await members.restart(port);
+  const direct = (): string => `127.0.0.1:${port}`;
+  const balancer = await Balancer.before(t, direct);
+  const store: Store = await openStore(balancer.url, { ...patient, exactlyOnce: true });
+  t.teardown(() => store.close());
+  for (let at = 0; at < 10; at += 1) await store.set('counter', at);
+  const restore = async (writes: number): Promise<void> => {
+    balancer.choose = () => '127.0.0.1:1';
+    await members.kill(port);
+    rmSync(directory, { recursive: true });
+    renameSync(`${directory}.backup`, directory);
+    await members.restart(port);
+    for (let at = 0; at < writes; at += 1) await ask(members, 'kv/put', { key: base64('counter') });
+    balancer.choose = direct;
+  };
+  return { store, restore };
+}
+
+const wasRestored = { code: 'RAFT_COMPACTED', details: { isRestored: true } };
+
+withEtcd('a restore from a backup ends watches and locks, and new ones work', async (t) => {
+  const { store, restore } = await backedUp(t);
+  const lock = await store.lock('job', { ttlMs: 600_000 });
+  const lost = new Promise((resolve) => lock.signal.addEventListener('abort', resolve));
+  const watch = store.watch('config');
+
+  await restore(0);
+
+  t.like(await t.throwsAsync(watch.next()), wasRestored);
+  await lost;
+  t.like(await t.throwsAsync(store.watch('config', { since: lock.token }).next()), wasRestored);
+  const next = store.watch('config');
+  await store.set('config', 2);
+  t.is(await nextOf(next), 'config=2');
+});
+
+withEtcd('a restore ends a watch even if etcd has passed the old revision again', async (t) => {
+  const { store, restore } = await backedUp(t);
+  const watch = store.watch('config');
+
+  await restore(20);
+
+  t.like(await t.throwsAsync(watch.next()), wasRestored);
+});
+
+withEtcd('a watch ends if its address leads to another cluster', async (t) => {
+  const [[young = ''], [old = '']] = [(await otherEtcd()).addresses, (await etcd()).addresses];
+  const balancer = await Balancer.before(t, () => young);
+  await using store = await openStore(balancer.url, patient);
+  const watch = store.watch('config');
+
+  balancer.choose = () => old;
+  balancer.cut();
+
+  t.like(await t.throwsAsync(watch.next()), wasRestored);
+});
