@@ -221,7 +221,9 @@ export const noMachinePath: Rule = forbids(
   'text',
 );
 
-const clocks = /\b(?:Date\.now|performance\.now|process\.hrtime|set(?:Timeout|Interval)|Date)\s*\(/;
+/** `new Date(timeMs)` reads no clock. */
+const clocks =
+  /\b(?:(?:Date|performance)\.now|hrtime|set(?:Timeout|Interval)|Date(?!(?<=new Date)\([^)]))\s*\(/;
 
 export const noOwnClock: Rule = forbids(clocks, 'take a Clock (src/clock.ts)');
 

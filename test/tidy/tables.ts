@@ -20,7 +20,7 @@ export const importTable: ImportTable = {
   legacy: ['raft (types)', 'storage (types)', 'machine', ...leaves],
   'legacy/import': ['client', 'store', 'machine', ...leaves],
   storage: ['raft (types)', 'legacy', 'errors', 'lazy-memory', 'options', 'prng'],
-  machine: ['raft (types)', ...leaves],
+  machine: ['raft (types)', 'legacy', ...leaves],
   store: ['machine', ...leaves],
   // A client reads keys in the memory of the nodes.
   client: ['raft (types)', 'store', 'machine', 'actor', 'waiting', ...leaves],
@@ -120,7 +120,7 @@ export const packageTable: PackageTable = {
   // Examples of the documentation are in TypeScript, too.
   esbuild: ['test/docs.test.ts'],
   'fast-check': ['test/'],
-  msgpackr: ['src/machine/value.ts'],
+  msgpackr: ['test/machine/value-bytes.test.ts'],
   picocolors: ['src/cli/'],
   'playwright-core': ['test/web/'],
   piscina: ['src/lab/check/history-check.ts', 'src/cli/', 'benchmarks/', 'examples/', 'test/'],
@@ -132,7 +132,7 @@ export const packageTable: PackageTable = {
   'node:assert': ['test/'],
   'node:child_process': ['src/cli/browser.ts', 'src/cli/report/pdf.ts', 'benchmarks/', 'test/'],
   // For names that nobody can guess.
-  'node:crypto': ['src/storage/process-mark.ts', 'src/lab/live/'],
+  'node:crypto': ['src/storage/process-mark.ts', 'src/lab/live/', 'test/'],
   'node:diagnostics_channel': ['src/client/', 'src/cluster/', 'src/lab/live/', 'test/'],
   'node:events': ['src/actor/', 'benchmarks/', 'test/'],
   'node:fs': [
@@ -194,6 +194,7 @@ export const packageTable: PackageTable = {
   ],
   'node:v8': ['src/replica/node-script.ts', 'src/actor/', 'src/machine/', 'test/'],
   'node:vm': [
+    'src/machine/encoding/platform.ts',
     'src/replica/node-script.ts',
     'src/disposal.ts',
     'src/actor/guest.ts',
