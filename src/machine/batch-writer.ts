@@ -17,8 +17,9 @@ import {
   roundUp,
   stampBatch,
 } from './command.js';
+import { hashOf } from './expected-value.js';
 import { isWellFormed, writeUtf8 } from './text.js';
-import { encodeValue, type Value, valueByteLength } from './value.js';
+import { EncodedValue, encodeValue, type Value, valueByteLength, valueToBytes } from './value.js';
 
 /** No key may be longer than the layout can hold. */
 const keyBytes = whole({ min: 1, max: 0xffff, default: 1024 });
@@ -33,6 +34,8 @@ export interface BatchLimits {
   readonly keyBytesMax?: number;
   /** Bytes of an encoded value, whole number > 0. Default 1 MiB. */
   readonly valueBytesMax?: number;
+  /** Bytes of the largest batch that the writer is given. Default: no limit. */
+  readonly batchBytesMax?: number;
 }
 
 /** Bytes, or a text that stands for them. */
@@ -46,7 +49,7 @@ export interface KeySpan {
 
 /** `undefined` stands for a key that is not there. */
 export interface CasOptions {
-  /** The value to find there. Compared as encoded; see `value.ts` on what is equal. */
+  /** The value to find there. docs/values.md says what is equal. */
   readonly expected: Value;
   /** The new value; `undefined` deletes the key. */
   readonly value: Value;
@@ -55,6 +58,7 @@ export interface CasOptions {
 export class BatchWriter {
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
+  readonly #batchBytesMax: number;
 
   #bytes: Buffer = Buffer.alloc(0);
   #view: DataView = viewOf(this.#bytes);
@@ -65,7 +69,8 @@ export class BatchWriter {
   #end = 0;
   #count = 0;
 
-  constructor({ keyBytesMax, valueBytesMax }: BatchLimits = {}) {
+  constructor({ keyBytesMax, valueBytesMax, batchBytesMax = Infinity }: BatchLimits = {}) {
+    this.#batchBytesMax = batchBytesMax;
     this.keyBytesMax = checkOption(keyBytes, 'keyBytesMax', keyBytesMax);
     this.valueBytesMax = checkOption(valueBytes, 'valueBytesMax', valueBytesMax);
   }
@@ -112,10 +117,18 @@ export class BatchWriter {
   cas(key: KeyText, { expected, value }: CasOptions): boolean {
     const keyEnd = this.#writeKey(key, this.#at + longHeadBytes);
     const valueEnd = this.#writeValue(value, keyEnd);
-    const termsEnd = this.#writeValue(expected, valueEnd);
-    const flags =
-      (expected === undefined ? commandFlag.expectsAbsent : 0) |
-      (value === undefined ? commandFlag.deletes : 0);
+    let termsEnd = this.#writeValue(expected, valueEnd);
+    let flags = value === undefined ? commandFlag.deletes : 0;
+    if (expected === undefined) flags |= commandFlag.expectsAbsent;
+    else if (EncodedValue.bytesOf(expected) === undefined) flags |= commandFlag.isOfBalsa;
+    if (termsEnd < 0 && valueEnd >= 0) {
+      const bytes = valueToBytes(expected);
+      const aloneBytes = batchHeaderBytes + valueEnd - this.#at + bytes.length;
+      if (roundUp(aloneBytes, 8) > this.#batchBytesMax) {
+        termsEnd = this.#writeBytes(hashOf(bytes), valueEnd);
+        flags |= commandFlag.expectsHash;
+      }
+    }
     return this.#complete(op.cas, flags | commandFlag.hasTerms, key, keyEnd, valueEnd, termsEnd);
   }
 

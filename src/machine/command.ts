@@ -105,6 +105,10 @@ export const commandFlag = {
   expectsAbsent: 4,
   /** cas: the key is deleted instead of set; there are no value bytes. */
   deletes: 8,
+  /** cas: the codec is `balsa` (`expected-value.ts`). Logs of data formats 1 and 2 have none. */
+  isOfBalsa: 16,
+  /** cas: the terms are the hash of the expected value. */
+  expectsHash: 32,
   /** A span: it has no end. */
   isOpen: 16,
   /** page: from the last key to the first one. */

@@ -111,7 +111,7 @@ function commandsOf({ bytes, start, end }: Pick<Frame, 'bytes' | 'start' | 'end'
 }
 
 function commandRecord(reader: BatchReader): RecordFields {
-  const { bytes, keyEnd, valueEnd, termsEnd } = reader;
+  const { bytes, keyEnd, valueEnd } = reader;
   switch (reader.op) {
     case op.set:
       return { op: 'set', key: reader.key(), value: shownValue(bytes, keyEnd, valueEnd) };
@@ -119,7 +119,7 @@ function commandRecord(reader: BatchReader): RecordFields {
       return { op: 'delete', key: reader.key() };
     case op.cas: {
       const isAbsent = reader.has(commandFlag.expectsAbsent);
-      const expected = isAbsent ? null : shownValue(bytes, valueEnd, termsEnd);
+      const expected = isAbsent ? null : shownExpected(reader);
       const isDeleted = reader.has(commandFlag.deletes);
       const value = isDeleted ? null : shownValue(bytes, keyEnd, valueEnd);
       return { op: 'cas', key: reader.key(), expected, value };
@@ -129,6 +129,12 @@ function commandRecord(reader: BatchReader): RecordFields {
       return reader.keyEnd > reader.keyStart ? { op: name, key: reader.key() } : { op: name };
     }
   }
+}
+
+function shownExpected(reader: BatchReader): RecordValue {
+  const { bytes, valueEnd, termsEnd } = reader;
+  if (!reader.has(commandFlag.expectsHash)) return shownValue(bytes, valueEnd, termsEnd);
+  return { sha256: bytes.toString('hex', valueEnd, termsEnd) };
 }
 
 /** The bytes of a value. A store may have another codec than that of balsa. */

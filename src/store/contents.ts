@@ -5,7 +5,9 @@
  * before any of them has an effect.
  */
 import { numbersAsBytes } from '../machine/answer.js';
+import { bytesIn } from '../machine/bytes.js';
 import { type BatchReader, commandFlag, op } from '../machine/command.js';
+import { isExpected } from '../machine/expected-value.js';
 import { numberAt, numberLike } from '../machine/number.js';
 import { type Outcome, outcome } from '../machine/outcome.js';
 import { LeaseTable } from './lease-table.js';
@@ -142,7 +144,14 @@ export class Contents {
     const start = valueStartOf(version);
     const end = start + valueBytesOf(records.memory, version);
     const { bytes, valueEnd, termsEnd } = command;
-    return records.memory.bytes.compare(bytes, valueEnd, termsEnd, start, end) === 0;
+    const isHash = command.has(commandFlag.expectsHash);
+    const stored = records.memory.bytes;
+    if (!isHash && stored.compare(bytes, valueEnd, termsEnd, start, end) === 0) return true;
+    return isExpected(bytesIn({ bytes: stored, start, end }), {
+      bytes: bytesIn({ bytes, start: valueEnd, end: termsEnd }),
+      isHash,
+      isOfBalsa: command.has(commandFlag.isOfBalsa),
+    });
   }
 
   /**

@@ -1,21 +1,26 @@
-/** The limit of all keys and values, without a state of that size. */
+/** Commands that need a state which is hard to reach: a full one, or that of an earlier release. */
 import test from 'ava';
 import { BatchReader } from '../../src/machine/command.js';
 import { outcomeName } from '../../src/machine/outcome.js';
+import { EncodedValue } from '../../src/machine/value.js';
 import { Contents } from '../../src/store/contents.js';
 import { Pages, reserveStoreMemory } from '../../src/store/memory.js';
 import { type Command, del, payloadOf, set } from '../machine/batches.js';
 
-test('a store with 1.75 GiB accepts only what makes it no larger', (t) => {
-  const contents = new Contents(new Pages(reserveStoreMemory()), 10);
+function attemptOn(contents: Contents): (command: Command) => string {
   const reader = new BatchReader();
-  const attempt = (command: Command): string => {
+  return (command) => {
     reader.reset(payloadOf([{ commands: [command] }]));
     reader.nextBatch();
     reader.nextCommand();
     const problem = contents.problemWith(reader);
     return outcomeName(problem ?? contents.do(reader, 0));
   };
+}
+
+test('a store with 1.75 GiB accepts only what makes it no larger', (t) => {
+  const contents = new Contents(new Pages(reserveStoreMemory()), 10);
+  const attempt = attemptOn(contents);
   t.is(attempt(set('a', 'text')), 'ok');
 
   contents.records.byteLength = 7 * 2 ** 28 - 2;
@@ -27,4 +32,16 @@ test('a store with 1.75 GiB accepts only what makes it no larger', (t) => {
   t.is(attempt({ kind: 'cas', key: 'a', expected: 'same', value: undefined }), 'ok');
   t.is(attempt(set('b', 1)), 'ok', 'there is room again');
   t.is(attempt(del('b')), 'ok');
+});
+
+test('cas matches the bytes of an earlier release, unless its command compares bytes only', (t) => {
+  const contents = new Contents(new Pages(reserveStoreMemory()), 10);
+  const attempt = attemptOn(contents);
+  const encoded = (hex: string): EncodedValue => new EncodedValue(Buffer.from(hex, 'hex'));
+  const cas = (expected: unknown): Command => ({ kind: 'cas', key: 'a', expected, value: 1 });
+  attempt(set('a', encoded('06ff0f3b22016149023a02')));
+
+  t.is(attempt(cas(new Map([['a', 2]]))), 'mismatch');
+  t.is(attempt(cas(encoded('070f010801610402'))), 'mismatch', 'another codec, or an old log');
+  t.is(attempt(cas(new Map([['a', 1]]))), 'ok');
 });
