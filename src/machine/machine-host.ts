@@ -34,10 +34,12 @@ export class MachineHost {
 
   /** Does the command at the reader. `nowMs` is the time of the leader. */
   do(command: BatchReader, index: number, nowMs: number, answer: AnswerWriter): void {
+    // An older Node.js may be unable to decode it. The node must stop then, and not skip it.
+    const value = valueAt(command);
     let result: Value;
     try {
       const seed = `${index} ${command.clientId} ${command.firstSerial} ${answer.count}`;
-      result = this.#machine.apply(valueAt(command), index, new Context(nowMs, seed));
+      result = this.#machine.apply(value, index, new Context(nowMs, seed));
     } catch (error) {
       this.pushMessage(answer, outcome.failed, error);
       return;

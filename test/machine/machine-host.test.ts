@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { Machine, MachineContext } from '../../src/machine/machine.js';
 import { MachineHost } from '../../src/machine/machine-host.js';
-import type { Value } from '../../src/machine/value.js';
+import { EncodedValue, type Value } from '../../src/machine/value.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import {
   type Answer,
@@ -322,4 +322,11 @@ test('a question that throws, or has too long an answer, is told why', (t) => {
   t.like(first, { outcome: 'failed', result: 'no idea' });
   t.is(second?.outcome, 'failed');
   t.regex(String(second?.result), /16777217 encoded bytes; at most 16777216/);
+});
+
+test('a command that this Node.js cannot decode stops the node, and is not skipped', (t) => {
+  const machine = withClient();
+  const unknownPart = new EncodedValue(Uint8Array.of(7, 99));
+
+  t.throws(() => apply(machine, 2, by(1, unknownPart)), { code: 'RAFT_VALUE_UNREADABLE' });
 });
