@@ -8,7 +8,7 @@ import { RaftError } from '../errors.js';
 import { WatchStarts } from './watch-starts.js';
 
 /** One history of an etcd. A restore from a backup ends it, and begins another. */
-export class Timeline {
+export class EtcdTimeline {
   revision = 0;
   /** '0' until a member has named it. */
   clusterId = '0';
@@ -30,7 +30,7 @@ export class Newest implements Disposable {
   static readonly #all = new Map<string, Newest>();
   readonly #name: string;
   #users = 0;
-  #timeline = new Timeline(0);
+  #timeline = new EtcdTimeline(0);
 
   private constructor(name: string) {
     this.#name = name;
@@ -45,14 +45,14 @@ export class Newest implements Disposable {
     return newest;
   }
 
-  get timeline(): Timeline {
+  get timeline(): EtcdTimeline {
     return this.#timeline;
   }
 
   /** etcd no longer has this history. It is at `revision` of another one. */
-  lose(lost: Timeline, revision: number): void {
+  lose(lost: EtcdTimeline, revision: number): void {
     if (lost !== this.#timeline) return;
-    this.#timeline = new Timeline(Math.max(lost.revision, lost.lostRevision));
+    this.#timeline = new EtcdTimeline(Math.max(lost.revision, lost.lostRevision));
     this.#timeline.see(revision);
     lost.ending.abort(restored(revision));
   }

@@ -11,7 +11,7 @@
 import type { Clock, Timer } from '../clock.js';
 import { answerIn } from './failure.js';
 import type { Given, Received } from './messages.js';
-import type { Newest, Timeline } from './newest.js';
+import type { EtcdTimeline, Newest } from './newest.js';
 
 /** Between two checks, while a watch is open and while none is. */
 const watchedMs = 1_000;
@@ -29,14 +29,14 @@ export interface SeenVersion {
 
 /** What was known when a request was sent. */
 export interface Before {
-  readonly timeline: Timeline;
+  readonly timeline: EtcdTimeline;
   readonly revision: number;
 }
 
 type Read = (request: Given<'RangeRequest'>) => Promise<Received<'RangeResponse'>>;
 
 interface Witness extends SeenVersion {
-  readonly timeline: Timeline;
+  readonly timeline: EtcdTimeline;
 }
 
 export class RestoreCheck implements Disposable {
@@ -61,7 +61,7 @@ export class RestoreCheck implements Disposable {
     this.#plan();
   }
 
-  get timeline(): Timeline {
+  get timeline(): EtcdTimeline {
     return this.#newest.timeline;
   }
 
@@ -78,7 +78,7 @@ export class RestoreCheck implements Disposable {
     if (isOther || revision < known) this.#newest.lose(timeline, revision);
   }
 
-  remember(timeline: Timeline, { key, modRevision, value }: SeenVersion): void {
+  remember(timeline: EtcdTimeline, { key, modRevision, value }: SeenVersion): void {
     if (timeline !== this.timeline) return;
     if (this.#latest?.timeline === timeline && modRevision <= this.#latest.modRevision) return;
     const isShort = value !== undefined && value.length <= valueBytesMax;

@@ -1,6 +1,7 @@
 /** `cas` on etcd. etcd compares bytes, but one value may be stored in more than one encoding. */
-import type { Codec } from '../client/codec.js';
+import { type Codec, codecs } from '../client/codec.js';
 import type { CheckedCall } from '../client/verb-options.js';
+import { isSameValue } from '../machine/value.js';
 import type { Connection } from './connection.js';
 import { withFate } from './fate.js';
 import type { Given, Received } from './messages.js';
@@ -31,7 +32,7 @@ export interface Swapped {
 }
 
 export function compareAndSwap(
-  { connection, writer }: SwapTerms,
+  { connection, writer, codec }: SwapTerms,
   { key, expected, value }: Swap,
   call: CheckedCall,
 ): Promise<Swapped> {
@@ -39,6 +40,7 @@ export function compareAndSwap(
   const success = [value ? { put: { key, value } } : { deleteRange: { key } }];
   const isExpected = (stored: Uint8Array): boolean => {
     if (expected === undefined) return false;
+    if (codec === codecs.balsa) return isSameValue(stored, expected);
     return Buffer.compare(stored, expected) === 0;
   };
   const read = async (): Promise<Swapped> => {

@@ -18,7 +18,7 @@ import { timedOut } from '../waiting.js';
 import type { Connection } from './connection.js';
 import type { EtcdSpan, KeySpace } from './key-space.js';
 import type { Given, Received } from './messages.js';
-import { restored, type Timeline } from './newest.js';
+import { type EtcdTimeline, restored } from './newest.js';
 
 type Response = Received<'WatchResponse'>;
 
@@ -33,7 +33,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   readonly #span: EtcdSpan;
   readonly #node: string | undefined;
   readonly #changeOf: (event: Received<'Event'>) => Change | undefined;
-  readonly #timeline: Timeline;
+  readonly #timeline: EtcdTimeline;
   readonly #ending = new AbortController();
   readonly #held: Disposable[] = [];
   readonly #starting: Disposable;

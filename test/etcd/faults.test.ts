@@ -188,3 +188,27 @@ withEtcd('a lock has one holder at a time while members are killed', async (t) =
   );
   await Promise.all(stores.map((store) => store.close()));
 });
+
+withEtcd('a watch and a waiter go on when their member hangs', async (t) => {
+  const members = await etcd();
+  const { port } = await members.leader();
+  const at = members.addresses.indexOf(`127.0.0.1:${port}`);
+  const processId = members.processIds[at] ?? Number.NaN;
+  const patient = { requestTimeoutMs: 60_000, exactlyOnce: true };
+  await using store = await openEtcdStore(urlOf(members), patient);
+  const addresses = members.addresses.toSpliced(at, 1);
+  await using other = await openEtcdStore(urlOf({ addresses }), patient);
+  const held = await other.lock('gate');
+  const watch = store.watch({ prefix: 'gate' });
+  const waiting = store.lock('gate');
+  await other.set('gate open', false);
+  await until(watch, 'gate open');
+
+  process.kill(processId, 'SIGSTOP');
+  t.teardown(() => void process.kill(processId, 'SIGCONT'));
+  await other.set('gate open', true);
+  await held.release();
+
+  t.like((await until(watch, 'gate open')).at(-1), { changes: [{ value: true }] });
+  t.true((await waiting).token > held.token);
+});

@@ -2,6 +2,11 @@
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import type { ExecutionContext } from 'ava';
 import type { RevisionChanges, Store } from '../../src/client/store.js';
+import { systemClock } from '../../src/clock.js';
+import { Connection } from '../../src/etcd/connection.js';
+import { loadGrpc } from '../../src/etcd/grpc.js';
+import { resolveEtcdOptions } from '../../src/etcd/options.js';
+import { EtcdStore } from '../../src/etcd/store.js';
 import { openStore } from '../../src/index.js';
 import { inShort } from '../store/suite/stage.js';
 import { ask, base64, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
@@ -52,6 +57,31 @@ withEtcd('a new watch does not skip changes that are compacted before etcd has i
 
   t.true(['b=1', 'RAFT_COMPACTED'].includes(await nextOf(watch)));
 });
+
+withEtcd(
+  'a client that was idle during a compaction can open a watch, unless it is late',
+  async (t) => {
+    const members = await etcd();
+    // Time passes only when the test says so.
+    let nowMs = 0;
+    const clock = { ...systemClock, nowMs: () => nowMs };
+    const options = resolveEtcdOptions(patient);
+    const connection = new Connection(clock, await loadGrpc(), members.addresses, options);
+    await using store = new EtcdStore(connection, options);
+    const nextAfter = async (blockedMs: number): Promise<string> => {
+      await store.set('idle', 1);
+      await ask(members, 'kv/put', { key: base64('other') });
+      await compactAt((await ask(members, 'kv/put', { key: base64('other') })).header.revision);
+      const watch = store.watch('idle');
+      nowMs += blockedMs;
+      await store.set('idle', 2);
+      return await nextOf(watch);
+    };
+
+    t.is(await nextAfter(0), 'idle=2');
+    t.is(await nextAfter(50), 'RAFT_COMPACTED');
+  },
+);
 
 withEtcd('a compaction does not overtake a watch of the same thread', async (t) => {
   const members = await etcd();
