@@ -16,7 +16,7 @@
  * `undefined` by itself is no value of the store. It stands for a key that is not there.
  */
 import { isUint8Array } from 'node:util/types';
-import { RaftError } from '../errors.js';
+import { isRaftError, RaftError } from '../errors.js';
 import { readV8Value } from '../legacy/v8-value.js';
 import { bufferOf, copyBytes, copyOf } from './bytes.js';
 import { ByteReader } from './encoding/byte-reader.js';
@@ -70,7 +70,8 @@ export function isNumberTag(byte = 0): boolean {
  * Writes `value` to `target` from `at` on and returns the offset after it, or -1 if it would end
  * beyond `end`; then some bytes may be written already. Default for `end`: the end of the buffer.
  *
- * Throws `RAFT_VALUE_NOT_CLONEABLE`, with the path of the refused part in `details.path`.
+ * Throws `RAFT_VALUE_NOT_CLONEABLE`, with the path of the refused part in `details.path`, and
+ * `RAFT_VALUE_TOO_LARGE` for an object of more than 256 MiB.
  */
 export function encodeValue(
   value: Value,
@@ -257,7 +258,8 @@ function triesPlain(out: ByteWriter, value: Value): boolean {
     out.at = 0;
     out.uint8(tagPlain);
     return writePlain(out, value);
-  } catch {
+  } catch (error) {
+    if (isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
     // The other writer meets the same part, and knows the path to it.
     return false;
   }

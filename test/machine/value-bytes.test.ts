@@ -119,6 +119,14 @@ test('holes take no memory: these would need 240 GB', (t) => {
   t.is((copied(arrays[0]) as unknown[]).length, 30_000_000);
 });
 
+test('the encoder gives up before it has taken more than 256 MiB', (t) => {
+  // A typed array that nobody has written to takes no memory.
+  const value = { bytes: new Uint8Array(2 ** 28) };
+
+  t.throws(() => valueToBytes(value), { code: 'RAFT_VALUE_TOO_LARGE' });
+  t.throws(() => valueToBytes(new Set([value])), { code: 'RAFT_VALUE_TOO_LARGE' });
+});
+
 test('a key never reaches a setter of the prototype', (t) => {
   const value = decoded(bytesOf('05 81 a95f5f70726f746f5f5f 81 a161 01')) as object;
 

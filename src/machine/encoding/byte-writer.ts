@@ -2,8 +2,8 @@
 import { RaftError } from '../../errors.js';
 
 const firstBytes = 8_192;
-/** No engine accepts a longer value. A small one that repeats a long string could be longer. */
-const bytesMax = 2 ** 30;
+/** Far more than a store accepts. A small array that repeats a long string could need gigabytes. */
+const bytesMax = 2 ** 28;
 
 export class ByteWriter {
   bytes: Buffer = Buffer.allocUnsafeSlow(firstBytes);
