@@ -34,8 +34,7 @@ export class MachineHost {
 
   /** Does the command at the reader. `nowMs` is the time of the leader. */
   do(command: BatchReader, index: number, nowMs: number, answer: AnswerWriter): void {
-    // An older Node.js may be unable to decode it. The node must stop then, and not skip it.
-    const value = valueAt(command);
+    const value = commandAt(command, index);
     let result: Value;
     try {
       const seed = `${index} ${command.clientId} ${command.firstSerial} ${answer.count}`;
@@ -177,6 +176,15 @@ class Context implements MachineContext {
 
 function valueAt(reader: BatchReader): Value {
   return decodeValue(reader.bytes, reader.keyEnd, reader.valueEnd);
+}
+
+/** An older Node.js may be unable to decode a command. The node must stop then, and not skip it. */
+function commandAt(reader: BatchReader, index: number): Value {
+  try {
+    return valueAt(reader);
+  } catch (cause) {
+    throw machineFailed(`command at index ${index}`, cause);
+  }
 }
 
 function messageOf(error: unknown): string {

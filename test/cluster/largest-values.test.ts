@@ -1,4 +1,5 @@
 /** Whatever `set` accepts, every other write accepts too. The limits are those of real nodes. */
+import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import { createCluster } from '../../src/index.js';
 
@@ -20,14 +21,14 @@ for (const codec of ['balsa', 'json', 'bytes'] as const) {
     await cluster.set(key, value('a'));
     t.false((await cluster.cas(key, value('x'), value('b'))).succeeded);
     t.true((await cluster.cas(key, value('a'), value('b'))).succeeded);
-    t.deepEqual(await cluster.get(key), value('b'));
+    t.true(isDeepStrictEqual(await cluster.get(key), value('b')));
     await cluster.setMany([[key, value('c')]]);
     await cluster.atomic().set(key, value('d')).commit();
     await cluster.transaction(async (tx) => {
-      t.deepEqual(await tx.get(key), value('d'));
+      t.true(isDeepStrictEqual(await tx.get(key), value('d')));
       tx.set(key, value('e'));
     });
 
-    t.deepEqual(await cluster.get(key), value('e'));
+    t.true(isDeepStrictEqual(await cluster.get(key), value('e')));
   });
 }

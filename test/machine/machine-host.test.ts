@@ -328,5 +328,8 @@ test('a command that this Node.js cannot decode stops the node, and is not skipp
   const machine = withClient();
   const unknownPart = new EncodedValue(Uint8Array.of(7, 99));
 
-  t.throws(() => apply(machine, 2, by(1, unknownPart)), { code: 'RAFT_VALUE_UNREADABLE' });
+  t.throws(() => apply(machine, 2, by(1, unknownPart)), {
+    code: 'RAFT_MACHINE_FAILED',
+    message: /cannot be decoded/,
+  });
 });
