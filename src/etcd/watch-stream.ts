@@ -39,10 +39,7 @@ export class WatchStream implements Disposable {
   ) {
     this.#stream = stream;
     this.patienceTicks = patienceTicks;
-    // etcd refuses a watch of an empty range at once. `etcd grpc-proxy` does not know the request
-    // for progress. Old versions drop the watch whose id a refusal names, so the ping has its own.
-    const { key } = create;
-    this.#ping = encode('WatchRequest', { create: { key, rangeEnd: key, watchId: 1 } });
+    this.#ping = pingBeside(create);
     stream.on('data', (bytes: Buffer) => this.#receive(bytes));
     stream.on('error', (failure) => this.end(failure));
     stream.on('end', () => this.end());
@@ -121,4 +118,15 @@ export class WatchStream implements Disposable {
     if (this.#queuedBytes > readAheadBytesMax) this.end();
     this.#wake?.();
   }
+}
+
+/**
+ * A watch of an empty range, which etcd refuses at once. The request for progress would be simpler,
+ * but `etcd grpc-proxy` does not know it.
+ */
+function pingBeside({ key: start = Buffer.of(0) }: Given<'WatchCreateRequest'>): Buffer {
+  // An end of one zero byte stands for all keys.
+  const key = start.length === 1 && start[0] === 0 ? Buffer.of(0, 0) : start;
+  // Old versions drop the watch whose id a refusal names, so the ping has another one.
+  return encode('WatchRequest', { create: { key, rangeEnd: key, watchId: 1 } });
 }

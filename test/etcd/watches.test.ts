@@ -95,6 +95,20 @@ withEtcd('a compaction does not overtake a watch of the same thread', async (t) 
   t.is(await nextOf(watch), 'c=1');
 });
 
+withEtcd('the pings of an idle watch of all keys add nothing to it', async (t) => {
+  await using store = await openStore(urlOf(await etcd()), { ...patient, exactlyOnce: true });
+  await store.set('first', 1);
+  const watch = store.watch({});
+  // This key is an alarm clock.
+  await store.set('alarm', 1, { ttlMs: 1_000 });
+  t.deepEqual([await nextOf(watch), await nextOf(watch)], ['alarm=1', '-alarm']);
+
+  for (let at = 0; at < 50; at += 1) {
+    await store.set('e', at);
+    t.is(await nextOf(watch), `e=${at}`);
+  }
+});
+
 withEtcd('a reader that falls far behind gets every change once', async (t) => {
   await using store = await openStore(urlOf(await etcd()), patient);
   const watch = store.watch({ prefix: 'd/' });
