@@ -1,4 +1,5 @@
 /** All benchmarks, in the order of docs/benchmarks.md. `balsa bench` alone is the first one. */
+import { backup } from './backup.js';
 import type { Benchmark } from './benchmark.js';
 import { catchUp } from './catch-up.js';
 import { compare } from './compare.js';
@@ -41,6 +42,7 @@ export const benchmarks: readonly Benchmark[] = [
   catchUp,
   pauses,
   snapshot,
+  backup,
   simulation,
 ];
 

@@ -1,0 +1,102 @@
+/**
+ * How long an export and an import take, and who waits for them.
+ *
+ *     write the keys │ each round: only writes │ export │ change keys │ import │ read back
+ */
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { whole } from '../src/options.js';
+import { type Benchmark, benchmark, latencyColumns, setting } from './benchmark.js';
+import { mebibytes, ms } from './figures.js';
+import { verifyLoad } from './ledger.js';
+import { writeKeys } from './load.js';
+import { ScratchDirectory } from './scratch-directory.js';
+import * as settings from './settings.js';
+import { spreadOf } from './spread.js';
+import { SteadyLoad } from './steady-load.js';
+import { pause, stopwatch } from './stopwatch.js';
+import { Subject } from './subject.js';
+import { judge } from './verdict.js';
+
+/** How long only the client writes, in each round. */
+const aloneMs = 1_000;
+/** Keys that are changed between the export and the import. */
+const changedMax = 1_000;
+/** The present state and the imported one both need room. */
+const snapshotBytesMax = 2 ** 30;
+const timeoutMs = 600_000;
+
+export const backup: Benchmark = benchmark({
+  name: 'backup',
+  question: 'How long do an export and an import take, and who waits for them?',
+  method:
+    'Exports a cluster in memory to a file, changes some keys, and imports the file. One ' +
+    'client writes all the time, one write after the other. So its longest write shows how ' +
+    'long the cluster stood still. After each import all keys must have their exported values.',
+  options: {
+    nodes: settings.nodes,
+    keys: { ...settings.keys, default: 1_000_000 },
+    valueBytes: settings.valueBytes,
+    rounds: setting('exports and imports', whole({ min: 1, max: 1_000, default: 3 })),
+    dataDir: settings.dataDir,
+  },
+  examples: { '1,000,000 keys': '' },
+  tiny: '--keys 1000 --rounds 1',
+  run: async ({ nodes: size, keys, valueBytes, rounds, dataDir }, context) => {
+    using directory = new ScratchDirectory(dataDir);
+    using subject = new Subject({}, context);
+    await using cluster = await subject.open({ size, snapshotBytesMax });
+    const { signal } = subject;
+    const file = join(directory.path, 'backup');
+    context.tell(0, 'writing the keys');
+    const { ledger } = await writeKeys({ store: cluster, keys, valueBytes, calls: keys, signal });
+    const meanwhile = { keyPrefix: 'meanwhile', keys: 100, valueBytes: 8, outstanding: 1 };
+    const tookMs = { alone: [] as number[], exporting: [] as number[], importing: [] as number[] };
+    using load = new SteadyLoad({ store: cluster, ...meanwhile, signal });
+    const measure = async (stage: keyof typeof tookMs, work: () => Promise<unknown>) => {
+      context.tell(tookMs.importing.length / rounds, stage);
+      load.begin(stage);
+      const elapsed = stopwatch();
+      await work();
+      tookMs[stage].push(elapsed().ms);
+      // A write that the work has held up belongs to it.
+      await load.nextAcknowledged();
+      load.begin();
+    };
+    const changed = Array.from({ length: Math.min(keys, changedMax) }, (_, at) => `key${at}`);
+    while (tookMs.importing.length < rounds) {
+      await measure('alone', () => pause(aloneMs, signal));
+      await measure('exporting', () => cluster.exportSnapshot(file, { timeoutMs, signal }));
+      await cluster.setMany(changed.map((key) => [key, 'changed']));
+      await measure('importing', () => cluster.importSnapshot(file, { timeoutMs, signal }));
+      // The verdict below says what is wrong.
+      if ((await verifyLoad(cluster, [ledger], signal)).samples.length > 0) break;
+    }
+    const { errors } = await load.end();
+    const writesOf = (stage: keyof typeof tookMs) => load.figures(stage).latencyMicros;
+    return {
+      fileBytes: statSync(file).size,
+      fileSystem: directory.fileSystem,
+      exportedMs: spreadOf(tookMs.exporting),
+      importedMs: spreadOf(tookMs.importing),
+      writes: {
+        alone: writesOf('alone'),
+        exporting: writesOf('exporting'),
+        importing: writesOf('importing'),
+      },
+      verified: await judge(cluster, [ledger], signal),
+      errors,
+    };
+  },
+  rows: ({ writes, exportedMs, importedMs, fileBytes }) => [
+    { name: 'only writes', latencyMicros: writes.alone, took: undefined, fileBytes: undefined },
+    { name: 'an export', latencyMicros: writes.exporting, took: exportedMs, fileBytes },
+    { name: 'an import', latencyMicros: writes.importing, took: importedMs, fileBytes },
+  ],
+  columns: [
+    { head: 'during', of: ({ name }) => name },
+    { head: 'takes', show: ms, hasRange: true, of: ({ took }) => took?.median },
+    { head: 'file', show: mebibytes, of: ({ fileBytes }) => fileBytes },
+    ...latencyColumns,
+  ],
+});
