@@ -1,0 +1,98 @@
+/** Command lines of earlier releases. json-output.test.ts has those that only print figures. */
+import { existsSync, readFileSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { createCluster } from '../../src/index.js';
+import { balsa } from '../cli/balsa.js';
+import { balsaHere } from '../cli/in-process.js';
+import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
+
+const etcdFile = process.env['PATH']
+  ?.split(':')
+  .map((folder) => join(folder, 'etcd'))
+  .find(existsSync);
+const withEtcd = etcdFile ? test.serial : test.serial.skip;
+
+/** The page that `balsa bench report` writes for these words. */
+async function reportOf(t: ExecutionContext, words: string): Promise<string> {
+  const file = join(directoryOf(t), 'benchmarks.md');
+  const args = ['bench', 'report', ...words.split(' '), '--runs', '1', '--out', file];
+
+  t.like(await balsaHere(args), { exitCode: 0, stderr: '' });
+  const page = readFileSync(file, 'utf8');
+  t.notRegex(page, /NaN|undefined/);
+  return page;
+}
+
+test.serial('sim playback --json counts the tapes, and has no departure', async (t) => {
+  const recordTo = join(directoryOf(t), 'tapes');
+  const cluster = await createCluster({ recordTo });
+  await cluster.set('a', 1).finally(() => cluster.close());
+
+  const { exitCode, stdout } = await balsaHere(['sim', 'playback', recordTo, '--json']);
+
+  t.is(exitCode, 0);
+  const report = JSON.parse(stdout);
+  t.like(report, { tapes: 3, tapesCutOff: 0, departure: null });
+  for (const name of ['turns', 'frames', 'elections', 'commitIndex'])
+    t.true(report[name] > 0, name);
+  t.is(typeof report.digests, 'number');
+});
+
+test.serial('bench report passes --kills on to failover', async (t) => {
+  const page = await reportOf(t, 'failover --kills 1 --trials 1');
+
+  t.regex(page, /\n\| 5 nodes \| 1 \|.*`balsa bench failover --nodes 5 --kills 1` \|/);
+});
+
+test.serial('bench report has the sections sync, snapshot and memory', async (t) => {
+  const page = await reportOf(t, 'sync snapshot memory --seconds 0.1');
+
+  t.regex(page, /\| through the thread pool \|.*`balsa bench sync --seconds 0.1` \|/);
+  t.regex(page, /\| a restore ends \|.*`balsa bench pauses --keys 10000 --rounds 1` \|/);
+  t.regex(page, /\| at the start \| at most \|/);
+  t.regex(page, / MiB \| `balsa bench --no-baseline --seconds 0.6` \|/);
+});
+
+const longSections = {
+  sizes: 'sizes --seconds 0.1',
+  durable: '--data-dir --no-baseline --sync-policy none --seconds 0.1',
+  saving: 'snapshot --data-dir --keys 10 ',
+  backup: 'backup --keys 1000 ',
+  simulation: 'simulation --seeds 1',
+  reelection: 'reelection --trials 1',
+};
+
+for (const [name, words] of Object.entries(longSections)) {
+  soak(`bench report ${name} runs balsa bench ${words.trim()}`, async (t) => {
+    const page = await reportOf(t, `${name} --seconds 0.1 --trials 1`);
+
+    t.true(page.includes(`| \`balsa bench ${words}`), page);
+  });
+}
+
+test.serial('bench restart accepts 448 MiB of values, and no more', async (t) => {
+  const args = ['bench', 'restart', '--keys', '1000', '--data-dir', join(directoryOf(t), 'none')];
+
+  const most = await balsaHere([...args, '--value-bytes', '469000']);
+  const more = await balsaHere([...args, '--value-bytes', '470000']);
+
+  t.regex(most.stderr, /--data-dir cannot be used/, 'the size was accepted');
+  t.regex(more.stderr, /--keys .* at most 448 MiB of values/);
+});
+
+withEtcd('bench --peers etcd measures without h2load, too', async (t) => {
+  const PATH = directoryOf(t);
+  symlinkSync(etcdFile as string, join(PATH, 'etcd'));
+  symlinkSync('/bin/sh', join(PATH, 'sh'));
+  const size = ['--nodes', '1', '--seconds', '0.1', '--keys', '10', '--outstanding', '2'];
+
+  const ended = await balsa(['bench', '--peers', 'etcd', ...size, '--json'], { env: { PATH } });
+
+  t.like(ended, { exitCode: 0, stderr: '' });
+  const { h2load, verified } = JSON.parse(ended.stdout);
+  t.is(h2load, undefined);
+  t.like(verified, { balsa: { lost: 0 }, etcd: { lost: 0, done: verified.etcd.acknowledged } });
+  t.true(verified.etcd.done > 0);
+});

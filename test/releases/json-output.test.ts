@@ -1,0 +1,101 @@
+/**
+ * `--json` keeps its fields. json-fields.txt has a command, and below it the fields that a release
+ * printed for it. A field is a number unless a type follows its name.
+ */
+import { readFileSync } from 'node:fs';
+import test from 'ava';
+import { etcdVersion } from '../../benchmarks/etcd-members.js';
+import { h2loadVersion } from '../../benchmarks/h2load.js';
+import { balsaHere } from '../cli/in-process.js';
+
+const list = new URL('../../../test/releases/json-fields.txt', import.meta.url);
+const hasEtcd = (await etcdVersion()) !== undefined && (await h2loadVersion()) !== undefined;
+
+function fieldsOf(value: unknown, path: string): string[] {
+  if (Array.isArray(value)) return value.flatMap((item) => fieldsOf(item, `${path}[]`));
+  if (value === null) return [`${path}:null`];
+  if (typeof value === 'number') return [path];
+  if (typeof value !== 'object') return [`${path}:${typeof value}`];
+  const prefix = path === '' ? '' : `${path}.`;
+  return Object.entries(value).flatMap(([name, part]) => fieldsOf(part, prefix + name));
+}
+
+type Parsed = ReturnType<typeof JSON.parse>;
+
+/** What the fields of a command mean: pairs of values that must be equal. */
+const meanings: Readonly<Record<string, (last: Parsed, all: Parsed[]) => unknown[][]>> = {
+  'start --seconds': ({ event, lost, undead, acknowledged }, all) => [
+    [
+      [event, lost, undead],
+      ['summary', 0, 0],
+    ],
+    [acknowledged > all.find((one) => one.event === 'checked').acknowledged, true],
+  ],
+  'sim --seeds': ({ range, seeds, operations }) => [
+    [
+      [range, seeds, operations > 0],
+      [{ first: 1, last: 2 }, 2, true],
+    ],
+  ],
+  'bench --seconds': ({ config, seed, rssBytes, rssBytesAtStart }) => [
+    [
+      [config.warmupSeconds, config.syncPolicy, seed],
+      [0.1, 'always', config.seed],
+    ],
+    [rssBytesAtStart > 0 && rssBytesAtStart <= rssBytes, true],
+  ],
+  'bench restart': ({ openedMs, servedMs, fileSystem, disk }) => [
+    [openedMs[0] > 0 && openedMs[0] <= servedMs[0], true],
+    [fileSystem, disk.fileSystem],
+  ],
+  'bench recovery': ({ cases: [{ steps }] }) => [
+    [
+      [steps.read.ms > 0, steps.crc.ms > 0, steps.apply.ms > 0],
+      [true, true, true],
+    ],
+  ],
+  'bench catch-up': ({ stages, caughtUpMs }) => [
+    [stages.before.seconds >= 0.09 && 1_000 * stages.during.seconds >= caughtUpMs - 1, true],
+  ],
+  'bench sizes': ({ sizes: [one, two] }) => [
+    [
+      [one.nodes, two.nodes, one.ratioToFirst],
+      [1, 2, 1],
+    ],
+  ],
+  'bench snapshot': ({ saving, verified }) => [
+    [
+      [saving.turns > 0, verified.lost],
+      [true, 0],
+    ],
+  ],
+  'bench backup': ({ fileBytes, importedMs, verified }) => [
+    [
+      [fileBytes > 100_000, importedMs.count, verified.lost],
+      [true, 1, 0],
+    ],
+  ],
+};
+
+for (const block of readFileSync(list, 'utf8').trim().split(/\n\n/)) {
+  const [command = '', ...lines] = block.split('\n');
+  const words = command.split(' ').slice(1);
+  const run = command.includes('etcd') && !hasEtcd ? test.serial.skip : test.serial;
+  run(`${command} prints the fields of every release`, async (t) => {
+    const { exitCode, stdout, stderr } = await balsaHere(words);
+
+    t.deepEqual({ exitCode, stderr }, { exitCode: 0, stderr: '' });
+    const all = stdout
+      .trimEnd()
+      .split('\n')
+      .map((line) => JSON.parse(line));
+    const found = new Set(all.flatMap((one) => fieldsOf(one, one.event ?? '')));
+    const promised = lines.join(' ').trim().split(/\s+/);
+    t.deepEqual(
+      promised.filter((field) => !found.has(field)),
+      [],
+    );
+    const pairs = meanings[words.slice(0, 2).join(' ')]?.(all.at(-1), all) ?? [];
+    for (const [actual, expected] of pairs) t.deepEqual(actual, expected);
+  });
+}

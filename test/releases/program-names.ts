@@ -1,0 +1,63 @@
+/** The public names outside the library: commands, flags, script commands, routes and metrics. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { sections } from '../../benchmarks/sections.js';
+import { runTool } from '../../src/cli/chistributed-program.js';
+import { nodeHelp } from '../../src/cli/node-arguments.js';
+import { createCluster } from '../../src/index.js';
+import { commands } from '../../src/lab/chistributed/commands.js';
+import { balsaHere, inProcess } from '../cli/in-process.js';
+
+export async function programNames(root: string): Promise<string[]> {
+  const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const server = readFileSync(join(root, 'src/lab/live/server.ts'), 'utf8');
+  const routes = server.matchAll(/\['(\/[^']*)', '([A-Z]+)'\]/g);
+  await using cluster = await createCluster({ size: 1 });
+  const metrics = (await cluster.prometheus()).matchAll(/^# TYPE (\S+)/gm);
+  return [
+    ...Object.keys(bin).map((name) => `command ${name}`),
+    ...(await commandNames([])),
+    ...flagsIn((await inProcess(runTool, ['--help'])).stdout, 'balsa-chistributed'),
+    ...flagsIn(nodeHelp, 'balsa-node'),
+    ...[...sections.keys()].map((name) => `section balsa bench report ${name}`),
+    ...[...commands].flatMap(([name, { options = [] }]) => [
+      `script ${name}`,
+      ...options
+        .flatMap(({ short, long }) => [short ?? [], long].flat())
+        .map((flag) => `script ${name} ${flag}`),
+    ]),
+    ...Array.from(routes, ([, path, method]) => `route ${method} ${path}`),
+    ...Array.from(metrics, ([, name]) => `metric ${name}`),
+  ];
+}
+
+/** What the help of a command shows, and those of the commands below it. */
+async function commandNames(words: readonly string[]): Promise<string[]> {
+  const { stdout: help } = await balsaHere([...words, '--help']);
+  const command = ['balsa', ...words].join(' ');
+  const names = [`command ${command}`, ...flagsIn(help, command)];
+  for (const { term } of rowsOf(help, 'Commands')) {
+    const [name = ''] = term.split(' ');
+    if (name !== 'help') names.push(...(await commandNames([...words, name])));
+  }
+  return names;
+}
+
+/** Each flag, and each word that it accepts as its value. */
+function flagsIn(help: string, command: string): string[] {
+  return rowsOf(help, 'Options').flatMap(({ term, text }) => {
+    const flags = term.match(/(?<![\w-])-[\w-]+/g) ?? [];
+    const words = /: one of ([\w-]+(?:, [\w-]+)*)/.exec(text)?.[1]?.split(', ') ?? [];
+    const all = [...flags, ...words.map((word) => `${flags.at(-1)} ${word}`)];
+    return all.map((flag) => `flag ${command} ${flag}`);
+  });
+}
+
+/** The two columns of a section of a help. */
+function rowsOf(help: string, title: string): { term: string; text: string }[] {
+  const section = help.split(`\n${title}:\n`)[1]?.split('\n\n')[0];
+  return (section?.split(/\n(?= {2}\S)/) ?? []).map((row) => {
+    const [term = '', ...rest] = row.trim().split(/\s{2,}/);
+    return { term, text: rest.join(' ') };
+  });
+}
