@@ -71,6 +71,10 @@ export interface StoreFields {
   readonly entries?: readonly SeenEntry[];
   /** Of the invocation of get: it reads shared memory, without a promise. */
   readonly peek?: boolean;
+  /** Of the invocation of a write: all calls with this name are one write, and its repeats. */
+  readonly writeName?: string;
+  /** Of ok and fail: the outcome of the call was unknown, and this is what `settle()` said. */
+  readonly isSettled?: boolean;
 }
 
 interface Field {
@@ -120,6 +124,8 @@ const fields: { readonly [name in keyof StoreFields]-?: Field } = {
   results: { expected: 'a list', accepts: (value) => Array.isArray(value) },
   entries,
   peek: flag,
+  writeName: text,
+  isSettled: flag,
 };
 
 const fieldList = Object.entries(fields);

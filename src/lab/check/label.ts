@@ -24,6 +24,12 @@ export function placeOf({ process, line }: Operation): string {
 }
 
 function wordsOf(operation: Operation, key: string): string {
+  const { completion, outcome } = operation;
+  if (!completion?.isSettled) return callText(operation, key);
+  return `${callText(operation, key)}, settled as ${outcome === 'ok' ? 'done' : 'not done'}`;
+}
+
+function callText(operation: Operation, key: string): string {
   const { op, value, expected, outcome, result, error, invocation, completion } = operation;
   const ended = outcome === 'ok' ? '' : ` (${error ?? outcome})`;
   const answer = outcome === 'ok' ? ` = ${shown(result)}` : ended;
@@ -37,7 +43,7 @@ function wordsOf(operation: Operation, key: string): string {
     case 'delete':
       return `delete${key}${typeof result === 'boolean' ? ` = ${result}` : ended}`;
     case 'increment':
-      return `increment${key} by ${shown(value)}${answer}`;
+      return `increment${key} by ${shown(value)}${result === undefined ? ended : answer}`;
     case 'lock':
       return `lock${key}${outcome === 'ok' ? ` with token ${shown(result)}` : ended}`;
     case 'count':

@@ -57,9 +57,7 @@ export function checkPart(problem: PartProblem, limits: SearchLimits): PartResul
 
 /** Whether an operation is more than one of a register, or tells its revision. */
 function isOfStore({ op, invocation, completion }: Operation): boolean {
-  const { revision, ifRevision, leaseId, ttlMs } = invocation;
-  return (
-    !['get', 'set', 'cas', 'delete'].includes(op) ||
-    [revision, ifRevision, leaseId, ttlMs, completion?.revision].some((field) => field != null)
-  );
+  const { revision, ifRevision, leaseId, ttlMs, writeName } = invocation;
+  const fields = [revision, ifRevision, leaseId, ttlMs, writeName, completion?.revision];
+  return !['get', 'set', 'cas', 'delete'].includes(op) || fields.some((field) => field != null);
 }

@@ -20,6 +20,11 @@ export interface Act {
   readonly steps: readonly Step[];
   /** The revision that it took or saw. */
   readonly revision: number | undefined;
+  /**
+   * Instead of `revision`, if nobody knows whether it took that one or only saw it: `settle()` does
+   * not say whether a delete has found its key.
+   */
+  readonly endsAt?: number;
   /** It tells of a revision that may have been over when it began. */
   readonly isPast: boolean;
   /** Its outcome is unknown: it may have done nothing. */
@@ -89,6 +94,10 @@ export class Translation {
       returnedAt: outcome === 'info' ? undefined : completedAt,
     };
     if (outcome === 'fail') return [act];
+    const isUntold = op === 'delete' && completion?.isSettled && operation.result == null;
+    if (isUntold && act.revision !== undefined) {
+      return [{ ...act, revision: undefined, endsAt: act.revision }];
+    }
     const ends = parts.flatMap((part): Act[] => {
       if (part.op !== 'set' || !part.ttlMs) return [];
       const end = { steps: [this.#revoke(part.leaseId ?? '')], revision: undefined };

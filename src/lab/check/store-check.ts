@@ -2,6 +2,7 @@
 import { stuckAfter } from './entry-list.js';
 import { fullLabelOf, placeOf } from './label.js';
 import type { Operation } from './operation.js';
+import { findContradiction, joinRepeats } from './repeats.js';
 import { type Exhausted, type SearchLimits, search, type Verdict } from './search.js';
 import type { Act } from './store-acts.js';
 import { type StoreProblem, storeProblem } from './store-problem.js';
@@ -17,11 +18,19 @@ export interface StoreResult {
 }
 
 export function checkStore(operations: readonly Operation[], limits: SearchLimits): StoreResult {
-  const problem = storeProblem(operations);
+  const contradiction = findContradiction(operations);
+  if (contradiction !== undefined) {
+    const { call, reason } = contradiction;
+    const stuck = [operations.indexOf(call)];
+    return { verdict: 'illegal', exhausted: undefined, order: [], stuck, reason };
+  }
+  const calls = joinRepeats(operations);
+  const problem = storeProblem([...calls.keys()]);
   const space = new StoreSpace(problem);
   const { verdict, exhausted, order } = search(space, limits);
   const numbers = new Map(operations.map((operation, at) => [operation, at]));
-  const numberOf = ({ operation }: Act): number => numbers.get(operation) ?? -1;
+  const numberOf = ({ operation }: Act): number =>
+    numbers.get(calls.get(operation) ?? operation) ?? -1;
   const acts = Array.from(order, (act) => problem.acts[act] as Act);
   const found = { verdict, exhausted, order: acts.map(numberOf) };
   if (verdict === 'linearizable') return { ...found, stuck: [], reason: undefined };

@@ -211,7 +211,9 @@ export class StoreSpace implements SearchSpace {
     const last = this.#problem.marks[this.nextMark(state) - 1]?.revision;
     return this.#list.open.find((act) => {
       // A read has seen the whole revision, so no later write may take that revision.
-      const { revision = last } = this.#problem.acts[act] as Act;
+      const { revision = last, endsAt } = this.#problem.acts[act] as Act;
+      // Its revision is taken, so it has deleted nothing.
+      if (endsAt !== undefined && endsAt === last) return this.#fits(state, act);
       return this.#isEager[act] === true && revision === last && this.#fits(state, act);
     });
   }
@@ -232,13 +234,13 @@ export class StoreSpace implements SearchSpace {
   #try(number: number, act: number): number {
     const state = this.#states[number] as State;
     const { contents, next } = state;
-    const { steps, revision } = this.#problem.acts[act] as Act;
+    const { steps, revision, endsAt } = this.#problem.acts[act] as Act;
     const mark = this.#problem.marks[next];
     if (revision !== undefined) {
       if (mark?.act !== act) return impossible;
       return this.#pass(state, mark, this.#model.perform(contents, steps, momentOf(mark)));
     }
-    if (mark?.act === impossible) {
+    if (mark?.act === impossible && (endsAt ?? mark.revision) === mark.revision) {
       const filling = this.#model.perform(contents, steps, momentOf(mark));
       const after = filling?.changed.length ? this.#pass(state, mark, filling) : impossible;
       if (after !== impossible) return after;
@@ -248,6 +250,8 @@ export class StoreSpace implements SearchSpace {
     if (effect === undefined) return impossible;
     const after = { ...state, contents: effect.contents };
     const changed = effect.changed.filter((key) => key < this.#problem.keys);
+    const earliest = changed.length === 0 ? between.from - 1 : between.from;
+    if (endsAt !== undefined && (endsAt < earliest || endsAt > between.to)) return impossible;
     if (changed.length === 0) return act < this.required ? this.#numberOf(after) : impossible;
     const isSeen = (key: number): boolean => this.#isWatched(next, { first: key, end: key + 1 });
     if (between.from + state.since > between.to || changed.some(isSeen)) return impossible;

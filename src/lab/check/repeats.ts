@@ -1,0 +1,98 @@
+/**
+ * Calls with the same `writeName` are one write, which is done at most once.
+ *
+ *     first call    |--- info ---
+ *     repeat                |--- ok, revision 7 ---|
+ *     repeat                                          |--- ok, revision 7 ---|
+ *     the write     |------------------------------|
+ *
+ * All answers have to agree. The search then gets one operation, so a second effect is a change
+ * that nothing explains.
+ */
+import { precondition } from './event.js';
+import { groupBy } from './groups.js';
+import { canonicalJson } from './json.js';
+import { fullLabelOf, placeOf } from './label.js';
+import { compare, type Operation } from './operation.js';
+
+/** A call that contradicts another call of the same write. */
+export interface Contradiction {
+  readonly call: Operation;
+  readonly reason: string;
+}
+
+/** The operations for the search, each with the call of the history that stands for it. */
+export function joinRepeats(operations: readonly Operation[]): Map<Operation, Operation> {
+  const writes = writesOf(operations);
+  return new Map(
+    operations.flatMap((operation): [Operation, Operation][] => {
+      const calls = writes.get(operation.invocation.writeName);
+      if (calls === undefined) return [[operation, operation]];
+      // A call that has failed had no effect, so the write begins with the first other one.
+      const first = calls.find((call) => call.outcome !== 'fail' || hasAnswer(call));
+      if (operation !== first) return [];
+      const answers = calls.filter(hasAnswer).sort(byCompletion);
+      if (answers.length === 0 && calls.some(isDenied)) return [];
+      return [[joined(first, answers), answers[0] ?? first]];
+    }),
+  );
+}
+
+export function findContradiction(operations: readonly Operation[]): Contradiction | undefined {
+  for (const calls of writesOf(operations).values()) {
+    const answers = calls.filter(hasAnswer).sort(byCompletion);
+    for (const call of calls) {
+      const other = answers.find((answer) => contradicts(call, answer));
+      if (other === undefined) continue;
+      const words = `'${fullLabelOf(other)}' ${placeOf(other)}`;
+      const reason = hasAnswer(call)
+        ? `it is the same named write as ${words}, and has another answer`
+        : `settle() says that it is not done, but it is the same named write as ${words}`;
+      return { call, reason };
+    }
+  }
+  return undefined;
+}
+
+function writesOf(operations: readonly Operation[]): Map<string | undefined, Operation[]> {
+  const named = operations.filter(({ invocation }) => typeof invocation.writeName === 'string');
+  return groupBy(named, ({ invocation }) => invocation.writeName);
+}
+
+/** Whether the store has carried the write out, or has found its condition false. */
+function hasAnswer({ outcome, error }: Operation): boolean {
+  return outcome === 'ok' || (outcome === 'fail' && error === precondition);
+}
+
+function byCompletion(one: Operation, other: Operation): number {
+  return compare(one.completedAt ?? 0, other.completedAt ?? 0);
+}
+
+/** `settle()` has said that the write is not done and never will be, under this name. */
+function isDenied({ outcome, completion }: Operation): boolean {
+  return outcome === 'fail' && completion?.isSettled === true;
+}
+
+/** Whether a call ended in a way that an answer rules out. Of two answers the later one does. */
+function contradicts(call: Operation, answer: Operation): boolean {
+  if (!hasAnswer(call)) return isDenied(call) && answer.outcome === 'ok';
+  if (byCompletion(answer, call) > 0) return false;
+  if (call.outcome !== answer.outcome) return true;
+  return (['revision', 'value'] as const).some((name) => {
+    const [one, other] = [call.completion?.[name], answer.completion?.[name]];
+    return one != null && other != null && canonicalJson(one) !== canonicalJson(other);
+  });
+}
+
+/** From the first invocation to the first answer, with all that any answer tells. */
+function joined(first: Operation, answers: readonly Operation[]): Operation {
+  const [earliest] = answers;
+  if (earliest?.completion === undefined) return first;
+  const revision = answers.find((one) => one.completion?.revision != null)?.completion?.revision;
+  return {
+    ...earliest,
+    invokedAt: first.invokedAt,
+    result: answers.find(({ result }) => result != null)?.result,
+    completion: { ...earliest.completion, ...(revision !== undefined && { revision }) },
+  };
+}
