@@ -8,6 +8,7 @@ import type {
   RevisionChanges,
   Store,
   StoreEntry,
+  WriteOptions,
   WriteResult,
 } from '../../client/store.js';
 import type { Clock } from '../../clock.js';
@@ -15,12 +16,17 @@ import { isRaftError, RaftError } from '../../errors.js';
 import { type HistoryEvent, precondition } from '../check/event.js';
 import type { SeenEntry, SeenStep } from '../check/fields.js';
 import type { Json } from '../check/json.js';
+import { Doubt } from './doubt.js';
+import { type EarlyEnd, errorFor, Interrupted, interrupted } from './early-end.js';
 
 /** The fields of an invocation. */
 export type Request = Omit<HistoryEvent, 'process' | 'type' | 'time' | 'error'>;
 
 /** The fields of the event that ends the operation. */
-export type Answer = Pick<HistoryEvent, 'value' | 'revision' | 'entries' | 'results' | 'error'> & {
+export type Answer = Pick<
+  HistoryEvent,
+  'value' | 'revision' | 'entries' | 'results' | 'error' | 'isSettled'
+> & {
   readonly type: 'ok' | 'fail' | 'info';
 };
 
@@ -29,6 +35,17 @@ interface Done {
   readonly answer: Answer;
   /** The place of a write in the log. */
   readonly index?: number;
+}
+
+/** How a call has ended. With a doubt, `settle()` may still find out a better answer. */
+interface Ended extends Done {
+  readonly doubt?: Doubt;
+}
+
+/** What the code of a transaction does besides its steps, and what its last run has read. */
+interface Run {
+  readonly throws: Error | undefined;
+  results?: readonly Json[];
 }
 
 const reads: ReadonlySet<string> = new Set(['get', 'entries', 'count', 'watch']);
@@ -50,17 +67,36 @@ export class Caller {
     this.#clock = clock;
   }
 
-  /** Makes a call. Rejects only with what is no error of the store. */
-  async ask(request: Request, options: ReadOptions): Promise<Done> {
+  /** Makes a call. Rejects only with what is an error neither of the store nor of the program. */
+  async ask(request: Request, options: ReadOptions, earlyEnd?: EarlyEnd): Promise<Ended> {
+    const { writeName } = request;
+    const call = { ...options, ...(writeName && { once: { session: writeName, serial: 1 } }) };
+    using _timer = earlyEnd && this.#interrupt(call, earlyEnd);
+    const throws = earlyEnd?.kind === 'throw' ? errorFor(earlyEnd.reason) : undefined;
+    const run: Run = { throws };
     try {
-      return await this.#ask(request, options);
+      return await this.#ask(request, call, run);
     } catch (error) {
-      if (!isRaftError(error)) throw error;
-      return { answer: failureOf(request, error) };
+      return failureOf(request, error, run);
     }
   }
 
-  async #ask(request: Request, options: ReadOptions): Promise<Done> {
+  /** Gives the call its time limit or its signal. */
+  #interrupt(
+    call: { timeoutMs?: number; signal?: AbortSignal },
+    earlyEnd: EarlyEnd,
+  ): Disposable | undefined {
+    if (earlyEnd.kind !== 'abort') {
+      if (earlyEnd.timeoutMs !== undefined) call.timeoutMs = earlyEnd.timeoutMs;
+      return undefined;
+    }
+    const { afterMs, reason } = earlyEnd;
+    const controller = new AbortController();
+    call.signal = controller.signal;
+    return this.#clock.setTimer(afterMs, () => controller.abort(errorFor(reason)));
+  }
+
+  async #ask(request: Request, options: ReadOptions & WriteOptions, run: Run): Promise<Done> {
     const { op, key, value = null, expected, range = {}, limit, reverse } = request;
     const store = this.#store;
     switch (op) {
@@ -69,9 +105,7 @@ export class Caller {
         return { answer: { type: 'ok', value: (read ?? null) as Json } };
       }
       case 'set':
-        return writtenBy(
-          await store.set(key, value, { ...options, ...(await this.#terms(request)) }),
-        );
+        return await this.#set(request, options);
       case 'cas':
         return writtenBy(await store.cas(key, expected ?? undefined, value ?? undefined, options));
       case 'delete': {
@@ -92,7 +126,7 @@ export class Caller {
       case 'count':
         return { answer: { type: 'ok', value: await store.count(range, options) } };
       case 'transaction':
-        return await this.#transact(request.steps ?? [], options);
+        return await this.#transact(request.steps ?? [], options, run);
       case 'watch':
         return { answer: await this.#next(request, options) };
       case 'revoke':
@@ -109,6 +143,17 @@ export class Caller {
     }
   }
 
+  async #set(request: Request, options: WriteOptions): Promise<Done> {
+    const terms = await this.#terms(request).catch((error: unknown) => {
+      if (!isRaftError(error)) throw error;
+      return error;
+    });
+    // Whatever became of the lease, the set was never sent.
+    if (isRaftError(terms)) return { answer: { type: 'fail', error: terms.code } };
+    const { key, value = null } = request;
+    return writtenBy(await this.#store.set(key, value, { ...options, ...terms }));
+  }
+
   /** Opens a lease when it is named for the first time. */
   async #terms({ leaseId, ttlMs }: Request): Promise<{ leaseId?: string; ttlMs?: number }> {
     if (!leaseId) return ttlMs ? { ttlMs } : {};
@@ -117,7 +162,7 @@ export class Caller {
     return { leaseId: lease.id };
   }
 
-  async #transact(steps: readonly SeenStep[], options: CallOptions): Promise<Done> {
+  async #transact(steps: readonly SeenStep[], options: CallOptions, run: Run): Promise<Done> {
     if (steps.some(({ op }) => op === 'check')) {
       const write = this.#store.atomic();
       for (const step of steps) {
@@ -137,16 +182,21 @@ export class Caller {
         if (step.op === 'set') tx.set(step.key, step.value);
         if (step.op === 'delete' && 'key' in step) tx.delete(step.key);
       }
+      if (run.throws) throw run.throws;
+      run.results = found;
       return found;
     }, options);
     return { answer: { type: 'ok', results } };
   }
 
   /** Goes on with the watch if the request begins where it stands, and else begins another one. */
-  async #next({ range = {}, since }: Request, { timeoutMs }: CallOptions): Promise<Answer> {
-    if (this.#watch === undefined || this.#watch.seen !== since) {
+  async #next({ range = {}, since }: Request, options: CallOptions): Promise<Answer> {
+    const { timeoutMs, signal } = options;
+    // A watch gets its signal when it begins.
+    if (this.#watch === undefined || this.#watch.seen !== since || signal) {
       await this.#watch?.changes.return?.();
-      const changes = this.#store.watch(range, since === undefined ? {} : { since });
+      const from = since === undefined ? {} : { since };
+      const changes = this.#store.watch(range, { ...from, ...(signal && { signal }) });
       this.#watch = { seen: since ?? 0, changes };
     }
     const watch = this.#watch;
@@ -185,9 +235,18 @@ function seenChange(change: Change): SeenEntry {
 }
 
 /** A read that failed has done nothing; a write has, unless the store is sure that it has not. */
-function failureOf({ op }: Request, error: RaftError): Answer {
+function failureOf(request: Request, error: unknown, { throws, results }: Run): Ended {
+  const { op } = request;
+  // A transaction that throws must write nothing, whatever its error says.
+  const type = reads.has(op) || throws ? 'fail' : 'info';
+  if (error instanceof Interrupted) return { answer: { type, error: interrupted } };
+  if (!isRaftError(error)) throw error;
+  const answer = { type, error: error.code } as const;
+  if (reads.has(op)) return { answer };
+  if (error.details.outcome !== 'rejected') {
+    return { answer, doubt: new Doubt(request, error, answer, results) };
+  }
   // The client goes on until the lease has ended.
   const isEnd = op === 'revoke' || op === 'unlock';
-  const isSure = reads.has(op) || (error.details.outcome === 'rejected' && !isEnd);
-  return { type: isSure ? 'fail' : 'info', error: error.code };
+  return { answer: { ...answer, type: isEnd ? 'info' : 'fail' } };
 }

@@ -1,20 +1,29 @@
 /** Runs the processes of a workload against stores, and records what they asked and were told. */
 
+import { onAbort } from '../../client/ending.js';
 import type { Store } from '../../client/store.js';
 import { type Clock, sleep } from '../../clock.js';
 import { Prng } from '../../prng.js';
 import type { HistoryEvent } from '../check/event.js';
-import { type Answer, Caller, type Request } from './call.js';
-import { Commons, keysEnd, type WorkloadName, workloads } from './workload.js';
+import { type Answer, Caller } from './call.js';
+import type { Doubt } from './doubt.js';
+import {
+  Commons,
+  keysEnd,
+  needsOf,
+  type WorkloadCall,
+  type WorkloadName,
+  workloads,
+} from './workload.js';
 
 export interface RecordOptions {
-  /** One process begins for each store. */
+  /** One process begins for each store. Some workloads let several of them share one. */
   readonly stores: readonly Store[];
   readonly workload: WorkloadName;
   /** Draws what the processes do. */
   readonly seed: number;
   readonly clock: Clock;
-  /** When the processes end, on the clock. */
+  /** When the processes end, on the clock. It is read before each call. */
   readonly endMs: number;
   /** Ends them early. */
   readonly signal: AbortSignal;
@@ -35,6 +44,10 @@ const thinkMsMax = 6;
 
 const standardTimeoutMs = 700;
 
+/** How often `settle()` is tried for one call, and the time between two tries. */
+const settleTriesMax = 4;
+const settleAgainMs = 100;
+
 /** So many keys are read at the end by every process, so that a lost write is seen. */
 const lastKeysMax = 12;
 
@@ -47,6 +60,10 @@ export class HistoryRecorder {
   readonly startMs: number;
   readonly #commons = new Commons();
   readonly #lastKeys = new Set<string>();
+  /** Each ends when `settle()` has ended an operation. One that has rejected stays. */
+  readonly #settling = new Set<Promise<void>>();
+  readonly #delays: Prng;
+  #observing: Promise<void> = Promise.resolve();
   #processes: number;
   #latest = 0;
 
@@ -54,6 +71,7 @@ export class HistoryRecorder {
     this.#options = options;
     this.startMs = options.clock.nowMs();
     this.#processes = options.stores.length;
+    this.#delays = new Prng(options.seed).fork('settle');
   }
 
   /** A time of the clock in the whole nanoseconds of the history. */
@@ -63,15 +81,23 @@ export class HistoryRecorder {
 
   /** Resolves when every process has ended, with nothing under way. */
   async run(): Promise<void> {
-    const { stores } = this.#options;
-    await Promise.all(stores.map((store, process) => this.#live(store, process)));
+    const { stores, workload } = this.#options;
+    const { processesPerClient } = needsOf(workload);
+    const storeOf = (process: number) => stores[process - (process % processesPerClient)] as Store;
+    await Promise.all(stores.map((_, process) => this.#live(storeOf(process), process)));
+    await Promise.all(this.#settling);
   }
 
   /**
    * Watches all keys until a last write, which `finish` makes. This tells the check in which order
    * everything has happened, also what nobody got an answer for.
    */
-  async observe(): Promise<void> {
+  observe(): Promise<void> {
+    this.#observing = this.#observe();
+    return this.#observing;
+  }
+
+  async #observe(): Promise<void> {
     const { stores, clock, signal } = this.#options;
     const caller = new Caller(stores[0] as Store, clock);
     const who = { process: this.#nextProcess(), client: 'observer' };
@@ -104,19 +130,23 @@ export class HistoryRecorder {
         { process: this.#nextProcess(), client: 'c1' },
         request,
       );
-      if (type === 'ok' || error === 'RAFT_STOPPED') return;
+      if (error === 'RAFT_STOPPED') break;
+      // A store may lose this write, too. The observer must not wait for it for ever.
+      const until = this.#observing.catch(() => undefined);
+      if (type === 'ok' && (await sleep(clock, standardTimeoutMs, { until }))) break;
     }
+    await Promise.all(this.#settling);
   }
 
   async #live(store: Store, firstProcess: number): Promise<void> {
-    const { workload, seed, clock, endMs, signal } = this.#options;
+    const { workload, seed, clock, signal } = this.#options;
     const prng = new Prng(seed).fork(`client ${firstProcess}`);
     const doing = workloads[workload](prng.fork('workload'), this.#commons);
     const caller = new Caller(store, clock);
     const client = `c${firstProcess + 1}`;
     let process = firstProcess;
     let answer: Answer = { type: 'ok' };
-    while (clock.nowMs() < endMs && !signal.aborted) {
+    while (clock.nowMs() < this.#options.endMs && !signal.aborted) {
       const { value: request } = doing.next(answer);
       answer = await this.#ask(caller, { process, client }, request);
       // Nobody knows when such an operation ends, so the next one belongs to a new process.
@@ -125,14 +155,49 @@ export class HistoryRecorder {
     }
   }
 
-  async #ask(caller: Caller, { process, client }: Who, request: Request): Promise<Answer> {
+  async #ask(caller: Caller, { process, client }: Who, call: WorkloadCall): Promise<Answer> {
+    const { earlyEnd, ...request } = call;
     const { onEvent, timeoutMs = standardTimeoutMs } = this.#options;
-    if (request.key !== '' && request.key < keysEnd) this.#use(request.key);
+    for (const part of [request, ...(request.steps ?? [])]) {
+      if ('key' in part && part.key !== '' && part.key < keysEnd) this.#use(part.key);
+    }
     onEvent({ process, client, type: 'invoke', ...request, time: this.#time(Math.floor) });
     const { op, key } = request;
-    const { answer } = await caller.ask(request, { timeoutMs });
-    onEvent({ process, op, key, ...answer, time: this.#time(Math.ceil) });
-    return answer;
+    const { answer, doubt } = await caller.ask(request, { timeoutMs }, earlyEnd);
+    const end = (last: Answer): void => {
+      onEvent({ process, op, key, ...last, time: this.#time(Math.ceil) });
+    };
+    if (doubt === undefined) {
+      end(answer);
+      return answer;
+    }
+    // The client goes on meanwhile, so `settle()` also has to be right after later writes.
+    const settling = this.#settle(doubt).then(end);
+    this.#settling.add(settling);
+    settling.then(
+      () => this.#settling.delete(settling),
+      () => undefined,
+    );
+    return { ...answer, type: 'info' };
+  }
+
+  /** The signal ends the waiting at once. */
+  async #settle(doubt: Doubt): Promise<Answer> {
+    const { clock, signal } = this.#options;
+    let delayMs = this.#delays.pick([0, 0, 20, 300]);
+    for (let tries = 0; tries < settleTriesMax && !signal.aborted; tries += 1) {
+      if (delayMs > 0) await sleep(clock, delayMs);
+      const answer = await new Promise<Answer | undefined>((resolve, reject) => {
+        const listener = onAbort(signal, () => resolve(undefined));
+        doubt
+          .settle()
+          .then(resolve, reject)
+          .finally(() => listener[Symbol.dispose]());
+      });
+      if (answer !== undefined) return answer;
+      delayMs = settleAgainMs;
+    }
+    return doubt.unsettled;
   }
 
   #nextProcess(): number {

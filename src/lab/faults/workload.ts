@@ -8,8 +8,12 @@
 import type { Prng } from '../../prng.js';
 import type { Json } from '../check/json.js';
 import type { Answer, Request } from './call.js';
+import { drawEarlyEnd, type EarlyEnd } from './early-end.js';
 
-export type Requester = Generator<Request, never, Answer>;
+/** A request, and how the program ends it early. The history tells only of the request. */
+export type WorkloadCall = Request & { readonly earlyEnd?: EarlyEnd };
+
+export type Requester = Generator<WorkloadCall, never, Answer>;
 
 /** What all processes of a run share. */
 export class Commons {
@@ -42,7 +46,7 @@ export const keysEnd = '~';
 /** The workloads by name. */
 export const workloads: {
   readonly [name in WorkloadName]: (prng: Prng, commons: Commons) => Requester;
-} = { register, cas, append, bank, transactions, watches, leases, locks };
+} = { register, cas, append, bank, transactions, watches, leases, locks, outcomes };
 
 export const workloadNames = [
   'register',
@@ -53,8 +57,22 @@ export const workloadNames = [
   'watches',
   'leases',
   'locks',
+  'outcomes',
 ] as const;
 export type WorkloadName = (typeof workloadNames)[number];
+
+/** What a workload needs in order to reach its cases. */
+export interface WorkloadNeeds {
+  /** So many processes share a client. Only transactions of one client take turns. */
+  readonly processesPerClient: number;
+  /** Options of the cluster. */
+  readonly cluster: { readonly sessionsMax?: number };
+}
+
+export function needsOf(workload: WorkloadName): WorkloadNeeds {
+  if (workload === 'outcomes') return { processesPerClient: 4, cluster: { sessionsMax: 16 } };
+  return { processesPerClient: 1, cluster: {} };
+}
 
 /** Gets, sets of values that nobody else writes, and deletes. */
 function* register(prng: Prng, commons: Commons): Requester {
@@ -136,6 +154,19 @@ function read(key: string, prng: Prng): Request {
   return prng.chance(0.5) ? { op: 'get', key, peek: true } : { op: 'get', key };
 }
 
+/** The same request, which the program ends early at this rate. */
+function interrupt(request: Request, prng: Prng, rate: number): WorkloadCall {
+  if (!prng.chance(rate)) return request;
+  return { ...request, earlyEnd: drawEarlyEnd(prng, request.op) };
+}
+
+/** Reads two keys, and sets both. */
+function exchange(keys: readonly string[], value: number): Request {
+  const reads = keys.map((key) => ({ op: 'get', key }) as const);
+  const writes = keys.map((key) => ({ op: 'set', key, value }) as const);
+  return { op: 'transaction', key: '', steps: [...reads, ...writes] };
+}
+
 /** Writes of several keys at once, some on conditions, and reads that may see half of them. */
 function* transactions(prng: Prng, commons: Commons): Requester {
   const keys = ['t0', 't1', 't2', 't3', 't4', 't5'];
@@ -144,9 +175,7 @@ function* transactions(prng: Prng, commons: Commons): Requester {
     const value = commons.unique();
     const drawn = prng.next();
     if (drawn < 0.3) {
-      const reads = [one, other].map((key) => ({ op: 'get', key }) as const);
-      const writes = [one, other].map((key) => ({ op: 'set', key, value }) as const);
-      yield { op: 'transaction', key: '', steps: [...reads, ...writes] };
+      yield interrupt(exchange([one, other], value), prng, 0.2);
     } else if (drawn < 0.5) {
       const { type, entries = [] } = yield { op: 'entries', key: '', range: { prefix: 't' } };
       if (type !== 'ok') continue;
@@ -179,7 +208,8 @@ function* watches(prng: Prng, commons: Commons): Requester {
       let since: number | undefined;
       for (let left = prng.int(1, 30); left > 0; left -= 1) {
         const begun = since === undefined ? {} : { since };
-        const { revision }: Answer = yield { op: 'watch', key: '', range, ...begun };
+        const request: Request = { op: 'watch', key: '', range, ...begun };
+        const { revision }: Answer = yield interrupt(request, prng, 0.1);
         since = revision ?? since;
       }
     } else if (prng.chance(0.3)) yield { op: 'delete', key: one };
@@ -212,10 +242,43 @@ function* leases(prng: Prng, commons: Commons): Requester {
 function* locks(prng: Prng): Requester {
   for (;;) {
     const name = `${keysEnd}${prng.int(0, 1)}`;
-    const { type, value: token = null } = yield { op: 'lock', key: name };
+    const { type, value: token = null } = yield interrupt({ op: 'lock', key: name }, prng, 0.2);
     if (type !== 'ok') continue;
     const { type: found, value = null } = yield read(`count ${name}`, prng);
     if (found === 'ok') yield { op: 'set', key: `count ${name}`, value: Number(value) + 1 };
     yield { op: 'unlock', key: name, value: token };
+  }
+}
+
+/** A process repeats one of its last named writes. All processes together outrun `sessionsMax`. */
+const namedMax = 8;
+
+/** Calls that throw, time out or are aborted, and named writes that are repeated. */
+function* outcomes(prng: Prng, commons: Commons): Requester {
+  const named: Request[] = [];
+  const lock = { op: 'lock', key: `${keysEnd}0` } as const;
+  for (;;) {
+    const [key = '', other = ''] = prng.shuffle(['o0', 'o1', 'o2']);
+    const value = commons.unique();
+    const write = prng.pick<Request>([
+      { op: 'set', key, value },
+      { op: 'increment', key: 'orders', value: 1 },
+      { op: 'cas', key, expected: null, value },
+      { op: 'delete', key },
+    ]);
+    const drawn = prng.next();
+    if (drawn < 0.35) yield interrupt(exchange([key, other], value), prng, 0.6);
+    else if (drawn < 0.5) yield interrupt(write, prng, 0.6);
+    else if (drawn < 0.8) {
+      const isRepeat = named.length > 0 && prng.chance(0.5);
+      const request = isRepeat ? prng.pick(named) : { ...write, writeName: `write ${value}` };
+      if (!isRepeat && named.push(request) > namedMax) named.shift();
+      yield interrupt(request, prng, 0.3);
+    } else if (drawn < 0.9) {
+      const { type, value: token = null } = yield interrupt(lock, prng, 0.7);
+      if (type !== 'ok') continue;
+      yield write;
+      yield { op: 'unlock', key: lock.key, value: token };
+    } else yield read(prng.pick([key, 'orders']), prng);
   }
 }

@@ -3,9 +3,12 @@ import type { ReadOptions } from '../../client/store.js';
 import { type HistoryEvent, precondition } from '../check/event.js';
 import type { Json } from '../check/json.js';
 import { type Answer, Caller, type Request } from '../faults/call.js';
+import type { Doubt } from '../faults/doubt.js';
+import { interrupted } from '../faults/early-end.js';
 import { keysEnd } from '../faults/workload.js';
 import type { SimClient } from './client.js';
-import type { PlannedOperation } from './scenario.js';
+import { Doubts } from './doubts.js';
+import type { PlannedOperation, Scenario } from './scenario.js';
 import type { Stage } from './stage.js';
 
 /** What all processes of a run asked and were told. */
@@ -14,12 +17,16 @@ export class Recording {
   readonly history: HistoryEvent[] = [];
   /** Calls by how they ended. */
   readonly ended = { ok: 0, fail: 0, info: 0 };
+  readonly doubts: Doubts;
+  /** The first request of each named write. A repeat has to be the same request. */
+  readonly named: Map<string, Request> = new Map();
   readonly #isObserved: boolean;
   #processes = 0;
 
   /** If nobody watches all keys, revisions are left out: then each key is judged by itself. */
-  constructor(stage: Stage, { isObserved }: { readonly isObserved: boolean }) {
+  constructor(stage: Stage, { isObserved = false, settleAfterMs, safetyMs }: Scenario) {
     this.stage = stage;
+    this.doubts = new Doubts(stage, { afterMs: settleAfterMs, untilMs: safetyMs });
     this.#isObserved = isObserved;
   }
 
@@ -37,8 +44,9 @@ export class Recording {
     this.history.push(event);
     if (event.type !== 'invoke') this.ended[event.type] += 1;
     stage.note(JSON.stringify(event));
-    if (event.error === undefined || /^RAFT_(?!BROKEN)|^precondition$/.test(event.error)) return;
-    stage.report('client and nodes understand each other', event.error);
+    const { error = precondition } = event;
+    if (error === precondition || error === interrupted || /^RAFT_(?!BROKEN)/.test(error)) return;
+    stage.report('client and nodes understand each other', error);
   }
 
   /** A write was acknowledged with this index. */
@@ -91,6 +99,11 @@ export class Process {
     return this.#isBusy;
   }
 
+  /** The name of the lock that it holds. */
+  get heldLock(): string | undefined {
+    return this.#lock?.key;
+  }
+
   /** Sets the timer for the next call. */
   goOn(): void {
     const operation = this.#plan[this.#next];
@@ -107,14 +120,14 @@ export class Process {
   }
 
   call(operation: PlannedOperation): void {
-    const request = this.#requestOf(operation);
+    const request = this.#named(this.#requestOf(operation), operation);
     if (request === undefined) {
       this.goOn();
       return;
     }
     const recording = this.#recording;
     const { op, key } = request;
-    const { node, consistency } = operation;
+    const { node, consistency, earlyEnd } = operation;
     const { requestTimeoutMs } = recording.stage.setup.options;
     // Both would wait for ever if nobody else does anything.
     const timeoutMs = op === 'watch' || op === 'lock' ? requestTimeoutMs : undefined;
@@ -123,25 +136,37 @@ export class Process {
       ...(consistency && { consistency }),
       ...(timeoutMs && { timeoutMs }),
     };
-    const end = (answer: Answer): void => {
+    const who = { process: this.#number, client: this.#name };
+    const record = (answer: Answer): void => {
+      recording.add({ process: who.process, op, key, ...answer });
+    };
+    const end = (answer: Answer, doubt?: Doubt): void => {
       this.#learn(request, answer);
       this.#lastError = answer.error;
-      recording.add({ process: this.#number, op, key, ...answer });
+      if (doubt) recording.doubts.add({ doubt, client: this.#client, end: record });
+      else record(answer);
       // A process that does not know the outcome of its call ends. A new one goes on.
-      if (answer.type === 'info') this.#number = recording.nextProcess();
+      if (doubt || answer.type === 'info') this.#number = recording.nextProcess();
       this.#isBusy = false;
       this.goOn();
     };
     this.#isBusy = true;
-    const who = { process: this.#number, client: this.#name };
     recording.add({ ...who, type: 'invoke', ...request });
-    this.#caller.ask(request, options).then(
-      ({ answer, index }) => {
+    this.#caller.ask(request, options, earlyEnd).then(
+      ({ answer, index, doubt }) => {
         if (answer.type === 'ok' && index !== undefined) recording.acknowledged(index);
-        end(answer);
+        end(answer, doubt);
       },
       (error: unknown) => end({ type: 'info', error: String(error) }),
     );
+  }
+
+  #named(request: Request | undefined, { writeName }: PlannedOperation): Request | undefined {
+    if (request === undefined || writeName === undefined) return request;
+    const { named, stage } = this.#recording;
+    if (named.has(writeName)) stage.reach('named write repeated');
+    else named.set(writeName, { ...request, writeName });
+    return named.get(writeName);
   }
 
   /** `undefined` if there is nothing to do, such as a lock to release. */

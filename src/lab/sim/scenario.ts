@@ -6,6 +6,7 @@
 import type { Consistency } from '../../machine/protocol.js';
 import type { ReplicaRecord } from '../../replica/boot.js';
 import type { OperationName } from '../check/event.js';
+import type { EarlyEnd } from '../faults/early-end.js';
 import type { PlannedFault } from '../faults/fault.js';
 import type { DiskSizes } from './disk.js';
 import type { End } from './wire.js';
@@ -26,6 +27,11 @@ export interface Scenario {
    * is judged as a whole. Default: each key is judged by itself.
    */
   readonly isObserved?: boolean;
+  /**
+   * `settle()` is asked so long after each unknown outcome. What is still open after `safetyMs` is
+   * settled when the cluster has come to rest. Default: it is never asked.
+   */
+  readonly settleAfterMs?: number;
   /** Faults are drawn and operations begin until here; then everything heals. */
   readonly safetyMs: number;
   /** A minority that stays down after that until the others have agreed. */
@@ -74,7 +80,7 @@ export interface PlannedOperation {
   readonly key: string;
   /** A transaction also reads and writes this key. */
   readonly other?: string;
-  /** What is written; different for all operations of a scenario. */
+  /** What is written; different for all operations of a scenario, except for repeats. */
   readonly value?: string | number | null;
   /** Of a set: the key ends after this time. */
   readonly ttlMs?: number;
@@ -83,6 +89,10 @@ export interface PlannedOperation {
   /** The node that is asked; default: the leader. */
   readonly node?: string;
   readonly consistency?: Consistency;
+  /** Of a write: its session. A later operation with the same name repeats the request. */
+  readonly writeName?: string;
+  /** How the program ends the call early. */
+  readonly earlyEnd?: EarlyEnd;
 }
 
 /** The smallest log has this many rows. The replica keeps 2,048 of them in reserve. */

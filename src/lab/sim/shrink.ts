@@ -111,6 +111,9 @@ class Shrinker {
     if (syncMs) await this.#try({ ...this.#current, options: immediate });
     const plain = operations.map(({ node: _node, consistency: _how, ...rest }) => rest);
     await this.#try({ ...this.#current, operations: plain });
+    for (const field of ['earlyEnd', 'writeName'] as const) {
+      await this.#try({ ...this.#current, operations: without(this.#current.operations, field) });
+    }
     const oneProcess = this.#current.operations.map((one) => ({ ...one, process: 0 }));
     await this.#try({ ...this.#current, operations: oneProcess });
   }
@@ -161,6 +164,18 @@ function sizeOf({ nodes, clients, faults, operations, ...rest }: Scenario): numb
   const disk = (options.syncMs === undefined ? 0 : 20) + (options.disk === undefined ? 0 : 40);
   const time = safetyMs + faults.reduce((sum, { at, until }) => sum + until - at, 0);
   return 100 * (nodes + clients + skewed + links) + 10 * words + 20 * processes + disk + time / 1e4;
+}
+
+/** A write that loses its name keeps only its first call: its value has to stay its own. */
+function without(
+  operations: readonly PlannedOperation[],
+  field: 'earlyEnd' | 'writeName',
+): PlannedOperation[] {
+  const isRepeat = ({ writeName }: PlannedOperation, place: number): boolean =>
+    writeName !== undefined && operations.findIndex((one) => one.writeName === writeName) < place;
+  return operations
+    .filter((operation, place) => field !== 'writeName' || !isRepeat(operation, place))
+    .map(({ [field]: _field, ...rest }) => rest);
 }
 
 function weightOf(fault: FaultSpec): number {

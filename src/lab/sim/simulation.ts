@@ -6,7 +6,8 @@
  *     liveness   everything heals and nobody calls any more: the cluster has to agree, answer
  *                everybody and come to rest, within a bound and without a new write; at first,
  *                now and then, without a minority that stays down
- *     reading    every key is read once
+ *     settling   `settle()` is asked about every outcome that is still unknown
+ *     reading    every key is read once, and every lock that nobody holds is taken
  *     checking   what the clients saw has to be linearizable
  *
  * One seed fixes everything.
@@ -14,6 +15,7 @@
 import type { HistoryEvent } from '../check/event.js';
 import { groupBy } from '../check/groups.js';
 import { Nemesis } from '../faults/nemesis.js';
+import { keysEnd } from '../faults/workload.js';
 import { faultShot } from '../film/shots.js';
 import { disagreement } from './agreement.js';
 import type { Camera } from './camera.js';
@@ -66,6 +68,8 @@ export interface TraceOptions {
 }
 
 const agreementStepMs = 20;
+
+const lockTriesMax = 3;
 
 /** The key that is written last. */
 const lastKey = 'the end';
@@ -125,7 +129,7 @@ class Simulation {
       camera,
     });
     const stage = this.#stage;
-    this.#recording = new Recording(stage, { isObserved: scenario.isObserved === true });
+    this.#recording = new Recording(stage, scenario);
     const [client] = stage.clients;
     if (scenario.isObserved && client) this.#observer = new Observer(this.#recording, client);
     this.#nemesis = new Nemesis({
@@ -147,7 +151,8 @@ class Simulation {
     const { operations, safetyMs, absent } = this.#scenario;
     for (const node of this.#stage.nodes) node.start();
     this.#nemesis.schedule();
-    for (const process of this.#createProcesses(operations)) process.goOn();
+    const processes = this.#createProcesses(operations);
+    for (const process of processes) process.goOn();
     this.#observer?.goOn();
     await this.#stage.runUntil(safetyMs);
     this.#nemesis.stop();
@@ -156,7 +161,10 @@ class Simulation {
     await this.#agree(nodes.filter(({ id }) => !absent.includes(id)));
     for (const node of nodes) if (!node.isUp) node.start();
     await this.#agree(nodes);
+    await this.#settleAll(processes);
+    await this.#takeLocks(processes);
     await this.#readAll();
+    this.#recording.doubts.giveUp();
     this.#check();
     return this.#result();
   }
@@ -210,27 +218,75 @@ class Simulation {
     return 2 * nodes.filter(({ isRefused }) => !isRefused).length > this.#scenario.nodes;
   }
 
+  /** Lets time pass, but no more than the cluster may take to come to rest. */
+  async #waitWhile(isWaiting: () => boolean): Promise<void> {
+    const stage = this.#stage;
+    const deadlineMs = stage.time.nowMs() + this.#scenario.livenessMs;
+    stage.stir();
+    await stage.settle();
+    while (isWaiting() && stage.violation === undefined && stage.time.nowMs() < deadlineMs) {
+      await stage.runUntil(stage.time.nowMs() + agreementStepMs);
+    }
+  }
+
+  /** A cluster at rest knows what became of each write, or says that it has forgotten it. */
+  async #settleAll(processes: readonly Process[]): Promise<void> {
+    const stage = this.#stage;
+    const { doubts } = this.#recording;
+    if (stage.violation !== undefined || !this.#isServing(stage.nodes)) return;
+    // Who waits for a lock or a change has no request at the nodes, and may still be waiting.
+    const isBusy = (): boolean => processes.some((process) => process.isBusy);
+    await this.#waitWhile(() => doubts.isAsking || isBusy());
+    if (isBusy() || doubts.isAsking) stage.report('every call ends', 'one has no answer');
+    // One at a time: in a burst they would wait for each other, and some would run out of time.
+    for (const call of doubts.open) {
+      if (doubts.isAsking || stage.violation !== undefined) break;
+      doubts.ask(call);
+      await this.#waitWhile(() => doubts.isAsking);
+    }
+    // A call for one node is settled by that node, and one whose disk has failed stays down.
+    const open = doubts.open.find(({ doubt }) => doubt.problem?.code !== 'RAFT_NODE_DOWN');
+    if (open === undefined) return;
+    stage.report(
+      'a cluster at rest settles every call',
+      open.doubt.problem?.message ?? 'no answer',
+    );
+  }
+
+  /** A wait for a lock that has failed must leave nothing behind that keeps others waiting. */
+  async #takeLocks(processes: readonly Process[]): Promise<void> {
+    const stage = this.#stage;
+    const [client] = stage.clients;
+    if (client === undefined || !this.#isServing(stage.nodes)) return;
+    const { operations, livenessMs } = this.#scenario;
+    const held = new Set(processes.map(({ heldLock }) => heldLock));
+    const earlyEnd = { kind: 'timeout', timeoutMs: livenessMs / 4 } as const;
+    for (const key of new Set(operations.flatMap(({ op, key }) => (op === 'lock' ? key : [])))) {
+      if (held.has(keysEnd + key) || stage.violation !== undefined) continue;
+      const taker = new Process(this.#recording, client);
+      // The session of the client may expire meanwhile. The next try has another one.
+      for (let tries = 0; tries < lockTriesMax && !taker.heldLock && !taker.isBusy; tries += 1) {
+        taker.call({ process: 0, at: 0, op: 'lock', key, earlyEnd });
+        await this.#waitWhile(() => taker.isBusy);
+      }
+      if (taker.heldLock !== undefined) continue;
+      stage.report('a lock that nobody holds is free', `${key}: ${taker.lastError ?? 'no answer'}`);
+    }
+  }
+
   /** Reads every key, so that the history shows lost writes. Then the observer has to end. */
   async #readAll(): Promise<void> {
     const stage = this.#stage;
     const [client] = stage.clients;
     if (stage.violation !== undefined || client === undefined) return;
     if (!this.#isServing(stage.nodes)) return;
-    const { operations, livenessMs } = this.#scenario;
+    const { operations } = this.#scenario;
     const keys = [...new Set(operations.map(({ key }) => key))].sort();
     const reader = new Process(this.#recording, client);
-    const waitWhile = async (isWaiting: () => boolean): Promise<void> => {
-      const deadlineMs = stage.time.nowMs() + livenessMs;
-      stage.stir();
-      await stage.settle();
-      while (isWaiting() && stage.violation === undefined && stage.time.nowMs() < deadlineMs) {
-        await stage.runUntil(stage.time.nowMs() + agreementStepMs);
-      }
-    };
     let error: string | undefined;
     for (const key of keys) {
       reader.call({ process: 0, at: 0, op: 'get', key });
-      await waitWhile(() => reader.isBusy);
+      await this.#waitWhile(() => reader.isBusy);
       error ??= reader.isBusy ? 'no answer' : reader.lastError;
     }
     if (error !== undefined) stage.report('a cluster at rest serves reads', error);
@@ -238,12 +294,12 @@ class Simulation {
     if (observer === undefined) return;
     const writeLast = async (): Promise<void> => {
       reader.call({ process: 0, at: 0, op: 'set', key: lastKey, value: 0 });
-      await waitWhile(() => reader.isBusy);
+      await this.#waitWhile(() => reader.isBusy);
     };
     await writeLast();
     // The session of the client may have expired, and then nothing was written. Now it has another.
     if (reader.lastError === 'RAFT_SESSION_EXPIRED') await writeLast();
-    await waitWhile(() => !observer.keys.has(lastKey));
+    await this.#waitWhile(() => !observer.keys.has(lastKey));
     if (observer.keys.has(lastKey)) return;
     stage.report('a watch tells every change', `it was not told of '${lastKey}'`);
   }

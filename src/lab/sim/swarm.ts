@@ -10,6 +10,7 @@ import { Prng } from '../../prng.js';
 import type { FaultSpec, PlannedFault } from '../faults/fault.js';
 import { drawLink, drawPartition, faultKinds, oneWayShapes, shapes } from '../faults/kinds.js';
 import { drawAbsences, drawDiskFaults, drawStorage, hasSmallLog } from './disk-swarm.js';
+import { drawOutcomes } from './outcome-swarm.js';
 import type { PlannedOperation, Scenario, ScenarioOptions } from './scenario.js';
 import { drawStoreOperations } from './store-swarm.js';
 
@@ -26,6 +27,11 @@ const sizes = [1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7];
 
 /** The scenario of a seed, a safe integer. */
 export function drawScenario(seed: number): Scenario {
+  return drawOutcomes(new Prng(seed).fork('outcomes'), drawPlainScenario(seed));
+}
+
+/** The same with plain calls: none is interrupted, repeated or settled. */
+export function drawPlainScenario(seed: number): Scenario {
   const prng = new Prng(seed).fork('scenario');
   const shape = prng.fork('shape');
   const nodes = shape.pick(sizes);

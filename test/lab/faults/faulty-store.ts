@@ -2,6 +2,7 @@
 
 import type {
   Atomic,
+  CallOptions,
   KeyRange,
   RevisionChanges,
   SetOptions,
@@ -9,9 +10,10 @@ import type {
   StoreEntry,
   Transaction,
   Value,
+  WriteOptions,
   WriteResult,
 } from '../../../src/client/store.js';
-import { RaftError } from '../../../src/errors.js';
+import { isRaftError, RaftError, type Settled } from '../../../src/errors.js';
 import type { SeenEntry, SeenRange, SeenStep } from '../../../src/lab/check/fields.js';
 import type { Json } from '../../../src/lab/check/json.js';
 import type { Prng } from '../../../src/prng.js';
@@ -28,6 +30,12 @@ export const defects = [
   'gap in a watch',
   'early end of a key',
   'second holder of a lock',
+  'settled as done, but lost',
+  'settled as not done, but done',
+  'settled with another revision',
+  'commit of a transaction that threw',
+  'outcome of an abort reason',
+  'named write done again',
 ] as const;
 export type Defect = (typeof defects)[number];
 
@@ -53,6 +61,8 @@ class FaultyStore {
   readonly #entries = new ReferenceStore(false);
   readonly #formers = new Map<string, Json>();
   readonly #held = new Set<string>();
+  /** The first answer to each named write. */
+  readonly #answers = new Map<string, unknown>();
   /** Woken after each change. */
   #watchers: (() => void)[] = [];
   #names = 0;
@@ -73,7 +83,8 @@ class FaultyStore {
     return this.#around(() => this.#valueOf(key));
   }
 
-  set(key: string, value: Json, { ttlMs, leaseId }: SetOptions = {}): Promise<WriteResult> {
+  set(key: string, value: Json, options: SetOptions = {}): Promise<WriteResult> {
+    const { ttlMs, leaseId } = options;
     this.#names += 1;
     const own = ttlMs === undefined ? leaseId : `ttl ${this.#names}`;
     return this.#around(() => {
@@ -83,31 +94,36 @@ class FaultyStore {
         void this.#clock.after(isEarly ? 0 : ttlMs + 10).then(() => this.#revoke(own));
       }
       return result;
-    });
+    }, options);
   }
 
-  delete(key: string): Promise<WriteResult & { readonly existed: boolean }> {
+  delete(key: string, options: WriteOptions): Promise<WriteResult & { readonly existed: boolean }> {
     return this.#around(() => {
       const existed = this.#entries.entry(key) !== undefined;
       return { ...this.#write([{ op: 'delete', key }]), existed };
-    });
+    }, options);
   }
 
-  cas(key: string, expected: Json | undefined, value: Json | undefined): Promise<WriteResult> {
+  cas(
+    key: string,
+    expected: Json | undefined,
+    value: Json | undefined,
+    options: WriteOptions,
+  ): Promise<WriteResult> {
     return this.#around(() => {
       const found = this.#entries.entry(key)?.value;
       const isMatch = JSON.stringify(found) === JSON.stringify(expected);
       if (!isMatch && !this.#shows('dirty cas')) return { ...this.#write([]), succeeded: false };
       return this.#write([value === undefined ? { op: 'delete', key } : { op: 'set', key, value }]);
-    });
+    }, options);
   }
 
-  increment(key: string, value: number): Promise<number> {
+  increment(key: string, value: number, options: WriteOptions): Promise<number> {
     return this.#around(() => {
       const before = Number(this.#entries.entry(key)?.value ?? 0);
       this.#write([{ op: 'increment', key, value }]);
       return before + value;
-    });
+    }, options);
   }
 
   async *entries(range: SeenRange): AsyncGenerator<StoreEntry> {
@@ -131,7 +147,7 @@ class FaultyStore {
     return write as unknown as Atomic;
   }
 
-  async transaction<T>(run: (tx: Transaction) => Promise<T>): Promise<T> {
+  async transaction<T>(run: (tx: Transaction) => Promise<T>, options: CallOptions): Promise<T> {
     for (;;) {
       const steps: SeenStep[] = [];
       const result = await run({
@@ -142,8 +158,11 @@ class FaultyStore {
         },
         set: (key: string, value: Json) => steps.push({ op: 'set', key, value }),
         delete: (key: string) => steps.push({ op: 'delete', key }),
-      } as unknown as Transaction);
-      if ((await this.#around(() => this.#write(steps))).succeeded) return result;
+      } as unknown as Transaction).catch((error: unknown) => {
+        if (this.#shows('commit of a transaction that threw')) this.#write(steps);
+        throw isRaftError(error) ? failed('rejected') : error;
+      });
+      if ((await this.#around(() => this.#write(steps), options)).succeeded) return result;
     }
   }
 
@@ -234,18 +253,43 @@ class FaultyStore {
   }
 
   /** Before and after the moment at which a call takes effect. */
-  async #around<T>(effect: () => T): Promise<T> {
+  async #around<T>(effect: () => T, { once, signal }: WriteOptions = {}): Promise<T> {
+    const name = once?.session;
     await this.#clock.after(this.#prng.next() * 5);
     const isUnknown = this.#prng.chance(this.#unknownRate);
-    if (isUnknown && this.#prng.chance(0.5)) throw failed('unknown');
+    if (isUnknown && this.#prng.chance(0.5)) throw this.#inDoubt(name, undefined);
     if (this.#prng.chance(0.05)) {
       if (this.#defect?.startsWith('ghost') && this.#prng.chance(0.5)) effect();
       throw failed('rejected');
     }
-    const result = effect();
+    const isKnown =
+      name !== undefined && this.#answers.has(name) && !this.#shows('named write done again');
+    const result = isKnown ? (this.#answers.get(name) as T) : effect();
+    if (name !== undefined) this.#answers.set(name, result);
+    // An increment does not answer with its revision.
+    const { succeeded = true, revision = isKnown ? undefined : this.#entries.revision } =
+      Object(result);
     await this.#clock.after(this.#prng.next() * 5);
-    if (isUnknown) throw failed('unknown');
-    return result;
+    if (signal?.aborted) {
+      if (!isRaftError(signal.reason) || this.#defect === 'outcome of an abort reason')
+        throw signal.reason;
+    } else if (!isUnknown) return result;
+    throw this.#inDoubt(name, succeeded ? { done: true, revision } : undefined);
+  }
+
+  /** Some errors can find out what happened, some only at a later try, and some never. */
+  #inDoubt(name: string | undefined, done: Settled | undefined): RaftError {
+    const isForgotten = this.#prng.chance(0.3) || (name !== undefined && done === undefined);
+    return failed('unknown', async () => {
+      await this.#clock.after(this.#prng.next() * 5);
+      if (isForgotten || this.#prng.chance(0.3)) throw failed('unknown');
+      const lies = (defect: Defect): boolean => defect === this.#defect && this.#prng.chance(0.5);
+      const { revision } = this.#entries;
+      if (done === undefined && lies('settled as done, but lost')) return { done: true, revision };
+      if (done && lies('settled with another revision')) return { done: true, revision };
+      if (done && !lies('settled as not done, but done')) return done;
+      return { done: false, revision: undefined };
+    });
   }
 }
 
@@ -253,6 +297,6 @@ function changeOf(entry: SeenEntry): object {
   return entry.value === null ? { type: 'delete', key: entry.key } : { type: 'set', ...entry };
 }
 
-function failed(outcome: 'rejected' | 'unknown'): RaftError {
-  return new RaftError('RAFT_TIMEOUT', 'no answer', { details: { outcome } });
+function failed(outcome: 'rejected' | 'unknown', settle?: () => Promise<Settled>): RaftError {
+  return new RaftError('RAFT_TIMEOUT', 'no answer', { details: { outcome }, settle });
 }

@@ -45,7 +45,11 @@ for (const workload of workloadNames) {
       events.filter((event) => event.type === type).length;
     t.true(count('ok') > 300);
     t.true(count('fail') > 10);
-    if (workload !== 'locks') t.true(count('info') > 10, 'writes of unknown outcome');
+    t.is(count('invoke'), count('ok') + count('fail') + count('info'));
+    if (workload === 'locks') return;
+    t.true(count('info') > 3, 'writes whose outcome stays unknown');
+    const settled = new Set(events.flatMap(({ isSettled, type }) => (isSettled ? type : [])));
+    t.deepEqual([...settled].sort(), ['fail', 'ok']);
   });
 }
 
@@ -60,6 +64,12 @@ const workloadsOf: { readonly [name in Defect]: readonly WorkloadName[] } = {
   'gap in a watch': ['watches'],
   'early end of a key': ['leases'],
   'second holder of a lock': ['locks'],
+  'settled as done, but lost': ['register', 'outcomes'],
+  'settled as not done, but done': ['bank', 'outcomes'],
+  'settled with another revision': ['cas', 'outcomes'],
+  'commit of a transaction that threw': ['transactions', 'outcomes'],
+  'outcome of an abort reason': ['outcomes'],
+  'named write done again': ['outcomes'],
 };
 
 for (const defect of defects) {

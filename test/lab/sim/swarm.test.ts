@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
-import { drawScenario } from '../../../src/lab/sim/swarm.js';
+import { drawPlainScenario, drawScenario } from '../../../src/lab/sim/swarm.js';
 import { times } from '../../soak.js';
 
 const count = times(10, 1_200);
@@ -15,11 +15,14 @@ test.serial(
       'fault: disk',
       'late news of a death',
       'log trimmed',
+      'named write repeated',
       'power lost',
       'refused: RAFT_STORAGE_CORRUPT',
       'refused: RAFT_STORAGE_FAILED',
       'refused: RAFT_STORAGE_LOST',
       'rest',
+      'settled as done',
+      'settled as not done',
       'snapshot installed',
       'snapshot taken',
     ]);
@@ -76,6 +79,19 @@ test('the swarm draws every kind of fault, size and option', (t) => {
       ...['set', 'transaction', 'unlock', 'watch'],
     ],
   );
+  t.deepEqual(
+    distinct(({ operations }) =>
+      operations.flatMap(({ earlyEnd: one }) => {
+        if (one === undefined) return [];
+        return 'reason' in one ? `${one.kind} ${one.reason}` : one.kind;
+      }),
+    ),
+    [
+      ...['abort done', 'abort plain', 'abort rejected'],
+      ...['throw done', 'throw plain', 'throw rejected', 'timeout'],
+    ],
+  );
+  t.true(scenarios.every(({ settleAfterMs }) => settleAfterMs !== undefined));
   t.is(distinct(({ options }) => [`${options.preVote} ${options.checkQuorum}`]).length, 4);
   t.true(scenarios.some(({ faults }) => faults.length === 0));
   t.true(scenarios.some(({ clockRates }) => clockRates.some((rate) => rate !== 1)));
@@ -91,7 +107,7 @@ for (const [seed, why] of [
   [400_509, 'entries are under way to a node whose directory is gone'],
 ] as const) {
   test.serial(`seed ${seed}: ${why}`, async (t) => {
-    t.is((await runScenario(drawScenario(seed))).violation, undefined);
+    t.is((await runScenario(drawPlainScenario(seed))).violation, undefined);
   });
 }
 
@@ -113,7 +129,9 @@ test('disks that lie or are lost belong to a minority, and no other one is misse
 
 test('values of one scenario are all different, so that a read tells who wrote it', (t) => {
   for (const { operations } of scenarios) {
-    const values = operations.flatMap(({ value }) => value ?? []);
+    // The repeats of a named write are the same write.
+    const writes = new Map(operations.map((one, place) => [one.writeName ?? place, one.value]));
+    const values = [...writes.values()].flatMap((value) => value ?? []);
 
     t.is(new Set(values).size, values.length);
   }

@@ -1,0 +1,70 @@
+/** The workload `outcomes` on both engines. Real clients need threads, or an etcd. */
+import test, { type ExecutionContext } from 'ava';
+import { openClient } from '../../../src/client/port.js';
+import type { Store } from '../../../src/client/store.js';
+import { systemClock } from '../../../src/clock.js';
+import { createCluster } from '../../../src/cluster/cluster.js';
+import { openEtcdStore } from '../../../src/etcd/store.js';
+import type { HistoryEvent } from '../../../src/lab/check/event.js';
+import { checkHistory } from '../../../src/lab/check/history-check.js';
+import { fullLabelOf } from '../../../src/lab/check/label.js';
+import { operationsOf } from '../../../src/lab/check/operation.js';
+import { HistoryRecorder } from '../../../src/lab/faults/recorder.js';
+import { needsOf } from '../../../src/lab/faults/workload.js';
+import { etcdOfFile, isEtcdInstalled, urlOf } from '../../etcd/members.js';
+import { times } from '../../soak.js';
+
+/** A run goes on until it has so many claims of `settle()`. */
+const claimsMin = times(12, 1_000);
+
+/** Four processes share each of the stores, which are empty. */
+async function judge(t: ExecutionContext, stores: readonly Store[]): Promise<void> {
+  const events: HistoryEvent[] = [];
+  let claims = 0;
+  const recorder = new HistoryRecorder({
+    stores: stores.flatMap((store) => new Array(4).fill(store)),
+    workload: 'outcomes',
+    seed: 1,
+    clock: systemClock,
+    get endMs() {
+      return claims < claimsMin ? Number.POSITIVE_INFINITY : 0;
+    },
+    signal: new AbortController().signal,
+    onEvent: (event) => {
+      events.push(event);
+      if (event.isSettled) claims += 1;
+    },
+  });
+
+  await Promise.all([recorder.observe(), recorder.run().then(() => recorder.finish())]);
+
+  const { verdict, keys } = await checkHistory(operationsOf(events));
+  t.is(verdict, 'linearizable', `${keys[0]?.stuck.map(fullLabelOf)}: ${keys[0]?.reason}`);
+  await t.notThrowsAsync(async () =>
+    (await stores[0]?.lock('~0', { timeoutMs: 30_000 }))?.release(),
+  );
+}
+
+test.serial(
+  'a cluster tells the truth about calls that throw, time out or are aborted',
+  async (t) => {
+    await using cluster = await createCluster(needsOf('outcomes').cluster);
+    await using one = await openClient(await cluster.port());
+    await using other = await openClient(await cluster.port());
+    // A write has to take longer than the shortest time limits.
+    cluster.link({ delayMs: 1 });
+
+    await judge(t, [one, other]);
+  },
+);
+
+const etcd = etcdOfFile();
+const withEtcd = isEtcdInstalled ? test.serial : test.serial.skip;
+
+withEtcd('a store in etcd does the same, with and without exactlyOnce', async (t) => {
+  const url = urlOf(await etcd());
+  await using exact = await openEtcdStore(url, { exactlyOnce: true });
+  await using plain = await openEtcdStore(url);
+
+  await judge(t, [exact, plain]);
+});
