@@ -208,8 +208,8 @@ export const clients: readonly Exhibit[] = [
       },
       {
         file: 'client/batch.js',
-        find: 'if (!this.isDetoured)\n            this.doubts -= 1;',
-        replace: 'this.doubts = 0;',
+        find: 'if (!this.isDetoured)\n            this.doubts.refused();',
+        replace: "while (this.doubts.outcome === 'unknown') this.doubts.refused();",
       },
     ],
   },

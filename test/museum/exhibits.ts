@@ -4,6 +4,7 @@ import { disks } from './disks.js';
 import { elections } from './elections.js';
 import type { Exhibit } from './exhibit.js';
 import { logs } from './logs.js';
+import { outcomes } from './outcomes.js';
 import { storage } from './storage.js';
 import { store } from './store.js';
 
@@ -14,4 +15,5 @@ export const exhibits: readonly Exhibit[] = [
   ...disks,
   ...clients,
   ...store,
+  ...outcomes,
 ];

@@ -4,6 +4,7 @@ import { times } from '../soak.js';
 import { editedFiles } from './copy.js';
 import { exhibits } from './exhibits.js';
 import { hunt, runPinned } from './hunt.js';
+import { outcomes } from './outcomes.js';
 import { pitfalls } from './pitfalls.js';
 
 /** Found by one of the first seeds. The soak looks for all of these, `npm run museum` for all. */
@@ -40,7 +41,12 @@ test('a pitfall has an exhibit, or a reason why there is none', (t) => {
 });
 
 test('every bug can be brought back: its places are in the sources, once', async (t) => {
-  for (const exhibit of exhibits) await t.notThrowsAsync(editedFiles(exhibit));
+  const edited = await Promise.allSettled(exhibits.map(editedFiles));
+
+  t.deepEqual(
+    edited.flatMap((result) => (result.status === 'rejected' ? String(result.reason) : [])),
+    [],
+  );
 });
 
 for (const id of quick) {
@@ -56,7 +62,9 @@ for (const id of quick) {
   });
 }
 
-for (const exhibit of pinned.slice(0, times(1, pinned.length))) {
+for (const exhibit of pinned.filter(
+  (one, place) => place < times(1, pinned.length) || outcomes.includes(one),
+)) {
   test.serial(
     `the scenario of ${exhibit.id} breaks something, and nothing without it`,
     async (t) => {

@@ -71,4 +71,7 @@ export const pitfalls: readonly Pitfall[] = [
   { title: 'a reader of shared memory sees a value that is torn, or another one' },
   { title: 'a reader sees half of a transaction' },
   { title: 'a reader believes a leader that was replaced' },
+  { title: 'a write that is called done is not, or the other way round' },
+  { title: 'a call takes over the outcome of another request' },
+  { title: 'a wait that has ended leaves something behind' },
 ];
