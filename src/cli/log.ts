@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { setting } from '../../benchmarks/benchmark.js';
 import { RaftError } from '../errors.js';
 import { flag } from '../options.js';
+import { readOnlyFileSystem } from '../storage/file-system.js';
+import { dataFormat } from '../storage/format.js';
 import {
   inspectLog,
   type LogLine,
@@ -12,6 +14,7 @@ import {
   rebuildDirectory,
   verifyLog,
 } from '../storage/index.js';
+import { refuseNewerFiles } from '../storage/newer-files.js';
 import type { CommandMaker } from './command.js';
 import { define } from './definition.js';
 import type { Terminal } from './terminal.js';
@@ -75,13 +78,15 @@ function nodesIn(directory: string): string[] {
   return nodes.length > 0 ? nodes : [directory];
 }
 
-/** The directories of the nodes in that of a cluster. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * The directories of the nodes in that of a cluster. Throws `RAFT_INVALID_OPTION` and
+ * `RAFT_STORAGE_NEWER`.
+ */
 export function directoriesIn(dataDir: string): string[] {
   if (statSync(dataDir, { throwIfNoEntry: false })?.isDirectory() !== true) throw unusable(dataDir);
-  return readdirSync(dataDir)
-    .map((name) => join(dataDir, name))
-    .filter(isNode)
-    .sort();
+  const paths = readdirSync(dataDir).map((name) => join(dataDir, name));
+  refuseNewerFiles(readOnlyFileSystem, paths);
+  return paths.filter(isNode).sort();
 }
 
 function isNode(directory: string): boolean {
@@ -107,9 +112,11 @@ function sentence({ directory, nodeId, hardState, bounds, segments, ...rest }: L
   const entries = `entries ${bounds.firstIndex} to ${bounds.lastIndex}`;
   const torn =
     rest.tornBytes === 0 ? '' : `, ${rest.tornBytes} bytes of an unfinished write at the end`;
+  const { format = dataFormat } = rest;
+  const old = format < dataFormat ? `, data format ${format} (opening it upgrades it)` : '';
   return (
     `${directory}: ${nodeId ?? 'a node'}, term ${currentTerm}, vote for ${votedFor}, ${entries}, ` +
-    `snapshot of ${bounds.snapshotIndex}, ${segments} segments${torn}`
+    `snapshot of ${bounds.snapshotIndex}, ${segments} segments${torn}${old}`
   );
 }
 

@@ -1,17 +1,25 @@
 /** `balsa snapshot`: the state of a cluster on disk as a file, and back. */
+import { existsSync } from 'node:fs';
+import { cp, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
 import { setting } from '../../benchmarks/benchmark.js';
-import { clusterSize, resolveOptions } from '../cluster/options.js';
-import { foundFrom, openBackup } from '../cluster/restore.js';
+import { Cluster } from '../cluster/cluster.js';
+import { inTurns } from '../cluster/in-turns.js';
+import { type ClusterOptions, clusterSize, resolveOptions } from '../cluster/options.js';
+import { foundFrom, openBackup, replaceFrom } from '../cluster/restore.js';
 import { isRaftError, RaftError } from '../errors.js';
-import { createCluster } from '../index.js';
-import { text } from '../options.js';
+import { flag, text } from '../options.js';
 import {
   exportStoredSnapshot,
   type KnownDirectory,
   placeOfBackup,
 } from '../storage/backup-file.js';
+import { lockDirectories } from '../storage/directory-lock.js';
 import { readOnlyFileSystem } from '../storage/file-system.js';
-import { readIdentity } from '../storage/identity.js';
+import { dataFormat } from '../storage/format.js';
+import { checkCodec, checkMachines, isFounded, readIdentity } from '../storage/identity.js';
+import { storageFailure } from '../storage/storage-error.js';
 import type { CommandMaker } from './command.js';
 import { define } from './definition.js';
 import { directoriesIn } from './log.js';
@@ -39,14 +47,21 @@ const importCommand = define({
   summary: 'make a new cluster from a file',
   description:
     'Makes the directories of a new cluster that begins with the state in a file. Starts no ' +
-    'node. A program can do the same: createCluster({ dataDir, restoreFrom: file }).',
+    'node. A program can do the same: createCluster({ dataDir, restoreFrom: file }). With ' +
+    '--replace, a closed cluster in the directory gets that state, and loses its own.',
   words: { '<file>': 'a file that was exported' },
   options: {
     dataDir: setting('of the new cluster; it may be missing', text('a directory')),
     nodes: setting('nodes of the new cluster', clusterSize),
+    replace: setting(
+      'replace the state of a cluster that is there; it keeps its nodes',
+      flag(false),
+    ),
   },
-  run: async ({ dataDir, nodes }, { stdout }, file: string) => {
-    stdout.write(`${await importInto(dataDir, file, nodes)}\n`);
+  run: async ({ dataDir, nodes, replace }, { stdout }, file: string) => {
+    const [known] = replace && existsSync(dataDir) ? nodesIn(dataDir) : [];
+    const done = known ? replaceIn(dataDir, file, known) : importInto(dataDir, file, nodes);
+    stdout.write(`${await done}\n`);
   },
 });
 
@@ -65,9 +80,7 @@ async function exportFrom(dataDir: string, file: string): Promise<string> {
   if (identity === undefined)
     throw invalid(`${dataDir} contains no cluster; expected the directories of its nodes`);
   const isStore = Object.keys(identity.machines ?? {}).length === 0;
-  const why = isStore
-    ? await exportClosed(dataDir, identity.nodes, file)
-    : 'has a custom state machine';
+  const why = isStore ? await exportClosed(dataDir, known, file) : 'has a custom state machine';
   if (why === undefined) return `${file} has all that was acknowledged in ${dataDir}`;
   const { index } = exportStoredSnapshot(known, placeOfBackup(file));
   return `${file} has the state after entry ${index}, and nothing later: ${dataDir} ${why}`;
@@ -78,17 +91,74 @@ async function exportFrom(dataDir: string, file: string): Promise<string> {
  */
 async function exportClosed(
   dataDir: string,
-  nodes: readonly string[],
+  known: readonly KnownDirectory[],
   file: string,
 ): Promise<string | undefined> {
-  try {
-    await using cluster = await createCluster({ dataDir, nodes, snapshotBytesMax });
+  const { nodes = [] } = known[0]?.identity ?? {};
+  const exportAt = async (directory: string): Promise<void> => {
+    await using cluster = await openRaw({ dataDir: directory, nodes, snapshotBytesMax });
     await cluster.exportSnapshot(file);
+  };
+  try {
+    const isOld = known.every(({ identity }) => identity.format < dataFormat);
+    await (isOld ? withCopy(known, exportAt) : exportAt(dataDir));
     return undefined;
   } catch (error) {
     if (isRaftError(error, 'RAFT_STORAGE_LOCKED')) return 'is in use by another process';
     throw error;
   }
+}
+
+/** A backup before an upgrade must leave the directories to the earlier release. */
+async function withCopy(
+  nodes: readonly KnownDirectory[],
+  use: (dataDir: string) => Promise<void>,
+): Promise<void> {
+  const directories = nodes.map(({ directory }) => directory);
+  using _locks = await lockDirectories(directories);
+  const copy = await mkdtemp(join(tmpdir(), 'balsa-export-'));
+  try {
+    for (const from of directories) {
+      const filter = (path: string): boolean =>
+        path === from || /\.(?:wal|snapshot|json)$/.test(path);
+      await cp(from, join(copy, basename(from)), {
+        recursive: true,
+        dereference: true,
+        filter,
+      }).catch((error: unknown) =>
+        Promise.reject(storageFailure(error, `copying it to ${copy}`, from)),
+      );
+    }
+    await use(copy);
+  } finally {
+    await rm(copy, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Opens a cluster whose values are read and written as their stored bytes. `options.codec` says
+ * which codec these have; without it, none is checked or recorded.
+ */
+export function openRaw(options: ClusterOptions): Promise<Cluster> {
+  return Cluster.open({ ...resolveOptions(options), codec: 'bytes', isRaw: true });
+}
+
+async function replaceIn(dataDir: string, file: string, known: KnownDirectory): Promise<string> {
+  using backup = await openBackup(file);
+  const { nodes, machines = {}, codec } = known.identity;
+  // The programs of this cluster must be able to open it afterwards.
+  checkCodec(backup.words.codec, codec, file);
+  const own = Object.entries(machines).map(([place, name]) => {
+    return [place, name || (backup.words.machines[place] ?? '')];
+  });
+  checkMachines(backup.words.machines, Object.fromEntries(own), file);
+  const places = Object.keys(backup.words.machines).map((place) => [place, machines[place] ?? '']);
+  checkMachines(machines, Object.fromEntries(places), dataDir);
+  const { dataDir: directories = {}, newClusterId: clusterId } = resolveOptions({ dataDir, nodes });
+  using _locks = await lockDirectories(Object.values(directories));
+  const words = { machines: Object.fromEntries(own), codec: backup.words.codec ?? codec };
+  await inTurns((fs) => replaceFrom(fs, { ...backup, words }, { clusterId, directories }));
+  return `${dataDir} has the state of ${file}: ${backup.byteLength} bytes, ${nodes.length} nodes`;
 }
 
 /** Starts no node, so it needs no module for the state of a custom machine. */
@@ -109,14 +179,17 @@ export function nodesIn(dataDir: string): KnownDirectory[] {
   for (const directory of directoriesIn(dataDir)) {
     try {
       const identity = readIdentity(readOnlyFileSystem, directory);
-      if (identity?.state === 'founded') known.push({ directory, identity });
+      if (identity !== undefined && isFounded(identity)) known.push({ directory, identity });
     } catch (error) {
       damage ??= error;
     }
   }
   if (known.length === 0 && damage !== undefined) throw damage;
-  const clusters = new Set(known.map(({ identity }) => identity.clusterId));
-  if (clusters.size <= 1) return known;
+  // An interrupted upgrade or import leaves nodes with the former id. Opening the cluster ends it.
+  const formerIds = known.map(({ identity }) => identity.formerClusterId);
+  const present = known.filter(({ identity }) => !formerIds.includes(identity.clusterId));
+  const clusters = new Set(present.map(({ identity }) => identity.clusterId));
+  if (clusters.size <= 1) return present;
   const found = known.map(({ directory, identity }) => `${directory} is of ${identity.clusterId}`);
   throw invalid(`${dataDir} holds nodes of ${clusters.size} clusters: ${found.join(', ')}`);
 }

@@ -5,6 +5,7 @@
 import type { Host } from '../actor/host.js';
 import { Supervisor } from '../actor/supervisor.js';
 import type { SupervisorEvent } from '../actor/supervisor-event.js';
+import type { CodecName } from '../client/codec.js';
 import { allocateFailures, FailureBoard } from '../client/failure.js';
 import type { ClientPort } from '../client/port.js';
 import { type Clock, systemClock } from '../clock.js';
@@ -16,6 +17,7 @@ import type { StorageNotice } from '../replica/refused-node.js';
 import { successorAmong } from '../replica/succession.js';
 import { prepareTapes } from '../replica/tape-file.js';
 import type { DiskFaults } from '../storage/faulty.js';
+import { directoryOptionsOf } from './directory-options.js';
 import { type ClusterEvent, eventKinds } from './event.js';
 import { NetworkFaults } from './network-faults.js';
 import { NodeDirectories } from './node-directories.js';
@@ -23,6 +25,7 @@ import { bulkBytesOf, hostsOf, isNew, serialWindowOf, specOf, threadOf } from '.
 import type { ResolvedOptions } from './options.js';
 import { restoreCluster } from './restore.js';
 import { Roster } from './roster.js';
+import { withStoredCodec } from './stored-codec.js';
 
 /** Ids of threads: nodes, the supervisor, and as many clients as may be open at once. */
 const actorsMax = 1024;
@@ -60,7 +63,7 @@ export class Assembly implements AsyncDisposable {
 
   /** `leaderId` is asked when a fault says "the leader". */
   constructor(options: ResolvedOptions, leaderId: () => NodeId | undefined) {
-    this.options = options;
+    this.options = withStoredCodec(options);
     this.#failureMemory = allocateFailures(options.nodes.length);
     this.#board = new FailureBoard(this.#failureMemory, options.nodes);
     this.supervisor = new Supervisor({
@@ -101,6 +104,13 @@ export class Assembly implements AsyncDisposable {
     return this.supervisor.space.clock;
   }
 
+  /** The codec that an export records. Absent: the data came without one, so it is not known. */
+  get codec(): CodecName | undefined {
+    if (this.#data !== undefined) return this.#data.codec;
+    const { statedCodec, codec, restoreFrom } = this.options;
+    return restoreFrom === undefined ? codec : statedCodec;
+  }
+
   /** Aborted when the cluster closes: ends every wait. */
   get closing(): AbortSignal {
     return this.#closing.signal;
@@ -121,7 +131,7 @@ export class Assembly implements AsyncDisposable {
    */
   async start(): Promise<void> {
     const { nodes } = this.roster;
-    const { dataDir, newClusterId, recordTo, restoreFrom, machines } = this.options;
+    const { dataDir, recordTo, restoreFrom, machines } = this.options;
     if (restoreFrom !== undefined) {
       await restoreCluster(
         this.options,
@@ -130,7 +140,7 @@ export class Assembly implements AsyncDisposable {
     }
     if (recordTo !== undefined) await prepareTapes(recordTo, 'recordTo');
     if (dataDir !== undefined) {
-      this.#data = new NodeDirectories({ directories: dataDir, newClusterId });
+      this.#data = new NodeDirectories(directoryOptionsOf(this.options, dataDir));
       await this.#data.open();
     }
     const worker = threadOf(this.options);

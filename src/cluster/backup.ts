@@ -48,7 +48,8 @@ export async function exportSnapshot(
   for (;;) {
     const minIndex = await parts.client.readIndex(limit());
     const leader = await parts.waitForLeader(limit());
-    const order = { ...place, minIndex, givenUp: new SharedArrayBuffer(4) };
+    const { codec } = parts.assembly;
+    const order = { ...place, minIndex, codec, givenUp: new SharedArrayBuffer(4) };
     try {
       return await orderAt(parts, leader, order, limit());
     } catch (error) {

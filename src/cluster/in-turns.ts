@@ -4,16 +4,17 @@ import { QueuedFileSystem } from '../storage/queued-file-system.js';
 
 /**
  * Runs a generator that uses the disk. At each `yield`, the thread does other work until the disk
- * has caught up. If the disk has failed, the `yield` throws its error.
+ * has caught up. If the disk has failed, the `yield` throws its error. A `yield` of a promise waits
+ * for that as well, and gives its result.
  */
 export async function inTurns(work: (fs: FileSystem) => Generator<unknown>): Promise<void> {
   const queue = new QueuedFileSystem();
   const steps = work(queue);
   try {
     for (let step = steps.next(); !step.done; ) {
-      await new Promise((resolve) => setImmediate(resolve));
-      step = await queue.flush().then(
-        () => steps.next(),
+      const turn = new Promise((resolve) => setImmediate(resolve));
+      step = await Promise.all([step.value, turn.then(() => queue.flush())]).then(
+        ([result]) => steps.next(result),
         (error: unknown) => steps.throw(error),
       );
     }

@@ -1,16 +1,38 @@
 /**
- * The directories of a cluster's nodes. This locks them, founds the cluster when they are new, and
- * compares them, so that no node begins anew while the others remember the cluster.
+ * The directories of a cluster's nodes. This locks them, founds the cluster when they are new,
+ * upgrades them when they are old, and compares them, so that no node begins anew while the others
+ * remember the cluster.
  */
 
 import { isRaftError, RaftError } from '../errors.js';
 import type { NodeId } from '../raft/index.js';
+import type { KnownDirectory } from '../storage/backup-file.js';
 import { lockDirectories } from '../storage/directory-lock.js';
-import type { FileSystem } from '../storage/file-system.js';
-import { directoryIdOf, type Identity, readIdentity, writeIdentity } from '../storage/identity.js';
+import { type FileSystem, readOnlyFileSystem } from '../storage/file-system.js';
+import { dataFormat } from '../storage/format.js';
+import {
+  checkCodec,
+  checkMachines,
+  directoryIdOf,
+  type Identity,
+  leadingNodes,
+  type StoredCodec,
+  writeIdentity,
+} from '../storage/identity.js';
 import { type FileStorageOptions, openFileStorage } from '../storage/index.js';
-import { repairOf, storageFailure, withRepair } from '../storage/storage-error.js';
+import { refuseNewerFiles } from '../storage/newer-files.js';
+import { discardStaged } from '../storage/replacement.js';
+import { storageFailure } from '../storage/storage-error.js';
+import { type Candidate, isKnown, listOf, look, objectionTo, resume } from './candidate.js';
 import { inTurns } from './in-turns.js';
+import { isCodecOf, recordedCodec } from './stored-codec.js';
+import {
+  catchUp,
+  failureOf,
+  hasMissedUpgrade,
+  type UpgradeOptions,
+  upgradeNodes,
+} from './upgrade.js';
 
 /** A node's directory, and why the node cannot use it, if so. */
 export interface NodeDirectory {
@@ -27,13 +49,14 @@ export interface NodeDirectoryOptions {
   readonly newClusterId: string;
   /** The options for new logs. */
   readonly storage?: Partial<FileStorageOptions>;
-}
-
-interface Candidate {
-  readonly nodeId: NodeId;
-  readonly directory: string;
-  readonly identity: Identity | undefined;
-  readonly refusal: RaftError | undefined;
+  /** The codec that the values have. Absent: any will do, and none is recorded. */
+  readonly codec?: StoredCodec | undefined;
+  /** Whether the codec is only the default. Then it is recorded only in a new cluster. */
+  readonly isDefaultCodec?: boolean;
+  /** The places of the custom state machines. Default: none. */
+  readonly machinePlaces?: readonly string[];
+  /** How a log of data format 1 is read. Absent: its nodes are refused. */
+  readonly upgrade?: Omit<UpgradeOptions, 'segmentBytes'>;
 }
 
 /** All directories of one cluster, held by this process until `close`. */
@@ -43,23 +66,31 @@ export class NodeDirectories {
   readonly #nodes = new Map<NodeId, NodeDirectory>();
   readonly #locks = new Map<NodeId, Disposable>();
   readonly #taking = new Map<NodeId, Promise<void>>();
-  /** Why a directory could not be locked. */
+  /** Why a directory could not be locked, or not be brought up to date. */
   readonly #failures = new Map<NodeId, unknown>();
   #clusterId = '';
+  #codec: StoredCodec | undefined;
 
   constructor(options: NodeDirectoryOptions) {
     this.#options = options;
     this.#names = Object.keys(options.directories);
   }
 
+  /** The codec that the directories record. */
+  get codec(): StoredCodec | undefined {
+    return this.#codec;
+  }
+
   /**
    * Locks all directories, and founds the cluster if there is none.
    *
-   * Rejects with `RAFT_STORAGE_LOCKED` if another process uses one of them, with
-   * `RAFT_INVALID_OPTION` if the cluster was founded with other nodes, and with the first refusal
-   * if no majority of the nodes can be served.
+   * Rejects with `RAFT_STORAGE_NEWER` if a later release wrote a file, with `RAFT_STORAGE_LOCKED`
+   * if another process uses a directory, with `RAFT_INVALID_OPTION` if the cluster has other nodes
+   * or another codec, and with the first refusal if no majority of the nodes can be served.
    */
   async open(): Promise<void> {
+    // A lock is a change, too.
+    refuseNewerFiles(readOnlyFileSystem, Object.values(this.#options.directories));
     for (const nodeId of this.#names) await this.#take(nodeId);
     for (const failure of this.#failures.values()) {
       if (isRaftError(failure, 'RAFT_STORAGE_LOCKED')) throw failure;
@@ -69,7 +100,8 @@ export class NodeDirectories {
 
   /** Checks the directory of a node that is down again: somebody may have repaired it. */
   async retry(nodeId: NodeId): Promise<void> {
-    const admit = (): Promise<void> => inTurns((fs) => this.#admit(fs, this.#look(fs, nodeId)));
+    refuseNewerFiles(readOnlyFileSystem, [this.#options.directories[nodeId] ?? '']);
+    const admit = (): Promise<void> => inTurns((fs) => this.#admitAgain(fs, nodeId));
     // Two attempts at once would lock each other out.
     const taking = this.#taking.get(nodeId) ?? this.#take(nodeId).then(admit);
     this.#taking.set(nodeId, taking);
@@ -103,40 +135,89 @@ export class NodeDirectories {
   }
 
   /** Does what `open` does, but locks nothing. */
-  *admitAll(fs: FileSystem): Generator<void> {
-    const candidates = this.#names.map((nodeId) => this.#look(fs, nodeId));
-    const founded = candidates.filter(({ identity }) => identity?.state === 'founded');
-    const clusterId = mostCommon(founded.map(({ identity }) => identity?.clusterId ?? ''));
-    if (clusterId === undefined) {
-      yield* this.#found(fs, candidates);
+  *admitAll(fs: FileSystem): Generator<unknown> {
+    refuseNewerFiles(fs, Object.values(this.#options.directories));
+    for (const nodeId of this.#names) yield* this.#resume(fs, nodeId);
+    let nodes = leadingNodes(this.#lookAtAll(fs).filter(isKnown));
+    if (nodes.length === 0) {
+      yield* this.#found(fs, this.#lookAtAll(fs));
       return;
     }
-    this.#clusterId = clusterId;
-    const known = candidates.find(({ identity }) => identity?.clusterId === clusterId);
-    if (listOf(known?.identity?.nodes ?? []) !== listOf(this.#names)) {
-      throw otherNodes(this.#names, known);
+    this.#checkOptions(nodes);
+    const { upgrade, storage } = this.#options;
+    if (upgrade && nodes.some(({ identity }) => identity.format1Log !== undefined)) {
+      const sizes = { size: this.#names.length, segmentBytes: storage?.segmentBytes };
+      const own = nodes.filter((node) => !objectionTo(node, node.identity.clusterId, this.#names));
+      yield* upgradeNodes(fs, own, { ...upgrade, ...sizes });
+      nodes = leadingNodes(this.#lookAtAll(fs).filter(isKnown));
+    }
+    this.#clusterId = nodes[0]?.identity.clusterId ?? '';
+    this.#codec = recordedCodec(nodes) ?? this.#provenCodec(fs, nodes);
+    for (const nodeId of this.#names) yield* this.#catchUp(fs, nodeId);
+    const candidates = this.#lookAtAll(fs).map((candidate) => this.#judge(candidate));
+    const refusals = candidates.flatMap(({ refusal }) => refusal ?? []);
+    if (2 * refusals.length >= this.#names.length) {
+      // The nodes of format 1 are refused only because of the others.
+      throw refusals.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? refusals[0];
     }
     for (const candidate of candidates) yield* this.#admit(fs, candidate);
-    const refusals = [...this.#nodes.values()].map(({ refusal }) => refusal).filter(isPresent);
-    if (2 * refusals.length >= this.#names.length) throw refusals[0];
   }
 
-  /** Reads to which node a directory belongs. An error concerns this node only. */
+  *#admitAgain(fs: FileSystem, nodeId: NodeId): Generator<void> {
+    yield* this.#resume(fs, nodeId);
+    yield* this.#catchUp(fs, nodeId);
+    yield* this.#admit(fs, this.#judge(this.#look(fs, nodeId)));
+  }
+
   #look(fs: FileSystem, nodeId: NodeId): Candidate {
     const directory = this.#options.directories[nodeId] ?? '';
-    try {
-      if (this.#failures.has(nodeId)) throw this.#failures.get(nodeId);
-      fs.makeDirectory(directory);
-      const identity = readIdentity(fs, directory);
-      return { nodeId, directory, identity, refusal: undefined };
-    } catch (error) {
-      return {
-        nodeId,
-        directory,
-        identity: undefined,
-        refusal: storageFailure(withRepair(error, directory), 'opening it', directory),
-      };
+    return look(fs, { nodeId, directory }, this.#failures.get(nodeId));
+  }
+
+  #lookAtAll(fs: FileSystem): Candidate[] {
+    return this.#names.map((nodeId) => this.#look(fs, nodeId));
+  }
+
+  /** Throws unless the options fit the cluster of these nodes. */
+  #checkOptions(nodes: readonly KnownDirectory[]): void {
+    const { codec, machinePlaces = [] } = this.#options;
+    const [known] = nodes;
+    if (listOf(known?.identity.nodes ?? []) !== listOf(this.#names)) {
+      throw otherNodes(this.#names, known);
     }
+    for (const { directory, identity } of nodes) {
+      checkCodec(identity.codec, codec, directory);
+      if (identity.format1Log === undefined) continue;
+      // Only the nodes load the machines and know their own names.
+      const own = machinePlaces.map((place) => [place, identity.machines?.[place] ?? '']);
+      checkMachines(identity.machines, Object.fromEntries(own), directory);
+    }
+  }
+
+  #provenCodec(fs: FileSystem, nodes: readonly KnownDirectory[]): StoredCodec | undefined {
+    const { codec, isDefaultCodec } = this.#options;
+    if (codec === undefined || isDefaultCodec) return undefined;
+    return nodes.every((node) => isCodecOf(fs, node, codec)) ? codec : undefined;
+  }
+
+  /** Ends a replacement of files that was interrupted. An error concerns this node only. */
+  *#resume(fs: FileSystem, nodeId: NodeId): Generator<void> {
+    if (this.#failures.has(nodeId)) return;
+    const failure = yield* failureOf(resume(fs, this.#look(fs, nodeId), this.#lookAtAll(fs)));
+    if (failure !== undefined) this.#failures.set(nodeId, failure);
+  }
+
+  /** Upgrades a node that has missed the upgrade of the others. An error concerns it only. */
+  *#catchUp(fs: FileSystem, nodeId: NodeId): Generator<void> {
+    const node = this.#look(fs, nodeId);
+    if (!isKnown(node) || node.identity.nodeId !== nodeId) return;
+    const upgraded = this.#lookAtAll(fs)
+      .filter(isKnown)
+      .filter(({ identity }) => identity.clusterId === this.#clusterId)
+      .filter(({ identity }) => hasMissedUpgrade(node.identity, identity));
+    if (upgraded.length === 0) return;
+    const failure = yield* failureOf(catchUp(fs, node, upgraded, this.#options.storage ?? {}));
+    if (failure !== undefined) this.#failures.set(nodeId, failure);
   }
 
   /** Founds a new cluster. Every directory is marked before the first one counts as founded. */
@@ -145,11 +226,13 @@ export class NodeDirectories {
     for (const { refusal } of candidates) if (refusal !== undefined) throw refusal;
     const unfinished = candidates.find(({ identity }) => identity?.state === 'restoring');
     if (unfinished !== undefined) throw interruptedRestore(unfinished.directory);
-    const known = candidates.find(({ identity }) => identity !== undefined)?.identity;
+    const known = candidates.find(isKnown)?.identity;
     const clusterId = known?.clusterId ?? this.#options.newClusterId;
+    const { codec } = this.#options;
     this.#clusterId = clusterId;
+    this.#codec = codec;
     const identityOf = (nodeId: NodeId, state: Identity['state']): Identity => {
-      return { format: 1, clusterId, nodeId, nodes: this.#names, state };
+      return { format: dataFormat, clusterId, nodeId, nodes: this.#names, state, codec };
     };
     for (const { nodeId, directory } of candidates) {
       writeIdentity(fs, directory, identityOf(nodeId, 'founding'));
@@ -165,58 +248,40 @@ export class NodeDirectories {
     }
   }
 
-  *#admit(fs: FileSystem, candidate: Candidate): Generator<void> {
-    const { nodeId, directory, identity } = candidate;
-    const clusterId = this.#clusterId;
-    const refusal = candidate.refusal ?? objectionTo(candidate, clusterId, this.#names);
-    if (refusal === undefined && identity !== undefined && identity.state !== 'founded') {
-      // Founding was interrupted between two nodes, when all directories were complete.
-      writeIdentity(fs, directory, { ...identity, state: 'founded' });
-      yield* untilDurable(directory);
+  #judge(candidate: Candidate): Candidate {
+    const refusal =
+      candidate.refusal ??
+      objectionTo(candidate, this.#clusterId, this.#names) ??
+      (candidate.identity?.format1Log && notUpgraded(candidate.directory));
+    return { ...candidate, refusal };
+  }
+
+  *#admit(fs: FileSystem, { nodeId, directory, identity, refusal }: Candidate): Generator<void> {
+    const codec = this.#codec;
+    if (refusal === undefined && identity !== undefined) {
+      // The node goes on with its old files, so staged ones would fall behind.
+      yield* untilDurable(directory, discardStaged(fs, directory));
+      // Founding may have been interrupted between two nodes, when all directories were complete.
+      if (identity.state !== 'founded' || identity.codec !== codec) {
+        writeIdentity(fs, directory, { ...identity, state: 'founded', codec });
+        yield* untilDurable(directory);
+      }
     }
-    this.#nodes.set(nodeId, { directory, directoryId: directoryIdOf(clusterId, nodeId), refusal });
+    const directoryId = directoryIdOf(this.#clusterId, nodeId);
+    this.#nodes.set(nodeId, { directory, directoryId, refusal });
   }
 }
 
-function* untilDurable(directory: string): Generator<void> {
+function* untilDurable(directory: string, steps: Iterable<void> = [undefined]): Generator<void> {
   try {
-    yield;
+    for (const _ of steps) yield;
   } catch (error) {
     throw storageFailure(error, 'founding its cluster', directory);
   }
 }
 
-/** Why a node must not be served from its directory, if there is a reason. */
-function objectionTo(
-  { nodeId, directory, identity }: Candidate,
-  clusterId: string,
-  nodes: readonly NodeId[],
-): RaftError | undefined {
-  if (identity === undefined) {
-    return new RaftError(
-      'RAFT_STORAGE_LOST',
-      `${directory} is empty, but ${nodeId} belongs to a cluster that has run: what it voted for ` +
-        `and stored is gone. ${repairOf(directory)}`,
-      { details: { nodeId, directory } },
-    );
-  }
-  const isOwn = identity.clusterId === clusterId && identity.nodeId === nodeId;
-  if (isOwn && listOf(identity.nodes) === listOf(nodes)) return undefined;
-  const found = `${identity.nodeId} of cluster ${identity.clusterId} (${listOf(identity.nodes)})`;
-  const expected = `${nodeId} of cluster ${clusterId} (${listOf(nodes)})`;
-  return new RaftError(
-    'RAFT_STORAGE_CORRUPT',
-    `${directory} belongs to ${found}; expected ${expected}`,
-    { details: { nodeId, directory } },
-  );
-}
-
-function listOf(nodes: readonly NodeId[]): string {
-  return [...nodes].sort().join(', ');
-}
-
-function otherNodes(nodes: readonly NodeId[], known: Candidate | undefined): RaftError {
-  const founded = `${known?.directory} has ${listOf(known?.identity?.nodes ?? [])}`;
+function otherNodes(nodes: readonly NodeId[], known: KnownDirectory | undefined): RaftError {
+  const founded = `${known?.directory} has ${listOf(known?.identity.nodes ?? [])}`;
   return new RaftError(
     'RAFT_INVALID_OPTION',
     `nodes is ${nodes.join(', ')}; the cluster in ${founded}`,
@@ -233,11 +298,11 @@ function interruptedRestore(directory: string): RaftError {
   );
 }
 
-function mostCommon(names: readonly string[]): string | undefined {
-  const count = (name: string): number => names.filter((other) => other === name).length;
-  return [...names].sort((a, b) => count(b) - count(a))[0];
-}
-
-function isPresent<T>(value: T | undefined): value is T {
-  return value !== undefined;
+function notUpgraded(directory: string): RaftError {
+  return new RaftError(
+    'RAFT_STORAGE_FAILED',
+    `${directory} has a log of data format 1. Open the cluster again, with the directories of a ` +
+      'majority of its nodes, to upgrade it',
+    { details: { directory } },
+  );
 }

@@ -136,7 +136,8 @@ export interface ClusterOptions {
   readonly stateMachine?: URL;
   /**
    * How values are stored: `balsa` (default) accepts whatever `structuredClone` does; programs in
-   * other languages read `json` and `bytes`.
+   * other languages read `json` and `bytes`. A `dataDir` and an export record their codec. Then it
+   * is the default, and another one is refused.
    */
   readonly codec?: CodecName;
   /** A session of a client ends after this time without a write. Default: a day. */
@@ -184,6 +185,21 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   readonly nodes: readonly string[];
   /** The name of a cluster that is founded now. It is random, whatever the seed. */
   readonly newClusterId: string;
+  /** The codec of the values, if the caller or the stored data says it. */
+  readonly statedCodec: CodecName | undefined;
+  /** Whether clients get values as their stored bytes, whatever codec these have. */
+  readonly isRaw: boolean;
+  /** @deprecated Read `dataDir`, `syncPolicy` and `syncIntervalMs`. */
+  readonly durability: ResolvedDurability | undefined;
+  /** @deprecated Read `machines['']`. */
+  readonly stateMachine: string | undefined;
+}
+
+/** Where the nodes keep their data, and when they wait for their disks. */
+interface ResolvedDurability {
+  readonly directories: Readonly<Record<string, string>>;
+  readonly syncPolicy: SyncPolicy;
+  readonly syncIntervalMs: number;
 }
 
 const dayMs = 86_400_000;
@@ -268,7 +284,17 @@ export function resolveOptions(options: ClusterOptions = {}): ResolvedOptions {
   const machines =
     stateMachine === undefined ? checked.machines : { ...checked.machines, '': stateMachine };
   const newClusterId = `${randomSeed().toString(16)}-${randomSeed().toString(16)}`;
-  return { ...checked, machines, nodes: nodesOf(checked), newClusterId };
+  const { dataDir: directories, syncPolicy, syncIntervalMs } = checked;
+  return {
+    ...checked,
+    machines,
+    nodes: nodesOf(checked),
+    newClusterId,
+    statedCodec: options.codec === undefined ? undefined : checked.codec,
+    isRaw: false,
+    durability: directories && { directories, syncPolicy, syncIntervalMs },
+    stateMachine,
+  };
 }
 
 function machineUrls(): Option<Readonly<Record<string, string>>> {

@@ -6,17 +6,21 @@ import { readHeader } from '../machine/state-machine.js';
 import { invalidOption } from '../options.js';
 import { BackupReader, type BackupState } from '../storage/backup-file.js';
 import { lockDirectories } from '../storage/directory-lock.js';
-import { nodeFileSystem, readOnlyFileSystem } from '../storage/file-system.js';
-import { checkMachines } from '../storage/identity.js';
+import { type FileSystem, nodeFileSystem, readOnlyFileSystem } from '../storage/file-system.js';
+import { dataFormat } from '../storage/format.js';
+import { checkCodec, checkMachines, type Identity, leadingNodes } from '../storage/identity.js';
 import { type MemoryStorageBuffers, openMemoryStorage } from '../storage/index.js';
+import { refuseNewerFiles } from '../storage/newer-files.js';
 import {
   assertNew,
   fillStorages,
   type NewCluster,
   restoreDirectories,
 } from '../storage/restore.js';
+import { type Candidate, isKnown, look, resume } from './candidate.js';
 import { inTurns } from './in-turns.js';
 import type { ResolvedOptions } from './options.js';
+import { replaceNodes } from './upgrade.js';
 
 /** The header of an image is not longer than this. */
 const headerBytesMax = 1024;
@@ -29,8 +33,9 @@ export async function restoreCluster(
   { restoreFrom = '', ...options }: ResolvedOptions,
   memories: readonly MemoryStorageBuffers[],
 ): Promise<void> {
-  const { dataDir, newClusterId, snapshotBytesMax, machines } = options;
+  const { dataDir, newClusterId, snapshotBytesMax, machines, statedCodec } = options;
   using backup = await openBackup(restoreFrom);
+  checkCodec(backup.words.codec, statedCodec, restoreFrom);
   // Only the nodes load the machines and know their own names.
   const own = Object.keys(machines).map((place) => [place, backup.words.machines[place] ?? '']);
   checkMachines(backup.words.machines, Object.fromEntries(own), restoreFrom);
@@ -38,7 +43,8 @@ export async function restoreCluster(
     const expected = `at least ${backup.byteLength}, the bytes of the state to restore`;
     throw invalidOption('snapshotBytesMax', `is ${snapshotBytesMax}`, expected);
   }
-  if (dataDir) await foundFrom(backup, { clusterId: newClusterId, directories: dataDir });
+  const state = { ...backup, words: { ...backup.words, codec: statedCodec } };
+  if (dataDir) await foundFrom(state, { clusterId: newClusterId, directories: dataDir });
   else await inTurns(() => fillStorages(backup, memories.map(openMemoryStorage)));
 }
 
@@ -48,9 +54,40 @@ export async function restoreCluster(
  */
 export async function foundFrom(backup: BackupState, cluster: NewCluster): Promise<void> {
   const directories = Object.values(cluster.directories);
+  refuseNewerFiles(readOnlyFileSystem, directories);
   for (const directory of directories) assertNew(nodeFileSystem, directory);
   using _locks = await lockDirectories(directories);
   await inTurns((fileSystem) => restoreDirectories(backup, cluster, { fileSystem }));
+}
+
+/**
+ * Replaces the state of a closed cluster by that of a backup. After a crash the cluster has one of
+ * the two states, on all nodes. The caller locks the directories, and `in-turns.ts` runs it.
+ */
+export function* replaceFrom(
+  fs: FileSystem,
+  { name, words, parts }: BackupState,
+  { clusterId, directories, segmentBytes }: NewCluster & { readonly segmentBytes?: number },
+): Generator<void> {
+  refuseNewerFiles(fs, Object.values(directories));
+  const lookAtAll = (): Candidate[] =>
+    Object.entries(directories).map(([nodeId, directory]) => look(fs, { nodeId, directory }));
+  for (const node of lookAtAll()) yield* resume(fs, node, lookAtAll());
+  const nodes = lookAtAll();
+  const [known] = leadingNodes(nodes.filter(isKnown));
+  const cluster = {
+    format: dataFormat,
+    clusterId,
+    nodes: Object.keys(directories),
+    ...words,
+    ...(known && { formerClusterId: known.identity.clusterId }),
+  };
+  const replacements = nodes.map(({ nodeId, directory, identity: former }) => {
+    const identity: Identity = { ...cluster, nodeId, state: 'founded' };
+    return { directory, former, identity, segmentBytes };
+  });
+  const state = { currentTerm: name.term, last: name, snapshot: { name, parts } };
+  yield* replaceNodes(fs, replacements, { ...state, entries: () => [] });
 }
 
 /**

@@ -77,6 +77,7 @@ export function isStorageFailure(error: unknown): boolean {
     isRaftError(error, 'RAFT_STORAGE_FAILED') ||
     isRaftError(error, 'RAFT_STORAGE_CORRUPT') ||
     isRaftError(error, 'RAFT_STORAGE_LOST') ||
+    isRaftError(error, 'RAFT_STORAGE_NEWER') ||
     isRaftError(error, 'RAFT_WRONG_MACHINE')
   );
 }

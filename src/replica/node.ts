@@ -280,9 +280,16 @@ class Node implements Behavior {
     if (this.#refused !== undefined) return;
     if (this.#opened.disk !== undefined) await this.#saveState();
     if (this.#isAbandoned) return;
-    this.#booted.replica.close();
-    this.#tape?.end();
-    await this.#opened.queue?.settled();
+    try {
+      this.#booted.replica.close();
+      this.#tape?.end();
+      await this.#opened.queue?.flush();
+    } catch (error) {
+      if (this.#isAbandoned) return;
+      // Files may have been removed since the last write. Somebody must hear of it.
+      const failure = storageFailure(error, 'closing its log', this.#context.data.self.id);
+      this.#refused = new RefusedNode(this.#context, packRefusal(failure));
+    }
   }
 
   async abandon(): Promise<void> {
@@ -300,7 +307,8 @@ class Node implements Behavior {
     if (recordTo !== undefined) throw notOnTape();
     const queue = isShared ? new QueuedFileSystem() : undefined;
     if (queue) this.#exports.set(options.partPath, queue);
-    const order = new SnapshotOrder(queue ?? nodeFileSystem, { machines: this.#names }, options);
+    const words = { machines: this.#names, codec: options.codec };
+    const order = new SnapshotOrder(queue ?? nodeFileSystem, words, options);
     this.#booted.replica.order(order);
     this.#context.wake();
     try {

@@ -19,6 +19,8 @@ export interface SnapshotOrderOptions extends FilePlace {
   readonly minIndex: number;
   /** One word in shared memory. It becomes 1 when nobody waits any longer. */
   readonly givenUp?: SharedArrayBuffer;
+  /** The codec of the values, if it is known. */
+  readonly codec?: BackupWords['codec'];
 }
 
 /**

@@ -47,7 +47,7 @@ export type TapedDeed =
   | { readonly kind: 'leader-ended'; readonly term: number; readonly campaigns: boolean };
 
 /** A letter for each attempt to send: `.` sent, `f` full, `d` dead, `t` too large, `u` unknown. */
-export type Attempts = string;
+export type TapeAttempts = string;
 
 export type TapeRecord =
   | {
@@ -61,15 +61,15 @@ export type TapeRecord =
       readonly clients: readonly (readonly [actor: ActorId, incarnation: number])[];
       readonly sizes: TapedSizes;
       readonly image: StorageImage;
-      readonly attempts: Attempts;
+      readonly attempts: TapeAttempts;
     }
-  | { readonly kind: 'call'; readonly deed: TapedDeed; readonly attempts: Attempts }
+  | { readonly kind: 'call'; readonly deed: TapedDeed; readonly attempts: TapeAttempts }
   | {
       readonly kind: 'turn';
       readonly atMs: number;
       readonly frames: readonly TapedFrame[];
       readonly time: TurnTime;
-      readonly attempts: Attempts;
+      readonly attempts: TapeAttempts;
       readonly state: string;
       /** Of the state machine. */
       readonly digest?: string;
@@ -77,7 +77,7 @@ export type TapeRecord =
   | { readonly kind: 'end'; readonly atMs: number };
 
 /** The format of the records. Tapes of another format are refused. */
-export const tapeFormat = 4;
+export const tapeFormat = 5;
 
 export type BeginRecord = Extract<TapeRecord, { kind: 'begin' }>;
 
@@ -188,7 +188,7 @@ export class Tape {
     };
   }
 
-  #takeAttempts(): Attempts {
+  #takeAttempts(): TapeAttempts {
     const attempts = this.#attempts;
     this.#attempts = '';
     return attempts;

@@ -17,6 +17,7 @@ import { connect, createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { RaftError } from '../errors.js';
+import { type Format1Holder, readFormat1Lock, takeFormat1Lock } from '../legacy/format-1-lock.js';
 import {
   markedName,
   markOf,
@@ -46,11 +47,14 @@ export async function lockDirectory(directory: string): Promise<Disposable> {
     const holder = await findSign(directory);
     if (holder !== undefined) throw locked(directory, holder);
     const own = showSign(directory);
-    const rival = await findSign(directory, own).catch((error: unknown) => {
+    try {
+      const rival = await findSign(directory, own);
+      const held = rival === undefined ? await withFormat1Lock(directory, own) : undefined;
+      if (held !== undefined) return held;
+    } catch (error) {
       own[Symbol.dispose]();
       throw error;
-    });
-    if (rival === undefined) return own;
+    }
     own[Symbol.dispose]();
   }
   throw new RaftError('RAFT_STORAGE_LOCKED', `others keep taking ${directory}; try again`);
@@ -89,6 +93,42 @@ async function findSign(directory: string, own?: Sign): Promise<string | undefin
     removeSign(join(directory, name));
   }
   return undefined;
+}
+
+/** Adds the lock of data format 1, where there is one. `undefined`: another process was first. */
+async function withFormat1Lock(directory: string, own: Sign): Promise<Disposable | undefined> {
+  const lock = readFormat1Lock(directory);
+  if (lock === undefined) return own;
+  if (lock.holder !== undefined && (await mayHold(directory, lock.holder))) {
+    throw lockedBy(directory, lock.file, markOfHolder(lock.holder));
+  }
+  const [, started] = markOf(process.pid).split('~');
+  const file = takeFormat1Lock(directory, lock, {
+    host: hostname(),
+    pid: process.pid,
+    started: started === '0' ? undefined : started,
+    socket: isLocal(directory) ? own.name : undefined,
+  });
+  if (file === undefined) return undefined;
+  return {
+    [Symbol.dispose]: () => {
+      removeSign(file);
+      own[Symbol.dispose]();
+    },
+  };
+}
+
+async function mayHold(directory: string, holder: Format1Holder): Promise<boolean> {
+  if (holder.socket !== undefined && isLocal(directory)) return isHeard(directory, holder.socket);
+  return mayLive(markOfHolder(holder));
+}
+
+function markOfHolder({ pid, started, pidSpace, boot, host }: Format1Holder): string {
+  const [, ownStart, ownSpace, ownBoot] = markOf(pid).split('~');
+  const machine = boot?.slice(0, 8) ?? (host === hostname() ? ownBoot : host);
+  return [pid, started ?? ownStart, pidSpace?.replace(/\D/g, '') ?? ownSpace, machine, host].join(
+    '~',
+  );
 }
 
 function showSign(directory: string): Sign {
@@ -166,11 +206,13 @@ function addressOf(folder: number, name: string): string {
 }
 
 function locked(directory: string, name: string): RaftError {
-  const { mark = '' } = readMarkedName(name) ?? {};
+  return lockedBy(directory, join(directory, name), readMarkedName(name)?.mark ?? '');
+}
+
+function lockedBy(directory: string, file: string, mark: string): RaftError {
   const [pid, , , , host = ''] = mark.split('~');
   const isOwn = markOf(process.pid).startsWith(mark);
   const where = isOwn ? ' (this one)' : hostname().startsWith(host) ? '' : ` on ${host}`;
-  const file = join(directory, name);
   return new RaftError(
     'RAFT_STORAGE_LOCKED',
     `${directory} is in use by process ${pid}${where}; expected one process at a time. ` +

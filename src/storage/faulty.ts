@@ -103,6 +103,7 @@ export class FaultyFileSystem implements FileSystem {
         this.#mayFail('fdatasync', file.path);
         file.sync();
       },
+      assertInPlace: (others) => file.assertInPlace?.(others),
       [Symbol.dispose]: () => file[Symbol.dispose](),
     };
   }

@@ -8,6 +8,7 @@
 
 import * as fs from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { removed } from './storage-error.js';
 
 /** A file that is open for reading and writing, until it is disposed. */
 export interface OpenFile extends Disposable {
@@ -22,6 +23,11 @@ export interface OpenFile extends Disposable {
   sync(): void;
   /** The same in a thread of libuv's pool. Calls `done` at the end. */
   syncLater?(done: (error?: unknown) => void): void;
+  /**
+   * Throws `RAFT_STORAGE_LOST` unless `path` still names this file, and the `others` exist. A file
+   * without a name accepts writes and syncs, but nobody will find them. Absent: it cannot happen.
+   */
+  assertInPlace?(others: readonly string[]): void;
 }
 
 /** Returns the result of `use`, and closes `open` only if `use` fails. */
@@ -127,13 +133,15 @@ function refuseChange(path: string): never {
 class NodeFile implements OpenFile {
   readonly path: string;
   readonly #descriptor: number;
+  readonly #stats: fs.BigIntStats;
   #isOpen = true;
 
   /** Never blocks: opening a FIFO or a device could hang, and so could reading from it. */
   constructor(path: string, flags: number) {
     this.path = path;
     this.#descriptor = fs.openSync(path, flags | O_NONBLOCK, 0o600);
-    if (fs.fstatSync(this.#descriptor).isFile()) return;
+    this.#stats = fs.fstatSync(this.#descriptor, { bigint: true });
+    if (this.#stats.isFile()) return;
     this[Symbol.dispose]();
     throw Object.assign(new Error(`EINVAL: no regular file, open '${path}'`), { code: 'EINVAL' });
   }
@@ -172,6 +180,13 @@ class NodeFile implements OpenFile {
 
   syncLater(done: (error?: unknown) => void): void {
     fs.fdatasync(this.#descriptor, (error) => done(error ?? undefined));
+  }
+
+  assertInPlace(others: readonly string[]): void {
+    // While this file is open, no other one gets its number.
+    const named = fs.statSync(this.path, { bigint: true, throwIfNoEntry: false });
+    if (named?.ino !== this.#stats.ino || named.dev !== this.#stats.dev) throw removed(this.path);
+    for (const path of others) if (!fs.existsSync(path)) throw removed(path);
   }
 
   [Symbol.dispose](): void {

@@ -6,12 +6,13 @@
  *
  * Any error of the disk ends this storage: it throws `RAFT_STORAGE_FAILED` then and at every later
  * call, and callers that wait for `sync` are never told that their data is durable. Opening it
- * again reads what the disk has.
+ * again reads what the disk has. Files that somebody removes end it too, with `RAFT_STORAGE_LOST`.
  */
 
 import { RaftError } from '../errors.js';
 import type { Entry, EntryHeader, HardState } from '../raft/index.js';
 import { type FileSystem, holding, nodeFileSystem } from './file-system.js';
+import { identityPath } from './identity.js';
 import { createMemory, footprint } from './layout.js';
 import { openMemoryStorage } from './memory.js';
 import { fillMemory, recoverState } from './recovery.js';
@@ -69,6 +70,11 @@ export interface FileStorageOptions {
 }
 
 const mebi = 2 ** 20;
+/**
+ * A storage that works looks this often whether its files are still there. It is shorter than any
+ * election timeout, so the first write after a rest always looks.
+ */
+const lookEveryMs = 10;
 /** What a storage was doing when its disk failed. */
 const writingLog = 'writing to its log';
 const writingSnapshot = 'writing a snapshot';
@@ -102,6 +108,9 @@ class FileStorage implements Storage {
   /** Whether term or vote wait for the disk. They must reach it under every policy. */
   #mustSync = false;
   #syncedAtMs: number;
+  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  /** The identity, if the directory has one. */
+  readonly #identityPaths: readonly string[];
   #failure: RaftError | undefined;
   #isClosed = false;
   /** Who waits for the next sync, while the disk is busy with the last one. */
@@ -113,6 +122,7 @@ class FileStorage implements Storage {
     this.#fs = options.fileSystem ?? nodeFileSystem;
     this.#snapshotBytesMax = options.snapshotBytesMax ?? 256 * mebi;
     this.#syncedAtMs = options.nowMs?.() ?? 0;
+    this.#identityPaths = [identityPath(options.directory)].filter((path) => this.#fs.exists(path));
     const { wal, memory } = this.#attempt('opening it', () => this.#openNode());
     this.#wal = wal;
     this.#memory = memory;
@@ -162,6 +172,7 @@ class FileStorage implements Storage {
   beginSnapshot(name: SnapshotName): SnapshotSink {
     this.#assertUsable();
     const writer = this.#attempt(writingSnapshot, () => {
+      this.#assertInPlace();
       this.#writer?.abandon();
       // Only a sync removes old snapshots. An idle node would never sync otherwise.
       if (this.#hasGarbage) this.#syncNow();
@@ -223,6 +234,7 @@ class FileStorage implements Storage {
     this.#attempt(what, () => {
       if (this.#isSyncDue()) this.#syncNow();
       else this.#wal.write();
+      this.#lookIfDue();
     });
     whenDone((error) => {
       this.#isSyncing = false;
@@ -239,6 +251,7 @@ class FileStorage implements Storage {
     if (this.#isClosed) return false;
     this.#assertUsable();
     return this.#attempt('preparing its log', () => {
+      this.#lookIfDue();
       const isInterval = this.#options.syncPolicy === 'interval';
       if (isInterval && this.#isSyncDue()) this.#syncNow();
       return this.#wal.maintain() || (isInterval && !this.#wal.isDurable);
@@ -254,6 +267,7 @@ class FileStorage implements Storage {
     using writer = this.#writer;
     if (this.#failure !== undefined) return;
     this.#attempt('closing its log', () => {
+      this.#assertInPlace();
       writer?.abandon();
       this.#syncNow();
       wal.seal();
@@ -280,7 +294,8 @@ class FileStorage implements Storage {
     const { directory, directoryId } = this.#options;
     fs.makeDirectory(directory);
     const state = recoverState(fs, directory);
-    const options = { fs, directory, segmentBytes: this.#segmentBytes() };
+    const beforeRoll = (): void => this.#assertInPlace();
+    const options = { fs, directory, segmentBytes: this.#segmentBytes(), beforeRoll };
     if (state === undefined) {
       if (this.#options.mustExist === true) throw lost(directory);
       const memory = createFor(this.#options, []);
@@ -331,8 +346,26 @@ class FileStorage implements Storage {
     if (this.#hasGarbage) this.#removeGarbage();
   }
 
+  #lookIfDue(): void {
+    const nowMs = this.#options.nowMs?.() ?? 0;
+    if (nowMs - this.#lookedAtMs < lookEveryMs) return;
+    this.#lookedAtMs = nowMs;
+    this.#assertInPlace();
+  }
+
+  /**
+   * Throws if a file that the next start needs is gone. It also comes before any file is made or
+   * removed, because the path may lead to another directory by now.
+   */
+  #assertInPlace(): void {
+    const { snapshotIndex: index, snapshotTerm: term } = this.log;
+    const snapshots = index === 0 ? [] : [snapshotPath(this.#options.directory, { index, term })];
+    this.#wal.assertInPlace([...this.#identityPaths, ...snapshots]);
+  }
+
   /** Removes old segments and snapshots. The durable records say that they are no longer needed. */
   #removeGarbage(): void {
+    this.#assertInPlace();
     this.#hasGarbage = false;
     const { directory } = this.#options;
     const { firstIndex, snapshotIndex } = this.log;

@@ -11,22 +11,14 @@ export function isKnownVersion(version: number): boolean {
   return writtenVersions.includes(version);
 }
 
-/**
- * Throws `RAFT_STORAGE_NEWER` if a later release wrote a file.
- *
- * A later format may have another checksum, so the number counts without one. The exception is a
- * flipped bit in the number itself, which is damage: `isSoundAs` says whether the checksum fits the
- * file with another number.
- */
-export function refuseNewer(
-  file: string,
-  version: number,
-  isSoundAs: (version: number) => boolean,
-): void {
-  if (!(version > dataFormat)) return;
-  const isOneBitFrom = (known: number): boolean =>
-    /^10*$/.test(((known ^ version) >>> 0).toString(2));
-  if (writtenVersions.some((known) => isOneBitFrom(known) && isSoundAs(known))) return;
+/** Whether one flipped bit turns a known number into this one. */
+export function mayBeFlipped(version: number): boolean {
+  return writtenVersions.some((known) => /^10*$/.test(((known ^ version) >>> 0).toString(2)));
+}
+
+/** Throws `RAFT_STORAGE_NEWER` if a file with this number is of a later release. */
+export function refuseNewer(file: string, version: number): void {
+  if (version <= dataFormat) return;
   throw new RaftError(
     'RAFT_STORAGE_NEWER',
     `${file} has data format ${version}; this release of balsa reads formats 1 to ${dataFormat}. ` +

@@ -1,32 +1,47 @@
 /**
  * The identity of a directory: a small file that binds the directory to one node of one cluster.
  *
- * It is written before anything else. Later only its state changes, and the name of the state
- * machine, which the node adds when it first runs.
+ * It is written before anything else. Later its state changes, and the node adds the names of the
+ * state machines when it first runs.
  *
  * - `founding`: the cluster has not run yet.
  * - `restoring`: the same, and the directory may have a part of a backup (`restore.ts`).
+ * - `replacing`: its new files are complete, but not all have their names (`replacement.ts`).
  * - `founded`: the cluster may have run. A node without its log has lost it, and its votes with it.
  */
 
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { RaftError } from '../errors.js';
+import { oldIdentityOf } from '../legacy/identity.js';
 import type { FileSystem } from './file-system.js';
+import { dataFormat, mayBeFlipped, refuseNewer } from './format.js';
 import { attempt } from './storage-error.js';
 import { corrupt } from './wal-segment.js';
 
 export interface Identity {
-  readonly format: 1;
+  /** The format of the file that was read. It is always written in the present one. */
+  readonly format: number;
   readonly clusterId: string;
   readonly nodeId: string;
   /** All nodes of the cluster, in their order. */
   readonly nodes: readonly string[];
-  readonly state: 'founding' | 'restoring' | 'founded';
+  readonly state: 'founding' | 'restoring' | 'replacing' | 'founded';
   /** The custom state machines beside the store. Absent until the node has run. */
   readonly machines?: MachineNames;
   /** The codec of the values. Absent: it is not known. */
   readonly codec?: StoredCodec | undefined;
+  /** The id that the cluster had before its files were replaced. */
+  readonly formerClusterId?: string;
+  /** Present while the log has commands of data format 1. No node may run on it. */
+  readonly format1Log?: Format1Log;
+}
+
+export interface Format1Log {
+  /** Otherwise its commands are for the custom machine. */
+  readonly isStore: boolean;
+  /** Whether it has commands of format 2 as well. */
+  readonly isMixed: boolean;
 }
 
 export type StoredCodec = 'balsa' | 'json' | 'bytes';
@@ -45,13 +60,13 @@ export function directoryIdOf(clusterId: string, nodeId: string): number {
 const fileName = 'identity.json';
 const bytesMax = 65_536;
 
-function identityPath(directory: string): string {
+export function identityPath(directory: string): string {
   return join(directory, fileName);
 }
 
 /**
- * `undefined` if there is none. Throws `RAFT_STORAGE_CORRUPT` if the file is damaged, and
- * `RAFT_STORAGE_FAILED` if it cannot be read.
+ * `undefined` if there is none. Throws `RAFT_STORAGE_CORRUPT` if the file is damaged,
+ * `RAFT_STORAGE_NEWER`, and `RAFT_STORAGE_FAILED` if it cannot be read.
  */
 export function readIdentity(fs: FileSystem, directory: string): Identity | undefined {
   const path = identityPath(directory);
@@ -61,10 +76,16 @@ export function readIdentity(fs: FileSystem, directory: string): Identity | unde
     const bytes = Buffer.alloc(Math.min(bytesMax, file.size()));
     return bytes.toString('utf8', 0, file.read(bytes, 0));
   });
-  const { checksum, ...identity } = parse(text);
-  if (checksum === checksumOf(identity) && identity['format'] === 1) {
-    return identity as unknown as Identity;
-  }
+  const members = parse(text);
+  const { checksum, ...identity } = members;
+  const isSoundAs = (format: number): boolean => checksum === checksumOf({ ...identity, format });
+  const { format } = identity;
+  if (format === dataFormat && isSoundAs(format)) return identity as unknown as Identity;
+  // A later format may have another checksum, so the number counts without one.
+  const isDamage = (version: number): boolean => mayBeFlipped(version) && isSoundAs(dataFormat);
+  if (typeof format === 'number' && !isDamage(format)) refuseNewer(path, format);
+  const old = format === 1 ? oldIdentityOf(members, checksumOf) : undefined;
+  if (old !== undefined) return old;
   throw corrupt(path, 0, 'the file does not say whose directory this is');
 }
 
@@ -72,7 +93,8 @@ export function readIdentity(fs: FileSystem, directory: string): Identity | unde
 export function writeIdentity(fs: FileSystem, directory: string, identity: Identity): void {
   const path = identityPath(directory);
   const draft = `${path}.new`;
-  const text = JSON.stringify({ ...identity, checksum: checksumOf(identity) }, undefined, 2);
+  const members = { ...identity, format: dataFormat };
+  const text = JSON.stringify({ ...members, checksum: checksumOf(members) }, undefined, 2);
   attempt('writing its identity', directory, () => {
     {
       using file = fs.open(draft, 'create');
@@ -86,7 +108,8 @@ export function writeIdentity(fs: FileSystem, directory: string, identity: Ident
 
 /**
  * Binds the log of a directory to its state machines, because its commands mean nothing to others.
- * More machines may come, and one that had no name may get one.
+ * More machines may come, and one that had no name may get one. A directory of format 2 gets the
+ * present format here, before its node writes anything, so earlier releases refuse it.
  *
  * Throws `RAFT_WRONG_MACHINE` if one is missing or has another name, `RAFT_STORAGE_CORRUPT`, and
  * `RAFT_STORAGE_FAILED` if it cannot be written.
@@ -95,7 +118,8 @@ export function claimDirectory(fs: FileSystem, directory: string, machines: Mach
   const identity = readIdentity(fs, directory);
   if (identity === undefined) return;
   checkMachines(identity.machines, machines, directory);
-  if (JSON.stringify(identity.machines) === JSON.stringify(machines)) return;
+  const isSame = JSON.stringify(identity.machines) === JSON.stringify(machines);
+  if (isSame && identity.format === dataFormat) return;
   writeIdentity(fs, directory, { ...identity, machines });
 }
 
@@ -113,6 +137,41 @@ export function checkMachines(written: MachineNames = {}, own: MachineNames, whe
       { details: { outcome: 'rejected' } },
     );
   }
+}
+
+/** Throws `RAFT_INVALID_OPTION` if both codecs are known, and differ. */
+export function checkCodec(
+  written: StoredCodec | undefined,
+  own: StoredCodec | undefined,
+  where: string,
+): void {
+  if (written === undefined || own === undefined || written === own) return;
+  throw new RaftError(
+    'RAFT_INVALID_OPTION',
+    `codec is '${own}', but the values in ${where} have the codec '${written}'; expected that one`,
+    { details: { outcome: 'rejected', option: 'codec' } },
+  );
+}
+
+/** Whether the cluster of a node may have run. */
+export function isFounded({ state }: Identity): boolean {
+  return state === 'founded' || state === 'replacing';
+}
+
+/**
+ * The nodes of the founded cluster that has most of these directories. Nodes that have missed an
+ * upgrade do not count against those that have it.
+ */
+export function leadingNodes<T extends { readonly identity: Identity }>(nodes: readonly T[]): T[] {
+  const formerIds = nodes.map(({ identity }) => identity.formerClusterId);
+  const ids = nodes
+    .map(({ identity }) => identity)
+    .filter((identity) => isFounded(identity))
+    .filter(({ clusterId, format1Log }) => !(format1Log && formerIds.includes(clusterId)))
+    .map(({ clusterId }) => clusterId);
+  const count = (id: string): number => ids.filter((other) => other === id).length;
+  const [leading] = ids.toSorted((a, b) => count(b) - count(a));
+  return nodes.filter(({ identity }) => identity.clusterId === leading);
 }
 
 /** An empty object for a text that is not an object. */

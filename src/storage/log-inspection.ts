@@ -3,7 +3,9 @@
 import type { HardState } from '../raft/index.js';
 import { type FileSystem, readOnlyFileSystem } from './file-system.js';
 import { directoryIdOf, type Identity, readIdentity } from './identity.js';
+import { refuseNewerFiles } from './newer-files.js';
 import { recoverState } from './recovery.js';
+import { finishedFiles } from './replacement.js';
 import { listSnapshots, type SnapshotHome, SnapshotReader } from './snapshot-files.js';
 import type { SnapshotName } from './storage.js';
 import { lost, storageFailure } from './storage-error.js';
@@ -32,6 +34,8 @@ export interface LogSummary {
   readonly directory: string;
   readonly clusterId: string | undefined;
   readonly nodeId: string | undefined;
+  /** The data format of the log. Absent: the identity is gone. */
+  readonly format: number | undefined;
   readonly hardState: HardState;
   readonly bounds: LogBounds;
   readonly segments: number;
@@ -62,7 +66,7 @@ export function inspectLog(
     last = { segment, offset };
     visit(line);
   };
-  return whileFilesCome(fs, directory, () => inspectOnce(fs, directory, visitOnce));
+  return whileFilesCome(fs, directory, (files) => inspectOnce(files, directory, visitOnce));
 }
 
 /** How often a directory is read again because its files changed in the meantime. */
@@ -73,16 +77,26 @@ const triesMax = 100;
  * reader has listed them, the reader fails and tries again. If the files stay the same, the damage
  * is real.
  */
-function whileFilesCome<T>(fs: FileSystem, directory: string, look: () => T): T {
+function whileFilesCome<T>(fs: FileSystem, directory: string, look: (files: FileSystem) => T): T {
+  refuseNewerFiles(fs, [directory]);
   for (let tries = 1; ; tries++) {
     let before = '';
     try {
       before = namesIn(fs, directory);
-      return look();
+      return look(finishedFiles(fs, directory, identityIfSound(fs, directory)));
     } catch (error) {
       const failure = storageFailure(error, 'reading it', directory);
       if (tries === triesMax || before === '' || before === namesIn(fs, directory)) throw failure;
     }
+  }
+}
+
+/** A damaged identity is reported after the records. */
+function identityIfSound(fs: FileSystem, directory: string): Identity | undefined {
+  try {
+    return readIdentity(fs, directory);
+  } catch {
+    return undefined;
   }
 }
 
@@ -110,6 +124,7 @@ function inspectOnce(
     directory,
     clusterId: identity?.clusterId,
     nodeId: identity?.nodeId,
+    format: identity?.format1Log?.isMixed === false ? 1 : identity?.format,
     hardState: wal.hardState,
     bounds: wal.bounds,
     segments: wal.segments.length,
@@ -135,7 +150,7 @@ export function verifyLog(
   directory: string,
   fs: FileSystem = readOnlyFileSystem,
 ): LogSummary | undefined {
-  return whileFilesCome(fs, directory, () => verifyOnce(fs, directory));
+  return whileFilesCome(fs, directory, (files) => verifyOnce(files, directory));
 }
 
 function verifyOnce(fs: FileSystem, directory: string): LogSummary | undefined {

@@ -211,6 +211,10 @@ class QueuedFile implements OpenFile {
     });
   }
 
+  assertInPlace(others: readonly string[]): void {
+    this.#disk.run(() => this.#file?.assertInPlace?.(others));
+  }
+
   [Symbol.dispose](): void {
     this.#disk.finally(() => this.#file?.[Symbol.dispose]());
   }

@@ -6,17 +6,27 @@
  * leader that they could elect. Every candidate stores its term before it asks for votes. So the
  * others know the term of each vote that the lost node gave one of them. The node begins one term
  * after the latest that they know: there it has voted for none of them.
+ *
+ * The others are only read. A log of data format 1 is copied as it is, and upgraded with them.
  */
 
 import { join } from 'node:path';
 import { isRaftError } from '../errors.js';
 import { invalidOption } from '../options.js';
 import { lockDirectories } from './directory-lock.js';
-import { type FileStorageOptions, openFileStorage } from './file.js';
+import type { FileStorageOptions } from './file.js';
 import { type FileSystem, nodeFileSystem } from './file-system.js';
-import { directoryIdOf, type Identity, readIdentity, writeIdentity } from './identity.js';
-import { loadSnapshot, type Storage, type StoredLog, saveSnapshot } from './storage.js';
-import { attempt } from './storage-error.js';
+import {
+  directoryIdOf,
+  type Identity,
+  isFounded,
+  readIdentity,
+  writeIdentity,
+} from './identity.js';
+import { refuseNewerFiles } from './newer-files.js';
+import { mostUpToDate, type NodeContents, readContents, writeContents } from './node-contents.js';
+import { finishedFiles } from './replacement.js';
+import { attempt, withRepair } from './storage-error.js';
 
 export interface Rebuilt {
   readonly nodeId: string;
@@ -72,10 +82,11 @@ interface Plan {
 }
 
 function planRebuild(fs: FileSystem, directory: string, paths: readonly string[]): Plan {
+  refuseNewerFiles(fs, [directory, ...paths]);
   const others = paths.map((path) => ({ directory: path, identity: identityOf(fs, path) }));
   const nodeId = missingNode(others, directory);
   fs.makeDirectory(directory);
-  assertNobodyElses(fs, directory, others[0]?.identity.clusterId, nodeId);
+  assertNobodyElses(fs, directory, others[0]?.identity, nodeId);
   return { nodeId, others };
 }
 
@@ -83,73 +94,37 @@ function rebuild(
   fs: FileSystem,
   directory: string,
   { nodeId, others }: Plan,
-  options: Partial<FileStorageOptions>,
+  { segmentBytes }: Partial<FileStorageOptions>,
 ): Rebuilt {
-  const opened = others.map((other) => ({ ...other, storage: openOther(other, options) }));
+  const opened = others.map((other) => ({ ...other, contents: contentsOf(fs, other) }));
+  const source = mostUpToDate(opened);
+  const currentTerm = Math.max(...opened.map(({ contents }) => contents.currentTerm)) + 1;
+  const setAside = setFilesAside(fs, directory);
+  const identity: Identity = { ...source.identity, nodeId, state: 'founded' };
+  const place = {
+    directory,
+    directoryId: directoryIdOf(identity.clusterId, nodeId),
+    segmentBytes,
+    ...(identity.format1Log && { version: 1 }),
+  };
+  // Without an identity no node uses the directory, so an interrupted copy is never served.
+  for (const _ of writeContents(fs, place, { ...source.contents, currentTerm }));
+  writeIdentity(fs, directory, identity);
+  const lastIndex = source.contents.last.index;
+  return { nodeId, source: source.directory, currentTerm, lastIndex, setAside };
+}
+
+function contentsOf(fs: FileSystem, { directory, identity }: Other): NodeContents {
   try {
-    const source = opened.reduce((best, other) =>
-      compareLogs(other.storage.log, best.storage.log) > 0 ? other : best,
-    );
-    const terms = opened.map(({ storage: { log } }) => log.hardState.currentTerm);
-    const currentTerm = Math.max(...terms) + 1;
-    const setAside = setFilesAside(fs, directory);
-    const identity: Identity = { ...source.identity, nodeId, state: 'founded' };
-    const directoryId = directoryIdOf(identity.clusterId, nodeId);
-    // Without an identity no node uses the directory, so an interrupted copy is never served.
-    copyLog(source.storage, { ...options, directory, directoryId }, currentTerm);
-    writeIdentity(fs, directory, identity);
-    const { lastIndex } = source.storage.log;
-    return { nodeId, source: source.directory, currentTerm, lastIndex, setAside };
-  } finally {
-    for (const { storage } of opened) storage.close();
+    return readContents(finishedFiles(fs, directory, identity), directory, identity);
+  } catch (error) {
+    throw withRepair(error, directory);
   }
-}
-
-/** §5.4.1: the term of the last entry first, then the length. */
-function compareLogs(a: StoredLog, b: StoredLog): number {
-  const lastTerm = (log: StoredLog): number => log.termAt(log.lastIndex) ?? 0;
-  return lastTerm(a) - lastTerm(b) || a.lastIndex - b.lastIndex;
-}
-
-function copyLog(source: Storage, options: FileStorageOptions, currentTerm: number): void {
-  const snapshot = loadSnapshot(source);
-  const { log } = source;
-  const headers = log.headers().filter(({ index }) => index > log.snapshotIndex);
-  const { logBytesMax, entriesMax, entryBytesMax } = source.usage;
-  const target = openFileStorage({
-    logBytesMax,
-    entriesMax,
-    entryBytesMax,
-    ...options,
-    snapshotBytesMax: Math.max(8, snapshot?.bytes.byteLength ?? 0),
-  });
-  try {
-    if (snapshot !== undefined) saveSnapshot(target, snapshot);
-    for (const header of headers) {
-      const { bytes, start, end } = log.payload(header.index);
-      if (target.append([{ ...header, payload: bytes.subarray(start, end) }]) === 'full') {
-        throw invalidOption('others', `has a log up to ${log.lastIndex}`, 'one that fits');
-      }
-    }
-    target.saveHardState({ currentTerm });
-    target.sync(() => {});
-  } finally {
-    target.close();
-  }
-}
-
-function openOther(
-  { directory, identity: { clusterId, nodeId } }: Other,
-  options: Partial<FileStorageOptions>,
-): Storage {
-  const directoryId = directoryIdOf(clusterId, nodeId);
-  const limits = { logBytesMax: 2 ** 28, entryBytesMax: 2 ** 24, snapshotBytesMax: 2 ** 31 };
-  return openFileStorage({ ...limits, ...options, directory, directoryId, mustExist: true });
 }
 
 function identityOf(fs: FileSystem, directory: string): Identity {
   const identity = readIdentity(fs, directory);
-  if (identity?.state === 'founded') return identity;
+  if (identity !== undefined && isFounded(identity)) return identity;
   throw invalidOption(
     'others',
     `names ${directory}, which is not the directory of a node`,
@@ -187,9 +162,10 @@ function missingNode(others: readonly Other[], directory: string): string {
 function assertNobodyElses(
   fs: FileSystem,
   directory: string,
-  clusterId: string | undefined,
+  other: Identity | undefined,
   nodeId: string,
 ): void {
+  const { clusterId, formerClusterId } = other ?? {};
   let identity: Identity | undefined;
   try {
     identity = readIdentity(fs, directory);
@@ -198,7 +174,8 @@ function assertNobodyElses(
     if (!isRaftError(error, 'RAFT_STORAGE_CORRUPT')) throw error;
   }
   if (identity === undefined) return;
-  if (identity.clusterId === clusterId && identity.nodeId === nodeId) return;
+  if ([clusterId, formerClusterId].includes(identity.clusterId) && identity.nodeId === nodeId)
+    return;
   throw invalidOption(
     'directory',
     `is ${directory}, which is ${identity.nodeId} of cluster ${identity.clusterId}`,
@@ -208,7 +185,7 @@ function assertNobodyElses(
 
 /** Keeps the old files as evidence, but moves them aside. */
 function setFilesAside(fs: FileSystem, directory: string): string | undefined {
-  const names = fs.list(directory).filter((name) => /\.(?:wal|snapshot|json)$/.test(name));
+  const names = fs.list(directory).filter((name) => /\.(?:wal|snapshot|json|staged)$/.test(name));
   if (names.length === 0) return undefined;
   // Moves the identity first: without it, the rest of a log does not count.
   names.sort((a, b) => Number(b.endsWith('.json')) - Number(a.endsWith('.json')));

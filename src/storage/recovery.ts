@@ -6,6 +6,7 @@
  * 3.8 s: reading 0.6, checksums 0.2, decoding 0.3, copying 0.9, applying 1.9 (EPYC, at 660aaab).
  */
 
+import { isRaftError } from '../errors.js';
 import type { FileSystem, OpenFile } from './file-system.js';
 import {
   listSnapshots,
@@ -55,6 +56,7 @@ export function recoverState(fs: FileSystem, directory: string): RecoveredState 
         fallbackIndex: fallback(),
       };
     } catch (error) {
+      if (isRaftError(error, 'RAFT_STORAGE_NEWER')) throw error;
       damage ??= error;
     }
   }
@@ -119,7 +121,7 @@ function startOf(
  * Reads payloads. Those of the newest segment, which was read last, come from memory. Rows come in
  * order, so only one file is open at a time.
  */
-class RowReader implements Disposable {
+export class RowReader implements Disposable {
   readonly #fs: FileSystem;
   readonly #directory: string;
   readonly #newest: { readonly sequence: number; readonly bytes: Buffer };

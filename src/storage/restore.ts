@@ -15,7 +15,9 @@ import { RaftError } from '../errors.js';
 import type { BackupState } from './backup-file.js';
 import { type FileStorageOptions, openFileStorage } from './file.js';
 import { type FileSystem, nodeFileSystem } from './file-system.js';
+import { dataFormat } from './format.js';
 import { directoryIdOf, type Identity, readIdentity, writeIdentity } from './identity.js';
+import { refuseNewerFiles } from './newer-files.js';
 import type { Storage } from './storage.js';
 import { storageFailure } from './storage-error.js';
 
@@ -39,6 +41,7 @@ export function* restoreDirectories(
   const { fileSystem: fs = nodeFileSystem } = options;
   const paths = Object.values(directories);
   try {
+    refuseNewerFiles(fs, paths);
     for (const directory of paths) assertNew(fs, directory);
     for (const directory of paths) fs.makeDirectory(directory);
     yield* found(backup, { clusterId, directories }, { ...options, fileSystem: fs });
@@ -53,12 +56,20 @@ function* found(
   options: Partial<FileStorageOptions> & { readonly fileSystem: FileSystem },
 ): Generator<void> {
   const { fileSystem: fs } = options;
-  const { machines } = backup.words;
+  const { machines, codec } = backup.words;
   const nodes = Object.keys(directories);
   const storages: Storage[] = [];
   let isFounded = false;
   const say = (state: Identity['state'], nodeId: string, directory: string): void =>
-    writeIdentity(fs, directory, { format: 1, clusterId, nodeId, nodes, state, machines });
+    writeIdentity(fs, directory, {
+      format: dataFormat,
+      clusterId,
+      nodeId,
+      nodes,
+      state,
+      machines,
+      codec,
+    });
   try {
     for (const [nodeId, directory] of Object.entries(directories)) {
       removeFiles(fs, directory);
@@ -122,7 +133,8 @@ export function assertNew(fs: FileSystem, directory: string): void {
   if (readIdentity(fs, directory)?.state === 'restoring') return;
   throw new RaftError(
     'RAFT_INVALID_OPTION',
-    `${directory} has data; expected a new directory: a backup is restored into a new cluster`,
+    `${directory} has data; expected a new directory: a backup is restored into a new cluster. ` +
+      '`balsa snapshot import --replace` replaces the state of a closed one',
     { details: { option: 'dataDir', directory } },
   );
 }

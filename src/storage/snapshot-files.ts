@@ -4,12 +4,12 @@
  */
 import { join } from 'node:path';
 import type { FileSystem } from './file-system.js';
+import { dataFormat, isKnownVersion, refuseNewer } from './format.js';
 import { type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
 import type { SnapshotBytes, SnapshotName, StoredSnapshots } from './storage.js';
 import { corrupt } from './wal-segment.js';
 
 const magic = 'balsaSNP';
-const version = 1;
 
 /** A directory, and the number that marks its files. */
 export interface SnapshotHome {
@@ -34,7 +34,12 @@ export function snapshotPath(directory: string, { index, term }: SnapshotName): 
 
 /** Writes a snapshot piece by piece. The file gets its name in `finish`. */
 export class SnapshotWriter extends PieceWriter {
-  constructor(fs: FileSystem, home: SnapshotHome, name: SnapshotName) {
+  constructor(
+    fs: FileSystem,
+    home: SnapshotHome,
+    name: SnapshotName,
+    version: number = dataFormat,
+  ) {
     const { directory } = home;
     const partPath = join(directory, 'unfinished.snapshot-part');
     const head = { magic, version, name, words: wordsOf(home) };
@@ -47,8 +52,9 @@ export class SnapshotReader extends PieceReader {
   constructor(fs: FileSystem, home: SnapshotHome, name: SnapshotName) {
     const require = (head: FoundHead | undefined, path: string): FoundHead => {
       if (!head?.isSound) throw corrupt(path, 0, 'the file does not begin as a snapshot');
-      if (head.version !== version) {
-        throw corrupt(path, 8, `it has version ${head.version}; version ${version} is known`);
+      refuseNewer(path, head.version);
+      if (!isKnownVersion(head.version)) {
+        throw corrupt(path, 8, `it has version ${head.version}, which no release writes`);
       }
       if (!head.words.equals(wordsOf(home))) {
         throw corrupt(path, 0, 'this snapshot belongs to another directory');

@@ -1,5 +1,6 @@
 /** The errors of a directory that cannot be used. */
 
+import { dirname } from 'node:path';
 import { RaftError } from '../errors.js';
 
 /** The log of a node is gone. The message names the command that repairs it. */
@@ -8,6 +9,16 @@ export function lost(directory: string): RaftError {
     'RAFT_STORAGE_LOST',
     `the log in ${directory} is gone, and with it the votes of its node. ${repairOf(directory)}`,
     { details: { directory } },
+  );
+}
+
+/** A file of a running node is gone, or another one has its name. */
+export function removed(file: string): RaftError {
+  return new RaftError(
+    'RAFT_STORAGE_LOST',
+    `${file} was removed, moved or replaced while its node ran. The node has stopped, because ` +
+      'its next start would not find what it stores',
+    { details: { directory: dirname(file), file } },
   );
 }
 

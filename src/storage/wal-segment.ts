@@ -11,12 +11,12 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { RaftError } from '../errors.js';
 import type { FileSystem, OpenFile } from './file-system.js';
+import { dataFormat, isKnownVersion, refuseNewer } from './format.js';
 import type { SegmentName } from './wal-record.js';
 
 export const segmentHeaderBytes = 32;
 
 const magic = 'balsaWAL';
-const version = 1;
 const crcAt = 24;
 const nameDigits = 10;
 const preparedName = 'next.wal';
@@ -40,7 +40,7 @@ export function listSegments(fs: FileSystem, directory: string): number[] {
     .sort((a, b) => a - b);
 }
 
-/** The whole file of a segment, and its name. Throws `RAFT_STORAGE_CORRUPT`. */
+/** The whole file of a segment, and its name. Throws `RAFT_STORAGE_CORRUPT` or `_NEWER`. */
 export function readSegment(
   file: OpenFile,
   sequence: number,
@@ -50,7 +50,7 @@ export function readSegment(
   return { bytes, name: readSegmentHeader(bytes, sequence, file.path) };
 }
 
-/** The name of a segment, from its first bytes. Throws `RAFT_STORAGE_CORRUPT`. */
+/** The name of a segment, from its first bytes. Throws as `readSegment` does. */
 export function readSegmentHeader(bytes: Buffer, sequence: number, path: string): SegmentName {
   const isHeader =
     bytes.length >= segmentHeaderBytes &&
@@ -58,8 +58,9 @@ export function readSegmentHeader(bytes: Buffer, sequence: number, path: string)
     bytes.readUInt32LE(crcAt) === crc32(bytes.subarray(0, crcAt));
   if (!isHeader) throw corrupt(path, 0, 'the file does not begin as a segment of a log');
   const found = { version: bytes.readUInt32LE(8), sequence: bytes.readUInt32LE(12) };
-  if (found.version !== version) {
-    throw corrupt(path, 8, `it has version ${found.version}; version ${version} is known`);
+  refuseNewer(path, found.version);
+  if (!isKnownVersion(found.version)) {
+    throw corrupt(path, 8, `it has version ${found.version}, which no release writes`);
   }
   if (found.sequence !== sequence) {
     throw corrupt(path, 12, `it is segment ${found.sequence} under the name of ${sequence}`);
@@ -68,6 +69,14 @@ export function readSegmentHeader(bytes: Buffer, sequence: number, path: string)
     throw corrupt(path, bytes.length, 'the file ends here and not where its segment does');
   }
   return { sequence, directoryId: bytes.readUInt32LE(16) };
+}
+
+/** A copy of the header of a segment with this version, and the checksum for it. */
+export function withVersion(segment: Buffer, version: number): Buffer {
+  const header = Buffer.from(segment.subarray(0, segmentHeaderBytes));
+  header.writeUInt32LE(version, 8);
+  header.writeUInt32LE(crc32(header.subarray(0, crcAt)), crcAt);
+  return header;
 }
 
 /** Damage that is not a torn tail: the node must not serve from this directory. */
@@ -85,17 +94,29 @@ export function isOutOfRoom(error: unknown): boolean {
   return code === 'ENOSPC' || code === 'EDQUOT';
 }
 
+/** Where the segments of a log are, and how they are made. */
+export interface SegmentOptions {
+  readonly fs: FileSystem;
+  readonly directory: string;
+  /** The size of a segment's file; the longest record must fit in well. */
+  readonly segmentBytes: number;
+  /** What their headers say. Default: the present format. */
+  readonly version?: number;
+}
+
 /** Makes the next segment, in steps. It has another name until it is complete. */
 export class SegmentMaker implements Disposable {
   readonly #fs: FileSystem;
   readonly #directory: string;
   readonly #segmentBytes: number;
+  readonly #version: number;
   readonly #name: SegmentName;
   readonly #file: OpenFile;
   #made = 0;
   #isWhole = false;
 
-  constructor(fs: FileSystem, directory: string, segmentBytes: number, name: SegmentName) {
+  constructor({ fs, directory, segmentBytes, version }: SegmentOptions, name: SegmentName) {
+    this.#version = version ?? dataFormat;
     this.#fs = fs;
     this.#directory = directory;
     this.#segmentBytes = segmentBytes;
@@ -123,7 +144,7 @@ export class SegmentMaker implements Disposable {
     while (!this.step());
     const path = segmentPath(this.#directory, this.#name.sequence);
     this[Symbol.dispose]();
-    this.#fs.rename(this.#file.path, path);
+    this.#fs.rename(join(this.#directory, preparedName), path);
     this.#fs.syncDirectory(this.#directory);
     return this.#fs.open(path, 'existing');
   }
@@ -131,7 +152,7 @@ export class SegmentMaker implements Disposable {
   /** Frees the room of an unfinished segment. */
   discard(): void {
     this[Symbol.dispose]();
-    this.#fs.remove(this.#file.path);
+    this.#fs.remove(join(this.#directory, preparedName));
   }
 
   [Symbol.dispose](): void {
@@ -141,11 +162,9 @@ export class SegmentMaker implements Disposable {
   #header(): Buffer {
     const header = Buffer.alloc(segmentHeaderBytes);
     header.write(magic, 0, 'latin1');
-    header.writeUInt32LE(version, 8);
     header.writeUInt32LE(this.#name.sequence, 12);
     header.writeUInt32LE(this.#name.directoryId, 16);
     header.writeUInt32LE(this.#segmentBytes, 20);
-    header.writeUInt32LE(crc32(header.subarray(0, crcAt)), crcAt);
-    return header;
+    return withVersion(header, this.#version);
   }
 }

@@ -7,7 +7,8 @@
  */
 
 import type { Entry, HardState } from '../raft/index.js';
-import { type FileSystem, holding, type OpenFile } from './file-system.js';
+import { holding, type OpenFile } from './file-system.js';
+import { dataFormat } from './format.js';
 import {
   boundsBody,
   emptyLog,
@@ -23,13 +24,18 @@ import {
   sealRecord,
 } from './wal-record.js';
 import type { KnownSegment, RecoveredWal } from './wal-recovery.js';
-import { isOutOfRoom, SegmentMaker, segmentHeaderBytes, segmentPath } from './wal-segment.js';
+import {
+  isOutOfRoom,
+  SegmentMaker,
+  type SegmentOptions,
+  segmentHeaderBytes,
+  segmentPath,
+  withVersion,
+} from './wal-segment.js';
 
-export interface WalOptions {
-  readonly fs: FileSystem;
-  readonly directory: string;
-  /** The size of a segment's file; the longest record must fit in well. */
-  readonly segmentBytes: number;
+export interface WalOptions extends SegmentOptions {
+  /** Called before the log goes on in another file. It throws if the log must end. */
+  readonly beforeRoll?: () => void;
 }
 
 /** The bytes that are gathered before they are written without a `sync`. */
@@ -73,9 +79,8 @@ export class Wal implements Disposable {
 
   /** Begins a log in a directory without one; durable on return. */
   static create(options: WalOptions, directoryId: number): Wal {
-    const { fs, directory, segmentBytes } = options;
     const name = { sequence: 1, directoryId };
-    using maker = new SegmentMaker(fs, directory, segmentBytes, name);
+    using maker = new SegmentMaker(options, name);
     const begun = { file: maker.finish(), end: segmentHeaderBytes, state: emptyLog };
     return holding(new Wal(options, name, begun), (wal) => {
       wal.#writeHead(0);
@@ -101,6 +106,9 @@ export class Wal implements Disposable {
       wal.#segments.splice(0, 1, ...segments.map((segment) => ({ ...segment })));
       active.bytes.fill(0, offset, zeroFrom);
       file.write(active.bytes.subarray(durableOffset, zeroFrom), durableOffset);
+      // A segment of format 2 is about to get commands of the present format.
+      const header = withVersion(active.bytes, dataFormat);
+      if (!header.equals(active.bytes.subarray(0, header.length))) file.write(header, 0);
       if (active.isEmpty) wal.#writeHead(recovered.previousEnd);
       wal.sync();
       file.sync();
@@ -167,6 +175,13 @@ export class Wal implements Disposable {
     return this.#staged === 0 && this.#writtenTo === this.#durableTo;
   }
 
+  /** Throws `RAFT_STORAGE_LOST` if a segment or one of these files no longer has its name. */
+  assertInPlace(others: readonly string[]): void {
+    const older = this.#segments.slice(0, -1);
+    const paths = older.map(({ sequence }) => segmentPath(this.#options.directory, sequence));
+    this.#file.assertInPlace?.([...paths, ...others]);
+  }
+
   /** Removes the oldest segments whose entries are all before `index`. Call `sync` first. */
   removeBefore(index: number): void {
     const { fs, directory } = this.#options;
@@ -214,10 +229,9 @@ export class Wal implements Disposable {
   }
 
   #makerOfNext(): SegmentMaker {
-    const { fs, directory, segmentBytes } = this.#options;
     const { sequence, directoryId } = this.#name;
     const next = { sequence: sequence + 1, directoryId };
-    this.#maker ??= new SegmentMaker(fs, directory, segmentBytes, next);
+    this.#maker ??= new SegmentMaker(this.#options, next);
     return this.#maker;
   }
 
@@ -226,6 +240,7 @@ export class Wal implements Disposable {
    * its name, so damage in any segment but the newest is never a torn tail.
    */
   #roll(): void {
+    this.#options.beforeRoll?.();
     this.sync();
     const next = this.#makerOfNext().finish();
     this.#maker = undefined;

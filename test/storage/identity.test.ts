@@ -1,3 +1,5 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { isRaftError } from '../../src/errors.js';
 import { SimulatedDisk } from '../../src/lab/sim/simulated-disk.js';
@@ -67,10 +69,10 @@ for (const [owner, comer, expected] of pairs) {
 
 test('an identity of a format that is not known is not claimed', (t) => {
   const directory = foundedDirectory(t);
-  const known = readIdentity(nodeFileSystem, directory) as Identity;
-  writeIdentity(nodeFileSystem, directory, { ...known, format: 2 as 1 });
+  const path = join(directory, 'identity.json');
+  writeFileSync(path, readFileSync(path, 'utf8').replace(/"format": \d+/, '"format": 40'));
 
-  t.is(claims(directory, none), 'RAFT_STORAGE_CORRUPT');
+  t.is(claims(directory, none), 'RAFT_STORAGE_NEWER');
 });
 
 test('an identity with a bit flipped anywhere says what it said, or is named as damaged', (t) => {

@@ -1,0 +1,118 @@
+/**
+ * What a node has stored, apart from its files: a snapshot and the entries after it. An upgrade, a
+ * rebuild and an import read it from one place and write it to another.
+ */
+import type { Entry } from '../raft/index.js';
+import type { FileSystem } from './file-system.js';
+import { dataFormat } from './format.js';
+import { directoryIdOf, type Identity } from './identity.js';
+import { RowReader, recoverState } from './recovery.js';
+import { type SnapshotHome, SnapshotReader, SnapshotWriter } from './snapshot-files.js';
+import type { SnapshotName } from './storage.js';
+import { attempt, lost } from './storage-error.js';
+import { Wal } from './wal.js';
+import { corrupt, segmentPath } from './wal-segment.js';
+
+export interface NodeContents {
+  readonly currentTerm: number;
+  /** The last entry of the log, or of the snapshot if none follows it. */
+  readonly last: SnapshotName;
+  /** Each part is valid until the next one. */
+  readonly snapshot: { readonly name: SnapshotName; parts(): Iterable<Uint8Array> } | undefined;
+  entries(): Iterable<Entry>;
+}
+
+/**
+ * Checks the files of a node, and changes nothing. They must stay while the result is in use.
+ *
+ * Throws `RAFT_STORAGE_LOST`, `RAFT_STORAGE_CORRUPT` and `RAFT_STORAGE_FAILED`.
+ */
+export function readContents(fs: FileSystem, directory: string, identity: Identity): NodeContents {
+  const state = attempt('reading it', directory, () => recoverState(fs, directory));
+  if (state === undefined) throw lost(directory);
+  const { wal, snapshot: name } = state;
+  const home = { directory, directoryId: directoryIdOf(identity.clusterId, identity.nodeId) };
+  if (wal.directoryId !== home.directoryId) {
+    const path = segmentPath(directory, wal.segments[0]?.sequence ?? 1);
+    throw corrupt(path, 16, 'this log belongs to another directory');
+  }
+  const rows = wal.rows.filter(({ index }) => index > name.index);
+  const { index, term } = rows.at(-1) ?? name;
+  function* parts(): Generator<Uint8Array> {
+    using reader = new SnapshotReader(fs, home, name);
+    yield* reader.parts();
+  }
+  return {
+    currentTerm: wal.hardState.currentTerm,
+    last: { index, term },
+    snapshot: name.index === 0 ? undefined : { name, parts },
+    *entries() {
+      using reader = new RowReader(fs, directory, wal);
+      for (const row of rows) {
+        yield {
+          index: row.index,
+          term: row.term,
+          kind: row.kind,
+          byteLength: row.byteLength,
+          payload: reader.read(row),
+        };
+      }
+    },
+  };
+}
+
+/** The one with the most up-to-date log (§5.4.1): the term of the last entry, then the length. */
+export function mostUpToDate<T extends { readonly contents: NodeContents }>(
+  nodes: readonly T[],
+): T {
+  return nodes.reduce((best, node) => {
+    const [a, b] = [node.contents.last, best.contents.last];
+    return (a.term - b.term || a.index - b.index) > 0 ? node : best;
+  });
+}
+
+export interface ContentsPlace extends SnapshotHome {
+  /** Default: 16 MiB. More, if an entry would not fit. */
+  readonly segmentBytes?: number | undefined;
+  /** What the headers of the files say. Default: the present format. */
+  readonly version?: number;
+}
+
+/** Bytes of entries that are written between two pauses. */
+const stepBytes = 2 ** 20;
+
+/** Writes a log into a directory without one. The node has not voted in its term. */
+export function* writeContents(
+  fs: FileSystem,
+  { version = dataFormat, segmentBytes = 2 ** 24, ...home }: ContentsPlace,
+  { currentTerm, snapshot, entries }: NodeContents,
+): Generator<void> {
+  if (snapshot !== undefined) {
+    using writer = new SnapshotWriter(fs, home, snapshot.name, version);
+    for (const bytes of snapshot.parts()) {
+      writer.write(bytes);
+      yield;
+    }
+    writer.finish();
+  }
+  let fitting = segmentBytes;
+  for (const { payload } of entries()) while (payload.length + 512 > fitting) fitting *= 2;
+  const { directory, directoryId } = home;
+  using wal = Wal.create({ fs, directory, segmentBytes: fitting, version }, directoryId);
+  wal.saveHardState({ currentTerm });
+  if (snapshot !== undefined) {
+    const { index, term } = snapshot.name;
+    const log = { firstIndex: index + 1, lastIndex: index, termBeforeFirst: term };
+    wal.saveBounds({ ...log, snapshotIndex: index, snapshotTerm: term, continues: false });
+  }
+  let bytesLeft = stepBytes;
+  for (const entry of entries()) {
+    wal.append(entry);
+    bytesLeft -= entry.payload.length;
+    if (bytesLeft > 0) continue;
+    bytesLeft = stepBytes;
+    yield;
+  }
+  wal.seal();
+  yield;
+}
