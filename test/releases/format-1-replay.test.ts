@@ -1,0 +1,48 @@
+/** Which commands of data format 1 had an effect. No fixture can force these cases. */
+import test from 'ava';
+import { type Format1Batch, format1Op } from '../../src/legacy/format-1-batch.js';
+import { Format1Replay } from '../../src/legacy/format-1-replay.js';
+
+const nothing = Buffer.alloc(0);
+
+function batchOf(serials: readonly number[], op: number, ...keys: string[]): Format1Batch {
+  const [clientId = 0, firstSerial = 0, lowestSerial = 1] = serials;
+  const commands = keys.map((key) => {
+    return { op, flags: 0, key: Buffer.from(key), value: nothing, expected: nothing };
+  });
+  return { bytes: nothing, clientId, firstSerial, lowestSerial, hasTime: false, commands };
+}
+
+const register = batchOf([], format1Op.register, '');
+/** The serials are client, first and lowest. */
+const sets = (serials: readonly number[], ...keys: string[]): Format1Batch =>
+  batchOf(serials, format1Op.set, ...keys);
+
+const cases: readonly (readonly [string, readonly Format1Batch[], string])[] = [
+  ['a repeated command', [register, sets([1, 1], 'a', 'b'), sets([1, 2], 'b', 'c')], 'abc'],
+  ['a command that came late', [register, sets([1, 2], 'b'), sets([1, 1], 'a')], 'ba'],
+  ['a command that was given up', [register, sets([1, 2, 2], 'b'), sets([1, 1], 'a')], 'b'],
+  ['a command below the window', [register, sets([1, 9], 'b'), sets([1, 1], 'a')], 'b'],
+  ['an unknown session', [sets([1, 1], 'a')], ''],
+  [
+    'the least recently used session',
+    [register, register, sets([1, 1], 'a'), register, sets([2, 1], 'x'), sets([1, 2], 'b')],
+    'ab',
+  ],
+];
+
+for (const [what, batches, expected] of cases) {
+  test(`${what} has the effect that it had in format 1`, (t) => {
+    const options = {
+      isStore: true,
+      sessionsMax: 2,
+      serialWindowMax: 4,
+      casKeys: new Set<string>(),
+    };
+    const replay = new Format1Replay(options, undefined);
+
+    const effects = batches.flatMap((batch) => replay.apply(batch));
+
+    t.is(effects.map((effect) => effect.kind === 'set' && effect.command.key).join(''), expected);
+  });
+}

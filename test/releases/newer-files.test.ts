@@ -1,0 +1,76 @@
+/** Data of a later release is refused by name, and no byte of it changes. */
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { createCluster } from '../../src/index.js';
+import { withVersion } from '../../src/storage/wal-segment.js';
+import { balsaHere } from '../cli/in-process.js';
+import { bytesIn, unpack } from './fixtures/stored.js';
+
+/** Each changes one file, whose name has this end. */
+const newerFiles: Readonly<Record<string, (bytes: Buffer) => Uint8Array | string>> = {
+  '.json': () => JSON.stringify({ format: 4, layout: 'unknown' }),
+  '.wal': (bytes) => Buffer.concat([withVersion(bytes, 7), bytes.subarray(32)]),
+  '.snapshot': (bytes) => bytes.fill(4, 8, 9),
+};
+
+for (const [end, change] of Object.entries(newerFiles)) {
+  test(`one newer ${end} file of one node is refused by createCluster and every command`, async (t) => {
+    const { folder, dataDir, exported } = unpack(t, '015d181-closed');
+    const [n1 = '', n2 = '', n3 = ''] = ['n1', 'n2', 'n3'].map((node) => join(dataDir, node));
+    const file = join(n3, readdirSync(n3).find((name) => name.endsWith(end)) ?? '');
+    writeFileSync(file, change(readFileSync(file)));
+    const before = bytesIn(folder);
+    const commands = [
+      ['log', 'verify', dataDir],
+      ['log', 'inspect', n3],
+      ['log', 'rebuild', n3, n1, n2],
+      ['log', 'rebuild', n1, n2, n3],
+      ['snapshot', 'export', join(folder, 'out'), '--data-dir', dataDir],
+      ['snapshot', 'import', exported, '--data-dir', dataDir],
+      ['snapshot', 'import', exported, '--data-dir', dataDir, '--replace'],
+      ['migrate', '--from', dataDir, '--to', join(folder, 'to')],
+      ['dashboard', '--data-dir', dataDir, '--port', '0'],
+    ];
+
+    for (const options of [{ dataDir }, { dataDir, restoreFrom: exported }]) {
+      const error = await t.throwsAsync(createCluster(options), { code: 'RAFT_STORAGE_NEWER' });
+      t.true(error.message.includes(file));
+    }
+    for (const command of commands) {
+      const { exitCode, stderr } = await balsaHere(command);
+      t.not(exitCode, 0);
+      t.regex(stderr, /RAFT_STORAGE_NEWER/, command.join(' '));
+    }
+
+    t.deepEqual(bytesIn(folder), before);
+  });
+}
+
+test('a newer export is refused, and makes no directory', async (t) => {
+  const { folder, dataDir, exported } = unpack(t, '015d181-closed');
+  writeFileSync(exported, readFileSync(exported).fill(4, 8, 9));
+  const before = bytesIn(folder);
+
+  const restoring = createCluster({ dataDir: join(folder, 'new'), restoreFrom: exported });
+  await t.throwsAsync(restoring, { code: 'RAFT_SNAPSHOT_NEWER' });
+  const replaced = await balsaHere([
+    'snapshot',
+    'import',
+    exported,
+    '--data-dir',
+    dataDir,
+    '--replace',
+  ]);
+
+  t.regex(replaced.stderr, /RAFT_SNAPSHOT_NEWER/);
+  t.deepEqual(bytesIn(folder), before);
+});
+
+test('a flipped bit in the version of a segment is damage of one node', async (t) => {
+  const { dataDir } = unpack(t, '015d181-closed');
+  const file = join(dataDir, 'n3', '0000000001.wal');
+  writeFileSync(file, readFileSync(file).fill(1 ^ 8, 8, 9));
+
+  t.regex((await balsaHere(['log', 'verify', dataDir])).stderr, /RAFT_STORAGE_CORRUPT/);
+});

@@ -1,0 +1,159 @@
+/** What an earlier release has stored opens, whole. These tests use real files and real nodes. */
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { type ClusterOptions, createCluster } from '../../src/index.js';
+import { lockDirectory } from '../../src/storage/directory-lock.js';
+import { damageLog } from '../directory.js';
+import { bytesIn, contentsOf, listMachine, unpack } from './fixtures/stored.js';
+
+const machine = { stateMachine: listMachine };
+const directories: Readonly<Record<string, ClusterOptions>> = {
+  '015d181-closed': {},
+  '015d181-killed': {},
+  '015d181-imported': {},
+  '015d181-machine': machine,
+  '015d181-machine-imported': machine,
+  '8a61e6b-json': { codec: 'json' },
+  '8a61e6b-rewritten': {},
+};
+
+for (const [name, options] of Object.entries(directories)) {
+  test.serial(`the directory ${name} opens whole, twice, and is alike on all nodes`, async (t) => {
+    const { dataDir, expected } = unpack(t, name);
+
+    for (const threads of [3, 0]) {
+      await using cluster = await createCluster({ dataDir, threads, ...options });
+      t.deepEqual(await contentsOf(cluster), expected);
+      await cluster.waitForConverged();
+      t.true(cluster.status().nodes.every(({ state }) => state === 'running'));
+    }
+
+    // Both earlier releases refuse any identity and any segment that does not say 1.
+    for (const [file, bytes] of bytesIn(dataDir)) {
+      if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 3, file);
+      else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 3, file);
+      else t.regex(file, /\.snapshot$/);
+    }
+  });
+}
+
+for (const name of ['015d181-closed', '015d181-machine', '8a61e6b-json']) {
+  test.serial(`the export ${name} is restored whole, and stays as it is`, async (t) => {
+    const { exported, expected } = unpack(t, name);
+    const before = readFileSync(exported);
+
+    await using cluster = await createCluster({ restoreFrom: exported, ...directories[name] });
+
+    t.deepEqual(await contentsOf(cluster), expected);
+    t.deepEqual(readFileSync(exported), before);
+  });
+}
+
+test.serial('a cas finds the values that the first release has stored', async (t) => {
+  await using cluster = await createCluster({ dataDir: unpack(t, '015d181-closed').dataDir });
+
+  await cluster.cas('größe', { round: 2 }, 'swapped');
+  await cluster.cas('undefined 1', undefined, 'was missing');
+
+  t.is(await cluster.get('größe'), 'swapped');
+  t.is(await cluster.get('undefined 1'), 'was missing');
+});
+
+test.serial('a lost node does not hinder the upgrade, and stays down', async (t) => {
+  const { dataDir, expected } = unpack(t, '015d181-killed');
+  rmSync(join(dataDir, 'n2'), { recursive: true });
+
+  await using cluster = await createCluster({ dataDir });
+
+  t.deepEqual(await contentsOf(cluster), expected);
+  await t.throwsAsync(cluster.restart('n2'), { code: 'RAFT_STORAGE_LOST' });
+});
+
+test.serial('a node with a damaged log gets the upgraded log of the others', async (t) => {
+  const { dataDir, expected } = unpack(t, '015d181-killed');
+  damageLog(join(dataDir, 'n3'));
+
+  await using cluster = await createCluster({ dataDir });
+  await cluster.crash('n2', { restart: false });
+
+  t.deepEqual(await contentsOf(cluster), expected);
+});
+
+test.serial('a node that was away during the upgrade joins the running cluster', async (t) => {
+  const { folder, dataDir, expected } = unpack(t, '015d181-killed');
+  renameSync(join(dataDir, 'n1'), join(folder, 'away'));
+  await using cluster = await createCluster({ dataDir });
+  await cluster.set('new', 1);
+
+  rmSync(join(dataDir, 'n1'), { recursive: true });
+  renameSync(join(folder, 'away'), join(dataDir, 'n1'));
+  await cluster.restart('n1');
+  await cluster.waitForConverged();
+  await cluster.transferLeadership('n1');
+
+  t.deepEqual(await contentsOf(cluster), { ...expected, new: 1 });
+});
+
+const refusals: readonly (readonly [string, string, ClusterOptions, string])[] = [
+  ['another codec', '015d181-closed', { codec: 'json' }, 'RAFT_INVALID_OPTION'],
+  ['other nodes', '015d181-closed', { size: 2 }, 'RAFT_INVALID_OPTION'],
+  ['no state machine', '015d181-machine', {}, 'RAFT_WRONG_MACHINE'],
+  [
+    'another state machine',
+    '015d181-machine-imported',
+    { stateMachine: otherMachine() },
+    'RAFT_WRONG_MACHINE',
+  ],
+];
+
+function otherMachine(): URL {
+  const methods = 'apply() {}, query() {}, snapshot() {}, restore() {}';
+  return new URL(
+    `data:text/javascript,export const createStateMachine = () => ({ name: 'other', ${methods} })`,
+  );
+}
+
+for (const [what, name, options, code] of refusals) {
+  test.serial(`with ${what}, a directory of format 1 is refused and not upgraded`, async (t) => {
+    const { dataDir } = unpack(t, name);
+    const before = bytesIn(dataDir);
+
+    await t.throwsAsync(createCluster({ dataDir, ...options }), { code });
+
+    t.deepEqual(bytesIn(dataDir), before);
+  });
+}
+
+test.serial('without a majority of sound nodes nothing is upgraded', async (t) => {
+  const { dataDir } = unpack(t, '015d181-killed');
+  for (const node of ['n2', 'n3']) damageLog(join(dataDir, node));
+  const before = bytesIn(dataDir);
+
+  await t.throwsAsync(createCluster({ dataDir }), { code: 'RAFT_STORAGE_CORRUPT' });
+
+  t.deepEqual(bytesIn(dataDir), before);
+});
+
+test.serial(
+  'a directory that the first release holds is not upgraded until it lets go',
+  async (t) => {
+    const { dataDir, expected } = unpack(t, '015d181-closed');
+    const lock = join(dataDir, 'n2', 'holder-7.lock');
+    writeFileSync(lock, JSON.stringify({ host: hostname(), pid: process.pid }));
+    const before = bytesIn(dataDir);
+
+    await t.throwsAsync(createCluster({ dataDir }), { code: 'RAFT_STORAGE_LOCKED' });
+    t.deepEqual(bytesIn(dataDir), before);
+
+    writeFileSync(lock, '');
+    {
+      using _own = await lockDirectory(join(dataDir, 'n2'));
+      const next = readFileSync(join(dataDir, 'n2', 'holder-8.lock'), 'utf8');
+      t.like(JSON.parse(next), { host: hostname(), pid: process.pid });
+    }
+    await using cluster = await createCluster({ dataDir });
+    t.deepEqual(await contentsOf(cluster), expected);
+  },
+);
