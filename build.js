@@ -9,9 +9,6 @@
  *
  * The thread of a node and a page must work without any other file. So they contain the packages
  * that they use, and their licences. All other code imports the dependencies in package.json.
- *
- * msgpackr is the exception: it is bundled wherever values are encoded. As a dependency it would
- * bring along a native addon with an install script, and balsa does not use that addon.
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, relative } from 'node:path';

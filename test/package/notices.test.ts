@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
 import { webPage } from '../../src/lab/check/web-page.js';
-import { emptyProject, filesIn, manifest, root } from './project.js';
+import { emptyProject, filesIn, root } from './project.js';
 
 const read = (...path: string[]): string => readFileSync(join(root, ...path), 'utf8');
 
@@ -45,15 +45,11 @@ test('each file has the whole licence of each package in it, and so has the list
   t.regex(read('lib/workers/replica-bundle.js'), /Copyright 20\d\d Google/);
 });
 
-test('only the thread of a node contains a dependency, and the rest only what a node needs', (t) => {
-  const ofNode = packagesIn('workers/replica-bundle.js');
+test('only the thread of a node and the pages contain other packages', (t) => {
+  const others = scripts.filter((path) => !path.startsWith('workers/replica-'));
 
-  for (const script of scripts.filter((path) => !path.startsWith('workers/replica-'))) {
-    const needless = packagesIn(script).filter(
-      (name) => name in manifest.dependencies || !ofNode.includes(name),
-    );
-    t.deepEqual(needless, [], script);
-  }
+  t.true(others.includes('src/index.cjs'));
+  for (const script of others) t.deepEqual(packagesIn(script), [], script);
 });
 
 test('a page that users save has the licences of what it embeds', (t) => {

@@ -12,7 +12,6 @@ export const root: string = fileURLToPath(new URL('../../../', import.meta.url))
 export const manifest: {
   readonly version: string;
   readonly dependencies: Readonly<Record<string, string>>;
-  readonly peerDependencies: Readonly<Record<string, string>>;
 } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 
 export interface Printed {
