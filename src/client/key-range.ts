@@ -40,10 +40,6 @@ export interface KeyTerms {
 /** For a key that a store has returned. */
 export const anyKey: KeyTerms = { keyBytesMax: Number.MAX_SAFE_INTEGER, hasEmptyKey: true };
 
-function termsOf(limit: KeyTerms | number): KeyTerms {
-  return typeof limit === 'number' ? { keyBytesMax: limit } : limit;
-}
-
 /** The text of a key's bytes; `keyBytes` turns it back. */
 export function keyText(bytes: Uint8Array): string {
   const text = utf8(bytes);
@@ -89,13 +85,13 @@ export function isRange(target: Key | KeyRange): target is KeyRange {
 }
 
 /** The span of one key or of a range. */
-export function spanOf(target: Key | KeyRange, terms: KeyTerms | number = {}): KeySpan {
-  if (isRange(target)) return spanOfRange(target, termsOf(terms));
-  return spanOfKey(keyBytes(target, termsOf(terms)));
+export function spanOf(target: Key | KeyRange, terms: KeyTerms = {}): KeySpan {
+  if (isRange(target)) return spanOfRange(target, terms);
+  return spanOfKey(keyBytes(target, terms));
 }
 
 /** The same for a watch. Refuses a range that no key can be in, because it would wait for ever. */
-export function watchedSpanOf(target: Key | KeyRange, terms: KeyTerms | number = {}): KeySpan {
+export function watchedSpanOf(target: Key | KeyRange, terms: KeyTerms = {}): KeySpan {
   const span = spanOf(target, terms);
   if (isEmptySpan(span)) throw invalidOption('range', 'has no keys', 'one with keys to watch');
   return span;

@@ -33,7 +33,8 @@ import { ClusterView } from './view.js';
  *
  * Rejects with `RAFT_INVALID_OPTION` for a bad option, `RAFT_MACHINE_FAILED` for a state machine
  * that cannot be loaded and `RAFT_WORKER_FAILED` when a thread cannot start; then nothing is left
- * behind. For a bad file in `restoreFrom` it rejects with `RAFT_SNAPSHOT_FOREIGN`,
+ * behind. It rejects with `RAFT_STORAGE_NEWER` for a `dataDir` of a later version, and changes
+ * nothing in it. For a bad file in `restoreFrom` it rejects with `RAFT_SNAPSHOT_FOREIGN`,
  * `RAFT_SNAPSHOT_NEWER`, `RAFT_STORAGE_CORRUPT` or `RAFT_WRONG_MACHINE`, and makes no directory.
  *
  * @example

@@ -4,7 +4,7 @@ import type { Client } from '../client/client.js';
 import { isRaftError, RaftError } from '../errors.js';
 import { type ImportedSnapshot, importState } from '../legacy/import/import-snapshot.js';
 import { checkOption, checkOptions, text, whole } from '../options.js';
-import { checkMachines } from '../storage/identity.js';
+import { checkCodec, checkMachines } from '../storage/identity.js';
 import { waitOptions } from '../waiting.js';
 import type { BackupOptions } from './backup.js';
 import type { ResolvedOptions } from './options.js';
@@ -26,7 +26,8 @@ export async function importSnapshot(
     const { cause } = error as Error;
     throw isRaftError(cause, 'RAFT_STORAGE_FAILED') ? cause : error;
   });
-  const { machines } = backup.words;
+  const { machines, codec } = backup.words;
+  checkCodec(codec, cluster.codec, path);
   // Both have the same places. Only the nodes know the names of their machines.
   const own = Object.keys(cluster.machines).map((place) => [place, machines[place] ?? '']);
   checkMachines(machines, Object.fromEntries(own), path);

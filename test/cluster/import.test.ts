@@ -112,6 +112,15 @@ test('an import that fails changes nothing, and leaves nothing behind', async (t
   t.is(await cluster.get('k0'), 'changed');
 });
 
+test('an export of another codec is refused', async (t) => {
+  await using source = await createCluster({ ...quick, codec: 'json' });
+  await using cluster = await createCluster(quick);
+
+  const error = await t.throwsAsync(cluster.importSnapshot(await exported(t, source)));
+
+  t.like(error, { code: 'RAFT_INVALID_OPTION', details: { option: 'codec' } });
+});
+
 test('custom machines are replaced together with the keys, or not at all', async (t) => {
   const open = (machines: Record<string, URL>) => createCluster({ ...quick, machines });
   await using source = await open({ a: machineOf('sum'), b: machineOf('sum') });

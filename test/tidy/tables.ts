@@ -136,6 +136,7 @@ export const packageTable: PackageTable = {
   'node:diagnostics_channel': ['src/client/', 'src/cluster/', 'src/lab/live/', 'test/'],
   'node:events': ['src/actor/', 'benchmarks/', 'test/'],
   'node:fs': [
+    'src/legacy/format-1-lock.ts',
     'src/replica/cpu-wait.ts',
     'src/replica/node-script.ts',
     // Whether the thread of a node is still beside a program that was bundled.
@@ -160,6 +161,7 @@ export const packageTable: PackageTable = {
   ],
   'node:os': ['src/lab/chistributed/', 'src/cli/', 'src/storage/', 'benchmarks/', 'test/'],
   'node:path': [
+    'src/legacy/format-1-lock.ts',
     'src/lab/chistributed/',
     'src/lab/sim/simulated-disk.ts',
     'src/cli/',
