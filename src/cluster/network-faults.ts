@@ -2,6 +2,7 @@
  * The network faults of a live cluster: it installs them in the router and reports them as events.
  */
 
+import { throwUncaught } from '../actor/actor.js';
 import { envelopeBytes, writeEnvelope } from '../actor/envelope.js';
 import type { Frame } from '../actor/mailbox.js';
 import { supervisorId } from '../actor/space.js';
@@ -163,12 +164,15 @@ export class NetworkFaults implements Disposable {
 
   link(given: LinkOptions): Fault {
     const options = this.#withoutRoles('link', given);
-    return this.#install('link', this.#router.network.link(options), { kind: 'link', options });
+    return this.#install('link', this.#router.network.link(guarded(options)), {
+      kind: 'link',
+      options,
+    });
   }
 
   rule(given: Rule): Fault {
     const rule = this.#withoutRoles('rule', given);
-    const installed = this.#router.network.install(rule);
+    const installed = this.#router.network.install(guarded(rule));
     return this.#install(installed.name, installed, { kind: 'rule', rule });
   }
 
@@ -333,6 +337,21 @@ export class NetworkFaults implements Disposable {
     const isOdd = this.#faults.size > 0 || this.hopMs > 0;
     this.#options.supervisor.space.setWaiting(supervisorId, isOdd);
   }
+}
+
+/** An error of a `content` function is reported as uncaught. It must not stop the router. */
+function guarded<T extends Pick<Rule, 'content'>>(rule: T): T {
+  const { content: isMeant } = rule;
+  if (typeof isMeant !== 'function') return rule;
+  const content = (message: unknown): boolean => {
+    try {
+      return isMeant(message);
+    } catch (error) {
+      throwUncaught(error);
+      return false;
+    }
+  };
+  return { ...rule, content };
 }
 
 function isObject(value: unknown): value is object {

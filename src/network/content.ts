@@ -3,7 +3,8 @@ import type { Option } from '../options.js';
 
 /**
  * A function of the message, or the fields that the message must have, compared by `Object.is`.
- * The message is a `Message` of `balsa/raft`. Its bytes are valid only during the call.
+ * The message is a `Message` of `balsa/raft`. Its bytes are valid only during the call. If the
+ * function throws, the error is an uncaught exception, and the message does not match.
  */
 export type ContentPredicate =
   | ((content: unknown) => boolean)
