@@ -197,6 +197,7 @@ class Node implements Behavior {
   #workWatched(watch: TurnWatch): boolean {
     const { replica } = this.#booted;
     const wasSaving = replica.isSaving;
+    watch.begin();
     const beganMs = systemClock.nowMs();
     const hasMore = this.#work();
     watch.note(systemClock.nowMs() - beganMs, wasSaving || replica.isSaving);
@@ -277,6 +278,7 @@ class Node implements Behavior {
   }
 
   async close(): Promise<void> {
+    this.#watch?.close();
     if (this.#refused !== undefined) return;
     if (this.#opened.disk !== undefined) await this.#saveState();
     if (this.#isAbandoned) return;
@@ -293,6 +295,7 @@ class Node implements Behavior {
   }
 
   async abandon(): Promise<void> {
+    this.#watch?.close();
     this.#isAbandoned = true;
     const queues = [this.#opened.queue, ...this.#exports.values()];
     const reason = nodeDown(this.#context.data.self.id);
