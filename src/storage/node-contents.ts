@@ -30,7 +30,10 @@ export interface NodeContents {
 export function readContents(fs: FileSystem, directory: string, identity: Identity): NodeContents {
   const state = attempt('reading it', directory, () => recoverState(fs, directory));
   if (state === undefined) throw lost(directory);
-  const { wal, snapshot: name } = state;
+  const { wal } = state;
+  // The release of format 1 misreads later commands, so its snapshot of them is the last resort.
+  const prefersLog = identity.format1Log?.isMixed === true && wal.rows[0]?.index === 1;
+  const name = prefersLog ? { index: 0, term: 0 } : state.snapshot;
   const home = { directory, directoryId: directoryIdOf(identity.clusterId, identity.nodeId) };
   if (wal.directoryId !== home.directoryId) {
     const path = segmentPath(directory, wal.segments[0]?.sequence ?? 1);
