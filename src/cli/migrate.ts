@@ -3,13 +3,13 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { setting, type ValuesOf } from '../../benchmarks/benchmark.js';
 import { count, counted } from '../../benchmarks/figures.js';
 import type { LeaseId, Store } from '../client/store.js';
-import { type Cluster, createCluster } from '../cluster/cluster.js';
+import { Cluster } from '../cluster/cluster.js';
 import { openEtcdStore } from '../etcd/store.js';
 import { flag, invalidOption, optional, text } from '../options.js';
 import { type CommandMaker, exitCode } from './command.js';
 import { define } from './definition.js';
 import { createProgress } from './progress.js';
-import { nodesIn, snapshotBytesMax } from './snapshot.js';
+import { nodesIn, openRaw, snapshotBytesMax } from './snapshot.js';
 import {
   type CopyOptions,
   type CopyResult,
@@ -59,7 +59,10 @@ async function run(flags: Flags, terminal: Terminal): Promise<number> {
   const { from, to, dryRun: isDryRun, replace } = flags;
   const { stdout, stderr } = terminal;
   await using source = await openSource(from, optionsIn('--from-options', flags.fromOptions));
-  await using target = await openTarget(flags, optionsIn('--to-options', flags.toOptions));
+  // The values keep their codec, so the target must have it.
+  const codec = source.store instanceof Cluster ? source.store.options.statedCodec : undefined;
+  const given = { ...(codec && { codec }), ...optionsIn('--to-options', flags.toOptions) };
+  await using target = await openTarget(flags, given);
   const keys = (await target?.count()) ?? 0;
   if (keys > 0 && !replace) {
     const expected = 'an empty one, or --replace, which makes it equal to the source';
@@ -120,7 +123,7 @@ async function openSource(from: string, given: object): Promise<CopySource & Asy
   if (found === undefined) throw invalidOption('--from', `names ${from}`, 'something that exists');
   const cluster = found.isDirectory()
     ? await openDirectory(from, given)
-    : await createCluster({ size: 1, snapshotBytesMax, ...given, ...asTheyAre, restoreFrom: from });
+    : await openRaw({ size: 1, snapshotBytesMax, ...given, restoreFrom: from });
   if (cluster === undefined) {
     throw invalidOption('--from', `names ${from}`, 'a directory that has a cluster');
   }
@@ -144,7 +147,7 @@ async function openTarget({ to, dryRun }: Flags, given: object): Promise<Store |
   if (isEtcd(to)) return await openEtcdStore(to, { exactlyOnce: true, ...given, ...asTheyAre });
   const known = existsSync(to) ? await openDirectory(to, given) : undefined;
   if (known || dryRun) return known;
-  return await createCluster({ ...given, ...asTheyAre, dataDir: to });
+  return await openRaw({ ...given, dataDir: to });
 }
 
 /** The cluster in a directory, if there is one. */
@@ -152,7 +155,7 @@ async function openDirectory(dataDir: string, given: object): Promise<Cluster | 
   const [{ identity } = {}] = nodesIn(dataDir);
   if (identity === undefined) return undefined;
   const { nodes } = identity;
-  return await createCluster({ snapshotBytesMax, ...given, ...asTheyAre, dataDir, nodes });
+  return await openRaw({ snapshotBytesMax, ...given, dataDir, nodes });
 }
 
 function optionsIn(option: string, file: string | undefined): object {
