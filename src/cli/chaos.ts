@@ -21,7 +21,7 @@ import {
 } from '../lab/faults/fault-plan.js';
 import { Nemesis } from '../lab/faults/nemesis.js';
 import { HistoryRecorder } from '../lab/faults/recorder.js';
-import { workloadNames } from '../lab/faults/workload.js';
+import { needsOf, workloadNames } from '../lab/faults/workload.js';
 import type { Shot } from '../lab/film/film.js';
 import { faultShot } from '../lab/film/shots.js';
 import { decimal, invalidOption, oneOf, optional, text, whole } from '../options.js';
@@ -105,6 +105,7 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   using data = needsDisks(flags.nemesis) ? new ScratchDirectory() : undefined;
   await using cluster = await createCluster({
     size,
+    ...needsOf(flags.workload).cluster,
     ...(data === undefined ? {} : { dataDir: data.path }),
     ...(givenSeed === undefined ? {} : { seed: givenSeed }),
     ...(recordTo === undefined ? {} : { recordTo }),
@@ -230,5 +231,7 @@ function summary(events: readonly HistoryEvent[], bands: readonly Band[], missed
     events.filter((event) => event.type === type).length;
   const outcomes = (['ok', 'fail', 'info'] as const).map((type) => `${count(type)} ${type}`);
   const skipped = missed === 0 ? '' : `, ${missed} more skipped (no node matched)`;
-  return `${outcomes.join(', ')}; ${counted(bands.length, 'fault')}${skipped}`;
+  const claims = events.filter(({ isSettled }) => isSettled).length;
+  const settled = claims === 0 ? '' : `; ${counted(claims, 'unknown outcome')} settled`;
+  return `${outcomes.join(', ')}; ${counted(bands.length, 'fault')}${skipped}${settled}`;
 }
