@@ -59,6 +59,7 @@ async function run(flags: Flags, terminal: Terminal): Promise<number> {
   const { from, to, dryRun: isDryRun, replace } = flags;
   const { stdout, stderr } = terminal;
   await using source = await openSource(from, optionsIn('--from-options', flags.fromOptions));
+  if (isEtcd(to) && !isEtcd(from)) await checkKeysFitEtcd(source.store);
   // The values keep their codec, so the target must have it.
   const codec = source.store instanceof Cluster ? source.store.options.statedCodec : undefined;
   const given = { ...(codec && { codec }), ...optionsIn('--to-options', flags.toOptions) };
@@ -79,6 +80,19 @@ async function run(flags: Flags, terminal: Terminal): Promise<number> {
   const why = 'somebody else writes to it, or the copy has failed';
   stderr.write(`${to} has digest ${found.digest}, and ${from} has ${digest}: ${why}\n`);
   return exitCode.failed;
+}
+
+/** Refuses before the first write, so that the target does not get half a copy. */
+async function checkKeysFitEtcd(store: Store): Promise<void> {
+  const foreign = [
+    ['the empty key', { lte: '' }],
+    ['a key that begins with the bytes ff ff ff', { prefix: Uint8Array.of(0xff, 0xff, 0xff) }],
+  ] as const;
+  for (const [what, range] of foreign) {
+    if ((await store.count(range)) === 0) continue;
+    const expected = 'only keys that a store on etcd accepts; move its value to another key';
+    throw invalidOption('--from', `has ${what}`, expected);
+  }
 }
 
 type Stores = Pick<CopyOptions, 'source' | 'target' | 'isDryRun'>;

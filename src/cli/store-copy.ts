@@ -7,7 +7,7 @@
  *
  * So a copy that was interrupted goes on where something is missing, whatever that is.
  */
-import { keyBytes } from '../client/key-range.js';
+import { anyKey, keyBytes } from '../client/key-range.js';
 import type { LeaseId, Store, StoreEntry } from '../client/store.js';
 import { Digest } from '../machine/digest.js';
 
@@ -163,7 +163,7 @@ function changeOf({ wanted, found }: Pair): 'set' | 'deleted' | 'same' {
 
 /** The stores have accepted the key, so it has no limit here. */
 function bytesOf(key: string): Uint8Array {
-  return keyBytes(key, { keyBytesMax: Number.POSITIVE_INFINITY });
+  return keyBytes(key, anyKey);
 }
 
 /** Writes batches, several at a time. Their order does not matter. */
