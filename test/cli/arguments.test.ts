@@ -71,7 +71,7 @@ const refused: readonly Refusal[] = [
     args: 'bench --data-dir /nowhere/at/all',
     says: /^RAFT_INVALID_OPTION: --data-dir cannot be used: ENOENT: /,
   },
-  { args: 'bench --peers zookeeper', says: /^unknown option '--peers'/ },
+  { args: 'bench --peers zookeeper', says: /--peers is 'zookeeper'; expected one of etcd$/ },
   { args: 'bench --peers etcd --rate 5', says: /^unknown option '--rate'/ },
   { args: 'bench etcd --sync-policy none', says: /^unknown option '--sync-policy'/ },
   {
@@ -88,7 +88,7 @@ const refused: readonly Refusal[] = [
   { args: 'bench reelection --trials 0', says: /^RAFT_INVALID_OPTION: --trials is '0'; / },
   {
     args: 'bench restart --keys 100000 --value-bytes 8000',
-    says: /^RAFT_INVALID_OPTION: --keys is '100000', .* at most 256 MiB/,
+    says: /^RAFT_INVALID_OPTION: --keys is '100000', .* at most 448 MiB/,
   },
   {
     args: 'bench recovery --bytes 2GiB',
