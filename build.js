@@ -91,7 +91,10 @@ const commonJs = {
 /** Every thread reads all of its code before it can start. */
 const short = { minifySyntax: true, minifyWhitespace: true };
 
-/** Saves space. Lines stay short, because Node.js prints the line of an uncaught error. */
+/**
+ * Saves space in the commands. Lines stay short, because Node.js prints the line of an uncaught
+ * error. The library keeps its white space: without it, esbuild drops the comments for bundlers.
+ */
 const dense = { minifyWhitespace: true, lineLimit: 100 };
 
 /** The folders of all packages that have code in lib/. */
@@ -191,13 +194,7 @@ async function buildLibrary() {
   });
   // The programs share no chunks with the library, which loads faster from fewer files.
   await Promise.all([
-    bundle({
-      ...modules,
-      entryPoints: doors,
-      define: { ...thread, ...version },
-      // Debuggers and bundlers read these maps. The limit of 15 MB has room for the sources once.
-      sourcesContent: true,
-    }),
+    bundle({ ...modules, entryPoints: doors, define: { ...thread, ...version } }),
     bundle({
       ...modules,
       ...dense,
@@ -207,7 +204,6 @@ async function buildLibrary() {
     bundle({
       ...library,
       ...commonJs,
-      ...dense,
       entryPoints: doors,
       outExtension: { '.js': '.cjs' },
       define: { ...thread, ...version, ...commonJs.define },

@@ -3,7 +3,7 @@
  * install something. The folder `package` has the tests of its licences, maps, types and examples.
  */
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname, extname, join } from 'node:path';
 import test from 'ava';
 import { directoryOf } from './directory.js';
 import { addPackages, apps, filesIn, installed, root, run, unpacked } from './package/project.js';
@@ -97,6 +97,19 @@ for (const [kind, load, app] of [
   });
 }
 
+test('both kinds of module tell bundlers to leave the import of a thread alone', async (t) => {
+  const folder = join(root, 'lib/src');
+  const scripts = filesIn(folder).filter((path) => /\.c?js$/.test(path));
+
+  const marked: string[] = [];
+  for (const path of scripts) {
+    const text = await readFile(join(folder, path), 'utf8');
+    if (/webpackIgnore: true.*@vite-ignore/s.test(text)) marked.push(extname(path));
+  }
+
+  t.deepEqual(new Set(marked), new Set(['.js', '.cjs']));
+});
+
 const showing = `{
   const cluster = await createCluster();
   const { url } = await dashboard(cluster);
@@ -158,6 +171,7 @@ soak('a program that a bundler has made needs nothing but what it made', async (
     ['esbuild app.cjs --bundle --platform=node --outfile=dist/app.cjs', 'app.cjs'],
     ['vite build', 'app.js'],
     ['webpack', 'app.cjs'],
+    ['webpack --entry-reset --entry ./app.cjs', 'app.cjs'],
   ] as const) {
     await run(cwd, 'npx', '--no', '--', ...command.split(' '));
     const elsewhere = join(directoryOf(t), 'dist');

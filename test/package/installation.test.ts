@@ -18,8 +18,10 @@ function lockOf(folder: string): [string, Locked][] {
   return Object.entries(JSON.parse(text).packages);
 }
 
+/** As on a usual disk, where a file takes whole blocks. */
 function bytesIn(folder: string): number {
-  return filesIn(folder).reduce((sum, path) => sum + statSync(join(folder, path)).size, 0);
+  const sizes = filesIn(folder).map((path) => statSync(join(folder, path)).size);
+  return sizes.reduce((sum, size) => sum + Math.ceil(size / 4096) * 4096, 0);
 }
 
 test('the package and its dependencies have less than 15 MB and no install script', async (t) => {

@@ -68,12 +68,3 @@ test('each script names its map, and each map names files of the repository', (t
     }
   }
 });
-
-test('the map of the library has the text of its sources, for debuggers and bundlers', (t) => {
-  const map = readFileSync(join(root, 'lib/src/index.js.map'), 'utf8');
-  const { sources, sourcesContent } = JSON.parse(map) as Record<string, string[]>;
-
-  const at = sources?.indexOf('../../src/open-store.ts') ?? -1;
-
-  t.is(sourcesContent?.[at], readFileSync(join(root, 'src/open-store.ts'), 'utf8'));
-});
