@@ -1,0 +1,44 @@
+/** The name balsa on npm belongs to another project. No text may send a user there. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { readSources } from '../tidy/source.js';
+import { manifest, root } from './project.js';
+
+const installs = /\b(?:npm|pnpm|yarn|bun)\s+(?:-\S+\s+)*(?:i|install|add)\s+(?:-\S+\s+)*balsa\b/;
+const downloads = /\b(?:npx|bunx|pnpx|dlx|npm\s+exec)\s+(?:-\S*\s+)*balsa\b/;
+
+/** A page may use npx from the line that says where. Code prints its texts anywhere, so it may not. */
+function isMisleading(path: string, text: string): boolean {
+  const said = path.endsWith('.md') ? text.search(/^.*project\s+that\s+has\s+balsa/m) : -1;
+  return installs.test(text) || downloads.test(said === -1 ? text : text.slice(0, said));
+}
+
+test('no page, help or message installs balsa from npm, or runs npx where it is missing', (t) => {
+  const files = readSources(new URL('../../../', import.meta.url), /\.(?:md|ts|js|html|json|chi)$/);
+
+  const misleading = files.filter(
+    ({ path, text }) => !path.startsWith('test/') && isMisleading(path, text),
+  );
+
+  t.true(files.some(({ path }) => path === 'docs/guide.md'));
+  t.deepEqual(
+    misleading.map(({ path }) => path),
+    [],
+  );
+});
+
+test('the rule knows the ways to install and to run a package', (t) => {
+  for (const text of ['npm install balsa', 'npm i -D balsa', 'yarn add balsa@1', 'npx -y balsa']) {
+    t.true(isMisleading('a.md', text), text);
+  }
+  t.true(isMisleading('a.md', 'npx balsa top\nin a project that has balsa'));
+  t.true(isMisleading('a.ts', 'In a project that has balsa: npx balsa top'));
+  t.false(isMisleading('a.md', 'In a project that has balsa: npx balsa top'));
+  t.false(isMisleading('a.md', 'npm install ./balsa-1.0.0.tgz'));
+});
+
+test('the README names the archive of this version, and package.json names no address', (t) => {
+  t.true(readFileSync(join(root, 'README.md'), 'utf8').includes(`/balsa-${manifest.version}.tgz`));
+  t.notRegex(readFileSync(join(root, 'package.json'), 'utf8'), /https?:/);
+});
