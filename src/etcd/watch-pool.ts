@@ -19,6 +19,8 @@ const pingsMax = 2;
 const patienceTicks = 3;
 /** Each stall in a row doubles that, because a large response may be on its way. */
 const doublingsMax = 6;
+/** Many watches that begin at once keep etcd busy. It gets one more tick for so many of them. */
+const openingsPerTick = 50;
 
 export class WatchPool {
   readonly #clock: Clock;
@@ -27,6 +29,8 @@ export class WatchPool {
   /** They take no new stream. */
   readonly #retired = new WeakSet<GrpcClient>();
   #timer: Timer | undefined;
+  /** Ticks that the present burst of new watches has been given. */
+  #burstTicks = 0;
 
   constructor(clock: Clock, dialer: Dialer) {
     this.#clock = clock;
@@ -74,14 +78,17 @@ export class WatchPool {
   }
 
   #tick(): void {
+    const all = [...this.#connections.values()].flatMap((streams) => [...streams]);
+    const owedTicks = Math.floor(all.filter(({ isOpening }) => isOpening).length / openingsPerTick);
+    this.#burstTicks = owedTicks > 0 ? this.#burstTicks + 1 : 0;
+    const isBurst = owedTicks > 0 && this.#burstTicks <= owedTicks;
     for (const [client, streams] of this.#connections) {
       const open = [...streams].filter(({ isOver }) => !isOver);
       // One connection stays for the next watch.
       if (open.length === 0 && this.#connections.size > 1) this.#drop(client);
-      else this.#check(client, open);
+      else if (!isBurst) this.#check(client, open);
     }
-    const isUsed = [...this.#connections.values()].some(({ size }) => size > 0);
-    this.#timer = isUsed ? this.#nextTick() : undefined;
+    this.#timer = all.length > 0 ? this.#nextTick() : undefined;
   }
 
   #check(client: GrpcClient, streams: readonly WatchStream[]): void {

@@ -50,6 +50,11 @@ export class WatchStream implements Disposable {
     return this.#end !== undefined;
   }
 
+  /** Whether etcd has not accepted it yet. */
+  get isOpening(): boolean {
+    return !this.#isCreated && !this.isOver;
+  }
+
   /** Whether a request waits for its answer. */
   get isAsking(): boolean {
     return this.#isAsking;
