@@ -124,10 +124,11 @@ export class Connection {
     node?: string,
   ): AsyncGenerator<Received<'WatchResponse'>> {
     const call = { timeoutMs: Number.POSITIVE_INFINITY, signal, node };
-    const attempts: WatchAttempts = { stalls: 0, wasDenied: false };
+    const attempts: WatchAttempts = { stalls: 0, wasDenied: false, wasIgnored: false };
     for (;;) {
       const member = await this.#memberFor('watch', call, call.timeoutMs);
       if (member === undefined) throw this.#nobody(call, 0, undefined);
+      attempts.wasIgnored = false;
       try {
         if (member.login.isNeeded) await member.prepare({ timeoutMs: attemptTimeoutMs, signal });
         this.#checkOpen('watch', signal);
@@ -136,8 +137,11 @@ export class Connection {
         this.#checkOpen('watch', signal);
         const { isFinal, error } = member.explain(failure);
         if (isFinal) throw error;
-        this.#members.leave(member);
         member.watches.redial();
+        // A proxy that takes its members in turn leads the very next request to another one.
+        if (attempts.wasIgnored && this.#members.isOnlyOne) continue;
+        member.redial();
+        this.#members.leave(member);
       }
       // The next stream must not go on in another history.
       const checked = this.restores.check();

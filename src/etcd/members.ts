@@ -57,6 +57,11 @@ export class Members {
     return this.#chosen?.isConnected ? this.#chosen : undefined;
   }
 
+  /** Whether the URL has one address, which may well be that of a load balancer. */
+  get isOnlyOne(): boolean {
+    return this.#all.length === 1;
+  }
+
   /** Why nobody is chosen. */
   get problem(): RaftError | undefined {
     const problems = this.#words.flatMap(({ problem }) => problem ?? []);

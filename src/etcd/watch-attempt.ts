@@ -9,6 +9,8 @@ export interface WatchAttempts {
   stalls: number;
   /** Whether etcd has refused the user of the last stream. */
   wasDenied: boolean;
+  /** Whether the last stream had no answer at all. */
+  wasIgnored: boolean;
 }
 
 /** The status of gRPC for a watch that was cancelled for an unknown reason. It is final. */
@@ -44,5 +46,6 @@ export async function* responsesOf(
   } finally {
     if (stream.isProven) attempts.stalls = 0;
     if (stream.hasStalled) attempts.stalls += 1;
+    attempts.wasIgnored = stream.hasStalled && !stream.isCreated;
   }
 }

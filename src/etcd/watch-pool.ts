@@ -17,8 +17,8 @@ const tickMs = 400;
 const pingsMax = 2;
 /** Ticks that a request may stay without an answer, unless the watch has stalled before. */
 const patienceTicks = 3;
-/** Each stall in a row doubles that, because a large response may be on its way. */
-const doublingsMax = 6;
+/** Each stall in a row adds to that, up to this many. */
+const stallsMax = 8;
 /** Many watches that begin at once keep etcd busy. It gets one more tick for so many of them. */
 const openingsPerTick = 50;
 
@@ -41,8 +41,7 @@ export class WatchPool {
   open(create: Given<'WatchCreateRequest'>, metadata: Metadata, stalls: number): WatchStream {
     const [client, streams] = this.#withRoom();
     const duplex = client.makeBidiStreamRequest(methods.watch[0], asIs, asIs, metadata, {});
-    const patience = patienceTicks * 2 ** Math.min(stalls, doublingsMax);
-    const stream = new WatchStream(duplex, create, patience);
+    const stream = new WatchStream(duplex, create, stalls);
     streams.add(stream);
     duplex.on('status', () => streams.delete(stream));
     this.#timer ??= this.#nextTick();
@@ -94,7 +93,7 @@ export class WatchPool {
   #check(client: GrpcClient, streams: readonly WatchStream[]): void {
     for (const stream of streams) stream.tick();
     const asking = streams.filter(({ isAsking }) => isAsking);
-    if (asking.some((stream) => stream.silentTicks >= stream.patienceTicks)) {
+    if (asking.some((stream) => stream.silentTicks >= patienceOf(stream))) {
       // The others have no answer either, most likely. They need not find that out one by one.
       for (const stream of asking) stream.hasStalled = true;
       this.#drop(client);
@@ -111,4 +110,10 @@ export class WatchPool {
     this.#connections.delete(client);
     client.close();
   }
+}
+
+/** The answer to a ping may wait behind a large response. Nothing comes before the first answer. */
+function patienceOf({ stalls, isOpening }: WatchStream): number {
+  const counted = Math.min(stalls, stallsMax);
+  return isOpening ? patienceTicks + Math.floor(counted / 2) : patienceTicks * 2 ** counted;
 }

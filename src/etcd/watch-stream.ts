@@ -16,8 +16,8 @@ const responseBytes = 512;
 type Response = Received<'WatchResponse'>;
 
 export class WatchStream implements Disposable {
-  /** Ticks that a request may stay without an answer. */
-  readonly patienceTicks: number;
+  /** How many streams of its watch have stalled in a row. */
+  readonly stalls: number;
   /** Whether it was ended because a request had no answer. */
   hasStalled = false;
   /** Whether a ping was answered. */
@@ -35,10 +35,10 @@ export class WatchStream implements Disposable {
   constructor(
     stream: ClientDuplexStream<Buffer, Buffer>,
     create: Given<'WatchCreateRequest'>,
-    patienceTicks: number,
+    stalls: number,
   ) {
     this.#stream = stream;
-    this.patienceTicks = patienceTicks;
+    this.stalls = stalls;
     this.#ping = pingBeside(create);
     stream.on('data', (bytes: Buffer) => this.#receive(bytes));
     stream.on('error', (failure) => this.end(failure));
@@ -48,6 +48,10 @@ export class WatchStream implements Disposable {
 
   get isOver(): boolean {
     return this.#end !== undefined;
+  }
+
+  get isCreated(): boolean {
+    return this.#isCreated;
   }
 
   /** Whether etcd has not accepted it yet. */
