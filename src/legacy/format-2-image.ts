@@ -24,14 +24,15 @@ export function readableImage(source: ImageSource): ImageSource {
   return isFormat1Image(source) ? convertedImage(source) : source;
 }
 
+/** The result is made when it is first read, and kept in memory. */
 export function convertedImage(source: ImageSource): ImageSource {
-  return { parts: () => convert(source) };
+  let pieces: readonly Uint8Array[] | undefined;
+  return { parts: () => (pieces ??= Array.from(convert(source), (bytes) => Buffer.from(bytes))) };
 }
 
 function* convert(source: ImageSource): Generator<Uint8Array, void> {
-  const piece = new PieceBuffer();
+  const entries = new Entries();
   let isStore = true;
-  let count = 0;
   for (const part of readFormat1Image(source)) {
     if (part.kind === 'header') {
       isStore = part.isStore;
@@ -39,15 +40,52 @@ function* convert(source: ImageSource): Generator<Uint8Array, void> {
     } else if (part.kind === 'machine') {
       for (const bytes of valuePieces([part.bytes])) if (bytes.length > 0) yield bytes;
     } else if (part.kind === 'record' && !isUndefined(part.value)) {
-      add(piece, part.key, part.value, { createRevision: revision, version: 1 });
-      count += 1;
-      if (piece.at >= pieceBytes) yield piece.take();
+      entries.add(part.key, part.value);
     }
   }
   if (!isStore) yield* valuePieces([null]);
-  // The last entry has no key and no version. Its value counts the others.
-  add(piece, Buffer.alloc(0), numbersAsBytes(count), { createRevision: 0, version: 0 });
-  yield piece.take();
+  yield* entries.inOrder();
+}
+
+/**
+ * Format 1 has its keys in the order of their hashes. A node loads sorted ones five times as fast,
+ * and has a time limit for its start.
+ */
+class Entries {
+  /** One character for each byte, so the texts have the order of the bytes. */
+  readonly #keys: string[] = [];
+  /** For each key: its chunk, and where its entry starts and ends there. */
+  readonly #places: number[] = [];
+  readonly #chunks: PieceBuffer[] = [new PieceBuffer()];
+
+  add(key: Buffer, value: Buffer): void {
+    if (!this.#chunks.at(-1)?.fits(entryBytes(key.length, value.length))) {
+      this.#chunks.push(new PieceBuffer());
+    }
+    const chunk = this.#chunks.at(-1) as PieceBuffer;
+    const start = chunk.at;
+    add(chunk, key, value, { createRevision: revision, version: 1 });
+    this.#keys.push(key.toString('latin1'));
+    this.#places.push(this.#chunks.length - 1, start, chunk.at);
+  }
+
+  *inOrder(): Generator<Uint8Array, void> {
+    const keys = this.#keys;
+    const places = this.#places;
+    const order = Array.from(keys.keys()).sort((a, b) =>
+      (keys[a] ?? '') < (keys[b] ?? '') ? -1 : 1,
+    );
+    const piece = new PieceBuffer();
+    for (const number of order) {
+      const [chunk = 0, start = 0, end = 0] = places.slice(3 * number, 3 * number + 3);
+      piece.reserve(end - start);
+      piece.at += this.#chunks[chunk]?.bytes.copy(piece.bytes, piece.at, start, end) ?? 0;
+      if (piece.at >= pieceBytes) yield piece.take();
+    }
+    // The last entry has no key and no version. Its value counts the others.
+    add(piece, Buffer.alloc(0), numbersAsBytes(keys.length), { createRevision: 0, version: 0 });
+    yield piece.take();
+  }
 }
 
 function headOf(machines: readonly string[]): object[] {
