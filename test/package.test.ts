@@ -107,7 +107,7 @@ test('both kinds of module tell bundlers to leave the import of a thread alone',
     if (/webpackIgnore: true.*@vite-ignore/s.test(text)) marked.push(extname(path));
   }
 
-  t.deepEqual(new Set(marked), new Set(['.js', '.cjs']));
+  t.deepEqual([...new Set(marked)].sort(), ['.cjs', '.js']);
 });
 
 const showing = `{

@@ -8,7 +8,7 @@ import { manifest, root } from './project.js';
 const installs = /\b(?:npm|pnpm|yarn|bun)\s+(?:-\S+\s+)*(?:i|install|add)\s+(?:-\S+\s+)*balsa\b/;
 const downloads = /\b(?:npx|bunx|pnpx|dlx|npm\s+exec)\s+(?:-\S*\s+)*balsa\b/;
 
-/** A page may use npx from the line that says where. Code prints its texts anywhere, so it may not. */
+/** A page may use npx from the line that says where. Code may not: it prints anywhere. */
 function isMisleading(path: string, text: string): boolean {
   const said = path.endsWith('.md') ? text.search(/^.*project\s+that\s+has\s+balsa/m) : -1;
   return installs.test(text) || downloads.test(said === -1 ? text : text.slice(0, said));
