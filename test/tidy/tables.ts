@@ -153,7 +153,7 @@ export const packageTable: PackageTable = {
   'node:http2': ['benchmarks/grpc-channel.ts', 'test/'],
   'node:module': ['src/cli/', 'benchmarks/', 'test/'],
   'node:net': [
-    'src/etcd/member.ts',
+    'src/etcd/dialer.ts',
     'src/lab/live/',
     'src/storage/directory-lock.ts',
     'benchmarks/',
@@ -182,7 +182,7 @@ export const packageTable: PackageTable = {
     'benchmarks/',
     'test/',
   ],
-  'node:tls': ['src/etcd/member.ts', 'test/etcd/wrong-server.test.ts'],
+  'node:tls': ['src/etcd/dialer.ts', 'test/etcd/wrong-server.test.ts'],
   'node:url': ['src/replica/node-script.ts', 'src/cli/report/', 'benchmarks/', 'test/'],
   'node:util': [
     'src/options.ts',
