@@ -19,6 +19,7 @@ import {
   receiveMessageOnPort,
   threadId,
 } from 'node:worker_threads';
+import { type Clock, systemClock } from '../clock.js';
 import { type ErrorRecord, packError, unpackError } from '../errors.js';
 import { checkOption, type Option } from '../options.js';
 import {
@@ -66,7 +67,8 @@ export const guestLeft = 'guest-left';
  * Makes this thread the home of a guest, beside whatever else runs in it.
  *
  * `start` makes its behavior; by default it only tells and asks. A guest does not keep its process
- * alive, except for the time limit of a question that is open. It cannot be paused.
+ * alive, except for the time limit of a question that is open. It cannot be paused. `clock` measures
+ * these time limits.
  *
  * The promise is a `Guest` itself, for programs that do not await it. Its `context` blocks the
  * thread until the supervisor has answered, for at most 10 s. Prefer `await`.
@@ -77,6 +79,7 @@ export const guestLeft = 'guest-left';
 export function openGuest(
   port: GuestPort,
   start: StartGuest = messageActor(() => ({})),
+  { clock = systemClock }: { readonly clock?: Clock } = {},
 ): Promise<Guest> & Guest {
   let now: () => Guest;
   const opening = new Promise<Guest>((resolve, reject) => {
@@ -96,7 +99,7 @@ export function openGuest(
         if ('message' in answer) throw unpackError(answer);
         // Guests in the thread of the supervisor share its loop.
         const loop = port.threadId === threadId ? receptions.get(port.supervisor)?.loop : undefined;
-        guest = enter(control as MessagePort, answer, { start, loop });
+        guest = enter(control as MessagePort, answer, { start, loop, clock });
         resolve(guest);
       } catch (error) {
         fail(error);
@@ -152,11 +155,13 @@ const portOption: Option<GuestPort> = {
   },
 };
 
-function enter(
-  control: MessagePort,
-  record: ActorRecord,
-  { start, loop }: { readonly start: StartGuest; readonly loop: Loop | undefined },
-): Guest {
+interface Entrance {
+  readonly start: StartGuest;
+  readonly loop: Loop | undefined;
+  readonly clock: Clock;
+}
+
+function enter(control: MessagePort, record: ActorRecord, { start, loop, clock }: Entrance): Guest {
   const close = (): Promise<void> =>
     context.close().finally(() => {
       control.postMessage(guestLeft);
@@ -164,6 +169,7 @@ function enter(
     });
   const context = new LiveContext(record, {
     loop,
+    clock,
     // A guest's thread is not its own: an error ends the guest and goes to whoever runs the thread.
     exit(reason) {
       if (reason) throwUncaught(reason);

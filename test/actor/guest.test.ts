@@ -1,4 +1,5 @@
 // Threads are the subject here: actors in threads that the supervisor did not start.
+
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
@@ -8,6 +9,7 @@ import { actorRef } from '../../src/actor/message.js';
 import { messageActor } from '../../src/actor/message-actor.js';
 import { Supervisor } from '../../src/actor/supervisor.js';
 import { type ErrorRecord, unpackError } from '../../src/errors.js';
+import { ManualClock } from '../client/manual-clock.js';
 import type { GuestOrder } from './fixtures/guest-thread.js';
 import { obligingRef } from './fixtures/obliging-protocol.js';
 import { deathOf, until, obligingWorker as worker } from './fixtures/waits.js';
@@ -48,6 +50,22 @@ test.serial('a guest on the thread of its supervisor tells and asks', async (t) 
   t.true(guest.context.tell(ref, { kind: 'add', by: 2 }));
   t.is(await guest.context.ask(ref, { kind: 'add', by: 3 }), 5);
   t.deepEqual(guest.context.peers(), [actor]);
+});
+
+test.serial('the questions of a guest time out by the clock that it was given', async (t) => {
+  await using supervisor = new Supervisor();
+  const { actor } = await supervisor.start({ id: 'a', worker });
+  const clock = new ManualClock();
+  await using guest = await openGuest(supervisor.openPort(['a']), undefined, { clock });
+
+  const asked = guest.context.ask(
+    obligingRef(actor),
+    { kind: 'add', by: 1 },
+    { timeoutMs: 60_000 },
+  );
+  clock.advance(60_001);
+
+  await t.throwsAsync(asked, { code: 'RAFT_TIMEOUT' });
 });
 
 /** Notes what a peer that hears of a new link can see of the guest. */
