@@ -6,7 +6,7 @@ export const clusterVerbs: readonly string[] = [
   ...['port', 'exportSnapshot', 'transferLeadership', 'crash', 'restart', 'pause', 'resume'],
   ...['partition', 'isolate', 'link', 'rule', 'held', 'inject', 'heal', 'disk', 'slowMotion'],
   ...['on', 'onAny', 'onMessage', 'once', 'status', 'metrics', 'prometheus', 'inspect', 'log'],
-  ...['traffic', 'leases', 'turns'],
+  ...['traffic', 'leases', 'turns', 'importSnapshot'],
   ...['waitForLeader', 'waitForApplied', 'waitForConverged', 'waitUntil'],
 ];
 
