@@ -146,13 +146,20 @@ export class HistoryRecorder {
     const client = `c${firstProcess + 1}`;
     let process = firstProcess;
     let answer: Answer = { type: 'ok' };
+    let unlock: WorkloadCall | undefined;
     while (clock.nowMs() < this.#options.endMs && !signal.aborted) {
       const { value: request } = doing.next(answer);
       answer = await this.#ask(caller, { process, client }, request);
+      if (request.op === 'unlock') unlock = undefined;
+      if (request.op === 'lock' && answer.type === 'ok') {
+        unlock = { op: 'unlock', key: request.key, value: answer.value ?? null };
+      }
       // Nobody knows when such an operation ends, so the next one belongs to a new process.
       if (answer.type === 'info') process = this.#nextProcess();
       await sleep(clock, prng.next() * thinkMsMax);
     }
+    // The time may end while it holds a lock.
+    if (unlock && !signal.aborted) await this.#ask(caller, { process, client }, unlock);
   }
 
   async #ask(caller: Caller, { process, client }: Who, call: WorkloadCall): Promise<Answer> {

@@ -116,3 +116,11 @@ test('an append carries the list that was read and one element, a transfer all a
     t.is(total, 500);
   }
 });
+
+test('every lock that was taken is released, also if the time ends meanwhile', async (t) => {
+  const events = await record({ workload: 'locks' });
+
+  const taken = events.filter(({ op, type }) => op === 'lock' && type === 'ok');
+  const released = events.filter(({ op, type }) => op === 'unlock' && type === 'invoke');
+  t.is(released.length, taken.length);
+});
