@@ -67,8 +67,8 @@ export const guestLeft = 'guest-left';
  * Makes this thread the home of a guest, beside whatever else runs in it.
  *
  * `start` makes its behavior; by default it only tells and asks. A guest does not keep its process
- * alive, except for the time limit of a question that is open. It cannot be paused. `clock` measures
- * these time limits.
+ * alive, except for the time limit of a question that is open. It cannot be paused. `clock`
+ * measures these time limits.
  *
  * The promise is a `Guest` itself, for programs that do not await it. Its `context` blocks the
  * thread until the supervisor has answered, for at most 10 s. Prefer `await`.

@@ -341,7 +341,8 @@ export class NetworkFaults implements Disposable {
 
 /** An error of a `content` function is reported as uncaught. It must not stop the router. */
 function guarded<T extends Pick<Rule, 'content'>>(rule: T): T {
-  const { content: isMeant } = rule;
+  // The network refuses whatever is not a rule.
+  const isMeant = isObject(rule) ? rule.content : undefined;
   if (typeof isMeant !== 'function') return rule;
   const content = (message: unknown): boolean => {
     try {

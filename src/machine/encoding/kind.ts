@@ -41,7 +41,7 @@ export function kindOf(value: object): ObjectKind {
   if (types.isArrayBuffer(value)) return 'buffer';
   if (types.isBoxedPrimitive(value) && !types.isSymbolObject(value)) return 'boxed';
   const name = platformClassOf(prototype) ?? (isExotic(value) ? tag.slice(8, -1) : undefined);
-  if (name !== undefined) throw new TypeError(`the state of this ${name} is not in its properties`);
+  if (name !== undefined) throw new TypeError(`a ${name} has hidden state and cannot be cloned`);
   return 'object';
 }
 
