@@ -121,8 +121,8 @@ export class Cluster
   /**
    * Replaces all keys and custom machines by those of an exported file: on all nodes in the same
    * revision, or not at all. Sessions stay, and so do keys that belong to a living thread, such as
-   * those of locks. The nodes do nothing else during the last step, about a second for a million
-   * keys.
+   * those of locks. The nodes do nothing else during the last step. For a million keys that takes
+   * seconds, and may cause an election.
    *
    * Rejects for a bad file as `restoreFrom` does, and with `RAFT_STORAGE_FAILED` if it cannot be
    * read. Rejects with `RAFT_OVERLOADED` if another import begins, or if the state and the file
