@@ -28,8 +28,11 @@ export function joinRepeats(operations: readonly Operation[]): Map<Operation, Op
     operations.flatMap((operation): [Operation, Operation][] => {
       const calls = writes.get(operation.invocation.writeName);
       if (calls === undefined) return [[operation, operation]];
-      // A call that has failed had no effect, so the write begins with the first other one.
-      const first = calls.find((call) => call.outcome !== 'fail' || hasAnswer(call));
+      // The write begins with the first call that the store may have judged. A call is also settled
+      // as not done if its condition was false, and then a repeat gets that answer.
+      const first = calls.find(
+        (call) => call.outcome !== 'fail' || hasAnswer(call) || isDenied(call),
+      );
       if (operation !== first) return [];
       const answers = calls.filter(hasAnswer).sort(byCompletion);
       if (answers.length === 0 && calls.some(isDenied)) return [];

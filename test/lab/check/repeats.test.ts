@@ -43,6 +43,11 @@ const right: Readonly<Record<string, readonly Call[]>> = {
     [swap, mismatch],
     [swap, notDone],
   ],
+  'a repeat gets the mismatch of a call that is settled as not done': [
+    [swap, notDone],
+    set(1, 2),
+    [swap, mismatch],
+  ],
   'a settled delete has taken its revision': [set(1, 2), [remove, late(3)], set(2, 4), get(2)],
   'a settled delete has found nothing': [[remove, late(1)], set(1, 2), get(1)],
   'two settled deletes name one revision': [set(1, 2), [remove, late(3)], [remove, late(3)]],
