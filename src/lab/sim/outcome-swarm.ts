@@ -6,6 +6,9 @@ import type { PlannedOperation, Scenario } from './scenario.js';
 /** The writes that can have a name. */
 const nameable: ReadonlySet<string> = new Set(['set', 'cas', 'delete', 'increment']);
 
+/** Every snapshot has room for this many bytes of answers. */
+const keptBytesUsual = 2 ** 14;
+
 /** Every run settles its unknown outcomes. Some also interrupt calls, and repeat named writes. */
 export function drawOutcomes(prng: Prng, scenario: Scenario): Scenario {
   const { isObserved, safetyMs } = scenario;
@@ -26,7 +29,20 @@ export function drawOutcomes(prng: Prng, scenario: Scenario): Scenario {
       return { ...call, earlyEnd: drawEarlyEnd(stream, call.op) };
     });
   });
-  return { ...scenario, settleAfterMs, operations: operations.sort((a, b) => a.at - b.at) };
+  const options = { ...scenario.options, keptAnswerBytes: keptAnswerBytesOf(operations) };
+  operations.sort((a, b) => a.at - b.at);
+  return { ...scenario, options, settleAfterMs, operations };
+}
+
+/**
+ * While a write is in doubt, its session keeps all later answers, and that of a failed `cas` has a
+ * value. A state that outgrows its snapshot fills the log, and then nothing can be settled.
+ */
+function keptAnswerBytesOf(operations: readonly PlannedOperation[]): number {
+  const longest = Math.max(0, ...operations.map(({ value }) => `${value}`.length));
+  const byteLength = longest * operations.filter(({ op }) => op === 'cas').length;
+  // Few sizes, because disks of one size are used again.
+  return byteLength < keptBytesUsual ? 0 : 2 ** Math.ceil(Math.log2(byteLength));
 }
 
 /** A write with a session of its own, and its repeats. Some come from other processes. */

@@ -52,6 +52,8 @@ export interface ScenarioOptions {
   readonly entryBytesMax: number;
   readonly logBytesMax: number;
   readonly checkpointBytes: number;
+  /** Room in a snapshot for answers that sessions keep, beside the usual room. Default 0. */
+  readonly keptAnswerBytes?: number;
   readonly inflightEntriesMax: number;
   readonly sessionsMax: number;
   readonly serialWindowMax: number;
@@ -135,11 +137,12 @@ export function recordOf(
   };
 }
 
-export function diskSizesOf({ logBytesMax, entryBytesMax }: ScenarioOptions): DiskSizes {
+export function diskSizesOf(options: ScenarioOptions): DiskSizes {
+  const { logBytesMax, entryBytesMax, keptAnswerBytes = 0 } = options;
   return {
     logBytesMax,
     entryBytesMax,
     entriesMax: Math.max(entriesMin, logBytesMax / 128),
-    snapshotBytesMax: Math.max(snapshotBytesMin, logBytesMax / 4),
+    snapshotBytesMax: Math.max(snapshotBytesMin, logBytesMax / 4) + keptAnswerBytes,
   };
 }

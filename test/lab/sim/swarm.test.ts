@@ -111,6 +111,10 @@ for (const [seed, why] of [
   });
 }
 
+test.serial('seed 802248: answers that wait to be settled fit into a snapshot', async (t) => {
+  t.is((await runScenario(drawScenario(802_248))).violation, undefined);
+});
+
 test('disks that lie or are lost belong to a minority, and no other one is missed', (t) => {
   let seen = 0;
   for (const { seed, nodes, absent, faults } of scenarios) {
