@@ -1,5 +1,5 @@
 /**
- * What is known of one write, from the call to its end.
+ * Tracks the attempts of one write, from the call to its end.
  *
  * A write may take many requests: it reads counters, opens leases, and asks what has happened.
  * Their errors say nothing about the write. Only its own attempts do, and they are counted here.

@@ -1,7 +1,7 @@
 /**
  * The headers of the requests to one member, and the token in them that says who calls.
  *
- * Each member has a login of its own, so one that hangs delays no other.
+ * Each member has a login of its own, so a hanging member delays no other.
  */
 import type { Metadata } from '@grpc/grpc-js';
 import { answerIn } from './failure.js';

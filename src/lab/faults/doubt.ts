@@ -48,7 +48,7 @@ export class Doubt {
       return done ? { type: 'ok', isSettled: true } : this.unsettled;
     }
     if (!done) return { type: 'fail', error: this.#error.code, isSettled: true };
-    // Whoever is told that a lock was taken relies on it. Its token is the revision of its key.
+    // A caller relies on a lock that is settled as done. Its token is the revision of its key.
     if (op === 'lock') return { type: 'ok', value: revision ?? 0, isSettled: true };
     return {
       type: 'ok',

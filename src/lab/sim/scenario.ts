@@ -28,7 +28,7 @@ export interface Scenario {
    */
   readonly isObserved?: boolean;
   /**
-   * `settle()` is asked so long after each unknown outcome. What is still open after `safetyMs` is
+   * `settle()` is asked this long after each unknown outcome. Calls still open at `safetyMs` are
    * settled when the cluster has come to rest. Default: it is never asked.
    */
   readonly settleAfterMs?: number;

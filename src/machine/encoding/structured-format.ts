@@ -2,7 +2,7 @@
  * The bytes of a value that is more than plain data. Each part begins with a mark.
  *
  * A value has exactly one form, on every version of Node.js. Counts and lengths are varints.
- * Objects are numbered from 0 in the order in which they begin. One that comes again is a
+ * Objects are numbered from 0 in the order in which they begin. A repeated object is a
  * `reference`.
  *
  * All numbers in this file are stored: append only.
