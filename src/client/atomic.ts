@@ -65,9 +65,10 @@ export class AtomicWrite implements Atomic {
     return this.#write(key, (bytes) => ({ kind: 'delete', span: spanOfKey(bytes) }));
   }
 
-  increment(key: Key, by?: number): this {
+  increment(key: Key, by?: number, options?: Pick<SetOptions, 'ttlMs'>): this {
     return this.#write(key, (bytes) => {
-      return { kind: 'increment', key: bytes, by: checkOption(step, 'by', by) };
+      const { ttlMs } = checkOption(this.#terms.options.ttl, '', options);
+      return { kind: 'increment', key: bytes, by: checkOption(step, 'by', by), ttlMs };
     });
   }
 

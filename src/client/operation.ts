@@ -20,7 +20,13 @@ export type StoreOperation =
       readonly leaseId: LeaseId | undefined;
     }
   | { readonly kind: 'delete'; readonly span: KeySpan }
-  | { readonly kind: 'increment'; readonly key: Uint8Array; readonly by: number };
+  | {
+      readonly kind: 'increment';
+      readonly key: Uint8Array;
+      readonly by: number;
+      /** For a key that it creates. */
+      readonly ttlMs?: number | undefined;
+    };
 
 /** What `Atomic.commit` resolves to. */
 export type CommitResult = AtomicResult;

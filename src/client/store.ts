@@ -125,6 +125,14 @@ export interface DeleteOptions extends WriteOptions {
   readonly ifRevision?: number;
 }
 
+export interface IncrementOptions extends WriteOptions {
+  /**
+   * If the call creates the key, it is deleted after this time. A key that exists keeps the end
+   * that it has, or stays without one. Whole ms > 0.
+   */
+  readonly ttlMs?: number;
+}
+
 /** What all writes resolve to. */
 export interface WriteResult {
   /**
@@ -176,7 +184,7 @@ export interface Atomic {
   check(condition: { readonly key: Key; readonly revision?: number | undefined }): this;
   set(key: Key, value: Value, options?: Pick<SetOptions, 'ttlMs' | 'leaseId'>): this;
   delete(key: Key): this;
-  increment(key: Key, by?: number): this;
+  increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): this;
   /**
    * All or nothing, in one revision. Rejects as `set` does, and with `RAFT_INVALID_OPTION` for a
    * key that is written twice and for more than `operationsMax` checks or writes.
@@ -250,6 +258,20 @@ export interface Lock extends AsyncDisposable {
   /** Aborted when the lock is lost or released. */
   readonly signal: AbortSignal;
   release(): Promise<void>;
+}
+
+/** A lock that somebody holds. */
+export interface LockInfo {
+  readonly name: string;
+  /** The token of its holder. */
+  readonly token: number;
+  /** How many others wait for it. */
+  readonly waiters: number;
+}
+
+export interface BreakLockOptions extends CallOptions {
+  /** Ends the holder only if it has this token. Default: whoever holds the lock. */
+  readonly token?: number;
 }
 
 /**
@@ -335,7 +357,7 @@ export interface Store extends AsyncDisposable {
    * Adds a number to the number at a key; a key that does not exist counts as 0. Resolves to the
    * new number. Rejects with `RAFT_NOT_A_NUMBER` if another value is there.
    */
-  increment(key: Key, by?: number, options?: WriteOptions): Promise<number>;
+  increment(key: Key, by?: number, options?: IncrementOptions): Promise<number>;
 
   /**
    * Sets a key if it has the `expected` value. `undefined` stands for a key that does not exist: as

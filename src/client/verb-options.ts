@@ -62,6 +62,14 @@ export interface CheckedDelete extends WriteCall {
   readonly ifRevision: number | undefined;
 }
 
+/** `IncrementOptions`, checked. */
+export interface CheckedIncrement extends WriteCall, Pick<Stay, 'ttlMs'> {}
+
+/** `BreakLockOptions`, checked. */
+export interface CheckedBreak extends CheckedCall {
+  readonly token: number | undefined;
+}
+
 /** `LeaseOptions`, checked. */
 export interface CheckedLease extends CheckedCall {
   readonly ttlMs: number;
@@ -81,7 +89,11 @@ export interface VerbOptions {
   readonly stay: Option<Stay>;
   readonly set: Option<CheckedSet>;
   readonly delete: Option<CheckedDelete>;
+  readonly increment: Option<CheckedIncrement>;
+  /** Of an increment within an atomic write. */
+  readonly ttl: Option<Pick<Stay, 'ttlMs'>>;
   readonly lease: Option<CheckedLease>;
+  readonly breakLock: Option<CheckedBreak>;
   readonly watch: Option<CheckedWatch>;
 }
 
@@ -108,8 +120,12 @@ const writeName: OptionTable<WriteName> = {
   serial: whole({ min: 1 }),
 };
 
-const stay: OptionTable<Stay> = {
+const ttl: OptionTable<Pick<Stay, 'ttlMs'>> = {
   ttlMs: optional(whole({ ...timeLimit, max: Number.MAX_SAFE_INTEGER })),
+};
+
+const stay: OptionTable<Stay> = {
+  ...ttl,
   leaseId: ({ ttlMs }) => (ttlMs === undefined ? leaseId : nothingBeside('ttlMs', undefined)),
 };
 
@@ -168,7 +184,10 @@ export function verbOptions({ requestTimeoutMs, hasSessions }: VerbTerms): VerbO
     stay: group(stay, {}),
     set: group(set, {}),
     delete: group<CheckedDelete>({ ...write, ifRevision: revision }, {}),
+    increment: group<CheckedIncrement>({ ...write, ...ttl }, {}),
+    ttl: group(ttl, {}),
     lease: group(lease, {}),
+    breakLock: group<CheckedBreak>({ ...call, token: optional(whole({ min: 1 })) }, {}),
     watch: group<CheckedWatch>({ since: revision, node, signal: optional(abortSignal) }, {}),
   };
 }

@@ -89,7 +89,7 @@ export abstract class StoreVerbs implements api.Store {
   abstract peek<T = Value>(key: Key): T | undefined;
   abstract set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult>;
   abstract delete(target: Key | KeyRange, options?: api.DeleteOptions): Promise<api.DeleteResult>;
-  abstract increment(key: Key, by?: number, options?: api.WriteOptions): Promise<number>;
+  abstract increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number>;
   abstract cas(
     key: Key,
     expected: Value | undefined,

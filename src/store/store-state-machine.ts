@@ -33,6 +33,10 @@ const valuesBytesMax = 2 ** 24;
 export interface StoreOptions extends SessionLimits {
   /** The most keys, 1 to 8,388,608 (the default). A `set` of one more ends as `full`. */
   readonly keysMax?: number;
+  /** Bytes of changes that are always remembered. */
+  readonly historyBytes?: number;
+  /** Bytes of changes that are remembered for readers that lag. */
+  readonly historyBytesMax?: number;
 }
 
 /** What belongs to one life of a node. */

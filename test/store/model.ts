@@ -18,7 +18,9 @@ export interface Row {
   readonly leaseId: string | undefined;
 }
 
-type Limits = Required<Omit<StoreOptions, 'evictedNamesMax'>>;
+type Limits = Required<
+  Pick<StoreOptions, 'keysMax' | 'sessionsMax' | 'serialWindowMax' | 'sessionTtlMs'>
+>;
 type State = ReadonlyMap<string, Row>;
 type Done = Pick<Answer, 'outcome' | 'result'>;
 
