@@ -100,6 +100,10 @@ export class Requests implements Keeper {
   newestRevision = 0;
   /** Calls that are not settled. The caller that makes one counts it. */
   pendingCalls = 0;
+  /** Gets the body of each `lock-news` frame. The bytes are valid only during the call. */
+  onLockNews: ((body: ByteRange) => void) | undefined;
+  /** Called when a node has named a new leader, or a new term of the same leader. */
+  onLeaderChange: (() => void) | undefined;
   readonly #room: ClientRoom;
   readonly #failures: FailureBoard | undefined;
   readonly #prng: Prng;
@@ -208,6 +212,10 @@ export class Requests implements Keeper {
       this.#hinted(slot, frame);
       return;
     }
+    if (frame.kind === clientFrame.lockNews) {
+      this.onLockNews?.(frame);
+      return;
+    }
     const batch = this.#sender.awaited.get(frame.correlationId);
     if (batch === undefined) return;
     this.routing.heard(slot);
@@ -306,6 +314,7 @@ export class Requests implements Keeper {
     if (this.routing.hint(slot, leader, bytes.readDoubleLE(start + 8))) {
       this.#sender.endBackOffs();
       if (hasHadLeader) this.#followLeader();
+      this.onLeaderChange?.();
     }
     this.#findDeaths();
   }

@@ -10,6 +10,7 @@
  *                                      read always, to a write if it is long
  *     refusal         node -> client   u32 reason, u32 leader actor or `noActor`
  *     leader-hint     node -> client   u32 leader actor or `noActor`, u32 reserved, f64 term
+ *     lock-news       node -> client   what has happened to its locks; nobody has asked for it
  */
 
 /** Kinds below 64 are messages between nodes. */
@@ -21,6 +22,7 @@ export const clientFrame = {
   partOfReply: 68,
   refusal: 69,
   leaderHint: 70,
+  lockNews: 71,
 } as const;
 
 /** Bytes before the get batch in a `read`. */
