@@ -43,6 +43,7 @@ export class History {
   #revisions = new Float64Array(rowNumbers * 64);
   #words = new Int32Array(this.#revisions.buffer);
   #bytes = 0;
+  #hasMore = false;
   /** Bytes of all changes that were ever made. */
   #total = 0;
   /** The `#total` at which the next news is due. */
@@ -136,29 +137,40 @@ export class History {
   }
 
   /**
-   * Forgets what nobody needs, and all changes up to `compacted` that no pin needs. Returns the
-   * changes that were forgotten, so that their memory can be freed.
+   * Forgets what nobody needs, and all changes up to `compacted` that no pin needs, but at most
+   * `changesMax` changes. Returns those that were forgotten, so that their memory can be freed.
    */
-  forget(compacted: number): readonly [first: ChangeNumber, end: ChangeNumber] {
+  forget(
+    compacted: number,
+    changesMax: number = Number.POSITIVE_INFINITY,
+  ): readonly [first: ChangeNumber, end: ChangeNumber] {
     const { first } = this;
     const isCompacted = this.oldest < compacted;
-    if (this.#bytes <= keptBytes && !isCompacted) return [first, first];
+    if (this.#bytes <= keptBytes && !isCompacted && !this.#hasMore) return [first, first];
     const pinned = this.#pins.size === 0 ? Number.POSITIVE_INFINITY : lowestOf(this.#pins.values());
     const needed = this.#readers.size === 0 ? pinned : Math.min(pinned, this.#readRevision());
-    let change = first;
-    for (; change < this.end; change += 1) {
-      const revision = this.revisionOf(change);
-      const mayGo = this.#bytes > keptBytes && revision <= needed;
-      if (!mayGo && !(revision <= compacted && revision <= pinned)) break;
-      this.#bytes -= this.valueBytesOf(change) + changeBytes;
-      this.oldest = revision;
-    }
     if (isCompacted) {
       this.oldest = Math.max(this.oldest, Math.min(compacted, pinned));
       this.news = Math.max(this.news, compacted);
     }
+    this.#hasMore = false;
+    let change = first;
+    for (; change < this.end; change += 1) {
+      const revision = this.revisionOf(change);
+      const mayGo = this.#bytes > keptBytes && revision <= needed;
+      if (!mayGo && revision > this.oldest) break;
+      this.#hasMore = change - first >= changesMax;
+      if (this.#hasMore) break;
+      this.#bytes -= this.valueBytesOf(change) + changeBytes;
+      this.oldest = Math.max(this.oldest, revision);
+    }
     this.first = change;
     return [first, change];
+  }
+
+  /** Whether the last `forget` has left work for the next one. */
+  get hasMore(): boolean {
+    return this.#hasMore;
   }
 
   /** The oldest revision that was read lately. */

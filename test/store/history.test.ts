@@ -89,3 +89,17 @@ test('changes are found by their revision, of which one may have several', (t) =
     [7, 7, 3, 3, 2, 1],
   );
 });
+
+test('a large revision is forgotten a bounded piece at a time', (t) => {
+  const history = new History(1);
+  for (let change = 0; change < 25; change += 1) history.add(2, change, 0, 0, 36);
+  history.add(3, 0, 0, 0, 36);
+
+  const pieces = [1, 2, 3].map(() => [...history.forget(2, 10), history.hasMore, history.oldest]);
+
+  t.deepEqual(pieces, [
+    [0, 10, true, 2],
+    [10, 20, true, 2],
+    [20, 25, false, 2],
+  ]);
+});
