@@ -105,6 +105,8 @@ export function specOf(
       sessionsMax: options.sessionsMax,
       serialWindowMax: serialWindowOf(options),
       sessionTtlMs: options.sessionTtlMs,
+      historyBytes: options.historyBytes,
+      historyBytesMax: options.historyBytesMax,
     },
     limits: {
       entryBytesMax: options.entryBytesMax,

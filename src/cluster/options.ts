@@ -95,6 +95,16 @@ export interface ClusterOptions {
    */
   readonly snapshotBytesMax?: number;
   /**
+   * Bytes of recent changes that each node always remembers, for watches and reads of the past.
+   * 0 to 256 MiB, default 1 MiB.
+   */
+  readonly historyBytes?: number;
+  /**
+   * Bytes of changes that each node remembers at most for a watch or a scan that lags. A reader
+   * that lags further gets `RAFT_COMPACTED`. From `historyBytes` to 512 MiB, default 64 MiB.
+   */
+  readonly historyBytesMax?: number;
+  /**
    * Where the nodes keep their data. One directory, in which each node gets its own; or a directory
    * for each node by its name, so that they can be on different disks. Missing ones are made. A
    * relative path starts at the current working directory, even if the process changes it later.
@@ -240,6 +250,9 @@ const table: OptionTable<CheckedOptions> = {
     return whole({ min: entryBytesMax, max: Math.floor(logBytesMax / 2), default: standard });
   },
   snapshotBytesMax: whole({ min: 4_096, max: 2 ** 31, default: 2 ** 29 }),
+  historyBytes: whole({ min: 0, max: 256 * mebibyte, default: mebibyte }),
+  historyBytesMax: ({ historyBytes: min }) =>
+    whole({ min, max: 512 * mebibyte, default: Math.max(min, 64 * mebibyte) }),
   dataDir: (above) => optional(directories(nodesOf(above))),
   restoreFrom: optional(text('the path of a file that balsa exported')),
   syncPolicy: { ...oneOf<SyncPolicy>(['always', 'interval', 'none']), default: 'always' },
