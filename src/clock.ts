@@ -4,6 +4,10 @@
  * Whoever waits or measures takes a `Clock`. On threads that is `systemClock`; under virtual time
  * it is one that moves only when told to, which is what makes a run repeatable.
  */
+import { Freezes } from './clock/freezes.js';
+import { afterDelay, afterInput, type Cancel, hrtime } from './clock/real-timers.js';
+
+export { afterInput, type Cancel, mainProcess, nextTick } from './clock/real-timers.js';
 
 /** A source of time and of calls that come later. */
 export interface Clock {
@@ -25,7 +29,10 @@ export interface Clock {
 
 /** How a timer behaves. */
 export interface TimerOptions {
-  /** Whether the process stays alive to let the timer fire. Default: true. */
+  /**
+   * Whether the process stays alive to let the timer fire. Default: true. Somebody waits for such a
+   * timer, so it does not count the time in which the process is frozen.
+   */
   readonly keepsAlive?: boolean;
 }
 
@@ -67,14 +74,11 @@ export function sleep(
 /** The longest delay that `setTimeout` honours; above it, it fires at once (24.8 days). */
 const timeoutMsMax = 2 ** 31 - 1;
 
-/** The global `process` is a getter. Calling it takes as long as reading the clock. */
-const { process } = globalThis;
-
-/** The clock of the machine. */
+/** The clock of the machine. Fake timers do not change it. */
 export const systemClock: Clock = {
   nowMs(): number {
     // Not performance.now(): by its standard every worker has a zero of its own.
-    const time = process.hrtime();
+    const time = hrtime();
     return time[0] * 1_000 + time[1] / 1_000_000;
   },
 
@@ -84,35 +88,67 @@ export const systemClock: Clock = {
   },
 };
 
+/** The freezes of this thread, in the time of `systemClock`. */
+export const freezes: Freezes = new Freezes(systemClock.nowMs);
+
+/**
+ * The clock for time limits: it stands still while the process is frozen. Its times do not compare
+ * with those of other threads.
+ */
+export const limitClock: Clock = {
+  nowMs(): number {
+    const nowMs = systemClock.nowMs();
+    return nowMs - freezes.frozenMs(nowMs);
+  },
+  setTimer: systemClock.setTimer,
+};
+
+/** Resolves after the event loop has looked for input. */
+export function nextTurn(): Promise<void> {
+  return new Promise((resolve) => void afterInput(resolve));
+}
+
 class SystemTimer implements Disposable {
   readonly #callback: () => void;
   readonly #keepsAlive: boolean;
+  readonly #clock: Clock;
   readonly #dueMs: number;
-  #timeout: NodeJS.Timeout | undefined;
+  /** Absent once the timer has ended. */
+  #cancel: Cancel | undefined;
 
   constructor(delayMs: number, callback: () => void, keepsAlive: boolean) {
     this.#callback = callback;
     this.#keepsAlive = keepsAlive;
-    this.#dueMs = systemClock.nowMs() + delayMs;
+    this.#clock = keepsAlive ? limitClock : systemClock;
+    this.#dueMs = this.#clock.nowMs() + delayMs;
+    if (keepsAlive) freezes.waits += 1;
     this.#arm(delayMs);
   }
 
   [Symbol.dispose](): void {
-    clearTimeout(this.#timeout);
-    this.#timeout = undefined;
+    this.#cancel?.();
+    this.#end();
+  }
+
+  #end(): void {
+    if (this.#keepsAlive && this.#cancel !== undefined) freezes.waits -= 1;
+    this.#cancel = undefined;
   }
 
   #arm(delayMs: number): void {
     // setTimeout drops the fraction of a delay.
     const timeoutMs = Math.min(Math.ceil(delayMs), timeoutMsMax);
-    this.#timeout = setTimeout(() => this.#fire(), timeoutMs);
-    if (!this.#keepsAlive) this.#timeout.unref();
+    this.#cancel = afterDelay(timeoutMs, () => this.#fire(), { ref: this.#keepsAlive });
   }
 
   #fire(): void {
     // setTimeout counts in whole ms from the last whole ms, so it may be early by almost one.
-    const leftMs = this.#dueMs - systemClock.nowMs();
-    if (leftMs > 0) this.#arm(leftMs);
-    else this.#callback();
+    const leftMs = this.#dueMs - this.#clock.nowMs();
+    if (leftMs > 0) {
+      this.#arm(leftMs);
+      return;
+    }
+    this.#end();
+    this.#callback();
   }
 }

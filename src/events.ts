@@ -4,6 +4,7 @@
  * Not `node:events`, for three reasons: there a listener that throws keeps the ones after it from
  * hearing, `error` is a kind with a meaning of its own, and a wait has no filter.
  */
+import { nextTick } from './clock.js';
 import {
   abortSignal,
   callback,
@@ -75,8 +76,8 @@ interface Hearer<E> {
 /**
  * The owner's half.
  *
- * A listener that throws stops neither the others nor the emitter: its error is thrown again from a
- * microtask, where it is an uncaught exception, as for an `EventTarget` of Node.js.
+ * A listener that throws stops neither the others nor the emitter: its error is thrown again in the
+ * next tick, where it is an uncaught exception, as for an `EventTarget` of Node.js.
  */
 export class EventHub<E extends TaggedEvent> implements EventSource<E> {
   readonly #hearers: Map<string | symbol, Set<Hearer<E>>> = new Map();
@@ -174,7 +175,7 @@ export class EventHub<E extends TaggedEvent> implements EventSource<E> {
       try {
         if (hearers.has(hearer)) hearer.hear(event);
       } catch (error) {
-        queueMicrotask(() => {
+        nextTick(() => {
           throw error;
         });
       }

@@ -7,7 +7,7 @@
  * cannot block it. When no actor has anything to do, the loop announces sleep, looks once more, and
  * waits for the doorbell that its actors share.
  */
-import type { Timer } from '../clock.js';
+import { afterInput, type Cancel, nextTick, type Timer } from '../clock.js';
 import type { Behavior } from './actor.js';
 import type { Mailbox } from './mailbox.js';
 import { type ActorId, ringReason, type Space } from './space.js';
@@ -44,7 +44,7 @@ export class Loop {
   /** Whether an actor was reminded. Then the event loop may have something for it. */
   #mustYield = false;
   #ticks = 0;
-  #immediate: NodeJS.Immediate | undefined;
+  #cancelLook: Cancel | undefined;
   #timer: Timer | undefined;
   /** When the timer fires. */
   #timerMs = never;
@@ -72,7 +72,7 @@ export class Loop {
     if (this.#lodgings.get(owner) !== lodging) return;
     this.#lodgings.delete(owner);
     if (this.#lodgings.size > 0) return;
-    clearImmediate(this.#immediate);
+    this.#cancelLook?.();
     this.#isScheduled = false;
     this.#timer?.[Symbol.dispose]();
     this.#timerMs = never;
@@ -85,13 +85,13 @@ export class Loop {
     if (this.#isScheduled || this.#isRunning) return;
     this.#isScheduled = true;
     this.#ticks += 1;
-    if (this.#ticks < ticksMax) process.nextTick(this.#run);
+    if (this.#ticks < ticksMax) nextTick(this.#run);
     else this.#yield();
   }
 
   #yield(): void {
     this.#isScheduled = true;
-    this.#immediate = setImmediate(this.#look);
+    this.#cancelLook = afterInput(this.#look);
   }
 
   /** Runs after the event loop. Other threads may have sent something in the meantime. */

@@ -4,7 +4,15 @@
  * The pace is in shared memory. So all actors change it at the same moment, and their clocks never
  * drift apart, which leases count on (`raft/lease.ts`).
  */
-import { type Clock, systemClock, type Timer, type TimerOptions } from '../clock.js';
+import { FakeTime } from '../clock/fake-time.js';
+import {
+  type Cancel,
+  type Clock,
+  freezes,
+  systemClock,
+  type Timer,
+  type TimerOptions,
+} from '../clock.js';
 
 const sequenceBytes = 8;
 
@@ -26,6 +34,22 @@ export class SharedClock implements Clock {
   /** Counts changes: odd while one is under way, and 0 as long as there was none. */
   readonly #sequence: Int32Array;
   readonly #values: Float64Array;
+  #fakeTime: FakeTime | undefined;
+  /** The freezes of this thread so far, by the clock of the machine and by this one. */
+  readonly #frozen = { realMs: 0, shownMs: 0 };
+
+  /** The same clock for time limits, as `limitClock` is for the machine. */
+  readonly forLimits: Clock = {
+    nowMs: () => {
+      const nowMs = systemClock.nowMs();
+      const frozen = this.#frozen;
+      const realMs = freezes.frozenMs(nowMs);
+      if (realMs > frozen.realMs) frozen.shownMs += (realMs - frozen.realMs) / this.slowness;
+      frozen.realMs = realMs;
+      return this.#shownAt(nowMs) - frozen.shownMs;
+    },
+    setTimer: (delayMs, callback, options) => this.setTimer(delayMs, callback, options),
+  };
 
   constructor(memory: SharedArrayBuffer) {
     this.#sequence = new Int32Array(memory, 0, 1);
@@ -40,19 +64,38 @@ export class SharedClock implements Clock {
   /** Only the thread that made the space calls this. `slowness` is 1 or more. */
   slowDown(slowness: number): void {
     const sinceMs = systemClock.nowMs();
-    const shownMs = shownAt(sinceMs, this.#pace());
-    Atomics.add(this.#sequence, 0, 1);
-    this.#values.set([sinceMs, shownMs, slowness]);
-    Atomics.add(this.#sequence, 0, 1);
+    this.#change({ sinceMs, shownMs: shownAt(sinceMs, this.#pace()), slowness });
+  }
+
+  /**
+   * From now on, the time that a test skips passes on this clock, too. Only the thread that made
+   * the space calls this, and only if the actors live in it: others could not keep up.
+   */
+  followFakeTime(): void {
+    this.#fakeTime = new FakeTime();
   }
 
   nowMs(): number {
-    const nowMs = systemClock.nowMs();
-    return Atomics.load(this.#sequence, 0) === 0 ? nowMs : shownAt(nowMs, this.#pace());
+    return this.#shownAt(systemClock.nowMs());
   }
 
   setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer {
-    return new SharedTimer(this, delayMs, callback, options);
+    return new SharedTimer({ clock: this, fakeTime: this.#fakeTime, delayMs, callback, options });
+  }
+
+  #shownAt(nowMs: number): number {
+    const skippedMs = this.#fakeTime?.takeSkippedMs(nowMs) ?? 0;
+    if (skippedMs > 0) {
+      const pace = this.#pace();
+      this.#change({ ...pace, shownMs: pace.shownMs + skippedMs / pace.slowness });
+    }
+    return Atomics.load(this.#sequence, 0) === 0 ? nowMs : shownAt(nowMs, this.#pace());
+  }
+
+  #change({ sinceMs, shownMs, slowness }: Pace): void {
+    Atomics.add(this.#sequence, 0, 1);
+    this.#values.set([sinceMs, shownMs, slowness]);
+    Atomics.add(this.#sequence, 0, 1);
   }
 
   #pace(): Pace {
@@ -72,39 +115,47 @@ function shownAt(nowMs: number, { sinceMs, shownMs, slowness }: Pace): number {
   return shownMs + (nowMs - sinceMs) / slowness;
 }
 
-class SharedTimer implements Disposable {
-  readonly #clock: SharedClock;
-  readonly #callback: () => void;
-  readonly #options: TimerOptions | undefined;
-  readonly #dueMs: number;
-  #timer: Timer;
+interface SharedTimerSetup {
+  readonly clock: SharedClock;
+  readonly fakeTime: FakeTime | undefined;
+  readonly delayMs: number;
+  readonly callback: () => void;
+  readonly options: TimerOptions | undefined;
+}
 
-  constructor(
-    clock: SharedClock,
-    delayMs: number,
-    callback: () => void,
-    options: TimerOptions | undefined,
-  ) {
-    this.#clock = clock;
-    this.#callback = callback;
-    this.#options = options;
-    this.#dueMs = clock.nowMs() + delayMs;
-    this.#timer = this.#wait(delayMs);
+class SharedTimer implements Disposable {
+  readonly #setup: SharedTimerSetup;
+  readonly #clock: Clock;
+  readonly #dueMs: number;
+  #timer: Timer | undefined;
+  /** The same timer on a fake clock. The first of the two counts. */
+  #cancelFake: Cancel | undefined;
+
+  constructor(setup: SharedTimerSetup) {
+    const { clock, delayMs, options } = setup;
+    this.#setup = setup;
+    this.#clock = options?.keepsAlive === false ? clock : clock.forLimits;
+    this.#dueMs = this.#clock.nowMs() + delayMs;
+    this.#wait(delayMs);
   }
 
   [Symbol.dispose](): void {
-    this.#timer[Symbol.dispose]();
+    this.#timer?.[Symbol.dispose]();
+    this.#cancelFake?.();
   }
 
-  #wait(leftMs: number): Timer {
-    const { slowness } = this.#clock;
+  #wait(leftMs: number): void {
+    const { clock, fakeTime, options } = this.#setup;
+    const { slowness } = clock;
     const delayMs = slowness === 1 ? leftMs : Math.min(leftMs * slowness, lookEveryMs);
-    return systemClock.setTimer(delayMs, this.#fire, this.#options);
+    this.#timer = systemClock.setTimer(delayMs, this.#fire, options);
+    this.#cancelFake = fakeTime?.afterDelay(delayMs, this.#fire);
   }
 
   readonly #fire = (): void => {
+    if (this.#cancelFake !== undefined) this[Symbol.dispose]();
     const leftMs = this.#dueMs - this.#clock.nowMs();
-    if (leftMs > 0) this.#timer = this.#wait(leftMs);
-    else this.#callback();
+    if (leftMs > 0) this.#wait(leftMs);
+    else this.#setup.callback();
   };
 }

@@ -9,7 +9,7 @@
  */
 import { BroadcastChannel, threadId } from 'node:worker_threads';
 import { Space, supervisorId } from '../actor/space.js';
-import { systemClock } from '../clock.js';
+import { limitClock } from '../clock.js';
 import { isRaftError } from '../errors.js';
 import { checkOption, group, invalidOption, type Option, optional, text } from '../options.js';
 import { type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../waiting.js';
@@ -122,7 +122,7 @@ class OpenClusters {
     try {
       const look = (): Client | undefined => this.#find(name);
       const onChange = (wake: () => void): unknown => Object.assign(wait, { wake });
-      return new Client(await waitUntil({ clock: systemClock, what, look, onChange, ...limit }));
+      return new Client(await waitUntil({ clock: limitClock, what, look, onChange, ...limit }));
     } finally {
       this.#waits.delete(wait);
       this.forget();

@@ -1,4 +1,5 @@
 /** Does long disk work in steps. The caller's thread is free between them. */
+import { nextTurn } from '../clock.js';
 import type { FileSystem } from '../storage/file-system.js';
 import { QueuedFileSystem } from '../storage/queued-file-system.js';
 
@@ -12,8 +13,7 @@ export async function inTurns(work: (fs: FileSystem) => Generator<unknown>): Pro
   const steps = work(queue);
   try {
     for (let step = steps.next(); !step.done; ) {
-      const turn = new Promise((resolve) => setImmediate(resolve));
-      step = await Promise.all([step.value, turn.then(() => queue.flush())]).then(
+      step = await Promise.all([step.value, nextTurn().then(() => queue.flush())]).then(
         ([result]) => steps.next(result),
         (error: unknown) => steps.throw(error),
       );

@@ -1,0 +1,77 @@
+/**
+ * The timers of Node.js, also while a test has replaced them by fake ones.
+ *
+ * They are looked up once, so fakes that come later do not matter. Of those that came before:
+ *
+ * - Jest fakes only the context of a test file. The main context has the real ones.
+ * - Vitest and Sinon keep each real function in the clock of its fake.
+ * - node:test hides them, but leaves the class of `scheduler` alone, which can do the same.
+ */
+import timers from 'node:timers';
+import { scheduler } from 'node:timers/promises';
+import { runInThisContext } from 'node:vm';
+
+/** Jest gives its test files a copy of `process`, which hears no other thread and no exit. */
+export const mainProcess: NodeJS.Process = runInThisContext('process');
+
+/** The function that a fake of Vitest or Sinon has replaced, or else the function itself. */
+function unfaked<Owner, Name extends keyof Owner & string>(owner: Owner, name: Name): Owner[Name] {
+  const found = owner[name] as Owner[Name] & { readonly clock?: Record<string, Owner[Name]> };
+  return found.clock?.[`_${name}`] ?? found;
+}
+
+export const hrtime: () => [number, number] = unfaked(mainProcess, 'hrtime');
+
+/** Calls back when the running code and its promises are done, as `process.nextTick` does. */
+export const nextTick: (callback: () => void) => void = unfaked(mainProcess, 'nextTick');
+
+const setTimeout = unfaked(timers, 'setTimeout');
+const clearTimeout = unfaked(timers, 'clearTimeout');
+const setImmediate = unfaked(timers, 'setImmediate');
+const clearImmediate = unfaked(timers, 'clearImmediate');
+const areReal = setTimeout.name === 'setTimeout' && setImmediate.name === 'setImmediate';
+
+/** Takes back a call that was ordered for later. It may be called twice, and too late. */
+export type Cancel = () => void;
+
+/** As `setTimeout`. `ref`: whether the process stays alive for it. */
+export function afterDelay(
+  delayMs: number,
+  callback: () => void,
+  { ref }: { ref: boolean },
+): Cancel {
+  if (!areReal) return bySchedule(callback, (real, signal) => real.wait(delayMs, { ref, signal }));
+  const timeout = setTimeout(callback, delayMs);
+  if (!ref) timeout.unref();
+  return () => clearTimeout(timeout);
+}
+
+/** Calls back after the event loop has looked for input, as `setImmediate` does. */
+export function afterInput(callback: () => void): Cancel {
+  if (!areReal) return bySchedule(callback, (real) => real.yield());
+  const immediate = setImmediate(callback);
+  return () => clearImmediate(immediate);
+}
+
+interface Scheduler {
+  wait(delayMs: number, options: { ref: boolean; signal: AbortSignal }): Promise<void>;
+  yield(): Promise<void>;
+}
+
+const { wait, yield: pass } = Object.getPrototypeOf(scheduler) as Scheduler;
+const realScheduler: Scheduler = { wait: wait.bind(scheduler), yield: pass.bind(scheduler) };
+
+function bySchedule(
+  callback: () => void,
+  begin: (real: Scheduler, signal: AbortSignal) => Promise<void>,
+): Cancel {
+  const controller = new AbortController();
+  const { signal } = controller;
+  const call = (): unknown => signal.aborted || callback();
+  // In a tick of its own, so that what it throws is no rejection of a promise.
+  begin(realScheduler, signal).then(
+    () => nextTick(call),
+    () => undefined,
+  );
+  return () => controller.abort('cancelled');
+}
