@@ -10,7 +10,7 @@
  *     await runActor(messageActor(() => counterHandlers()));
  */
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import { type Clock, systemClock } from '../clock.js';
+import { afterInput, type Clock, systemClock } from '../clock.js';
 import { type ErrorRecord, packError } from '../errors.js';
 import { EventHub } from '../events.js';
 import { callback, checkOption } from '../options.js';
@@ -187,7 +187,7 @@ async function beginLife(
 
 /** Throws an error where nobody catches it, so that the owner of the thread decides. */
 export function throwUncaught(error: unknown): void {
-  setImmediate(() => {
+  afterInput(() => {
     throw error;
   });
 }
@@ -205,7 +205,7 @@ export class LiveContext implements ActorContext {
   readonly incarnation: number;
   readonly space: Space;
   readonly mailbox: Mailbox;
-  readonly data: unknown;
+  data: unknown;
   readonly messenger: Messenger;
   readonly tell: Messenger['tell'];
   readonly ask: Messenger['ask'];
@@ -309,6 +309,14 @@ export class LiveContext implements ActorContext {
   async abandon(): Promise<void> {
     this.#closing ??= this.#close({ isKilled: true });
     await this.#closed?.abandon?.();
+  }
+
+  /** Lets go of its links and its data, after the close. The program may keep the context. */
+  release(): void {
+    this.mailbox.close();
+    for (const writer of this.#writers.values()) writer.detach();
+    this.#writers.clear();
+    this.data = undefined;
   }
 
   attach(links: readonly LinkBuffers[]): void {

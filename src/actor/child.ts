@@ -14,6 +14,7 @@ import {
 import { nodeDown } from './failure.js';
 import type { Host } from './host.js';
 import { type ActorRef, actorRef } from './message.js';
+import type { Inheritance } from './preloads.js';
 import type { ActorId } from './space.js';
 import type { ActorCounters, DownNotice } from './supervisor-event.js';
 import type { Thread, ThreadState } from './thread.js';
@@ -41,9 +42,11 @@ export interface ChildSpec {
   readonly shutdownTimeoutMs?: number;
   /** Limits of its JavaScript heap, as `node:worker_threads` has them. */
   readonly resourceLimits?: ResourceLimits;
+  /** `execArgv` and `env` of its thread. Default: those of the thread of the supervisor. */
+  readonly inheritance?: Inheritance;
 }
 
-type MayBeAbsent = 'actor' | 'data' | 'host' | 'resourceLimits';
+type MayBeAbsent = 'actor' | 'data' | 'host' | 'inheritance' | 'resourceLimits';
 
 /** A spec with its defaults. */
 export type ValidChildSpec = Required<Omit<ChildSpec, MayBeAbsent>> & Pick<ChildSpec, MayBeAbsent>;
@@ -63,6 +66,7 @@ export const childSpec: OptionTable<ValidChildSpec> = {
   startTimeoutMs: decimal({ min: Number.MIN_VALUE, default: 30_000 }),
   shutdownTimeoutMs: decimal({ min: 0, default: 5_000 }),
   resourceLimits: optional(anything as Option<ResourceLimits>),
+  inheritance: optional(anything as Option<Inheritance>),
 };
 
 /** `waiting`: dead, and a restart is due. */
@@ -100,7 +104,7 @@ export class ManagedChild implements Child {
   readonly id: string;
   readonly actor: ActorId;
   readonly ref: ActorRef;
-  readonly spec: ValidChildSpec;
+  spec: ValidChildSpec;
   readonly group: Group;
   thread: Thread | undefined;
   /** The last one. */

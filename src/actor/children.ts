@@ -96,6 +96,8 @@ export class Children {
     this.#isClosing = true;
     for (const child of this.all) this.#abandon(child);
     for (const child of this.all.reverse()) await child.thread?.stop();
+    // Whoever still holds a child must not keep its memory.
+    for (const child of this.all) child.spec = { ...child.spec, data: undefined };
   }
 
   #abandon(child: ManagedChild): void {

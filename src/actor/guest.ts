@@ -11,7 +11,6 @@
  * supervisor. So a port that nobody opens costs nothing. The channel closes when the thread of the
  * guest ends, however it ends, and so the supervisor hears of it.
  */
-import { runInThisContext } from 'node:vm';
 import {
   MessageChannel,
   type MessagePort,
@@ -19,7 +18,7 @@ import {
   receiveMessageOnPort,
   threadId,
 } from 'node:worker_threads';
-import { type Clock, systemClock } from '../clock.js';
+import { type Clock, mainProcess, systemClock } from '../clock.js';
 import { type ErrorRecord, packError, unpackError } from '../errors.js';
 import { checkOption, type Option } from '../options.js';
 import {
@@ -164,6 +163,7 @@ interface Entrance {
 function enter(control: MessagePort, record: ActorRecord, { start, loop, clock }: Entrance): Guest {
   const close = (): Promise<void> =>
     context.close().finally(() => {
+      context.release();
       control.postMessage(guestLeft);
       control.close();
     });
@@ -192,9 +192,6 @@ export interface Reception {
   /** The first message on `control` is the `ActorRecord` of the guest, or an `ErrorRecord`. */
   readonly admit: (control: MessagePort, peers: readonly ActorId[]) => void;
 }
-
-/** Jest gives its test files a copy of `process`, which hears nothing of other threads. */
-const mainProcess = runInThisContext('process') as NodeJS.Process;
 
 /** The supervisors of this thread. */
 const receptions = new Map<number, Reception>();

@@ -11,11 +11,14 @@ import { Worker } from 'node:worker_threads';
 import { packError } from '../errors.js';
 import { type LifeEnd, type LodgerRecord, lodge, type StartActor } from './actor.js';
 import type { Loop } from './loop.js';
+import type { Inheritance } from './preloads.js';
 import { entryFor } from './thread.js';
 
+type OnEnd = (word: LifeEnd) => void;
+
 export interface Host {
-  /** Starts an actor there. Resolves only if the host itself ends before the actor. */
-  begin(record: LodgerRecord): Promise<LifeEnd>;
+  /** Starts an actor there. Calls `onEnd` if the host itself ends, until the result is disposed. */
+  begin(record: LodgerRecord, onEnd: OnEnd, inheritance?: Inheritance): Disposable;
   /** Ends the host, once all of its actors have ended. */
   close(): Promise<void>;
 }
@@ -23,49 +26,47 @@ export interface Host {
 /** A worker thread for several actors. It starts with the first of them. */
 export class HostThread implements Host {
   readonly #worker: URL;
-  #thread: { readonly worker: Worker; readonly end: Promise<LifeEnd> } | undefined;
+  readonly #lodgers = new Set<OnEnd>();
+  #thread: Worker | undefined;
 
   constructor(worker: URL) {
     this.#worker = worker;
   }
 
-  begin(record: LodgerRecord): Promise<LifeEnd> {
-    this.#thread ??= this.#start();
-    this.#thread.worker.postMessage(record, [record.control, record.life]);
-    return this.#thread.end;
+  begin(record: LodgerRecord, onEnd: OnEnd, inheritance: Inheritance = {}): Disposable {
+    this.#thread ??= this.#start(inheritance);
+    this.#thread.postMessage(record, [record.control, record.life]);
+    this.#lodgers.add(onEnd);
+    return { [Symbol.dispose]: () => void this.#lodgers.delete(onEnd) };
   }
 
   async close(): Promise<void> {
-    await this.#thread?.worker.terminate();
+    await this.#thread?.terminate();
   }
 
-  #start(): { readonly worker: Worker; readonly end: Promise<LifeEnd> } {
-    const worker = new Worker(entryFor(this.#worker));
+  #start(inheritance: Inheritance): Worker {
+    const thread = new Worker(entryFor(this.#worker, inheritance), inheritance);
     let word: LifeEnd = {};
-    worker.on('error', (error) => {
+    thread.on('error', (error) => {
       word = { error: packError(error) };
     });
-    const end = new Promise<LifeEnd>((resolve) => {
-      worker.once('exit', () => {
-        this.#thread = undefined;
-        resolve(word);
-      });
+    return thread.once('exit', () => {
+      this.#thread = undefined;
+      for (const onEnd of this.#lodgers) onEnd(word);
     });
-    return { worker, end };
   }
 }
 
 /** The thread of the caller. `load` brings the code of its actors there. */
 export function hostHere(loop: Loop, load: () => Promise<StartActor<never>>): Host {
   return {
-    begin: (record) =>
+    begin(record, onEnd) {
       load().then(
-        (start) => {
-          lodge(record, start, loop);
-          return new Promise(() => {});
-        },
-        (error: unknown) => ({ error: packError(error) }),
-      ),
+        (start) => lodge(record, start, loop),
+        (error: unknown) => onEnd({ error: packError(error) }),
+      );
+      return { [Symbol.dispose]: () => {} };
+    },
     close: async () => {},
   };
 }

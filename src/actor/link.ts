@@ -90,7 +90,7 @@ export class LinkMemory implements FrameMemory {
   words: Int32Array = new Int32Array();
   readonly control: RingPlace;
   readonly bulk: RingPlace;
-  readonly buffers: LinkBuffers;
+  buffers: LinkBuffers;
 
   constructor(buffers: LinkBuffers) {
     this.buffers = buffers;
@@ -107,6 +107,15 @@ export class LinkMemory implements FrameMemory {
       dataStart: headerBytes + buffers.controlBytes,
       capacity: buffers.bulkBytes,
     };
+  }
+
+  /** Keeps a copy of the header instead of the link, whose ends are gone for good. */
+  release(): void {
+    const memory = new SharedArrayBuffer(headerBytes);
+    this.bytes.copy(Buffer.from(memory), 0, 0, headerBytes);
+    this.buffers = { ...this.buffers, memory };
+    this.bytes = Buffer.from(memory);
+    this.words = new Int32Array(memory);
   }
 
   reach(end = 0): void {

@@ -38,6 +38,11 @@ export class Links {
     return sources.filter((source) => source !== actor);
   }
 
+  /** Lets go of all rings. Their counters can still be read. */
+  release(): void {
+    for (const memory of this.#memories.values()) memory.release();
+  }
+
   report(): LinkReport[] {
     return [...this.#memories.values()].map(({ buffers, isRouted, counters }) => {
       const { source, destination } = buffers;

@@ -88,6 +88,12 @@ export class Mailbox {
     this.#links = this.#links.filter((link) => link.source !== source);
   }
 
+  /** Lets go of all links. */
+  close(): void {
+    this.#links = [];
+    this.#frame.bytes = nobody;
+  }
+
   /**
    * Leaves the bulk frames of one source unread until `unhold`: its producer is pushed back.
    * What comes by the detour is handed out all the same, since it shares its ring with others.

@@ -246,6 +246,11 @@ export class Space {
     }
   }
 
+  /** As `waitForPause`, but blocks this thread, for at most `timeoutMs`. */
+  blockForPause(id: ActorId, timeoutMs: number): void {
+    Atomics.wait(this.#pauses, id, toPause, timeoutMs);
+  }
+
   /** Resolves when an actor is not paused. */
   async whenResumed(id: ActorId): Promise<void> {
     while (this.isPaused(id)) {

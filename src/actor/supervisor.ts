@@ -50,6 +50,8 @@ export class Supervisor implements AsyncDisposable {
   onTurn: (() => boolean) | undefined;
   /** Called with the id of every guest that comes, before it can send anything. */
   onGuest: ((actor: ActorId) => void) | undefined;
+  /** What every guest finds as `context.data`. */
+  guestData: unknown;
 
   readonly #clock: Clock;
   /** The supervisor as an actor. */
@@ -307,6 +309,9 @@ export class Supervisor implements AsyncDisposable {
     this.space.setIncarnation(supervisorId, 0);
     this.#reception[Symbol.dispose]();
     await this.#self.close();
+    this.#self.release();
+    this.guestData = undefined;
+    this.#links.release();
     this.#events.close(stopped('the supervisor'));
   }
 
@@ -349,7 +354,7 @@ export class Supervisor implements AsyncDisposable {
       for (const peer of peers) if (this.#isAllocated(peer)) void this.connect(actor, peer);
       const record = this.#recordOf(actor);
       this.onGuest?.(actor);
-      control.postMessage(record);
+      control.postMessage({ ...record, data: this.guestData });
       this.#guests.set(actor, new ControlClient(control, `actor ${actor}`, this.#clock));
       this.#watchGuest(control, record);
     } catch (error) {

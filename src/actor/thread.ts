@@ -6,13 +6,15 @@
  *         └──────────────── kill, an error, an exit ────▶
  */
 import { MessageChannel, Worker } from 'node:worker_threads';
-import type { Clock } from '../clock.js';
+import { afterInput, type Clock } from '../clock.js';
 import { isRaftError, packError, RaftError, unpackError } from '../errors.js';
+import { messageWithFlag } from '../permission.js';
 import type { ActorRecord, LifeEnd, WorkerRecord } from './actor.js';
 import type { ValidChildSpec } from './child.js';
 import { type ControlCallOptions, ControlClient } from './control.js';
 import { nodeDown, stopped } from './failure.js';
 import type { Host } from './host.js';
+import type { Inheritance } from './preloads.js';
 import type { Space } from './space.js';
 import type { DownNotice, DownReason } from './supervisor-event.js';
 
@@ -25,8 +27,8 @@ const moduleOptions = /--(import|loader|experimental.(loader|default.type))/;
  * What a thread begins with. A thread inherits the options of its process, and with `--input-type`
  * it refuses to begin with a module in a file. So it gets a line of code that imports the worker.
  */
-export function entryFor(worker: URL): URL {
-  const options = `${process.execArgv} ${process.env['NODE_OPTIONS']}`;
+export function entryFor(worker: URL, { execArgv }: Inheritance = {}): URL {
+  const options = `${execArgv ?? [process.execArgv, process.env['NODE_OPTIONS']]}`;
   const isCommonJs = worker.pathname.endsWith('.cjs') && !moduleOptions.test(options);
   if (worker.protocol === 'data:' || isCommonJs) return worker;
   const source = `import ${JSON.stringify(worker.href)}`;
@@ -42,10 +44,11 @@ interface Home {
 }
 
 function threadOfItsOwn(
-  { id, worker, resourceLimits }: ValidChildSpec,
+  { id, worker, resourceLimits, inheritance }: ValidChildSpec,
   record: WorkerRecord,
 ): Home {
-  const thread = new Worker(entryFor(worker), {
+  const thread = new Worker(entryFor(worker, inheritance), {
+    ...inheritance,
     name: id,
     workerData: record,
     transferList: [record.control],
@@ -61,29 +64,32 @@ function threadOfItsOwn(
   return { end: () => void thread.terminate(), ended };
 }
 
-function placeAt(host: Host, record: WorkerRecord, patienceMs: number, clock: Clock): Home {
+function placeAt(host: Host, spec: ValidChildSpec, record: WorkerRecord, clock: Clock): Home {
   const { port1, port2 } = new MessageChannel();
   let isHeard = false;
-  const word = new Promise<LifeEnd>((resolve) => {
-    port1.on('message', (news: LifeEnd | 'heard') => {
-      isHeard = true;
-      if (news !== 'heard') resolve(news);
-    });
+  let onEnd: (word: LifeEnd) => void;
+  const ended = new Promise<LifeEnd>((resolve) => {
+    onEnd = resolve;
   });
-  const ended = Promise.race([word, host.begin({ ...record, life: port2 })]);
+  const lodging = host.begin({ ...record, life: port2 }, (word) => onEnd(word), spec.inheritance);
+  port1.on('message', (news: LifeEnd | 'heard') => {
+    isHeard = true;
+    if (news !== 'heard') onEnd(news);
+  });
   // The event loop first reads the messages that arrived while this thread was busy.
-  const look = (): unknown => setImmediate(() => isHeard || void host.close());
+  const look = (): unknown => afterInput(() => isHeard || void host.close());
   return {
     end() {
       if (isHeard) return;
       port1.postMessage('end');
       // An actor that blocks the thread for this long blocks all others there, so the thread ends.
-      const timer = clock.setTimer(patienceMs, look);
+      const timer = clock.setTimer(spec.shutdownTimeoutMs, look);
       void ended.then(() => timer[Symbol.dispose]());
     },
     ended: ended.then(({ error }) => {
       isHeard = true;
       port1.close();
+      lodging[Symbol.dispose]();
       return { error: error && unpackError(error), exitCode: 0 };
     }),
   };
@@ -116,10 +122,8 @@ export class Thread {
     try {
       const data: unknown = typeof spec.data === 'function' ? spec.data() : spec.data;
       const whole = { ...record, data, control: port2 };
-      const { host, shutdownTimeoutMs } = spec;
-      this.#home = host
-        ? placeAt(host, whole, shutdownTimeoutMs, clock)
-        : threadOfItsOwn(spec, whole);
+      const { host } = spec;
+      this.#home = host ? placeAt(host, spec, whole, clock) : threadOfItsOwn(spec, whole);
     } catch (error) {
       port2.close();
       this.#error = error;
@@ -180,7 +184,8 @@ export class Thread {
       const notice = await this.ended;
       if (this.#reason === 'normal') throw stopped(id);
       const cause = notice.error ? unpackError(notice.error) : (error as Error);
-      throw new RaftError('RAFT_WORKER_FAILED', `${id} did not start: ${cause.message}`, {
+      const why = messageWithFlag(this.#error ?? cause);
+      throw new RaftError('RAFT_WORKER_FAILED', `${id} did not start: ${why}`, {
         cause,
         details: { nodeId: id },
       });

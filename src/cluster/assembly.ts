@@ -11,16 +11,19 @@ import type { ClientPort } from '../client/port.js';
 import { type Clock, systemClock } from '../clock.js';
 import { type ErrorRecord, RaftError, unpackError } from '../errors.js';
 import { EventHub } from '../events.js';
+import { atExit } from '../exit.js';
 import type { NodeId } from '../raft/index.js';
 import type { LeadershipNotice } from '../replica/node.js';
 import type { StorageNotice } from '../replica/refused-node.js';
 import { successorAmong } from '../replica/succession.js';
 import { prepareTapes } from '../replica/tape-file.js';
+import { assertSyncAllowed } from '../storage/directory-lock.js';
 import type { DiskFaults } from '../storage/faulty.js';
 import { directoryOptionsOf } from './directory-options.js';
 import { type ClusterEvent, eventKinds } from './event.js';
 import { NetworkFaults } from './network-faults.js';
 import { NodeDirectories } from './node-directories.js';
+import { inheritanceOf } from './node-preloads.js';
 import { bulkBytesOf, hostsOf, isNew, serialWindowOf, specOf, threadOf } from './node-spec.js';
 import type { ResolvedOptions } from './options.js';
 import { restoreCluster } from './restore.js';
@@ -29,6 +32,8 @@ import { withStoredCodec } from './stored-codec.js';
 
 /** Ids of threads: nodes, the supervisor, and as many clients as may be open at once. */
 const actorsMax = 1024;
+/** A process that exits waits so long for the turn of a node to end. */
+const lastTurnMsMax = 500;
 
 /** The error with which the storage of a node gave up. */
 interface StorageFailure {
@@ -59,6 +64,7 @@ export class Assembly implements AsyncDisposable {
   readonly #board: FailureBoard;
   #data: NodeDirectories | undefined;
   #hosts: readonly Host[] = [];
+  #exit: Disposable | undefined;
   #disposal: Promise<void> | undefined;
 
   /** `leaderId` is asked when a fault says "the leader". */
@@ -74,6 +80,7 @@ export class Assembly implements AsyncDisposable {
       actorsMax,
       linkOptions: { bulkBytes: bulkBytesOf(options) },
     });
+    if (options.threads === 0) this.supervisor.space.clock.followFakeTime();
     this.roster = new Roster(options, () => this.supervisor.allocateActor());
     this.networkFaults = new NetworkFaults({
       supervisor: this.supervisor,
@@ -84,6 +91,8 @@ export class Assembly implements AsyncDisposable {
       onInstalled: (name) => this.emit({ kind: 'fault-installed', name, at: systemClock.nowMs() }),
       onHealed: (name) => this.emit({ kind: 'fault-healed', name, at: systemClock.nowMs() }),
     });
+    // Not in the port: a program may keep that after the close.
+    this.supervisor.guestData = this.roster.nodes.map(({ storeMemory }) => storeMemory);
     this.supervisor.onGuest = (actor) => {
       this.networkFaults.addClient(actor);
       const watch = this.supervisor.monitor(actor, () => {
@@ -99,9 +108,9 @@ export class Assembly implements AsyncDisposable {
     });
   }
 
-  /** The time of the nodes and of their clients. Slow motion slows it down. */
+  /** The time for the limits of waits. Slow motion slows it down. */
   get clock(): Clock {
-    return this.supervisor.space.clock;
+    return this.supervisor.space.clock.forLimits;
   }
 
   /** The codec that an export records. Absent: the data came without one, so it is not known. */
@@ -132,6 +141,7 @@ export class Assembly implements AsyncDisposable {
   async start(): Promise<void> {
     const { nodes } = this.roster;
     const { dataDir, recordTo, restoreFrom, machines } = this.options;
+    if (dataDir !== undefined) this.#prepareDisk(dataDir);
     if (restoreFrom !== undefined) {
       await restoreCluster(
         this.options,
@@ -143,13 +153,14 @@ export class Assembly implements AsyncDisposable {
       this.#data = new NodeDirectories(directoryOptionsOf(this.options, dataDir));
       await this.#data.open();
     }
+    const inheritance = await inheritanceOf(this.options);
     const worker = threadOf(this.options);
     this.#hosts = hostsOf(this.options, worker, this.supervisor);
     const world = { roster: this.roster, data: this.#data, hosts: this.#hosts, worker };
     const connecting = nodes.flatMap((node, at) =>
       nodes.slice(at + 1).map((peer) => this.supervisor.connect(node.actor, peer.actor)),
     );
-    const specs = nodes.map((node) => specOf(node, world, this.options));
+    const specs = nodes.map((node) => ({ ...specOf(node, world, this.options), inheritance }));
     if (this.options.autostart) {
       // The threads start first, because they take longest.
       const starting = specs.map((spec) => this.supervisor.start(spec));
@@ -162,6 +173,21 @@ export class Assembly implements AsyncDisposable {
     } else {
       for (const spec of specs) this.supervisor.prepare(spec);
     }
+  }
+
+  #prepareDisk(dataDir: Readonly<Record<string, string>>): void {
+    assertSyncAllowed(Object.values(dataDir).join(', '));
+    if (this.options.threads > 0) this.#exit = atExit('stop', () => this.#stopForExit());
+  }
+
+  /** The directories are about to be unlocked. No thread may write there afterwards. */
+  #stopForExit(): void {
+    const { space, children } = this.supervisor;
+    const running = children.filter(({ state }) => state === 'ready');
+    for (const { actor } of running) space.pause(actor);
+    for (const { actor } of running) space.blockForPause(actor, lastTurnMsMax);
+    for (const { id } of children) void this.supervisor.crash(id, { restart: false });
+    for (const host of this.#hosts) void host.close();
   }
 
   /**
@@ -314,7 +340,9 @@ export class Assembly implements AsyncDisposable {
     this.networkFaults[Symbol.dispose]();
     await this.supervisor[Symbol.asyncDispose]();
     for (const host of this.#hosts) await host.close();
+    this.#exit?.[Symbol.dispose]();
     await this.#data?.close();
+    this.roster.release();
     this.emit({ kind: 'closed', at: systemClock.nowMs() });
     this.events.close(stopped());
   }

@@ -14,10 +14,10 @@ import type { ResolvedOptions } from './options.js';
 /** One node: its name, its actor, and the shared memory that all its incarnations use. */
 export interface RosterNode extends Member {
   /** Absent where the node keeps its data on disk. */
-  readonly memory: MemoryStorageBuffers | undefined;
+  memory: MemoryStorageBuffers | undefined;
   readonly gaugeMemory: SharedArrayBuffer;
   /** The keys of its store. Every thread may read them. */
-  readonly storeMemory: SharedArrayBuffer;
+  storeMemory: SharedArrayBuffer;
   /** The newest gauges that could be read. */
   gauges(): Gauges;
 }
@@ -41,6 +41,14 @@ export class Roster {
     const node = this.#byId.get(id);
     if (node !== undefined) return node;
     throw unknownNode(id, this.#byId.keys());
+  }
+
+  /** Lets go of logs, snapshots and keys, once no node runs. The gauges stay. */
+  release(): void {
+    for (const node of this.nodes) {
+      node.memory = undefined;
+      node.storeMemory = new SharedArrayBuffer(0);
+    }
   }
 
   addClient(actor: number): string {

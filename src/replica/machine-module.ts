@@ -2,9 +2,14 @@
 import { RaftError } from '../errors.js';
 import type { Machine, MachineFactory } from '../machine/machine.js';
 import { describe } from '../options.js';
+import { messageWithFlag } from '../permission.js';
 
 /** Replaces `import()`. It is defined only in the script of a node (`node-script.ts`). */
 declare const importModule: ((url: string) => Promise<unknown>) | undefined;
+
+interface MachineModule {
+  readonly createStateMachine?: unknown;
+}
 
 const methods = ['apply', 'query', 'snapshot', 'restore'] as const;
 
@@ -19,14 +24,15 @@ export async function loadMachine(url: string): Promise<Machine> {
 }
 
 async function factoryOf(url: string): Promise<MachineFactory> {
-  let module: { readonly createStateMachine?: unknown };
+  let module: MachineModule & { readonly default?: MachineModule | null };
   try {
     const loading = typeof importModule === 'function' ? importModule(url) : import(url);
     module = (await loading) as typeof module;
   } catch (cause) {
-    throw failed(`${url} cannot be loaded: ${textOf(cause)}`, cause);
+    throw failed(`${url} cannot be loaded: ${messageWithFlag(cause)}`, cause);
   }
-  const { createStateMachine } = module;
+  // Node.js does not find the names in all CommonJS that is made of TypeScript.
+  const createStateMachine = module.createStateMachine ?? module.default?.createStateMachine;
   if (typeof createStateMachine === 'function') return createStateMachine as MachineFactory;
   throw failed(`${url} exports no function createStateMachine`);
 }
@@ -35,14 +41,10 @@ function make(url: string, createStateMachine: MachineFactory): unknown {
   try {
     return createStateMachine();
   } catch (cause) {
-    throw failed(`createStateMachine of ${url} threw: ${textOf(cause)}`, cause);
+    throw failed(`createStateMachine of ${url} threw: ${messageWithFlag(cause)}`, cause);
   }
 }
 
 function failed(message: string, cause?: unknown): RaftError {
   return new RaftError('RAFT_MACHINE_FAILED', message, cause === undefined ? {} : { cause });
-}
-
-function textOf(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
 }

@@ -16,7 +16,9 @@ import * as fs from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { nextTurn } from '../clock.js';
 import { RaftError } from '../errors.js';
+import { atExit } from '../exit.js';
 import { type Format1Holder, readFormat1Lock, takeFormat1Lock } from '../legacy/format-1-lock.js';
 import {
   markedName,
@@ -50,7 +52,7 @@ export async function lockDirectory(directory: string): Promise<Disposable> {
     try {
       const rival = await findSign(directory, own);
       const held = rival === undefined ? await withFormat1Lock(directory, own) : undefined;
-      if (held !== undefined) return held;
+      if (held !== undefined) return untilExit(held);
     } catch (error) {
       own[Symbol.dispose]();
       throw error;
@@ -58,6 +60,37 @@ export async function lockDirectory(directory: string): Promise<Disposable> {
     own[Symbol.dispose]();
   }
   throw new RaftError('RAFT_STORAGE_LOCKED', `others keep taking ${directory}; try again`);
+}
+
+/** Another container or machine cannot find out that the process of a file has ended. */
+function untilExit(lock: Disposable): Disposable {
+  const unlock = (): void => {
+    exit[Symbol.dispose]();
+    lock[Symbol.dispose]();
+  };
+  const exit = atExit('unlock', unlock);
+  return { [Symbol.dispose]: unlock };
+}
+
+/**
+ * Throws `RAFT_STORAGE_FAILED` under the permission model of Node.js. That refuses every sync, even
+ * of a file that does not exist, and has no flag to allow it.
+ */
+export function assertSyncAllowed(directory: string): void {
+  if (process.permission === undefined) return;
+  try {
+    fs.fsyncSync(2 ** 31 - 1);
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    if (code !== 'ERR_ACCESS_DENIED') return;
+    throw new RaftError(
+      'RAFT_STORAGE_FAILED',
+      `nothing in ${directory} can be made durable: the permission model refuses fsync, whatever ` +
+        'flag is added. Start Node.js without --permission (--experimental-permission), or leave ' +
+        'dataDir out',
+      { cause, details: { directory, code } },
+    );
+  }
 }
 
 /** Locks all of these directories, or none. Makes those that are missing. */
@@ -142,11 +175,11 @@ function showSign(directory: string): Sign {
 
 /**
  * File systems that only one kernel mounts, and only once: ext, XFS, Btrfs, tmpfs, overlayfs, F2FS,
- * ZFS. On others a file may have two inodes here, and a live socket may refuse connections on one
- * of them.
+ * ZFS, ramfs. On others a file may have two inodes here, and a live socket may refuse connections
+ * on one of them.
  */
 const localTypes: readonly number[] = [
-  0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630, 0xf2f52010, 0x2fc12fc1,
+  0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630, 0xf2f52010, 0x2fc12fc1, 0x858458f6,
 ];
 
 /** Whether a directory lies where no other machine can reach it at the same time. */
@@ -186,15 +219,14 @@ async function isHeard(directory: string, name: string): Promise<boolean> {
   if (!isLocal(directory)) return true;
   const folder = fs.openSync(directory, 'r');
   try {
-    return await new Promise((resolve) => {
-      const socket = connect(addressOf(folder, name), () => {
-        socket.destroy();
-        resolve(true);
-      });
-      socket.on('error', ({ code }: NodeJS.ErrnoException) => {
-        resolve(code !== 'ECONNREFUSED' && fs.existsSync(join(directory, name)));
-      });
-    });
+    const socket = connect(addressOf(folder, name)).on('error', () => {});
+    // A socket on this machine answers at once. Its events need `nextTick`, which may be a fake.
+    while (socket.connecting && !socket.destroyed) await nextTurn();
+    const error: NodeJS.ErrnoException | null = socket.errored;
+    socket.destroy();
+    return (
+      error === null || (error.code !== 'ECONNREFUSED' && fs.existsSync(join(directory, name)))
+    );
   } finally {
     fs.closeSync(folder);
   }
