@@ -53,10 +53,14 @@ function currentDirectory(): string {
   }
 }
 
-/** What this thread was started with. */
+/** What a thread was started with. */
 export class Preloads {
   readonly all: Preload[] = [];
   readonly #kept: string[] = [];
+
+  static ofThisThread(): Preloads {
+    return new Preloads(process.execArgv, process.env['NODE_OPTIONS'] ?? '');
+  }
 
   constructor(execArgv: readonly string[], nodeOptions: string) {
     const words = [...wordsOf(nodeOptions), ...execArgv];

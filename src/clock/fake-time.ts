@@ -21,6 +21,15 @@ function advancingClock(): FakeClock | undefined {
   return clock?.attachedInterval === undefined ? undefined : clock;
 }
 
+/** Whether a test has replaced a global timer that other packages may need. */
+export function areTimersFake(): boolean {
+  const timers = [globalThis.setTimeout, globalThis.setImmediate, process.nextTick];
+  // The marks of Sinon, of Jest's legacy timers, and of node:test.
+  const isFake = (timer: { readonly name: string }): boolean =>
+    'clock' in timer || '_isMockFunction' in timer || timer.name.startsWith('bound #');
+  return timers.some((timer) => timer !== undefined && isFake(timer));
+}
+
 export class FakeTime {
   #clock: FakeClock | undefined;
   #fakeMs = 0;

@@ -7,7 +7,7 @@ import { canImport, isTrial } from '../actor/trial-import.js';
 import type { ResolvedOptions } from './options.js';
 
 export async function inheritanceOf(options: ResolvedOptions): Promise<Inheritance> {
-  const preloads = new Preloads(process.execArgv, process.env['NODE_OPTIONS'] ?? '');
+  const preloads = Preloads.ofThisThread();
   const { all, essential, loaders } = preloads;
   const urls = Object.values(options.machines);
   if (urls.length === 0) return preloads.only(options.worker === undefined ? essential : loaders);
