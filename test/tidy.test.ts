@@ -9,7 +9,12 @@ import { importsOf, parseSource, readSources, type SourceFile } from './tidy/sou
 import { importTable, packageTable } from './tidy/tables.js';
 
 /** The one clock, and the timer of a live node, which the tick of the core hangs on. */
-const ownClocks = ['src/clock.ts', 'src/replica/node.ts'];
+const ownClocks = [
+  'src/clock.ts',
+  'src/clock/real-timers.ts',
+  'src/clock/fake-time.ts',
+  'src/replica/node.ts',
+];
 
 /** Seeds that nobody has given, and the name of a file that nobody may guess. */
 const ownChance = [

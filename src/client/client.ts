@@ -10,38 +10,44 @@
  */
 import { inspect } from 'node:util';
 import { systemClock } from '../clock.js';
-import type { Settled } from '../errors.js';
 import type { BatchWriter } from '../machine/batch-writer.js';
 import { op } from '../machine/command.js';
 import { numberAt } from '../machine/number.js';
 import { outcome } from '../machine/outcome.js';
 import { EncodedValue, type Value } from '../machine/value.js';
-import { checkOption, invalidOption, whole } from '../options.js';
+import { checkOption, invalidOption, text, whole } from '../options.js';
+import type { LockRow } from '../store/lock-table.js';
 import { CommandAnswer, entriesOf, entryThere, setResultOf } from './answers.js';
 import { step } from './atomic.js';
 import type { BatchTerms } from './batch.js';
+import { CalendarWatch } from './calendar.js';
 import { ClientReads, refuseRevision } from './client-reads.js';
 import { checkValue, codecs } from './codec.js';
 import { coreOf } from './core.js';
 import { stopped } from './failure.js';
+import { Holdings } from './holdings.js';
 import { isRange, keyBytes, keyText, spanOf } from './key-range.js';
-import { ThreadLease } from './lease.js';
 import { type MachineClient, machineClient, noMachine } from './machine-client.js';
 import type { CommitResult, StoreOperation } from './operation.js';
 import { leaseEnded, notANumber } from './refusal.js';
 import type { ClientCounters, ClientSetup } from './requests.js';
 import type * as api from './store.js';
 import type { Key, KeyRange } from './store.js';
+import { Tickets } from './tickets.js';
 import type { CheckedCall, CheckedSet, WriteCall } from './verb-options.js';
-import { failureOf } from './write-outcome.js';
 
 /** The most checks, and the most writes, of one atomic write. */
 const operationsMax = 1_024;
 /** Instead of a revision: every one will do. */
 const anyRevision = -1;
 const compactable = whole({ min: 1 });
-/** After this time the end of a lease is asked for again. */
-const revokeAgainMs = 1_000;
+const lockName = text('the name of a lock');
+
+/** What a client that is no handle is made of. */
+export interface ClientOrigin extends ClientSetup {
+  /** Reads the calendar, in ms since 1970. Default: the store hears of no jump. */
+  readonly calendar?: () => number;
+}
 
 /** `op.stage` or `op.adopt`. */
 interface ImportStep {
@@ -53,11 +59,13 @@ interface ImportStep {
 
 export class Client extends ClientReads {
   readonly #leave: () => Promise<void>;
-  readonly #leases = new Set<ThreadLease>();
+  readonly #tickets: Tickets;
+  readonly #holdings: Holdings;
+  readonly #calendar: CalendarWatch | undefined;
   #closing: Promise<void> | undefined;
 
   /** If `origin` is a client, this is a handle to it. Closing the handle leaves the other open. */
-  constructor(origin: ClientSetup | Client) {
+  constructor(origin: ClientOrigin | Client) {
     const isHandle = origin instanceof Client;
     const core = isHandle ? origin.core : coreOf(origin);
     const { codec, requestTimeoutMs, keyBytesMax } = core.requests.limits;
@@ -72,10 +80,16 @@ export class Client extends ClientReads {
       hasSessions: true,
     };
     super(core, isHandle ? origin : { clock: origin.clock ?? systemClock, ...limits });
+    const { clock } = this.common;
+    const tickets = isHandle ? origin.#tickets : new Tickets(core, clock);
+    this.#tickets = tickets;
+    this.#holdings = new Holdings({ core, tickets, clock, closing: this.closing.signal });
+    this.#calendar = isHandle
+      ? origin.#calendar
+      : origin.calendar && new CalendarWatch(core, clock, origin.calendar);
     this.#leave = async () => {
       this.closing.abort(stopped('rejected'));
-      // Their keys go now, and not when the thread ends.
-      await Promise.allSettled(Array.from(this.#leases, (lease) => lease.close()));
+      await Promise.all([this.#holdings.close(), isHandle || this.#calendar?.close()]);
       if (isHandle) return;
       this.stop();
       await origin.leave();
@@ -101,6 +115,11 @@ export class Client extends ClientReads {
     return this.core.requests.turn();
   }
 
+  /** Tells the store of jumps of the calendar until it is closed. Programs do not call this. */
+  watchCalendar(): void {
+    this.#calendar?.watch();
+  }
+
   /** A node has died: its requests are sent elsewhere at once. */
   peerDown(): void {
     this.core.requests.lookForDeaths();
@@ -113,6 +132,8 @@ export class Client extends ClientReads {
     this.core.isStopped = true;
     for (const gathering of [writes, reads, watches]) gathering.reject(stopped('rejected'));
     requests.close();
+    this.#tickets.stop();
+    this.core.reader?.close();
   }
 
   // ── writes ──
@@ -171,8 +192,8 @@ export class Client extends ClientReads {
     );
   }
 
-  async increment(key: Key, by?: number, options?: api.WriteOptions): Promise<number> {
-    const call = checkOption(this.common.options.write, '', options);
+  async increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
+    const call = checkOption(this.common.options.increment, '', options);
     const number = this.#number(checkOption(step, 'by', by));
     const terms = this.termsOf(call, false);
     const answer = await this.core.writes.add<CommandAnswer>(
@@ -180,6 +201,7 @@ export class Client extends ClientReads {
       op.increment,
       this.key(key),
       number,
+      this.#ttlTerms(call.ttlMs),
     );
     if (answer.outcome === outcome.notNumber) throw notANumber(keyText(keyBytes(key, this.common)));
     return numberAt(answer.bytes, 0, answer.bytes.length) ?? 0;
@@ -230,42 +252,45 @@ export class Client extends ClientReads {
   }
 
   async lease(options?: api.LeaseOptions): Promise<api.Lease> {
-    const { writes, owner } = this.core;
     const call = checkOption(this.common.options.lease, '', options);
-    const { ttlMs } = call;
-    const answer = await writes.add<CommandAnswer>(
-      this.termsOf(call, false),
-      op.lease,
-      owner,
-      undefined,
-      [ttlMs],
-    );
-    const leaseId = answer.bytes.readDoubleLE();
-    const lease = new ThreadLease(leaseId.toString(16), ttlMs, async () => {
-      this.#leases.delete(lease);
-      await this.#revoke(leaseId);
-    });
-    this.#leases.add(lease);
-    return lease;
+    return await this.#holdings.lease({ terms: this.termsOf(call, false), ttlMs: call.ttlMs });
   }
 
-  /** Only this thread can end its lease while it lives. So it asks until somebody answers. */
-  async #revoke(leaseId: number): Promise<Settled> {
-    const { core } = this;
-    const { writes } = core;
-    try {
-      const answer = await writes.add<CommandAnswer>(writes.terms, op.revoke, '', undefined, [
-        leaseId,
-      ]);
-      return { done: true, revision: answer.revision };
-    } catch (error) {
-      const again = (): void => {
-        if (!core.isStopped) this.#revoke(leaseId).catch(() => undefined);
-      };
-      this.common.clock.setTimer(revokeAgainMs, again, { keepsAlive: false });
-      // Whatever became of this attempt, a later one may end the lease.
-      throw failureOf(error, 'unknown', () => this.#revoke(leaseId));
-    }
+  override async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
+    const call = checkOption(this.common.options.lease, '', options);
+    const request = { terms: this.termsOf(call, false), ttlMs: call.ttlMs };
+    const timeoutMs = options?.timeoutMs;
+    return await this.#holdings.lock(this.#lockName(name), { ...request, timeoutMs });
+  }
+
+  async locks(options?: api.CallOptions): Promise<api.LockInfo[]> {
+    const terms = this.termsOf(checkOption(this.common.options.call, '', options), true);
+    const { bytes } = await this.core.reads.add<CommandAnswer>(terms, op.locks, '');
+    return (JSON.parse(bytes.toString()) as LockRow[])
+      .map(([name, token, waiters]) => ({
+        order: Buffer.from(name),
+        lock: { name, token, waiters },
+      }))
+      .sort((a, b) => a.order.compare(b.order))
+      .map(({ lock }) => lock);
+  }
+
+  async breakLock(name: string, options?: api.BreakLockOptions): Promise<boolean> {
+    const call = checkOption(this.common.options.breakLock, '', options);
+    const answer = await this.core.writes.add<CommandAnswer>(
+      this.termsOf(call, false),
+      op.breakLock,
+      this.#lockName(name),
+      undefined,
+      [call.token ?? 0],
+    );
+    return answer.outcome !== outcome.absent;
+  }
+
+  /** On etcd, the name begins a key. It has to leave room for the rest here, too. */
+  #lockName(name: string): string {
+    keyBytes(`${checkOption(lockName, 'name', name)}/0`, this.common);
+    return name;
   }
 
   async compact(revision: number, options?: api.CallOptions): Promise<void> {
@@ -294,6 +319,8 @@ export class Client extends ClientReads {
     const { machines, writes, reads } = this.core;
     if (!machines.includes(place)) throw noMachine(place, machines);
     return machineClient(place, writes, reads, (gathering, options) => {
+      // A command may look at `context.nowMs`.
+      if (gathering === writes && !this.isClosed) this.#calendar?.check();
       if (options === undefined) return this.terms(gathering);
       const { isRead } = gathering.terms;
       const checked = isRead
@@ -341,9 +368,13 @@ export class Client extends ClientReads {
 
   /** The terms of a `set`, as `op.set` has them. */
   #numbersOf({ ifRevision, leaseId, ttlMs }: CheckedSet | SetOperation): readonly number[] {
-    // The write may come just before the store's time goes on.
-    const wholeMs = ttlMs === undefined ? 0 : ttlMs + this.core.tickMs;
+    const wholeMs = this.#ttlTerms(ttlMs)?.[0] ?? 0;
     return [ifRevision ?? anyRevision, Number.parseInt(leaseId ?? '0', 16), wholeMs];
+  }
+
+  /** A tick is added, because the write may come just before the store's time goes on. */
+  #ttlTerms(ttlMs: number | undefined): readonly number[] | undefined {
+    return ttlMs === undefined ? undefined : [ttlMs + this.core.tickMs];
   }
 
   #addOperation(writer: BatchWriter, operation: StoreOperation): boolean {
@@ -359,8 +390,10 @@ export class Client extends ClientReads {
       }
       case 'delete':
         return writer.addSpan(op.deleteSpan, operation.span);
-      case 'increment':
-        return writer.add(op.increment, operation.key, this.#number(operation.by));
+      case 'increment': {
+        const { key, by, ttlMs } = operation;
+        return writer.add(op.increment, key, this.#number(by), this.#ttlTerms(ttlMs));
+      }
     }
   }
 }

@@ -37,3 +37,15 @@ export function tryGet(why: string): RaftError {
     details: { outcome: 'rejected' },
   });
 }
+
+export function notFree(name: string, timeoutMs: number): RaftError {
+  return new RaftError('RAFT_TIMEOUT', `lock '${name}' was not free within ${timeoutMs} ms`, {
+    details: { outcome: 'rejected', timeoutMs },
+  });
+}
+
+export function lockLost(name: string): RaftError {
+  return new RaftError('RAFT_LEASE_ENDED', `lock '${name}' was broken before this caller had it`, {
+    details: { outcome: 'rejected' },
+  });
+}

@@ -22,6 +22,8 @@ export abstract class StoreAccess implements Verbs {
   readonly watch: Client['watch'] = this.#verb('watch');
   readonly lease: Client['lease'] = this.#verb('lease');
   readonly lock: Client['lock'] = this.#verb('lock');
+  readonly locks: Client['locks'] = this.#verb('locks');
+  readonly breakLock: Client['breakLock'] = this.#verb('breakLock');
   readonly compact: Client['compact'] = this.#verb('compact');
   /** A custom state machine of the cluster, by its name in `createCluster({ machines })`. */
   readonly machine: Client['machine'] = this.#verb('machine');

@@ -61,10 +61,13 @@ export const op = {
   atomic: 8,
   /** Within an atomic batch. Terms: the revision that the key must have. */
   check: 9,
-  /** The value is the number to add. */
+  /** The value is the number to add. Terms: `ttlMs` for a key that it creates. */
   increment: 10,
   deleteSpan: 11,
-  /** Opens a lease. The key names the thread that it depends on, or is empty. Terms: `ttlMs`. */
+  /**
+   * Opens a lease. The key names the thread that it depends on, or is empty. Terms: `ttlMs`, and
+   * the ticket: a number that the thread has chosen.
+   */
   lease: 12,
   /** Lets the time of a lease begin anew. The key is as for `lease`. Terms: `leaseId`. */
   renew: 13,
@@ -88,6 +91,30 @@ export const op = {
   stage: 19,
   /** Ends an import. Terms: the bytes of all parts. With another number, it is given up. */
   adopt: 20,
+  /**
+   * The first command of a leader. The key names the run of the cluster. Terms: the monotonic
+   * clock, and the calendar minus that clock. Its batch has no time.
+   */
+  clock: 21,
+  /** The calendar has jumped. Terms: the calendar minus the monotonic clock. */
+  calendar: 22,
+  /**
+   * Joins the line of the lock that the key names. The value names the thread. Terms: as `lease`.
+   */
+  lock: 23,
+  /** Ends a lease, or a place in a line. The key names the thread. Terms: the ticket. */
+  release: 24,
+  /** Ends the holder of the lock that the key names. Terms: its token, or 0 for any. */
+  breakLock: 25,
+  /** Ends all leases and locks of the thread that the key names. */
+  leave: 26,
+  /** Reads the locks that are held. */
+  locks: 27,
+  /**
+   * Reads the tickets for locks of the thread that the key names. Terms: how many it believes to
+   * have, and to hold. If both are right, the answer is empty.
+   */
+  tickets: 28,
 } as const;
 
 const opNames = new Map<number, string>(Object.entries(op).map(([name, code]) => [code, name]));
@@ -213,6 +240,21 @@ export class BatchReader {
     this.batchStart = start;
     this.#at = start + batchHeaderBytes;
     this.#commandsLeft = this.count;
+  }
+
+  /** Goes on in a copy of the rest of the payload, whose memory may be used again then. */
+  detach(): void {
+    const shift = this.batchStart;
+    this.bytes = Buffer.from(this.bytes.subarray(shift, this.#end));
+    this.view = viewOf(this.bytes);
+    this.batchStart -= shift;
+    this.batchEnd -= shift;
+    this.keyStart -= shift;
+    this.keyEnd -= shift;
+    this.valueEnd -= shift;
+    this.termsEnd -= shift;
+    this.#end -= shift;
+    this.#at -= shift;
   }
 
   /** Goes to the next command. False after the last one of the batch. */

@@ -7,6 +7,9 @@
  *
  * Key and value are padded to 8 bytes each. -1 value bytes: the key was deleted. -2: the value was
  * not asked for.
+ *
+ * A deadline counts as a lease whose id says when it ends. Such an id needs more than 32 bits. So
+ * it follows the value as an f64, and `createRevision` is negative to say so.
  */
 import { type ByteRange, viewOf } from './bytes.js';
 import type { PieceBuffer } from './state-image.js';
@@ -14,6 +17,20 @@ import type { PieceBuffer } from './state-image.js';
 const headBytes = 32;
 export const wasDeleted = -1;
 export const isLeftOut = -2;
+
+/** Ids from here on are deadlines. */
+export const firstDeadlineId: number = 2 ** 32;
+/** Bytes of such an id. */
+export const deadlineBytes = 8;
+
+/** The lease of all keys that end at this time of the store. */
+export function leaseOfDeadline(endsAtMs: number): number {
+  return Math.min(firstDeadlineId + Math.ceil(endsAtMs), Number.MAX_SAFE_INTEGER);
+}
+
+export function deadlineOf(leaseId: number): number {
+  return leaseId - firstDeadlineId;
+}
 
 export interface EntryHead {
   readonly valueBytes: number;
@@ -23,17 +40,20 @@ export interface EntryHead {
   readonly leaseId: number;
 }
 
+/** The length of an entry without a deadline. */
 export function entryBytes(keyBytes: number, valueBytes: number): number {
   return headBytes + padded(keyBytes) + padded(Math.max(0, valueBytes));
 }
 
-/** Writes an entry at the end of `target`, which must have room. `value` has the value's bytes. */
+/** Writes an entry at the end of `target`, which must have room for `entryBytes`. */
 export function writeEntry(
   target: PieceBuffer,
   { bytes, start, end }: ByteRange,
   head: EntryHead,
   value: Omit<ByteRange, 'end'>,
 ): void {
+  const hasDeadline = head.leaseId >= firstDeadlineId;
+  if (hasDeadline) target.reserve(entryBytes(end - start, head.valueBytes) + deadlineBytes);
   const { view, at } = target;
   const valueAt = at + headBytes + padded(end - start);
   const valueBytes = Math.max(0, head.valueBytes);
@@ -41,9 +61,9 @@ export function writeEntry(
   view.setUint32(at, end - start, true);
   view.setInt32(at + 4, head.valueBytes, true);
   view.setFloat64(at + 8, head.revision, true);
-  view.setFloat64(at + 16, head.createRevision, true);
+  view.setFloat64(at + 16, hasDeadline ? -head.createRevision : head.createRevision, true);
   view.setUint32(at + 24, head.version, true);
-  view.setUint32(at + 28, head.leaseId, true);
+  view.setUint32(at + 28, hasDeadline ? 0 : head.leaseId, true);
   // The padding is part of a snapshot, and equal states give equal snapshots.
   if (valueAt > at + headBytes) view.setFloat64(valueAt - 8, 0, true);
   if (next > valueAt) view.setFloat64(next - 8, 0, true);
@@ -52,7 +72,8 @@ export function writeEntry(
   if (end - start > 32) bytes.copy(target.bytes, start + shift, start, end);
   else for (let from = start; from < end; from += 1) target.bytes[from + shift] = bytes[from] ?? 0;
   value.bytes.copy(target.bytes, valueAt, value.start, value.start + valueBytes);
-  target.at = next;
+  if (hasDeadline) view.setFloat64(next, head.leaseId, true);
+  target.at = hasDeadline ? next + deadlineBytes : next;
 }
 
 /** Reads one entry after the other. Its fields describe the one that `next` found last. */
@@ -85,16 +106,18 @@ export class EntryReader implements EntryHead {
     const keyBytes = view.getUint32(at, true);
     const valueBytes = view.getInt32(at + 4, true);
     const valueStart = at + headBytes + paddedLong(keyBytes);
-    const next = valueStart + paddedLong(Math.max(0, valueBytes));
+    const valueEnd = valueStart + paddedLong(Math.max(0, valueBytes));
+    const created = view.getFloat64(at + 16, true);
+    const next = created < 0 ? valueEnd + deadlineBytes : valueEnd;
     if (next > end) return false;
     this.keyStart = at + headBytes;
     this.keyEnd = this.keyStart + keyBytes;
     this.valueStart = valueStart;
     this.valueBytes = valueBytes;
     this.revision = view.getFloat64(at + 8, true);
-    this.createRevision = view.getFloat64(at + 16, true);
+    this.createRevision = Math.abs(created);
     this.version = view.getUint32(at + 24, true);
-    this.leaseId = view.getUint32(at + 28, true);
+    this.leaseId = created < 0 ? view.getFloat64(valueEnd, true) : view.getUint32(at + 28, true);
     this.at = next;
     return true;
   }

@@ -14,6 +14,9 @@
  * the log, never on a clock, on chance, on who waits, or on reads in between. Its time is what the
  * leaders have written into the batches. It keeps no reference to the memory that it is given,
  * because that is shared and used again.
+ *
+ * An entry that changes many keys is applied over several turns (`work.ts`). Readers see each batch
+ * whole or not at all.
  */
 import { RaftError } from '../errors.js';
 import { AnswerWriter, numbersAsBytes } from './answer.js';
@@ -22,7 +25,7 @@ import { BatchReader, checkPayload, commandFlag, op } from './command.js';
 import { Digest, digestSessions } from './digest.js';
 import type { ShardImage } from './evicted-names.js';
 import { type Outcome, outcome } from './outcome.js';
-import { type SessionLimits, type SessionRow, SessionTable } from './session.js';
+import { type Session, type SessionLimits, type SessionRow, SessionTable } from './session.js';
 import {
   corruptImage,
   PieceCursor,
@@ -30,21 +33,22 @@ import {
   type StateIntake,
   valuePieces,
 } from './state-image.js';
+import { StoreTime, type TimeRow } from './store-time.js';
+import { Budget, finish, type Work } from './work.js';
 
-/** The version of an image. Version 6 is read, too: it differs only by what it cannot have. */
-const version = 7;
+/** The version of an image. Earlier ones from 6 on differ only by what they cannot have. */
+const version = 8;
 const versionMin = 6;
 /** A client that asks for more than this at once is refused. */
 const readBytesMax = 2 ** 28;
 
 /** The beginning of an image. */
-interface Header {
+interface Header extends TimeRow {
   readonly version: number;
   readonly sessions: number;
   /** Shards of evicted names. Absent in version 6. */
   readonly shards?: number;
   readonly lastClientId: number;
-  readonly nowMs: number;
   readonly term: number;
 }
 
@@ -67,13 +71,16 @@ export abstract class StateMachine {
   abstract readonly revision: number;
   /** The number of keys. */
   abstract readonly size: number;
-  /** The time of the leaders, in ms since 1970. It never goes back. */
-  nowMs = 0;
+  time: StoreTime = new StoreTime();
+  /** Work pauses when this is used up. Without a limit, `apply` does all of it at once. */
+  readonly budget: Budget = new Budget();
   readonly #limits: SessionLimits;
   #sessions: SessionTable;
   /** The newest entry that was applied since the start or the last `restore`. */
   #lastApplied = 0;
   #term = 0;
+  /** The rest of an entry that has paused. */
+  #work: Work<number> | undefined;
 
   readonly #reader = new BatchReader();
   readonly #answer = new AnswerWriter();
@@ -89,9 +96,22 @@ export abstract class StateMachine {
     return this.#sessions.size;
   }
 
+  /** The time by which leases and deadlines end, in ms. It never goes back. */
+  get nowMs(): number {
+    return this.time.nowMs;
+  }
+
+  /**
+   * Whether an entry is half applied. Until `resume` has ended it, nothing may be read or saved.
+   */
+  get isBusy(): boolean {
+    return this.#work !== undefined;
+  }
+
   /**
    * Applies an entry. Called once for each entry with commands, in the log's order. `answered` gets
-   * the answer to each batch, valid during the call. Returns how many commands there were.
+   * the answer to each batch, valid during the call. Returns how many commands of clients there
+   * were, or 0 if the entry has paused.
    *
    * A command that cannot be done has an outcome too, the same on every replica, and the rest of
    * the batch goes on. A payload that no client can have written throws before any of it has an
@@ -108,22 +128,21 @@ export abstract class StateMachine {
     }
     this.prepare(payload);
     this.#lastApplied = index;
-    const reader = this.#reader;
-    let commands = 0;
-    reader.reset(payload);
-    while (reader.nextBatch()) {
-      commands += reader.count;
-      // The leader's clock may have been behind that of the one before it.
-      if (reader.timeMs > this.nowMs) this.nowMs = reader.timeMs;
-      if (term > this.#term) this.termBegan();
-      this.#term = term;
-      this.timePassed();
-      const answer = this.#answerTo(reader, index);
-      this.publish();
-      answered?.(answer);
-    }
-    this.#sessions.sweep(index, this.nowMs);
-    return commands;
+    this.#reader.reset(payload);
+    const work = this.#applyEntry({ index, term }, answered);
+    const step = work.next();
+    if (step.done) return step.value;
+    this.#reader.detach();
+    this.#work = work;
+    return 0;
+  }
+
+  /** Goes on with the entry that has paused. Returns what `apply` does. */
+  resume(): number {
+    const step = this.#work?.next();
+    if (!step?.done) return 0;
+    this.#work = undefined;
+    return step.value;
   }
 
   /**
@@ -151,7 +170,7 @@ export abstract class StateMachine {
   snapshot(bytesMax: number = Number.POSITIVE_INFINITY): StateImage {
     const contents = this.contents(bytesMax);
     const { lastClientId, rows } = this.#sessions;
-    const time = { nowMs: this.nowMs, term: this.#term };
+    const time = { ...this.time.row, term: this.#term };
     const { images } = this.#sessions.evicted;
     const counts = { sessions: rows.length, shards: images.length };
     const header: Header = { version, ...counts, lastClientId, ...time };
@@ -205,7 +224,8 @@ export abstract class StateMachine {
         }
         contents.finish();
         this.#sessions = sessions;
-        this.nowMs = header.nowMs;
+        this.time = new StoreTime(header);
+        this.#work = undefined;
         this.#term = header.term;
         this.#lastApplied = 0;
       },
@@ -214,10 +234,28 @@ export abstract class StateMachine {
 
   /** A short text. Equal states have equal digests; others have different ones, almost surely. */
   digest(): string {
+    return finish(this.digesting()) as string;
+  }
+
+  /**
+   * The digest of this moment, while the machine goes on. `undefined` if `restore` has replaced the
+   * state meanwhile.
+   */
+  *digesting(): Work<string | undefined> {
+    const { time } = this;
     const digest = new Digest();
-    digest.number(Math.floor(this.nowMs));
+    for (const ms of [time.nowMs, time.sessionMs, time.calendarMs]) digest.number(Math.floor(ms));
     digestSessions(this.#sessions, digest);
-    return `${this.digestContents()}-${digest}`;
+    const contents = this.digestContents();
+    try {
+      for (; this.time === time; yield) {
+        const step = contents.next();
+        if (step.done) return `${step.value}-${digest}`;
+      }
+      return undefined;
+    } finally {
+      contents.return('');
+    }
   }
 
   /** Reads a whole entry before it is applied. Throws if no client can have written it. */
@@ -225,55 +263,113 @@ export abstract class StateMachine {
     checkPayload(payload, this.#reader);
   }
 
-  /** Another leader writes the time from now on. */
-  protected abstract termBegan(): void;
+  /** When the next thing is due; Infinity if nothing is. */
+  abstract readonly nextEndMs: number;
+  /** Another leader writes a log of data format 2. */
+  protected abstract termBegan(): Work;
+  /** Another run has begun. The threads of the last one were alive at `lastMs`. */
+  protected abstract runBegan(lastMs: number): Work;
   /** Does what is due at `nowMs`. */
-  protected abstract timePassed(): void;
-  /** Does the command at the reader, and adds its outcome to the answer. */
-  protected abstract do(command: BatchReader, index: number, answer: AnswerWriter): void;
+  protected abstract timePassed(): Work;
+  /** Does the command at the reader, and adds its outcome to the answer; or returns that work. */
+  protected abstract do(
+    command: BatchReader,
+    index: number,
+    answer: AnswerWriter,
+  ): Work | undefined;
   /** Does all commands of an atomic batch, or none. The reader stands at the first one. */
-  protected abstract doTogether(batch: BatchReader, answer: AnswerWriter): void;
-  /** A batch is done, and is about to be answered. */
-  protected abstract publish(): void;
+  protected abstract doTogether(batch: BatchReader, answer: AnswerWriter): Work;
+  /** A batch is done, and is about to be answered. Lets readers see it, or returns that work. */
+  protected abstract publish(): Work | undefined;
   /** Adds the answer to the read at the reader; false if it waits for changes. */
   protected abstract read(question: BatchReader, answer: AnswerWriter): boolean;
   /** The state without the sessions and the time. */
   protected abstract contents(bytesMax: number): StateImage;
   protected abstract intake(): ContentsIntake;
-  protected abstract digestContents(): string;
+  protected abstract digestContents(): Work<string>;
 
-  #answerTo(batch: BatchReader, index: number): Uint8Array {
-    const { clientId, firstSerial } = batch;
-    if (clientId === 0) return this.#applyBatch(batch, index);
-    const session = this.#sessions.open(clientId, batch, this.nowMs);
-    if (session === undefined) return this.#refuse(batch, index, outcome.sessionExpired);
-    if (firstSerial < session.floor) return this.#refuse(batch, index, outcome.answeredLongAgo);
-    const first = session.recall(firstSerial);
-    if (first !== undefined) return first;
-    const answer = this.#applyBatch(batch, index);
-    // A batch without commands has no serial number.
-    if (batch.count > 0) this.#sessions.keep(session, firstSerial, answer);
-    return answer;
+  *#applyEntry(
+    { index, term }: EntryPlace,
+    answered: ((answer: Uint8Array) => void) | undefined,
+  ): Work<number> {
+    const batch = this.#reader;
+    const { time } = this;
+    let commands = 0;
+    while (batch.nextBatch()) {
+      commands += batch.count;
+      time.advance(batch.timeMs);
+      if (term > this.#term && time.run === undefined) yield* this.termBegan();
+      this.#term = term;
+      if (this.nextEndMs <= time.nowMs) yield* this.timePassed();
+      const { clientId, firstSerial, count } = batch;
+      const session =
+        clientId === 0 ? undefined : this.#sessions.open(clientId, batch, time.sessionMs);
+      let answer = clientId === 0 ? undefined : this.#earlierAnswer(session, index);
+      if (answer === undefined) {
+        const { revision } = this;
+        this.#answer.begin();
+        for (let work = this.#doNext(index); work; work = this.#doNext(index)) yield* work;
+        answer = copyOf(this.#answer.finish(index, revision));
+        // A batch without commands has no serial number.
+        if (session && count > 0) this.#sessions.keep(session, firstSerial, answer);
+        if (count === 1 && batch.op === op.clock) commands -= 1;
+      }
+      const publishing = this.publish();
+      if (publishing) yield* publishing;
+      answered?.(answer);
+    }
+    this.#sessions.sweep(index, time.sessionMs);
+    return commands;
   }
 
-  #applyBatch(batch: BatchReader, index: number): Uint8Array {
+  /** The answer to a batch that must not be applied; `undefined` for a new one. */
+  #earlierAnswer(session: Session | undefined, index: number): Uint8Array | undefined {
+    const batch = this.#reader;
+    if (session === undefined) return this.#refuse(batch, index, outcome.sessionExpired);
+    if (batch.firstSerial >= session.floor) return session.recall(batch.firstSerial);
+    return this.#refuse(batch, index, outcome.answeredLongAgo);
+  }
+
+  /** Does commands up to the end of the batch, or up to work that may pause. Returns that work. */
+  #doNext(index: number): Work | undefined {
+    const batch = this.#reader;
     const answer = this.#answer;
-    const { revision } = this;
-    answer.begin();
+    const { budget } = this;
     while (batch.nextCommand()) {
+      let work: Work | undefined;
       if (batch.op === op.register && batch.clientId === 0) this.#register(batch, answer);
       else if (batch.op === op.claim) answer.push(outcome.claimed);
-      else if (batch.op === op.atomic) this.doTogether(batch, answer);
-      else this.do(batch, index, answer);
+      else if (batch.op === op.atomic) work = this.doTogether(batch, answer);
+      else if (batch.op === op.clock || batch.op === op.calendar) work = this.#setClock(batch);
+      else work = this.do(batch, index, answer);
+      if (work) return work;
+      if (budget.spend()) return pause();
     }
-    return copyOf(answer.finish(index, revision));
+    return undefined;
+  }
+
+  *#setClock(command: BatchReader): Work {
+    const { time } = this;
+    this.#answer.push(outcome.done);
+    if (command.op === op.calendar) {
+      time.correctCalendar(command.term(0));
+      return;
+    }
+    const reading = { run: command.key(), clockMs: command.term(0), offsetMs: command.term(1) };
+    if (reading.run === time.run) return;
+    const { run: lastRun, nowMs: lastMs } = time;
+    time.beginRun(reading);
+    // Data format 2 has promised each lease and key its whole time after a start.
+    if (lastRun === undefined) yield* this.termBegan();
+    yield* this.runBegan(lastRun === undefined ? time.nowMs : lastMs);
+    yield* this.timePassed();
   }
 
   #register(batch: BatchReader, answer: AnswerWriter): void {
     const sessions = this.#sessions;
     const session = batch.has(commandFlag.hasTerms)
-      ? sessions.resume(batch.key(), this.nowMs)
-      : sessions.register(batch.key(), this.nowMs);
+      ? sessions.resume(batch.key(), this.time.sessionMs)
+      : sessions.register(batch.key(), this.time.sessionMs);
     if (session === undefined) answer.push(outcome.full);
     else answer.push(outcome.registered, numbersAsBytes(session.clientId, session.highest));
   }
@@ -286,6 +382,10 @@ export abstract class StateMachine {
   }
 }
 
+function* pause(): Work {
+  yield;
+}
+
 /**
  * Reads the beginning of an image; `undefined` if it has not arrived yet. Throws
  * `RAFT_STORAGE_CORRUPT` for what is no image.
@@ -294,6 +394,6 @@ export function readHeader(cursor: PieceCursor): Header | undefined {
   const value = cursor.value();
   if (value === undefined) return undefined;
   const header = Object(value) as Header;
-  if (header.version === version || header.version === versionMin) return header;
-  throw corruptImage(`it has version ${header.version}; ${versionMin} and ${version} are known`);
+  if (header.version >= versionMin && header.version <= version) return header;
+  throw corruptImage(`it has version ${header.version}; ${versionMin} to ${version} are known`);
 }

@@ -10,6 +10,9 @@ import type { Proposals } from './proposals.js';
 import type { ReplicaParts } from './replica.js';
 import type { Replies } from './replies.js';
 
+/** The keys of so many steps take 2 to 8 ms. */
+const stepsMax = 4_096;
+
 /** A snapshot that is coming in: it is stored, and becomes the state. */
 interface Coming {
   readonly sink: SnapshotSink;
@@ -23,6 +26,8 @@ export class Applier {
   readonly #replies: Replies;
   #coming: Coming | undefined;
   #lastApplied: number;
+  /** The length of the entry that is being applied. */
+  #entryBytes = 0;
   /** Since this life of the node began. */
   commandsApplied = 0;
 
@@ -38,29 +43,45 @@ export class Applier {
     return this.#lastApplied;
   }
 
-  /** Applies what is committed, within the budget of one flush; true when there is more. */
-  apply(): boolean {
+  /**
+   * Applies what is committed, within the budget of one flush, and then frees old history. True
+   * when there is more. If it `mayWait`, no further entry is begun.
+   */
+  apply(mayWait = false): boolean {
+    const { raft, machine, limits } = this.#parts;
+    const before = this.#lastApplied;
+    machine.budget.left = limits.applyStepsMax ?? stepsMax;
+    // Reads and snapshots have waited for a long entry, so they come before the next one.
+    if (machine.isBusy) this.#note(machine.resume());
+    else if (!mayWait) this.#applyEntries();
+    if (this.#lastApplied > before) raft.applied(this.#lastApplied);
+    const isUntidy = machine.tidy();
+    return isUntidy || machine.isBusy || (!mayWait && this.#lastApplied < raft.commitIndex);
+  }
+
+  #applyEntries(): void {
     const { raft, storage, machine, limits } = this.#parts;
-    const { commitIndex } = raft;
-    if (this.#lastApplied >= commitIndex) return false;
     let bytesLeft = limits.applyBytesMax;
-    while (this.#lastApplied < commitIndex && bytesLeft > 0) {
+    while (this.#lastApplied < raft.commitIndex && bytesLeft > 0) {
       const index = this.#lastApplied + 1;
       const term = storage.log.termAt(index) ?? 0;
       const { waiting, lost } = this.#proposals.takeCommitted(index, term);
       if (lost) this.#replies.refuseAll(lost, 'not-leader');
       const payload = storage.log.payload(index);
-      const byteLength = payload.end - payload.start;
-      if (byteLength > 0) {
-        const answered = waiting && this.#replies.forBatches(waiting, limits.entryBytesMax);
-        this.commandsApplied += machine.apply(payload, { index, term }, answered);
-      }
-      this.#lastApplied = index;
-      bytesLeft -= byteLength;
-      this.#checkpoint.note(byteLength);
+      this.#entryBytes = payload.end - payload.start;
+      const answered = waiting && this.#replies.forBatches(waiting, limits.entryBytesMax);
+      this.#note(this.#entryBytes > 0 ? machine.apply(payload, { index, term }, answered) : 0);
+      if (machine.isBusy || machine.budget.left <= 0) return;
+      bytesLeft -= this.#entryBytes;
     }
-    raft.applied(this.#lastApplied);
-    return this.#lastApplied < commitIndex;
+  }
+
+  /** Counts the entry at hand as applied, unless it has paused. */
+  #note(commands: number): void {
+    if (this.#parts.machine.isBusy) return;
+    this.commandsApplied += commands;
+    this.#lastApplied += 1;
+    this.#checkpoint.note(this.#entryBytes);
   }
 
   /**

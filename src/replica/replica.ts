@@ -14,7 +14,8 @@
 import type { Frame } from '../actor/mailbox.js';
 import type { ActorId } from '../actor/space.js';
 import { RaftError } from '../errors.js';
-import { clientFrame, leaderHintBytes, noActor, type RefusalReason } from '../machine/protocol.js';
+import { clientFrame, leaderHintBytes, noActor } from '../machine/protocol.js';
+import type { Work } from '../machine/work.js';
 import type { NodeId, OutboundMessage, Raft, Ready, TickOptions } from '../raft/index.js';
 import { isResponse } from '../raft/message.js';
 import type { Storage } from '../storage/storage.js';
@@ -26,9 +27,11 @@ import { FirstCopies } from './first-copies.js';
 import { Forwards } from './forwards.js';
 import type { Gauges } from './gauges.js';
 import { LeaseKeeper, type LeaseKeeperOptions } from './lease-keeper.js';
+import { LockNews } from './lock-news.js';
 import { Proposals } from './proposals.js';
+import { Proposer } from './proposer.js';
 import { Reads } from './reads.js';
-import { nobody, type Origin, originOf, Replies } from './replies.js';
+import { type Origin, originOf, Replies } from './replies.js';
 import type { SnapshotOrder } from './snapshot-order.js';
 import { areSmall, Wakes } from './wakes.js';
 import { decodeMessage, encodeMessage, type MessageSource } from './wire.js';
@@ -47,6 +50,8 @@ export interface ReplicaLimits {
   readonly entryBytesMax: number;
   /** Bytes of entries that one flush applies before it lets others have their turn. */
   readonly applyBytesMax: number;
+  /** Keys that one flush may change, even within an entry (`machine/work.ts`). Default 4,096. */
+  readonly applyStepsMax?: number;
   /** Log bytes after which the state is saved and the log may be trimmed. */
   readonly checkpointBytes: number;
   /** Client batches that may be on their way to the leader through this node. */
@@ -67,7 +72,7 @@ export interface ReplicaOptions extends ReplicaParts {
   readonly self: Member;
   readonly members: readonly Member[];
   readonly exchange: Exchange;
-  readonly clock: Pick<LeaseKeeperOptions, 'run' | 'startedAtMs' | 'tickMs'>;
+  readonly clock: Omit<LeaseKeeperOptions, 'machine'>;
   /** Called when role, leader or term changed. */
   readonly onLeadership: (leadership: NonNullable<Ready['leadership']>) => void;
   /** Called when durability came later than the call that asked for it: flush again. */
@@ -91,6 +96,8 @@ export class Replica {
   readonly #checkpoint: Checkpoint;
   readonly #applier: Applier;
   readonly #leases: LeaseKeeper;
+  readonly #proposer: Proposer;
+  readonly #lockNews: LockNews;
   readonly #source: MessageSource;
   /** Ticks that `receive` has given to the core. The next `tick` must not count them again. */
   #lateTicks = 0;
@@ -105,10 +112,11 @@ export class Replica {
   #isTrickling = false;
   #leaderId: NodeId | undefined;
   #isLeader = false;
+  /** Whether this leader has applied an entry of its term, and so all that came before. */
+  #hasCaughtUp = false;
   /** Whether other threads may read the store of this leader. */
   #isReadable = false;
   readonly #counts = {
-    entriesProposed: 0,
     campaigns: 0,
     electionsWon: 0,
     messagesRefused: 0,
@@ -134,6 +142,18 @@ export class Replica {
     this.#checkpoint = new Checkpoint(options);
     this.#applier = new Applier(options, this.#checkpoint, this.#proposals, this.#replies);
     this.#leases = new LeaseKeeper({ ...options.clock, machine: options.machine });
+    this.#proposer = new Proposer({
+      ...options,
+      proposals: this.#proposals,
+      replies: this.#replies,
+      checkpoint: this.#checkpoint,
+      keeper: this.#leases,
+      pump: () => this.#pump(),
+    });
+    this.#lockNews = new LockNews(this.#replies, options.clock.run);
+    options.machine.onLockNews = (ticket, state) => {
+      if (this.#isLeader) this.#lockNews.add(ticket, state);
+    };
     const partBytesMax = Math.min(snapshotPartBytes, limits.entryBytesMax);
     this.#source = {
       payload: (index) => storage.log.payload(index),
@@ -197,19 +217,18 @@ export class Replica {
   flush(): boolean {
     const isUrgent = this.#isLeader || this.#passed !== undefined || !this.#reads.isEmpty;
     if (this.#passed !== undefined) this.#keepTime(this.#passed);
-    if (this.#isLeader) this.#keepLeases();
-    this.#propose();
+    const { machine } = this.#options;
+    if (this.#hasCaughtUp && !machine.isBusy) this.#proposer.keepLeases();
+    this.#proposer.propose();
     this.#reads.ask(this.#raft.ticks);
     this.#pump();
     this.#proposals.release();
-    const hasMore = (isUrgent || !this.#isTrickling) && this.#applier.apply();
+    const hasMore = this.#applier.apply(this.#isTrickling && !isUrgent);
     this.#isTrickling = false;
-    if (this.#isLeader && !this.#isReadable) this.#letRead();
-    const isSaving = this.#checkpoint.step(this.#applier.lastApplied);
-    this.#reads.serve(this.#applier.lastApplied);
+    const hasRest = !machine.isBusy && this.#useState();
     this.#pump();
     if (this.#replies.size > 0) this.#replies.flush();
-    return hasMore || isSaving || this.#raft.hasReady();
+    return hasMore || hasRest || this.#raft.hasReady();
   }
 
   /** Queues an export. The caller must make sure that `flush` runs soon. */
@@ -224,6 +243,17 @@ export class Replica {
 
   get lastApplied(): number {
     return this.#applier.lastApplied;
+  }
+
+  /** The state between two entries. The node goes on with its turns while this work pauses. */
+  *inspect(): Work<{ lastApplied: number; digest: string; keys: number }> {
+    const { machine } = this.#options;
+    for (; ; yield) {
+      if (machine.isBusy) continue;
+      const [lastApplied, keys] = [this.lastApplied, machine.size];
+      const digest = yield* machine.digesting();
+      if (digest !== undefined) return { lastApplied, digest, keys };
+    }
   }
 
   /** Whether the state is being saved, a piece in each turn. */
@@ -246,7 +276,7 @@ export class Replica {
       replicatedByAll: this.#raft.replicatedByAll,
       logBytes: usage.logBytes,
       commandsApplied: this.#applier.commandsApplied,
-      entriesProposed: this.#counts.entriesProposed,
+      entriesProposed: this.#proposer.proposed,
       readsServed: this.#reads.served,
       campaigns: this.#counts.campaigns,
       electionsWon: this.#counts.electionsWon,
@@ -259,6 +289,7 @@ export class Replica {
 
   /** Does a piece of what makes the next start short; true when there is more. */
   prepareClose(): boolean {
+    if (this.#options.machine.isBusy) return false;
     return this.#checkpoint.hasten(this.#applier.lastApplied);
   }
 
@@ -277,19 +308,28 @@ export class Replica {
     this.#storage.close();
   }
 
-  /** A leader that has applied an entry of its term has everything that was acknowledged before. */
-  #letRead(): void {
-    const { currentTerm } = this.#raft;
-    if (this.#storage.log.termAt(this.#applier.lastApplied) !== currentTerm) return;
-    this.#isReadable = true;
-    this.#options.machine.readableTerm = currentTerm;
+  /** Does what needs the state between two entries. True if there is more to do at once. */
+  #useState(): boolean {
+    const { lastApplied } = this.#applier;
+    const hadCaughtUp = this.#hasCaughtUp;
+    if (this.#isLeader && !this.#isReadable) this.#letRead();
+    const isSaving = this.#checkpoint.step(lastApplied);
+    const isEarly = this.#hasCaughtUp && !this.#isReadable;
+    if (!isEarly) this.#reads.serve(lastApplied);
+    this.#lockNews.send();
+    return isSaving || (isEarly && !hadCaughtUp);
   }
 
-  #keepLeases(): void {
-    const batch = this.#isReadable ? this.#leases.batch(this.#raft.ticks) : undefined;
-    if (batch === undefined) return;
-    if (!this.#proposals.hasRoom(batch.end - batch.start)) this.#store();
-    this.#proposals.add(batch, nobody, this.#leases.timeMs(this.#raft.ticks));
+  /**
+   * A leader that has applied an entry of its term has everything that was acknowledged before.
+   * After a start, it first ends what was due while the store was closed, if its log has room.
+   */
+  #letRead(): void {
+    const { currentTerm } = this.#raft;
+    this.#hasCaughtUp ||= this.#storage.log.termAt(this.#applier.lastApplied) === currentTerm;
+    if (!this.#hasCaughtUp || (this.#leases.isBehind && !this.#proposer.wasRefused)) return;
+    this.#isReadable = true;
+    this.#options.machine.readableTerm = currentTerm;
   }
 
   #keepTime(options: TickOptions): void {
@@ -307,7 +347,7 @@ export class Replica {
     switch (frame.kind) {
       case clientFrame.redirectWrite:
         if (!this.#requests.isFirst(frame)) return;
-        if (this.#isLeader) this.#gather(frame, origin);
+        if (this.#isLeader) this.#proposer.gather(frame, origin);
         else this.#replies.refuse(origin, 'not-leader');
         return;
       case clientFrame.writeReply:
@@ -338,24 +378,11 @@ export class Replica {
     const origin = originOf(frame);
     if (frame.kind === clientFrame.write) {
       if (!this.#requests.isFirst(frame)) return;
-      if (this.#isLeader) this.#gather(frame, origin);
+      if (this.#isLeader) this.#proposer.gather(frame, origin);
       else this.#forward(frame, origin);
     } else if (frame.kind === clientFrame.read) {
       this.#reads.receive(frame, origin);
     }
-  }
-
-  /** The leader's side of a write: it becomes part of the next entry. */
-  #gather(frame: Frame, origin: Origin): void {
-    const byteLength = frame.end - frame.start;
-    if (byteLength > this.#options.limits.entryBytesMax) {
-      this.#replies.refuse(origin, 'malformed');
-      return;
-    }
-    if (!this.#proposals.hasRoom(byteLength)) this.#store();
-    else if (this.#proposals.isFull) this.#propose();
-    const timeMs = this.#leases.timeMs(this.#raft.ticks);
-    if (!this.#proposals.add(frame, origin, timeMs)) this.#replies.refuse(origin, 'malformed');
   }
 
   /** Any other node's side of a write: the leader is asked to do it. */
@@ -363,36 +390,6 @@ export class Replica {
     const leader = this.#leaderActor;
     if (leader === undefined) this.#replies.refuse(origin, 'no-leader');
     else this.#forwards.send(frame, { ...origin, leader, sinceTick: this.#raft.ticks });
-  }
-
-  /** What was gathered goes into the log, and there is room for more. */
-  #store(): void {
-    this.#propose();
-    this.#pump();
-    this.#proposals.release();
-  }
-
-  #propose(): void {
-    if (this.#proposals.isEmpty) return;
-    const { payload, origins, unstoredBytes } = this.#proposals.takePayload();
-    if (!this.#checkpoint.hasRoomFor(unstoredBytes, 'propose')) {
-      this.#refuse(origins, 'log-full');
-      return;
-    }
-    const result = this.#raft.propose(payload);
-    if (result.accepted) {
-      this.#counts.entriesProposed += 1;
-      this.#proposals.expect(result.index, result.term, origins);
-    } else {
-      const { reason } = result;
-      this.#refuse(origins, reason === 'uncommitted-limit' ? 'overloaded' : reason);
-    }
-  }
-
-  #refuse(origins: readonly Origin[], reason: RefusalReason): void {
-    this.#replies.refuseAll(origins, reason);
-    // It was for leases, and nobody else repeats it.
-    if (origins.includes(nobody)) this.#leases.look();
   }
 
   /** Carries out what the core has decided, until it has nothing more to say. */
@@ -462,9 +459,10 @@ export class Replica {
       this.#replies.refuseAll(this.#proposals.takeAll(), 'in-doubt');
     }
     this.#isLeader = role === 'leader';
+    this.#hasCaughtUp = false;
     this.#isReadable = false;
     this.#options.machine.readableTerm = undefined;
-    this.#leases.look();
+    this.#proposer.reset();
     if (leaderId !== this.#leaderId) {
       this.#leaderId = leaderId;
       this.#forwards.giveUpOthers(this.#leaderActor);

@@ -1,5 +1,6 @@
 /**
- * The keys and leases of a store, and what each command does to them.
+ * The keys and leases of a store, and what each command does to the keys. The commands for leases
+ * and locks are in `lease-commands.ts`.
  *
  * A command is first judged and then done. So commands that belong together are judged as a whole
  * before any of them has an effect.
@@ -7,9 +8,12 @@
 import { numbersAsBytes } from '../machine/answer.js';
 import { bytesIn } from '../machine/bytes.js';
 import { type BatchReader, commandFlag, op } from '../machine/command.js';
+import { firstDeadlineId, leaseOfDeadline } from '../machine/entry.js';
 import { isExpected } from '../machine/expected-value.js';
 import { numberAt, numberLike } from '../machine/number.js';
 import { type Outcome, outcome } from '../machine/outcome.js';
+import type { StoreTime } from '../machine/store-time.js';
+import type { Budget, Work } from '../machine/work.js';
 import { LeaseTable } from './lease-table.js';
 import type { Address, Pages } from './memory.js';
 import { Records } from './records.js';
@@ -24,6 +28,20 @@ export const stateBytesMax: number = 7 * 2 ** 28;
 /** Instead of a revision: every one will do. */
 export const anyRevision = -1;
 
+const keyOps: ReadonlySet<number> = new Set([
+  op.set,
+  op.cas,
+  op.increment,
+  op.delete,
+  op.check,
+  op.compact,
+]);
+
+/** Whether `Contents.do` does this command. */
+export function isForKeys(command: BatchReader): boolean {
+  return keyOps.has(command.op);
+}
+
 export class Contents {
   readonly records: Records;
   readonly leases: LeaseTable = new LeaseTable();
@@ -36,7 +54,15 @@ export class Contents {
 
   constructor(memory: Pages, keysMax: number) {
     this.#keysMax = keysMax;
-    this.records = new Records(memory, (...move) => this.leases.move(...move));
+    this.records = new Records(memory, (leaseId) => {
+      const isOfWrite = leaseId < firstDeadlineId && this.leases.get(leaseId)?.isOfWrite;
+      if (isOfWrite && this.records.leased.firstOf(leaseId) === 0) this.leases.end(leaseId);
+    });
+  }
+
+  /** When the next lease or key ends; Infinity if none does. */
+  get nextEndMs(): number {
+    return Math.min(this.leases.nextEndMs, this.records.leased.nextDeadlineMs);
   }
 
   /** The key of a command, or 0. It may have no value. */
@@ -67,47 +93,31 @@ export class Contents {
       case op.delete:
       case op.check:
         return this.#hasRevision(command) ? undefined : outcome.mismatch;
-      case op.renew:
-      case op.revoke:
-        return this.#hasLease(command.term(0)) ? undefined : outcome.leaseEnded;
       case op.compact:
         if (command.term(0) > this.records.revision) return outcome.future;
         return command.term(0) > this.compacted ? undefined : outcome.compacted;
       case op.deleteSpan:
-      case op.lease:
         return undefined;
       default:
         return outcome.refused;
     }
   }
 
-  /** Does a command without a problem, as a part of the newest revision. */
-  do(command: BatchReader, nowMs: number): Outcome {
-    const { leases } = this;
+  /** Does a command without a problem, as a part of the newest revision. Not `op.deleteSpan`. */
+  do(command: BatchReader, time: StoreTime): Outcome {
     this.result = undefined;
     switch (command.op) {
       case op.set:
-        return this.#set(command, this.#leaseFor(command, nowMs));
+        if (!command.has(commandFlag.hasTerms)) return this.#set(command, 0);
+        return this.#set(command, this.#leaseFor(command.term(2), time) || command.term(1));
       case op.cas:
         if (!command.has(commandFlag.deletes)) return this.#set(command, 0);
         // It expected no key, and there is none.
         return this.#delete(command) === outcome.ok ? outcome.ok : outcome.done;
       case op.increment:
-        return this.#increment(command);
+        return this.#increment(command, time);
       case op.delete:
         return this.#delete(command);
-      case op.deleteSpan:
-        return this.#deleteSpan(command);
-      case op.lease: {
-        const lease = { ttlMs: command.term(0), owner: command.key(), isOfWrite: false };
-        this.result = numbersAsBytes(leases.open(nowMs, lease));
-        return outcome.done;
-      }
-      case op.renew:
-        leases.renew(nowMs, command.term(0), command.key());
-        return outcome.done;
-      case op.revoke:
-        return this.endLease(command.term(0));
       case op.compact:
         this.compacted = command.term(0);
         return outcome.done;
@@ -116,15 +126,57 @@ export class Contents {
     }
   }
 
-  /** Ends a lease and deletes its keys, in the order of the keys. */
-  endLease(leaseId: number): Outcome {
-    const keys = this.records.inOrder(this.leases.end(leaseId));
-    for (const key of keys) this.records.delete(key);
-    return keys.length > 0 ? outcome.ok : outcome.done;
+  /** As `do`, for `op.deleteSpan`. */
+  *deleteSpan(command: BatchReader, budget: Budget): Work<Outcome> {
+    const { records } = this;
+    const stretch = records.stretchOf(command);
+    let count = 0;
+    // A deleted key stays in its place until its history is forgotten.
+    for (let key = records.next(stretch); key !== 0; key = records.next(stretch)) {
+      if (records.newest(key) !== 0) {
+        records.delete(key);
+        count += 1;
+      }
+      if (budget.spend()) yield;
+    }
+    this.result = numbersAsBytes(count);
+    return count > 0 ? outcome.ok : outcome.absent;
   }
 
+  /** Ends a lease, and deletes its keys in their order. True if it had any. */
+  *endLease(leaseId: number, budget: Budget): Work<boolean> {
+    const { records } = this;
+    this.leases.end(leaseId);
+    let key = records.leased.firstOf(leaseId);
+    const hasKeys = key !== 0;
+    for (; key !== 0; key = records.leased.firstOf(leaseId)) {
+      records.delete(key);
+      if (budget.spend()) yield;
+    }
+    if (budget.spend()) yield;
+    return hasKeys;
+  }
+
+  /**
+   * Ends what is due. Each lease with keys takes a revision, and so does each key with a deadline.
+   */
+  *expire(nowMs: number, budget: Budget): Work {
+    const { records, leases } = this;
+    for (let id = leases.due(nowMs); id !== undefined; id = leases.due(nowMs)) {
+      records.revision += 1;
+      if (!(yield* this.endLease(id, budget))) records.revision -= 1;
+    }
+    while (records.leased.nextDeadlineMs <= nowMs) {
+      records.revision += 1;
+      records.delete(records.leased.firstFrom(firstDeadlineId));
+      if (budget.spend(2)) yield;
+    }
+  }
+
+  /** A deadline counts as long as a key has it. */
   #hasLease(leaseId: number): boolean {
-    return leaseId === 0 || this.leases.has(leaseId);
+    if (leaseId >= firstDeadlineId) return this.records.leased.firstOf(leaseId) !== 0;
+    return leaseId === 0 || this.leases.get(leaseId) !== undefined;
   }
 
   /** Whether a key has the revision that the command requires; 0 for a key without a value. */
@@ -175,11 +227,11 @@ export class Contents {
     return outcome.ok;
   }
 
-  #leaseFor(command: BatchReader, nowMs: number): number {
-    if (!command.has(commandFlag.hasTerms)) return 0;
-    const ttlMs = command.term(2);
-    if (ttlMs === 0) return command.term(1);
-    return this.leases.open(nowMs, { ttlMs, owner: '', isOfWrite: true });
+  /** 0 for no time limit. A log of data format 2 is replayed with the leases that it opened. */
+  #leaseFor(ttlMs: number, { run, nowMs }: StoreTime): number {
+    if (ttlMs === 0) return 0;
+    if (run !== undefined) return leaseOfDeadline(nowMs + ttlMs);
+    return this.leases.open(nowMs, { ttlMs, owner: '', isOfWrite: true }).leaseId;
   }
 
   #delete(command: BatchReader): Outcome {
@@ -187,20 +239,6 @@ export class Contents {
     if (this.records.newest(key) === 0) return outcome.absent;
     this.records.delete(key);
     return outcome.ok;
-  }
-
-  #deleteSpan(command: BatchReader): Outcome {
-    const { records } = this;
-    const stretch = records.stretchOf(command);
-    let count = 0;
-    // A deleted key stays in its place until its history is forgotten.
-    for (let key = records.next(stretch); key !== 0; key = records.next(stretch)) {
-      if (records.newest(key) === 0) continue;
-      records.delete(key);
-      count += 1;
-    }
-    this.result = numbersAsBytes(count);
-    return count > 0 ? outcome.ok : outcome.absent;
   }
 
   /** The number after an increment; `undefined` if it would not be a finite number. */
@@ -215,7 +253,7 @@ export class Contents {
     return number !== undefined && Number.isFinite(number + by) ? number + by : undefined;
   }
 
-  #increment(command: BatchReader): Outcome {
+  #increment(command: BatchReader, time: StoreTime): Outcome {
     const { bytes, keyStart, keyEnd } = command;
     const number = numberLike(bytes[keyEnd], this.#sum(command) ?? 0);
     const pair = Buffer.concat([bytes.subarray(keyStart, keyEnd), number]);
@@ -223,7 +261,8 @@ export class Contents {
     const keyBytes = keyEnd - keyStart;
     const key = this.keyOf(command);
     const version = this.records.newest(key);
-    const leaseId = version === 0 ? 0 : this.records.leaseOf(version);
+    const leaseId =
+      version === 0 ? this.#leaseFor(command.term(0), time) : this.records.leaseOf(version);
     this.records.set(key, source, 0, keyBytes, keyBytes, pair.length, leaseId);
     this.result = number;
     return outcome.ok;

@@ -7,7 +7,6 @@
  * watches that are a little behind.
  */
 import { numbersAsBytes } from '../machine/answer.js';
-import { Digest } from '../machine/digest.js';
 import { EntryReader, entryBytes, wasDeleted, writeEntry } from '../machine/entry.js';
 import type { MachineHost, MachineIntake } from '../machine/machine-host.js';
 import {
@@ -19,6 +18,7 @@ import {
   valuePieces,
 } from '../machine/state-image.js';
 import type { ContentsIntake } from '../machine/state-machine.js';
+import type { Value } from '../machine/value.js';
 import type { Contents } from './contents.js';
 import type { LeaseRow } from './lease-table.js';
 import { addEntry } from './range-read.js';
@@ -31,6 +31,9 @@ export type Machines = ReadonlyMap<string, MachineHost>;
 const changesBytes = 2 ** 20;
 /** The part of the room that changes may fill. Else a small state with a history may not fit. */
 const changesShare = 1 / 4;
+
+/** Keys that one piece looks at. Many of them may have been deleted. */
+const looksMax = 20_000;
 
 /** The first value of the contents. */
 interface Numbers {
@@ -58,7 +61,7 @@ export function imageOf(contents: Contents, machines: Machines, bytesMax: number
   const head: Numbers = staged
     ? { ...numbers, staged: { ...staged, parts: staged.parts.length } }
     : numbers;
-  const values = valuePieces([head, ...rows, ...(staged?.parts ?? [])]);
+  const values = valuePieces(inTurn([head], rows, [...(staged?.parts ?? [])]));
   const parts = Array.from(machines.values(), (machine) => machine.contents());
   const owner = {};
   records.history.pin(owner, from);
@@ -84,18 +87,26 @@ export function imageOf(contents: Contents, machines: Machines, bytesMax: number
   };
 }
 
+function* inTurn(...lists: readonly (readonly Value[])[]): Generator<Value> {
+  for (const list of lists) yield* list;
+}
+
 /** The entries after the revision `from`, and then the changes up to `to`. */
 function* entriesOf(records: Records, from: number, to: number): Generator<Uint8Array, undefined> {
   const piece = new PieceBuffer(Math.min(pieceBytes, 2 ** 12 + 2 * records.byteLength));
   const { history } = records;
   let count = 0;
+  let looks = 0;
   let stretch = records.from(Buffer.alloc(0));
   for (let key = records.next(stretch); key !== 0; key = records.next(stretch)) {
     const version = records.at(key, from);
-    if (version === 0) continue;
-    addEntry(piece, records, key, version);
-    count += 1;
-    if (piece.at < pieceBytes) continue;
+    if (version !== 0) {
+      addEntry(piece, records, key, version);
+      count += 1;
+    }
+    looks += 1;
+    if (piece.at < pieceBytes && looks < looksMax) continue;
+    looks = 0;
     const after = Buffer.concat([records.textOf(key), Buffer.alloc(1)]);
     yield piece.take();
     // Keys may have come and gone meanwhile.
@@ -186,28 +197,4 @@ function machineNamed(name: string, machines: Machines): MachineHost {
   throw corruptImage(
     `it has the state machine '${name}'; this cluster has [${[...machines.keys()]}]`,
   );
-}
-
-/** Equal contents have equal digests, whatever their history was. */
-export function digestOf(contents: Contents, machines: Machines): string {
-  const { records, leases, compacted, staged } = contents;
-  const digest = new Digest();
-  const entry = new Digest();
-  const buffer = new PieceBuffer(2 ** 12);
-  const { all } = records;
-  for (let key = records.next(all); key !== 0; key = records.next(all)) {
-    const version = records.newest(key);
-    if (version === 0) continue;
-    addEntry(buffer, records, key, version);
-    entry.reset();
-    entry.bytes(buffer.bytes, buffer.view, 0, buffer.take().length);
-    digest.add(entry);
-  }
-  for (const number of [records.revision, compacted, leases.lastLeaseId]) digest.number(number);
-  for (const { leaseId, endsAtMs, owner } of leases.rows) {
-    digest.text(`${leaseId} ${endsAtMs} ${owner}`);
-  }
-  if (staged) digest.text(`${staged.id} ${staged.byteLength}`);
-  for (const machine of machines.values()) machine.addTo(digest);
-  return digest.toString();
 }

@@ -1,14 +1,13 @@
 /**
- * The keys of a store in the order of their bytes: a list of blocks with the addresses of keys.
+ * Keys of a store in some order: a list of blocks with the addresses of keys.
  *
- * Only a key that is new or gone changes it, never a new value. Readers in other threads do not use
- * it, so it is not in the shared memory.
+ * Readers in other threads do not use it, so it is not in the shared memory.
  */
-import type { Address, Pages } from './memory.js';
+import type { Address } from './memory.js';
 
 const blockMax = 512;
 /** Neighbours with fewer keys together become one. */
-const blockMin = blockMax / 4;
+const blockMin = blockMax / 2;
 
 interface Block {
   readonly keys: Uint32Array;
@@ -22,24 +21,37 @@ export interface Place {
 }
 
 export class KeyOrder {
-  readonly #pages: Pages;
+  readonly #compare: (a: Address, b: Address) => number;
   readonly #blocks: Block[] = [];
 
-  constructor(pages: Pages) {
-    this.#pages = pages;
+  /** `compare` is negative if the first key comes first. */
+  constructor(compare: (a: Address, b: Address) => number) {
+    this.#compare = compare;
   }
 
   /** The place before the first key that is not less than this one. */
   seek(key: Address): Place {
-    const { words } = this.#pages;
-    const block = lowerBound(this.#blocks.length, (at) => {
-      const { keys, count } = this.#blocks[at] as Block;
-      return compareKeys(words, keys[count - 1] ?? 0, key) < 0;
-    });
-    const found = this.#blocks[block];
-    if (found === undefined) return { block, at: 0 };
-    const { keys, count } = found;
-    return { block, at: lowerBound(count, (at) => compareKeys(words, keys[at] ?? 0, key) < 0) };
+    return this.seekBy((other) => this.#compare(other, key) < 0);
+  }
+
+  /** The place before the first key for which `isLess` is false. It is true for all before that. */
+  seekBy(isLess: (key: Address) => boolean): Place {
+    const blocks = this.#blocks;
+    let block = 0;
+    for (let high = blocks.length; block < high; ) {
+      const middle = (block + high) >>> 1;
+      const { keys, count } = blocks[middle] as Block;
+      if (isLess(keys[count - 1] ?? 0)) block = middle + 1;
+      else high = middle;
+    }
+    const found = blocks[block];
+    let at = 0;
+    for (let high = found?.count ?? 0; at < high; ) {
+      const middle = (at + high) >>> 1;
+      if (isLess(found?.keys[middle] ?? 0)) at = middle + 1;
+      else high = middle;
+    }
+    return { block, at };
   }
 
   /** The place before the first key. */
@@ -108,14 +120,20 @@ export class KeyOrder {
     const block = this.#blocks[index] as Block;
     block.keys.copyWithin(at, at + 1, block.count);
     block.count -= 1;
+    if (block.count === 0) this.#blocks.splice(index, 1);
+    else if (!this.#join(index)) this.#join(index - 1);
+  }
+
+  /** Makes one block of this one and the next, if they are small. */
+  #join(index: number): boolean {
+    const block = index < 0 ? undefined : this.#blocks[index];
     const next = this.#blocks[index + 1];
-    if (block.count === 0) {
-      this.#blocks.splice(index, 1);
-    } else if (next !== undefined && block.count + next.count < blockMin) {
-      block.keys.set(next.keys.subarray(0, next.count), block.count);
-      block.count += next.count;
-      this.#blocks.splice(index + 1, 1);
-    }
+    if (block === undefined || next === undefined) return false;
+    if (block.count + next.count >= blockMin) return false;
+    block.keys.set(next.keys.subarray(0, next.count), block.count);
+    block.count += next.count;
+    this.#blocks.splice(index + 1, 1);
+    return true;
   }
 }
 
@@ -125,18 +143,6 @@ export function isBefore(a: Place, b: Place): boolean {
 
 function emptyBlock(): Block {
   return { keys: new Uint32Array(blockMax), count: 0 };
-}
-
-/** The first of `count` places for which `isBefore` is false. It is true for all before that. */
-function lowerBound(count: number, isBefore: (at: number) => boolean): number {
-  let low = 0;
-  let high = count;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isBefore(middle)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 /** Negative if the key at `a` is less than that at `b`, by unsigned bytes. */

@@ -1,13 +1,17 @@
 /**
- * The leases of a store, and the keys that end with them.
+ * The leases of a store, with the tickets of its locks. Their keys are in `leased-keys.ts`.
  *
  * A lease that depends on a thread has no end as long as that thread lives: the leader looks after
  * it (`replica/lease-keeper.ts`). Any other lease ends by the time that leaders write into the log.
  * So all replicas end it at the same entry, whatever their clocks say.
  */
-import type { Address } from './memory.js';
+import { firstDeadlineId } from '../machine/entry.js';
+import { type TicketState, ticketState } from '../machine/ticket.js';
+import type { Budget, Work } from '../machine/work.js';
+import { type Due, DueHeap } from '../network/due-heap.js';
+import { isTicket, LockTable, type TicketRow } from './lock-table.js';
 
-/** A lease in a snapshot. */
+/** A lease. It never changes, so a snapshot needs no copy of it. */
 export interface LeaseRow {
   readonly leaseId: number;
   readonly ttlMs: number;
@@ -15,166 +19,186 @@ export interface LeaseRow {
   readonly endsAtMs: number;
   /** Names the thread; empty for none. */
   readonly owner: string;
-  /** It belongs to one write, and ends when no key has it any more. */
+  /** The number that its thread has given it. Data format 2 has none. */
+  readonly ticket?: number;
+  /** Data format 2 has such a lease for each `ttlMs`. It ends when no key has it any more. */
   readonly isOfWrite: boolean;
 }
 
-type Ending = Pick<LeaseRow, 'endsAtMs' | 'leaseId'>;
-
-/** A version has 32 bits for its lease. A busy store opens so many leases in half a day. */
-const leaseIdMax = 2 ** 32 - 1;
-/** Endings that may be out of date, besides one for each lease. */
+const leaseIdMax = firstDeadlineId - 1;
+/** Ends that may be out of date, besides two for each lease. */
 const staleMax = 1_000;
 
-interface Lease extends LeaseRow {
-  endsAtMs: number;
-  owner: string;
-  readonly keys: Set<Address>;
+type Opening<Row> = Omit<Row, 'leaseId' | 'endsAtMs'>;
+
+/** The leases of one thread. */
+interface Holdings {
+  /** The id of each lease by its ticket. A lease without a ticket stands under its negative id. */
+  readonly leaseIds: Map<number, number>;
+  /** Its tickets for locks, and how many of them hold their lock. */
+  tickets: number;
+  held: number;
 }
 
 export class LeaseTable {
+  readonly locks: LockTable = new LockTable();
   lastLeaseId = 0;
-  /** The last lease that was made to depend on a thread. */
-  lastOwned = 0;
-  readonly #leases = new Map<number, Lease>();
-  readonly #owned = new Set<Lease>();
-  /** Leases by their end, the first one at the front. Some have got another end since. */
-  #queue: Ending[] = [];
+  /** Rises whenever a thread without leases gets one. */
+  ownersAdded = 0;
+  /** Hears when a ticket gets its lock after a wait, or loses it by force. */
+  onNews: ((ticket: TicketRow, state: TicketState) => void) | undefined;
+  /** In the order in which they were opened. */
+  readonly #leases = new Map<number, LeaseRow>();
+  readonly #owners = new Map<string, Holdings>();
+  /** The ends of leases, each with the id as its `sequence`. Some are out of date. */
+  #ends = new DueHeap<Due>();
 
-  has(leaseId: number): boolean {
-    return this.#leases.has(leaseId);
+  get size(): number {
+    return this.#leases.size;
   }
 
   get rows(): LeaseRow[] {
-    return Array.from(this.#leases.values(), ({ keys: _, ...row }) => row);
+    return [...this.#leases.values()];
   }
 
-  /** The leases that depend on a thread. */
-  get owned(): Iterable<LeaseRow> {
-    return this.#owned;
-  }
-
-  restore(row: LeaseRow): void {
-    const lease = { ...row, keys: new Set<Address>() };
-    this.#leases.set(row.leaseId, lease);
-    this.#own(lease);
-    this.#enqueue(row);
-  }
-
-  /** Opens a lease and returns its id. */
-  open(nowMs: number, { ttlMs, owner, isOfWrite }: Omit<LeaseRow, 'leaseId' | 'endsAtMs'>): number {
-    do this.lastLeaseId = (this.lastLeaseId % leaseIdMax) + 1;
-    while (this.#leases.has(this.lastLeaseId));
-    const leaseId = this.lastLeaseId;
-    const endsAtMs = owner === '' ? nowMs + ttlMs : Number.POSITIVE_INFINITY;
-    this.restore({ leaseId, ttlMs, owner, isOfWrite, endsAtMs });
-    return leaseId;
-  }
-
-  /** Lets the whole time of a lease begin again; false if there is no such lease. */
-  renew(nowMs: number, leaseId: number, owner: string): boolean {
-    const lease = this.#leases.get(leaseId);
-    if (lease === undefined) return false;
-    lease.owner = owner;
-    this.#own(lease);
-    lease.endsAtMs = owner === '' ? nowMs + lease.ttlMs : Number.POSITIVE_INFINITY;
-    this.#enqueue(lease);
-    return true;
-  }
-
-  /** Another leader counts the time now. Whoever renews leases may not have reached the old one. */
-  renewAll(nowMs: number): void {
-    for (const { leaseId, owner } of this.#leases.values()) this.renew(nowMs, leaseId, owner);
-  }
-
-  /** A key changes from one lease to another. 0 stands for none. */
-  move(key: Address, before: number, leaseId: number): void {
-    const lease = this.#leases.get(before);
-    lease?.keys.delete(key);
-    if (lease?.isOfWrite && lease.keys.size === 0) this.#leases.delete(before);
-    this.#leases.get(leaseId)?.keys.add(key);
-  }
-
-  /** Ends a lease and returns its keys, which the caller deletes. */
-  end(leaseId: number): readonly Address[] {
-    const lease = this.#leases.get(leaseId);
-    if (lease === undefined) return [];
-    this.#leases.delete(leaseId);
-    this.#owned.delete(lease);
-    return [...lease.keys];
-  }
-
-  #own(lease: Lease): void {
-    if (lease.owner === '') {
-      this.#owned.delete(lease);
-      return;
-    }
-    this.#owned.add(lease);
-    this.lastOwned = lease.leaseId;
+  /** The threads that have leases. */
+  get owners(): Iterable<string> {
+    return this.#owners.keys();
   }
 
   /** When the next lease ends; Infinity if none does. */
   get nextEndMs(): number {
-    for (;;) {
-      const first = this.#queue[0];
-      if (first === undefined) return Number.POSITIVE_INFINITY;
-      if (this.#leases.get(first.leaseId)?.endsAtMs === first.endsAtMs) return first.endsAtMs;
-      this.#dequeue();
-    }
+    return this.#firstEnd()?.dueMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Takes a lease that has ended by now out of the queue; `undefined` if there is none. */
+  /** A lease that has ended by now; `undefined` if there is none. */
   due(nowMs: number): number | undefined {
-    return this.nextEndMs <= nowMs ? this.#dequeue() : undefined;
+    const first = this.#firstEnd();
+    return first !== undefined && first.dueMs <= nowMs ? first.sequence : undefined;
   }
 
-  // The queue is a binary heap. Leases that end together do so in the order of their ids.
+  get(leaseId: number): LeaseRow | undefined {
+    return this.#leases.get(leaseId);
+  }
 
-  #enqueue({ endsAtMs, leaseId }: LeaseRow): void {
+  byTicket(owner: string, ticket: number): LeaseRow | undefined {
+    return this.#leases.get(this.#owners.get(owner)?.leaseIds.get(ticket) ?? 0);
+  }
+
+  /** The leases of a thread, the oldest first. They may be ended while they are read. */
+  *of(owner: string): Generator<LeaseRow> {
+    for (const leaseId of this.#owners.get(owner)?.leaseIds.values() ?? []) {
+      yield this.#leases.get(leaseId) as LeaseRow;
+    }
+  }
+
+  /** How many tickets for locks a thread has, and how many of them hold their lock. */
+  countsOf(owner: string): Readonly<Pick<Holdings, 'tickets' | 'held'>> {
+    return this.#owners.get(owner) ?? { tickets: 0, held: 0 };
+  }
+
+  /** Adds a lease. The tickets of a lock must come in the order of their line. */
+  restore(lease: LeaseRow): void {
+    this.#leases.set(lease.leaseId, lease);
+    if (isTicket(lease)) this.locks.join(lease);
+    this.#own(lease);
+    this.#addEnd(lease);
+  }
+
+  open<Row extends LeaseRow>(nowMs: number, opening: Opening<Row>): Row {
+    do this.lastLeaseId = (this.lastLeaseId % leaseIdMax) + 1;
+    while (this.#leases.has(this.lastLeaseId));
+    const endsAtMs = endOf(opening.owner, nowMs + opening.ttlMs);
+    const lease = { ...opening, leaseId: this.lastLeaseId, endsAtMs } as Row;
+    this.restore(lease);
+    return lease;
+  }
+
+  /** Gives a lease to a thread, or to none: then its whole time begins at `sinceMs`. */
+  renew(sinceMs: number, leaseId: number, owner: string): void {
+    const old = this.#leases.get(leaseId);
+    if (old === undefined) return;
+    const lease = { ...old, owner, endsAtMs: endOf(owner, sinceMs + old.ttlMs) };
+    this.#disown(old);
+    this.#leases.set(leaseId, lease);
+    this.#own(lease);
+    this.#addEnd(lease);
+  }
+
+  /** Gives all leases without a thread their whole time again, as data format 2 does. */
+  *renewAll(nowMs: number, budget: Budget): Work {
+    this.#ends = new DueHeap();
+    for (const { leaseId, owner } of this.#leases.values()) {
+      if (owner === '') this.renew(nowMs, leaseId, owner);
+      if (budget.spend()) yield;
+    }
+  }
+
+  /** All threads are gone. Those that waited for a lock leave its line at once. */
+  *orphanAll(sinceMs: number, budget: Budget): Work {
+    for (const lease of this.#leases.values()) {
+      if (isTicket(lease) && !this.locks.isHolder(lease)) this.end(lease.leaseId);
+      else if (lease.owner !== '') this.renew(sinceMs, lease.leaseId, '');
+      if (budget.spend()) yield;
+    }
+  }
+
+  /** Ends a lease. The caller deletes its keys. */
+  end(leaseId: number): void {
+    const lease = this.#leases.get(leaseId);
+    if (lease === undefined) return;
+    this.#disown(lease);
+    this.#leases.delete(leaseId);
+    if (!isTicket(lease)) return;
+    const next = this.#leases.get(this.locks.leave(lease));
+    if (next === undefined) return;
+    const holdings = this.#owners.get(next.owner);
+    if (holdings) holdings.held += 1;
+    this.onNews?.(next as TicketRow, ticketState.held);
+  }
+
+  #firstEnd(): Due | undefined {
+    const ends = this.#ends;
+    while (ends.first !== undefined && !this.#isTrue(ends.first)) ends.pop();
+    return ends.first;
+  }
+
+  #addEnd({ leaseId, endsAtMs }: LeaseRow): void {
     if (endsAtMs === Number.POSITIVE_INFINITY) return;
-    if (this.#queue.length > 2 * this.#leases.size + staleMax) {
-      this.#renewQueue();
-      return;
-    }
-    const queue = this.#queue;
-    const entry = { endsAtMs, leaseId };
-    let at = queue.length;
-    while (at > 0 && isBefore(entry, queue[(at - 1) >> 1])) {
-      queue[at] = queue[(at - 1) >> 1] as typeof entry;
-      at = (at - 1) >> 1;
-    }
-    queue[at] = entry;
+    if (this.#ends.size > 2 * this.size + staleMax) this.#ends.split(this.#isTrue);
+    this.#ends.push({ dueMs: endsAtMs, sequence: leaseId });
   }
 
-  /** Leaves out what is no longer true. A sorted row is a heap, too. */
-  #renewQueue(): void {
-    const endings = Array.from(this.#leases.values(), ({ endsAtMs, leaseId }) => {
-      return { endsAtMs, leaseId };
-    });
-    this.#queue = endings
-      .filter(({ endsAtMs }) => endsAtMs < Number.POSITIVE_INFINITY)
-      .sort((a, b) => (isBefore(a, b) ? -1 : 1));
+  readonly #isTrue = ({ dueMs, sequence }: Due): boolean =>
+    this.#leases.get(sequence)?.endsAtMs === dueMs;
+
+  #own(lease: LeaseRow): void {
+    const { owner, ticket, leaseId } = lease;
+    if (owner === '') return;
+    const holdings = this.#owners.get(owner) ?? { leaseIds: new Map(), tickets: 0, held: 0 };
+    if (holdings.leaseIds.size === 0) {
+      this.#owners.set(owner, holdings);
+      this.ownersAdded += 1;
+    }
+    holdings.leaseIds.set(ticket ?? -leaseId, leaseId);
+    this.#count(holdings, lease, 1);
   }
 
-  #dequeue(): number | undefined {
-    const queue = this.#queue;
-    const first = queue[0];
-    const last = queue.pop();
-    if (last === undefined || queue.length === 0) return first?.leaseId;
-    let at = 0;
-    for (;;) {
-      const left = 2 * at + 1;
-      const child = isBefore(queue[left + 1], queue[left]) ? left + 1 : left;
-      if (!isBefore(queue[child], last)) break;
-      queue[at] = queue[child] as typeof last;
-      at = child;
-    }
-    queue[at] = last;
-    return first?.leaseId;
+  #disown(lease: LeaseRow): void {
+    const holdings = this.#owners.get(lease.owner);
+    if (holdings === undefined) return;
+    holdings.leaseIds.delete(lease.ticket ?? -lease.leaseId);
+    this.#count(holdings, lease, -1);
+    if (holdings.leaseIds.size === 0) this.#owners.delete(lease.owner);
+  }
+
+  #count(holdings: Holdings, lease: LeaseRow, change: 1 | -1): void {
+    if (!isTicket(lease)) return;
+    holdings.tickets += change;
+    if (this.locks.isHolder(lease)) holdings.held += change;
   }
 }
 
-function isBefore(a: Ending | undefined, b: Ending | undefined): boolean {
-  if (a === undefined || b === undefined) return a !== undefined;
-  return a.endsAtMs < b.endsAtMs || (a.endsAtMs === b.endsAtMs && a.leaseId < b.leaseId);
+function endOf(owner: string, endMs: number): number {
+  return owner === '' ? endMs : Number.POSITIVE_INFINITY;
 }

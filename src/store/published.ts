@@ -37,11 +37,16 @@ export function publishOldest({ words }: MemoryView, revision: number): void {
 }
 
 /** Lets readers see the newest versions of some keys. Their revision is published next. */
-export function publishVersions(memory: MemoryView, history: History, first: ChangeNumber): void {
+export function publishVersions(
+  memory: MemoryView,
+  history: History,
+  first: ChangeNumber,
+  end: ChangeNumber,
+): void {
   const { words } = memory;
   // One exchange for all: a store for each would wait for the memory of each version.
   Atomics.exchange(words, fenceWord, 0);
-  for (let change = first; change < history.end; change += 1) {
+  for (let change = first; change < end; change += 1) {
     publishVersion(memory, history.keyOf(change), history.versionOf(change));
   }
 }

@@ -53,7 +53,7 @@ export class StoreReader {
   };
   /** The revision of the store that was read. */
   revision = 0;
-  readonly #nodes: readonly MemoryView[];
+  #nodes: readonly MemoryView[];
   readonly #fence = new Int32Array(new SharedArrayBuffer(4));
   #leader: MemoryView | undefined;
 
@@ -67,7 +67,14 @@ export class StoreReader {
    * Nodes that are behind say less, so the highest one counts.
    */
   get newestRevision(): number {
-    return Math.max(...this.#nodes.map(newestRevision));
+    return Math.max(0, ...this.#nodes.map(newestRevision));
+  }
+
+  /** Lets go of the memory of the nodes. Nothing can be read afterwards. */
+  close(): void {
+    this.#nodes = [];
+    this.#leader = undefined;
+    this.bytes = Buffer.alloc(0);
   }
 
   /** Copies the value of a key to `bytes`. Returns its length, `isAbsent` or `isUnreadable`. */

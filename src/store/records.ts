@@ -10,7 +10,7 @@
  *     history ──────────────────┘
  */
 import { type BatchReader, commandFlag } from '../machine/command.js';
-import type { EntryReader } from '../machine/entry.js';
+import { deadlineBytes, type EntryReader, firstDeadlineId } from '../machine/entry.js';
 import { type ChangeNumber, History } from './history.js';
 import { compareKeys, isBefore, KeyOrder, type Place } from './key-order.js';
 import {
@@ -22,6 +22,7 @@ import {
   KeyTable,
   partOf,
 } from './key-table.js';
+import { LeasedKeys } from './leased-keys.js';
 import type { Address, MemoryView, Pages } from './memory.js';
 import {
   publishOldest,
@@ -33,6 +34,8 @@ import {
 import { Slab } from './slab.js';
 import {
   beforeOf,
+  createRevisionOf,
+  deadlineAt,
   deleted,
   leaseOf,
   revisionOf,
@@ -57,6 +60,7 @@ export interface Stretch {
 export class Records {
   readonly history: History;
   readonly memory: Pages;
+  readonly leased: LeasedKeys;
   /** The newest revision. */
   revision: number = firstRevision;
   /** Keys that have a value. */
@@ -72,27 +76,39 @@ export class Records {
   readonly #slab: Slab;
   readonly #table: KeyTable;
   readonly #order: KeyOrder;
-  /** Hears of each key whose lease changes. */
-  readonly #onLease: (key: Address, before: number, leaseId: number) => void;
+  /** Hears of each lease that a key has left. */
+  readonly #onLeft: (leaseId: number) => void;
 
-  constructor(memory: Pages, onLease: (key: Address, before: number, leaseId: number) => void) {
+  constructor(memory: Pages, onLeft: (leaseId: number) => void) {
     this.memory = memory;
     this.history = new History(firstRevision);
     this.#slab = new Slab(memory);
     this.#table = new KeyTable(memory, this.#slab);
-    this.#order = new KeyOrder(memory);
-    this.#onLease = onLease;
+    this.#order = new KeyOrder((a, b) => compareKeys(memory.words, a, b));
+    this.leased = new LeasedKeys(memory);
+    this.#onLeft = onLeft;
+  }
+
+  /** How many changes readers in other threads do not see yet. */
+  get unpublished(): number {
+    return this.history.end - this.#published;
   }
 
   /** Lets readers in other threads see all changes. */
   publish(): void {
-    this.#publishVersions();
+    this.prepublish(this.unpublished);
     publishRevision(this.memory, this.revision);
+  }
+
+  /** Does the work of `publish` for so many changes. Until `publish`, readers avoid their keys. */
+  prepublish(count: number): void {
+    publishVersions(this.memory, this.history, this.#published, this.#published + count);
+    this.#published += count;
   }
 
   /** Lets readers look at these records, instead of others. */
   publishAll(): void {
-    this.#publishVersions();
+    this.prepublish(this.unpublished);
     publishTable(this.memory, this.#table.root);
     publishOldest(this.memory, this.history.oldest);
     publishRevision(this.memory, this.revision);
@@ -157,11 +173,11 @@ export class Records {
   ): void {
     const { memory, revision } = this;
     const own = key || this.#addKey(source, keyStart, keyEnd);
-    const version = this.#slab.allocate(versionHeadBytes + valueEnd - valueStart);
+    const version = this.#slab.allocate(versionBytes(valueEnd - valueStart, leaseId));
     const { words, floats } = memory;
     const before = words[2 * own] ?? 0;
     const isNew = before === 0 || words[2 * before + 1] === deleted;
-    floats[version + 2] = isNew ? revision : (floats[before + 2] ?? 0);
+    floats[version + 2] = isNew ? revision : createRevisionOf(memory, before);
     words[2 * version + 6] = isNew ? 1 : (words[2 * before + 6] ?? 0) + 1;
     copy(source, valueStart, valueEnd, memory, version);
     this.#link(own, version, valueEnd - valueStart, revision, leaseId);
@@ -180,7 +196,7 @@ export class Records {
     const { keyStart, keyEnd, valueStart, valueBytes } = entry;
     const key = this.find(entry, keyStart, keyEnd) || this.#addKey(entry, keyStart, keyEnd);
     this.revision = Math.max(this.revision, entry.revision);
-    const version = this.#slab.allocate(versionHeadBytes + Math.max(0, valueBytes));
+    const version = this.#slab.allocate(versionBytes(Math.max(0, valueBytes), entry.leaseId));
     this.memory.floats[version + 2] = entry.createRevision;
     this.memory.words[2 * version + 6] = entry.version;
     copy(entry, valueStart, valueStart + Math.max(0, valueBytes), this.memory, version);
@@ -254,15 +270,10 @@ export class Records {
     return isBefore(start, end) ? this.#order.previous(end) : 0;
   }
 
-  /** Sorts keys by their bytes. */
-  inOrder(keys: readonly Address[]): Address[] {
-    return [...keys].sort((a, b) => compareKeys(this.memory.words, a, b));
-  }
-
-  /** Forgets the history that nobody needs, and all of it up to `compacted`. */
-  forget(compacted: number): void {
+  /** Forgets up to `changesMax` changes that nobody needs, or that are not after `compacted`. */
+  forget(compacted: number, changesMax?: number): void {
     const { history, memory } = this;
-    const [first, end] = history.forget(compacted);
+    const [first, end] = history.forget(compacted, changesMax);
     if (first === end) return;
     // A reader that finds its revision forgotten does not trust what it has copied.
     publishOldest(memory, history.oldest);
@@ -298,17 +309,27 @@ export class Records {
       this.byteLength += change * (versionHeadBytes + (words[2 * key + 1] ?? 0));
     }
     this.byteLength += Math.max(0, valueBytes) - Math.max(0, bytesBefore);
-    words[2 * key] = version;
+    if (leaseId !== 0 || leaseBefore !== 0) this.#linkLeased(key, version, leaseBefore, leaseId);
+    else words[2 * key] = version;
     // A snapshot begins with versions that are older than its history.
     const { history } = this;
     if (revision > history.oldest) history.add(revision, key, version, before, valueBytes);
     else publishVersion(this.memory, key, version);
-    if (leaseBefore !== leaseId) this.#onLease(key, leaseBefore, leaseId);
   }
 
-  #publishVersions(): void {
-    publishVersions(this.memory, this.history, this.#published);
-    this.#published = this.history.end;
+  /** The end of `#link` for a key that has a lease, or had one. */
+  #linkLeased(key: Address, version: Address, leaseBefore: number, leaseId: number): void {
+    const { memory, leased } = this;
+    if (leaseId >= firstDeadlineId) {
+      memory.floats[deadlineAt(version, valueBytesOf(memory, version))] = leaseId;
+      memory.floats[version + 2] = -createRevisionOf(memory, version);
+    }
+    this.byteLength += versionBytes(0, leaseId) - versionBytes(0, leaseBefore);
+    const hasLeft = leaseBefore !== 0 && leaseBefore !== leaseId;
+    if (hasLeft) leased.remove(key, leaseBefore);
+    memory.words[2 * key] = version;
+    if (leaseId !== 0 && leaseId !== leaseBefore) leased.add(key, leaseId);
+    if (hasLeft) this.#onLeft(leaseBefore);
   }
 
   #seek(bytes: Buffer, start: number, end: number): Place {
@@ -350,6 +371,10 @@ export class Records {
     else for (let at = 0; at < length; at += 1) bytes[to + at] = source[start + at] ?? 0;
     return key;
   }
+}
+
+function versionBytes(valueBytes: number, leaseId: number): number {
+  return versionHeadBytes + valueBytes + (leaseId >= firstDeadlineId ? deadlineBytes : 0);
 }
 
 /** A longer copy is faster by a call into the runtime than word by word. */

@@ -6,12 +6,14 @@
  *
  * Together the parts are a payload (`command.ts`): a `command` with the state of each custom
  * machine, and a `set` for each key. Sessions stay as they are, and so do keys that belong to a
- * living thread, such as those of locks.
+ * living thread, and locks.
  */
 import type { AnswerWriter } from '../machine/answer.js';
-import { BatchReader, checkPayload, op } from '../machine/command.js';
+import { BatchReader, batchField, op } from '../machine/command.js';
 import type { MachineHost } from '../machine/machine-host.js';
 import { type Outcome, outcome } from '../machine/outcome.js';
+import type { StoreTime } from '../machine/store-time.js';
+import type { Budget, Work } from '../machine/work.js';
 import { type Contents, stateBytesMax } from './contents.js';
 import type { Machines } from './image.js';
 import { revisionOf } from './version.js';
@@ -42,56 +44,81 @@ export function stagePart(contents: Contents, command: BatchReader, nowMs: numbe
   return outcome.done;
 }
 
-/** What an import replaces, and the time of the leader. */
+/** What an import replaces, the time of the store, and what is left of the turn. */
 export interface ImportTarget {
   readonly contents: Contents;
   readonly machines: Machines;
-  readonly nowMs: number;
+  readonly time: StoreTime;
+  readonly budget: Budget;
 }
 
 /** Does `op.adopt`: replaces all of the state, or nothing. */
-export function adoptImport(
-  { contents, machines, nowMs }: ImportTarget,
+export function* adoptImport(
+  target: ImportTarget,
   command: BatchReader,
   answer: AnswerWriter,
-): void {
+): Work {
+  const { contents } = target;
   const staged = contents.staged?.id === command.key() ? contents.staged : undefined;
   if (staged !== undefined) contents.staged = undefined;
   if (staged?.byteLength !== command.term(0)) {
     answer.push(outcome.mismatch);
     return;
   }
-  const bytes = Buffer.concat(staged.parts);
-  const states = machineStatesIn(bytes, machines);
+  const states = yield* machineStatesIn(staged.parts, target);
   if (states === undefined) answer.push(outcome.refused);
   else if (replaceMachines(states, answer)) {
-    replaceKeys(contents, bytes, nowMs);
+    yield* replaceKeys(staged.parts, target);
     answer.push(outcome.ok);
   }
 }
 
-function* commandsIn(bytes: Buffer, code: number): Generator<BatchReader> {
+/** Joins only as many parts at a time as a batch needs. Throws if they are no payload. */
+function* commandsIn(parts: readonly Uint8Array[]): Generator<BatchReader> {
   const reader = new BatchReader();
-  reader.reset({ bytes, start: 0, end: bytes.length });
-  while (reader.nextBatch()) while (reader.nextCommand()) if (reader.op === code) yield reader;
+  let bytes = Buffer.alloc(0);
+  for (let next = 0; next < parts.length || bytes.length > 0; ) {
+    const needed = bytes.length < 4 ? 4 : bytes.readUInt32LE(batchField.byteLength);
+    if (bytes.length < needed && next < parts.length) {
+      const first = next;
+      for (let length = bytes.length; length < needed && next < parts.length; next += 1) {
+        length += parts[next]?.length ?? 0;
+      }
+      bytes = Buffer.concat([bytes, ...parts.slice(first, next)]);
+      continue;
+    }
+    reader.reset({ bytes, start: 0, end: bytes.length });
+    reader.nextBatch();
+    while (reader.nextCommand()) yield reader;
+    bytes = bytes.subarray(needed);
+  }
 }
 
 /** `undefined` if a state is for another machine, or if the bytes are no payload. */
-function machineStatesIn(bytes: Buffer, machines: Machines): Map<MachineHost, Buffer> | undefined {
+function* machineStatesIn(
+  parts: readonly Uint8Array[],
+  { machines, budget }: ImportTarget,
+): Work<Map<MachineHost, Buffer> | undefined> {
   const states = new Map<MachineHost, Buffer>();
   try {
-    checkPayload({ bytes, start: 0, end: bytes.length });
-    for (const command of commandsIn(bytes, op.command)) {
+    for (const command of commandsIn(parts)) {
+      if (budget.spend(stepsOf(command))) yield;
+      if (command.op !== op.command) continue;
       const [place, name] = JSON.parse(command.key()) as [string, string];
       const machine = machines.get(place);
       if (machine === undefined || (name !== '' && name !== machine.name)) return undefined;
-      states.set(machine, Buffer.from(bytes.subarray(command.keyEnd, command.valueEnd)));
+      states.set(machine, Buffer.from(command.bytes.subarray(command.keyEnd, command.valueEnd)));
     }
   } catch {
     // An error would stop every node at this entry, for ever.
     return undefined;
   }
   return states;
+}
+
+/** Copying a KiB takes about as long as the rest of a command. */
+function stepsOf({ keyEnd, valueEnd }: BatchReader): number {
+  return 1 + ((valueEnd - keyEnd) >>> 10);
 }
 
 /** If one machine fails, all get their old state back, and the answer says why. */
@@ -110,15 +137,21 @@ function replaceMachines(states: ReadonlyMap<MachineHost, Buffer>, answer: Answe
   return true;
 }
 
-function replaceKeys(contents: Contents, bytes: Buffer, nowMs: number): void {
+function* replaceKeys(
+  parts: readonly Uint8Array[],
+  { contents, time, budget }: ImportTarget,
+): Work {
   const { records, leases } = contents;
   records.revision += 1;
-  for (const command of commandsIn(bytes, op.set)) contents.do(command, nowMs);
-  const ofThreads = new Set(Array.from(leases.owned, ({ leaseId }) => leaseId));
+  for (const command of commandsIn(parts)) {
+    if (command.op === op.set) contents.do(command, time);
+    if (budget.spend(stepsOf(command))) yield;
+  }
   const { all } = records;
   for (let key = records.next(all); key !== 0; key = records.next(all)) {
+    if (budget.spend()) yield;
     const version = records.newest(key);
     if (version === 0 || revisionOf(records.memory, version) === records.revision) continue;
-    if (!ofThreads.has(records.leaseOf(version))) records.delete(key);
+    if (!leases.get(records.leaseOf(version))?.owner) records.delete(key);
   }
 }

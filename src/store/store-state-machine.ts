@@ -14,9 +14,12 @@ import { PieceBuffer, type StateImage } from '../machine/state-image.js';
 import { type ContentsIntake, StateMachine } from '../machine/state-machine.js';
 import { readUtf8 } from '../machine/text.js';
 import { decodeValue, type Value } from '../machine/value.js';
+import type { Work } from '../machine/work.js';
 import { checkOption, whole } from '../options.js';
-import { Contents } from './contents.js';
-import { digestOf, imageOf, intakeOf } from './image.js';
+import { Contents, isForKeys } from './contents.js';
+import { digestOf } from './digest.js';
+import { imageOf, intakeOf } from './image.js';
+import { doForLeases, isForLeases, readLocks, readTickets, timesLeft } from './lease-commands.js';
 import type { LeaseTable } from './lease-table.js';
 import { Pages, reserveStoreMemory } from './memory.js';
 import { publishPromise, publishTerm } from './published.js';
@@ -28,6 +31,11 @@ import { valueBytesOf, valueStartOf } from './version.js';
 const keysLimit = 2 ** 23;
 /** The answer to a batch that is longer has no further values. Replicas keep it for repeats. */
 const valuesBytesMax = 2 ** 24;
+
+/** Changes that are published in the time of one step of work. */
+const publishedPerStep = 16;
+/** Changes that each batch may forget besides as many as it has made. */
+const forgottenMin = 64;
 
 /** Limits that every member of a cluster must have alike, for ever. */
 export interface StoreOptions extends SessionLimits {
@@ -50,6 +58,8 @@ export interface StoreParts {
 const keysOption = whole({ min: 1, max: keysLimit, default: keysLimit });
 
 export class StoreStateMachine extends StateMachine {
+  /** Hears when a ticket gets its lock after a wait, or loses it by force. */
+  onLockNews: LeaseTable['onNews'];
   readonly #keysMax: number;
   readonly #memory: Pages;
   readonly #machines: ReadonlyMap<string, MachineHost>;
@@ -66,7 +76,7 @@ export class StoreStateMachine extends StateMachine {
     this.#machines = machines;
     // Readers may still look at what an earlier life of the node has left.
     publishTerm(this.#memory, undefined);
-    this.#contents = new Contents(this.#memory, this.#keysMax);
+    this.#contents = this.#newContents();
     this.#contents.records.publishAll();
   }
 
@@ -84,6 +94,10 @@ export class StoreStateMachine extends StateMachine {
 
   get leases(): LeaseTable {
     return this.#contents.leases;
+  }
+
+  get nextEndMs(): number {
+    return Math.min(this.#contents.nextEndMs, this.#contents.staged?.endsAtMs ?? Infinity);
   }
 
   /**
@@ -115,62 +129,106 @@ export class StoreStateMachine extends StateMachine {
     return entries;
   }
 
+  /** Each lease and each deadline, with the ms until it ends. */
+  timesLeft(): [leaseId: string, leftMs: number][] {
+    return timesLeft(this.#contents, this.nowMs);
+  }
+
+  /** Frees what the budget allows of the history that nobody needs. True if there is more. */
+  tidy(): boolean {
+    const { records, compacted } = this.#contents;
+    if (this.isBusy || !records.history.hasMore) return false;
+    if (this.budget.left > 0) records.forget(compacted, this.budget.left);
+    return records.history.hasMore;
+  }
+
   protected override prepare(payload: ByteRange): void {
     this.#reader.reset(payload);
     this.#contents.records.foresee(this.#reader);
   }
 
-  protected termBegan(): void {
-    this.leases.renewAll(this.nowMs);
+  protected termBegan(): Work {
+    return this.leases.renewAll(this.nowMs, this.budget);
   }
 
-  protected timePassed(): void {
-    const { records, leases, staged } = this.#contents;
-    if (staged !== undefined && staged.endsAtMs < this.nowMs) this.#contents.staged = undefined;
-    for (let id = leases.due(this.nowMs); id !== undefined; id = leases.due(this.nowMs)) {
-      records.revision += 1;
-      if (this.#contents.endLease(id) !== outcome.ok) records.revision -= 1;
-    }
+  protected runBegan(lastMs: number): Work {
+    this.#contents.staged = undefined;
+    return this.leases.orphanAll(lastMs, this.budget);
   }
 
-  protected publish(): void {
+  protected timePassed(): Work {
+    const { staged } = this.#contents;
+    if (staged !== undefined && staged.endsAtMs <= this.nowMs) this.#contents.staged = undefined;
+    return this.#contents.expire(this.nowMs, this.budget);
+  }
+
+  protected publish(): Work | undefined {
     const { records, compacted } = this.#contents;
+    const { unpublished } = records;
+    const { left } = this.budget;
+    if (unpublished > publishedPerStep * Math.max(left, forgottenMin)) return this.#publishSlowly();
     records.publish();
-    records.forget(compacted);
+    // Forgetting keeps pace with ordinary writes. `tidy` does the rest.
+    const pace = Math.min(unpublished, Math.max(left, 0)) + forgottenMin;
+    records.forget(compacted, left === Number.POSITIVE_INFINITY ? left : pace);
+    return undefined;
   }
 
-  protected do(command: BatchReader, index: number, answer: AnswerWriter): void {
-    if (command.op === op.command) {
-      const machine = this.#machines.get(command.key());
-      if (machine === undefined) answer.push(outcome.refused);
-      else machine.do(command, index, this.nowMs, answer);
-      return;
+  *#publishSlowly(): Work {
+    const { records, compacted } = this.#contents;
+    while (records.unpublished > 0) {
+      records.prepublish(Math.min(records.unpublished, publishedPerStep));
+      if (this.budget.spend()) yield;
     }
+    records.publish();
+    records.forget(compacted, forgottenMin);
+  }
+
+  protected do(command: BatchReader, index: number, answer: AnswerWriter): Work | undefined {
     const contents = this.#contents;
-    if (command.op === op.stage || command.op === op.adopt) {
-      const { nowMs } = this;
-      if (command.op === op.stage) answer.push(stagePart(contents, command, nowMs));
-      else adoptImport({ contents, machines: this.#machines, nowMs }, command, answer);
-      return;
-    }
+    if (command.op !== op.set && !isForKeys(command)) return this.#doOther(command, index, answer);
     const problem = contents.problemWith(command);
     if (problem !== undefined) {
       this.#explain(problem, command, answer);
-      return;
+      return undefined;
     }
     contents.records.revision += 1;
-    const code = contents.do(command, this.nowMs);
+    const code = contents.do(command, this.time);
+    if (code !== outcome.ok) contents.records.revision -= 1;
+    answer.push(code, contents.result);
+    return undefined;
+  }
+
+  #doOther(command: BatchReader, index: number, answer: AnswerWriter): Work | undefined {
+    const { time, budget } = this;
+    const target = { contents: this.#contents, machines: this.#machines, time, budget };
+    if (isForLeases(command)) return doForLeases(target, command, answer);
+    if (command.op === op.deleteSpan) return this.#deleteSpan(command, answer);
+    if (command.op === op.adopt) return adoptImport(target, command, answer);
+    const machine = command.op === op.command ? this.#machines.get(command.key()) : undefined;
+    if (machine !== undefined) machine.do(command, index, time.calendarMs, answer);
+    else if (command.op === op.stage) answer.push(stagePart(this.#contents, command, time.nowMs));
+    else answer.push(outcome.refused);
+    return undefined;
+  }
+
+  *#deleteSpan(command: BatchReader, answer: AnswerWriter): Work {
+    const contents = this.#contents;
+    contents.records.revision += 1;
+    const code = yield* contents.deleteSpan(command, this.budget);
     if (code !== outcome.ok) contents.records.revision -= 1;
     answer.push(code, contents.result);
   }
 
-  protected doTogether(batch: BatchReader, answer: AnswerWriter): void {
+  protected *doTogether(batch: BatchReader, answer: AnswerWriter): Work {
+    const { budget } = this;
     const contents = this.#contents;
     let problem: Outcome | undefined;
     let added = 0;
     while (batch.nextCommand()) {
       problem ??= contents.problemWith(batch, added);
       if (contents.isNew(batch)) added += 1;
+      if (budget.spend()) yield;
     }
     batch.rewind();
     batch.nextCommand();
@@ -180,12 +238,20 @@ export class StoreStateMachine extends StateMachine {
       while (batch.nextCommand()) {
         if (batch.op === op.check) this.#explain(outcome.mismatch, batch, answer);
         else answer.push(contents.problemWith(batch) ?? outcome.refused);
+        if (budget.spend()) yield;
       }
       return;
     }
     contents.records.revision += 1;
     const results: [Outcome, Buffer | undefined][] = [];
-    while (batch.nextCommand()) results.push([contents.do(batch, this.nowMs), contents.result]);
+    while (batch.nextCommand()) {
+      const isSpan = batch.op === op.deleteSpan;
+      const code = isSpan
+        ? yield* contents.deleteSpan(batch, budget)
+        : contents.do(batch, this.time);
+      results.push([code, contents.result]);
+      if (budget.spend()) yield;
+    }
     const isChanged = results.some(([code]) => code === outcome.ok);
     if (!isChanged) contents.records.revision -= 1;
     answer.push(isChanged ? outcome.ok : outcome.done);
@@ -200,6 +266,11 @@ export class StoreStateMachine extends StateMachine {
       const machine = this.#machines.get(question.key());
       if (machine === undefined) answer.push(outcome.refused);
       else machine.read(question, answer);
+      return true;
+    }
+    if (question.op === op.locks || question.op === op.tickets) {
+      if (question.op === op.locks) readLocks(this.leases, answer);
+      else readTickets(this.leases, question, answer);
       return true;
     }
     const problem = this.#problemWithRevision(question);
@@ -217,7 +288,7 @@ export class StoreStateMachine extends StateMachine {
 
   protected intake(): ContentsIntake {
     this.#coming?.records.clear();
-    const coming = new Contents(this.#memory, this.#keysMax);
+    const coming = this.#newContents();
     this.#coming = coming;
     return intakeOf(coming, this.#machines, () => {
       const old = this.#contents;
@@ -228,8 +299,14 @@ export class StoreStateMachine extends StateMachine {
     });
   }
 
-  protected digestContents(): string {
+  protected digestContents(): Work<string> {
     return digestOf(this.#contents, this.#machines);
+  }
+
+  #newContents(): Contents {
+    const contents = new Contents(this.#memory, this.#keysMax);
+    contents.leases.onNews = (ticket, state) => this.onLockNews?.(ticket, state);
+    return contents;
   }
 
   #get(question: BatchReader, answer: AnswerWriter): void {

@@ -109,7 +109,7 @@ test('a thread may leave thousands of leases', (t) => {
   fleet.replaceClient();
   roundsUntilEmpty(fleet);
 
-  t.deepEqual([...leader.machine.leases.owned], []);
+  t.deepEqual([...leader.machine.leases.owners], []);
   for (let round = 0; round < 10; round += 1) fleet.round();
   const { lastLogIndex } = leader.replica.gauges;
   for (let round = 0; round < 100; round += 1) fleet.round();

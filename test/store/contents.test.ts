@@ -2,6 +2,7 @@
 import test from 'ava';
 import { BatchReader } from '../../src/machine/command.js';
 import { outcomeName } from '../../src/machine/outcome.js';
+import { StoreTime } from '../../src/machine/store-time.js';
 import { EncodedValue } from '../../src/machine/value.js';
 import { Contents } from '../../src/store/contents.js';
 import { Pages, reserveStoreMemory } from '../../src/store/memory.js';
@@ -14,7 +15,7 @@ function attemptOn(contents: Contents): (command: Command) => string {
     reader.nextBatch();
     reader.nextCommand();
     const problem = contents.problemWith(reader);
-    return outcomeName(problem ?? contents.do(reader, 0));
+    return outcomeName(problem ?? contents.do(reader, new StoreTime()));
   };
 }
 

@@ -128,8 +128,8 @@ test('a key that is set for a day, again and again, needs the memory of one leas
   const before = used();
 
   for (let timeMs = 1; timeMs <= 200_000; timeMs += 1) {
-    const leaseId = leases.open(timeMs, { ttlMs: 86_400_000, owner: '', isOfWrite: true });
-    leases.move(7, leaseId - 1, leaseId);
+    const { leaseId } = leases.open(timeMs, { ttlMs: 86_400_000, owner: '', isOfWrite: true });
+    leases.end(leaseId - 1);
   }
 
   t.true(used() - before < 1_000_000);

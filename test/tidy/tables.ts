@@ -1,7 +1,17 @@
 /** Who may import whom, and who may use which package. Change it with the design. */
 import type { ImportTable, PackageTable } from './rules.js';
 
-const leaves = ['built-file', 'clock', 'errors', 'events', 'lazy-memory', 'options', 'prng'];
+const leaves = [
+  'built-file',
+  'clock',
+  'errors',
+  'events',
+  'exit',
+  'lazy-memory',
+  'options',
+  'permission',
+  'prng',
+];
 
 /** Who may import whom. `(types)`: types only. A new room gets a row, or nothing may be in it. */
 export const importTable: ImportTable = {
@@ -9,19 +19,21 @@ export const importTable: ImportTable = {
   clock: [],
   disposal: [],
   errors: [],
-  events: ['options'],
+  events: ['clock', 'options'],
+  exit: ['clock'],
   'lazy-memory': [],
+  permission: [],
   options: ['errors'],
   prng: [],
   waiting: ['clock', 'errors', 'options'],
   raft: [],
-  actor: ['clock', 'disposal', 'errors', 'events', 'lazy-memory', 'options'],
+  actor: ['clock', 'disposal', 'errors', 'events', 'lazy-memory', 'options', 'permission'],
   network: ['actor', ...leaves],
   legacy: ['raft (types)', 'storage (types)', 'machine', ...leaves],
   'legacy/import': ['client', 'store', 'machine', ...leaves],
-  storage: ['raft (types)', 'legacy', 'errors', 'lazy-memory', 'options', 'prng'],
+  storage: ['raft (types)', 'legacy', ...leaves],
   machine: ['raft (types)', 'legacy', ...leaves],
-  store: ['machine', ...leaves],
+  store: ['machine', 'network', ...leaves],
   // A client reads keys in the memory of the nodes.
   client: ['raft (types)', 'store', 'machine', 'actor', 'waiting', ...leaves],
   replica: ['raft', 'storage', 'store', 'machine', 'actor', 'network', ...leaves],
@@ -39,7 +51,7 @@ export const importTable: ImportTable = {
     'waiting',
     ...leaves,
   ],
-  etcd: ['machine', 'client', 'waiting', ...leaves],
+  etcd: ['machine', 'client', 'actor', 'waiting', ...leaves],
   'open-store': ['cluster', 'client (types)', 'etcd', 'options'],
   index: ['open-store', 'cluster', 'client', 'machine', 'network', 'disposal', 'errors', 'waiting'],
   // The laboratory imports the database, never the reverse.
@@ -88,7 +100,7 @@ export const importTable: ImportTable = {
   lab: ['lab/check', 'disposal'],
   cli: ['*'],
   // The rest of the project stands outside; only `cli`, the threads and the tests look into it.
-  workers: ['replica', 'lab/sim', 'lab/check', 'lab/chistributed', 'benchmarks'],
+  workers: ['replica', 'etcd', 'lab/sim', 'lab/check', 'lab/chistributed', 'benchmarks'],
   benchmarks: [
     'raft (types)',
     'cluster',
@@ -134,8 +146,9 @@ export const packageTable: PackageTable = {
   // For names that nobody can guess.
   'node:crypto': ['src/storage/process-mark.ts', 'src/lab/live/', 'test/'],
   'node:diagnostics_channel': ['src/client/', 'src/cluster/', 'src/lab/live/', 'test/'],
-  'node:events': ['src/actor/', 'benchmarks/', 'test/'],
+  'node:events': ['src/actor/', 'src/etcd/transport/', 'benchmarks/', 'test/'],
   'node:fs': [
+    'src/etcd/transport/thread-line.ts',
     'src/legacy/format-1-lock.ts',
     'src/replica/cpu-wait.ts',
     'src/replica/node-script.ts',
@@ -151,7 +164,7 @@ export const packageTable: PackageTable = {
   ],
   'node:http': ['src/lab/live/', 'test/lab/live/'],
   'node:http2': ['benchmarks/grpc-channel.ts', 'test/'],
-  'node:module': ['src/cli/', 'benchmarks/', 'test/'],
+  'node:module': ['src/etcd/grpc.ts', 'src/actor/preloads.ts', 'src/cli/', 'benchmarks/', 'test/'],
   'node:net': [
     'src/etcd/dialer.ts',
     'src/lab/live/',
@@ -161,6 +174,7 @@ export const packageTable: PackageTable = {
   ],
   'node:os': ['src/lab/chistributed/', 'src/cli/', 'src/storage/', 'benchmarks/', 'test/'],
   'node:path': [
+    'src/actor/preloads.ts',
     'src/legacy/format-1-lock.ts',
     'src/lab/chistributed/',
     'src/lab/sim/simulated-disk.ts',
@@ -176,14 +190,20 @@ export const packageTable: PackageTable = {
   'node:perf_hooks': ['src/replica/turn-watch.ts'],
   'node:readline': ['src/cli/', 'test/'],
   'node:timers': [
-    'src/legacy/import/',
+    'src/clock/real-timers.ts',
     'src/lab/chistributed/run-script.ts',
     'src/cli/',
     'benchmarks/',
     'test/',
   ],
   'node:tls': ['src/etcd/dialer.ts', 'test/etcd/wrong-server.test.ts'],
-  'node:url': ['src/replica/node-script.ts', 'src/cli/report/', 'benchmarks/', 'test/'],
+  'node:url': [
+    'src/actor/preloads.ts',
+    'src/replica/node-script.ts',
+    'src/cli/report/',
+    'benchmarks/',
+    'test/',
+  ],
   'node:util': [
     'src/options.ts',
     'src/client/',
@@ -199,11 +219,12 @@ export const packageTable: PackageTable = {
     'src/machine/encoding/platform.ts',
     'src/replica/node-script.ts',
     'src/disposal.ts',
-    'src/actor/guest.ts',
+    'src/clock/real-timers.ts',
     'src/actor/host.ts',
     'test/',
   ],
   'node:worker_threads': [
+    'src/etcd/transport/',
     'src/actor/',
     'src/client/',
     // Somebody writes on another thread, and the watches are here.

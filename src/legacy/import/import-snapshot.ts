@@ -1,7 +1,7 @@
 /** The client's side of `importSnapshot`: sends a state through the log of a running cluster. */
 import type { Client } from '../../client/client.js';
 import { failureOf } from '../../client/write-outcome.js';
-import { systemClock } from '../../clock.js';
+import { limitClock } from '../../clock.js';
 import { RaftError } from '../../errors.js';
 import { op } from '../../machine/command.js';
 import { outcome } from '../../machine/outcome.js';
@@ -34,12 +34,12 @@ let importCount = 0;
 /** Resolves to the index of the entry that has replaced the state. */
 export async function importState(state: ExportedState, options: ImportOptions): Promise<number> {
   const { client, timeoutMs, signal } = options;
-  const deadlineMs = systemClock.nowMs() + timeoutMs;
+  const deadlineMs = limitClock.nowMs() + timeoutMs;
   importCount += 1;
   const id = `${importCount}`;
   const leftMs = (): number => {
     signal?.throwIfAborted();
-    const left = Math.ceil(deadlineMs - systemClock.nowMs());
+    const left = Math.ceil(deadlineMs - limitClock.nowMs());
     if (left <= 0) throw late(timeoutMs);
     return Math.min(left, dayMs);
   };

@@ -1,7 +1,8 @@
 /** Turns the state of an export into the payload that `store/staged-import.ts` applies. */
-import { setImmediate } from 'node:timers/promises';
+import { calendarMs, nextTurn } from '../../clock.js';
 import { BatchWriter } from '../../machine/batch-writer.js';
 import { op } from '../../machine/command.js';
+import { deadlineOf, firstDeadlineId } from '../../machine/entry.js';
 import { MachineHost } from '../../machine/machine-host.js';
 import { EncodedValue } from '../../machine/value.js';
 import { anyRevision } from '../../store/contents.js';
@@ -43,14 +44,14 @@ export async function payloadOf(state: ExportedState, check: () => void): Promis
   const intake = store.restore();
   for (const part of state.parts) {
     intake.write(part);
-    await setImmediate();
+    await nextTurn();
     check();
   }
   intake.finish();
   const batches = [...batchesOf(commands)];
   for (const batch of batchesOf(setsOf(store))) {
     batches.push(batch);
-    await setImmediate();
+    await nextTurn();
     check();
   }
   return { batches, machineBytes: commands.reduce((sum, { value }) => sum + value.length, 0) };
@@ -62,19 +63,23 @@ function keeper(restore: (state: Uint8Array) => void): MachineHost {
   return new MachineHost({ apply: nothing, query: nothing, snapshot: () => [], restore });
 }
 
-/** A key keeps the time that it had left. Keys of threads are left out: these threads are gone. */
-function* setsOf({ records, leases, nowMs }: StoreStateMachine): Generator<Command> {
-  const endings = new Map(leases.rows.map(({ leaseId, endsAtMs }) => [leaseId, endsAtMs]));
+/**
+ * A key keeps its deadline. In an export of data format 2 it keeps the time that it had left. Keys
+ * of threads are left out: these threads are gone.
+ */
+function* setsOf({ records, leases, time }: StoreStateMachine): Generator<Command> {
+  const nowMs = time.run === undefined ? time.nowMs : time.atCalendar(calendarMs());
   const { all, memory } = records;
   for (let key = records.next(all); key !== 0; key = records.next(all)) {
     const version = records.newest(key);
     if (version === 0) continue;
-    const endsAtMs = endings.get(records.leaseOf(version));
-    if (endsAtMs === Number.POSITIVE_INFINITY) continue;
+    const leaseId = records.leaseOf(version);
+    const endsAtMs =
+      leaseId < firstDeadlineId ? leases.get(leaseId)?.endsAtMs : deadlineOf(leaseId);
+    if (endsAtMs === Number.POSITIVE_INFINITY || (endsAtMs ?? Infinity) <= nowMs) continue;
     const start = valueStartOf(version);
     const value = memory.bytes.subarray(start, start + valueBytesOf(memory, version));
-    const terms =
-      endsAtMs === undefined ? undefined : [anyRevision, 0, Math.max(1, endsAtMs - nowMs)];
+    const terms = endsAtMs === undefined ? undefined : [anyRevision, 0, endsAtMs - nowMs];
     yield { code: op.set, key: records.textOf(key), value, terms };
   }
 }

@@ -1,0 +1,103 @@
+/** The leader's side of writes: batches of clients and its own become entries of the log. */
+import type { ByteRange } from '../machine/bytes.js';
+import type { RefusalReason } from '../machine/protocol.js';
+import type { Checkpoint } from './checkpoint.js';
+import type { LeaseKeeper } from './lease-keeper.js';
+import type { Proposals } from './proposals.js';
+import type { ReplicaParts } from './replica.js';
+import { nobody, type Origin, type Replies } from './replies.js';
+
+export interface ProposerParts extends ReplicaParts {
+  readonly proposals: Proposals;
+  readonly replies: Replies;
+  readonly checkpoint: Checkpoint;
+  readonly keeper: LeaseKeeper;
+  /** Stores and sends what was proposed. */
+  readonly pump: () => void;
+}
+
+export class Proposer {
+  /** Entries since this life of the node began. */
+  proposed = 0;
+  /** Whether a batch of the leader itself found no room in this term. */
+  wasRefused = false;
+  readonly #parts: ProposerParts;
+  /** Whether the time in the next batch will be understood (`LeaseKeeper.clockBatch`). */
+  #hasClock = false;
+
+  constructor(parts: ProposerParts) {
+    this.#parts = parts;
+  }
+
+  /** Another term has begun. */
+  reset(): void {
+    this.#hasClock = false;
+    this.wasRefused = false;
+    this.#parts.keeper.look();
+  }
+
+  /** A batch becomes part of the next entry. */
+  gather(batch: ByteRange, origin: Origin): void {
+    const { proposals, replies, keeper, raft, limits } = this.#parts;
+    const byteLength = batch.end - batch.start;
+    if (byteLength > limits.entryBytesMax) {
+      replies.refuse(origin, 'malformed');
+      return;
+    }
+    if (!this.#hasClock) this.#addClock();
+    const refusal = this.#makeRoom(byteLength);
+    if (refusal !== undefined && !this.#hasClock) this.#refuse([origin], refusal);
+    else if (!proposals.add(batch, origin, keeper.timeMs(raft.ticks))) {
+      replies.refuse(origin, 'malformed');
+    }
+  }
+
+  /** Gathers what the leader has to do for leases and deadlines. */
+  keepLeases(): void {
+    const batch = this.#parts.keeper.batch(this.#parts.raft.ticks);
+    if (batch !== undefined) this.gather(batch, nobody);
+  }
+
+  /** What was gathered becomes an entry. Returns why not, if it does not. */
+  propose(): RefusalReason | undefined {
+    const { proposals, checkpoint, raft } = this.#parts;
+    if (proposals.isEmpty) return undefined;
+    const { payload, origins, unstoredBytes } = proposals.takePayload();
+    if (!checkpoint.hasRoomFor(unstoredBytes, 'propose')) return this.#refuse(origins, 'log-full');
+    const result = raft.propose(payload);
+    if (!result.accepted) {
+      const { reason } = result;
+      return this.#refuse(origins, reason === 'uncommitted-limit' ? 'overloaded' : reason);
+    }
+    this.proposed += 1;
+    proposals.expect(result.index, result.term, origins);
+    return undefined;
+  }
+
+  /** Nothing is gathered at this point: the term is new, or the last entry was refused. */
+  #addClock(): void {
+    const { proposals, keeper, raft } = this.#parts;
+    const batch = keeper.clockBatch(raft.ticks);
+    this.#makeRoom(batch.end - batch.start);
+    this.#hasClock = proposals.add(batch, nobody, 0);
+  }
+
+  #makeRoom(byteLength: number): RefusalReason | undefined {
+    const { proposals, pump } = this.#parts;
+    if (proposals.hasRoom(byteLength)) return proposals.isFull ? this.propose() : undefined;
+    const refusal = this.propose();
+    pump();
+    proposals.release();
+    return refusal;
+  }
+
+  #refuse(origins: readonly Origin[], reason: RefusalReason): RefusalReason {
+    this.#parts.replies.refuseAll(origins, reason);
+    if (origins.includes(nobody)) {
+      // Nobody else repeats what the leader has asked for.
+      this.reset();
+      this.wasRefused = true;
+    }
+    return reason;
+  }
+}
