@@ -12,7 +12,7 @@
 import { stopped } from '../client/failure.js';
 import type { CheckedCall } from '../client/verb-options.js';
 import { type Clock, sleep } from '../clock.js';
-import { RaftError } from '../errors.js';
+import { isRaftError, RaftError } from '../errors.js';
 import type { WriteFate } from './fate.js';
 import type { GrpcPackage } from './grpc.js';
 import { KeySpace } from './key-space.js';
@@ -28,6 +28,7 @@ import {
 } from './messages.js';
 import { Newest } from './newest.js';
 import type { ResolvedEtcdOptions } from './options.js';
+import { Renewals } from './renewals.js';
 import { type Before, RestoreCheck, versionIn } from './restore-check.js';
 import { responsesOf, type WatchAttempts } from './watch-attempt.js';
 
@@ -43,6 +44,7 @@ const checkCall = { timeoutMs: 5_000, signal: undefined, node: undefined };
 export class Connection {
   readonly clock: Clock;
   readonly restores: RestoreCheck;
+  readonly renewals: Renewals;
   readonly #newest: Newest;
   readonly #members: Members;
   #raftTerm = 0;
@@ -57,11 +59,14 @@ export class Connection {
   ) {
     this.clock = clock;
     const all = addresses.map((address) => new EtcdMember(clock, grpc, address, options));
-    const { key } = new KeySpace(options.prefix).nothing;
+    const { key } = new KeySpace(options).nothing;
     this.#newest = Newest.of(addresses);
     this.#members = new Members(clock, all, key);
     this.restores = new RestoreCheck(clock, this.#newest, key, (request) => {
       return this.call('range', request, checkCall);
+    });
+    this.renewals = new Renewals(clock, (request, call) => {
+      return this.call('leaseKeepAlive', request, call);
     });
   }
 
@@ -114,6 +119,22 @@ export class Connection {
     }
   }
 
+  /** Repeats a request that does no harm twice, until it is answered or the signal comes. */
+  async callUntilAnswered<Method extends MethodName>(
+    method: Method,
+    request: RequestOf<Method>,
+    call: Pick<CheckedCall, 'node'> & { readonly signal: AbortSignal },
+  ): Promise<ResponseOf<Method>> {
+    for (;;) {
+      try {
+        return await this.call(method, request, { ...call, timeoutMs: checkCall.timeoutMs });
+      } catch (error) {
+        call.signal.throwIfAborted();
+        if (!isRaftError(error, 'RAFT_TIMEOUT')) throw error;
+      }
+    }
+  }
+
   /**
    * The responses to a watch. If it breaks, it goes on with a new `create`, at `node` or at any
    * member. Throws the reason of the signal, and errors that no other member can help with.
@@ -158,6 +179,7 @@ export class Connection {
   }
 
   close(): void {
+    this.#isStopped = true;
     this.#isClosed = true;
     this.#newest[Symbol.dispose]();
     this.#members.close();
@@ -183,7 +205,9 @@ export class Connection {
   /** Throws if the call has been aborted, or the store closed. */
   #checkOpen(method: MethodName, signal: AbortSignal | undefined): void {
     signal?.throwIfAborted();
-    if (this.#isClosed || (this.#isStopped && method !== 'leaseRevoke')) throw stopped('rejected');
+    if (!this.#isStopped) return;
+    const endsLease = method === 'leaseRevoke' || method === 'leaseTimeToLive';
+    if (this.#isClosed || !endsLease) throw stopped('rejected');
   }
 
   /** Resolves to `undefined` if there is none until the end. */

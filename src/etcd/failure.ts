@@ -41,7 +41,7 @@ const wrongPort =
 
 export type EtcdAnswer =
   | ('badToken' | 'noUser' | 'badUser' | 'denied' | 'authOff')
-  | ('tooLarge' | 'invalid' | 'compacted' | 'future' | 'leaseNotFound')
+  | ('tooLarge' | 'invalid' | 'compacted' | 'future' | 'leaseNotFound' | 'leaseExists')
   | ('busy' | 'noLeader' | 'learner' | 'full');
 
 /** The answers of etcd, without the word before the first colon. All but `full` prove no effect. */
@@ -71,6 +71,7 @@ const answers: Readonly<Record<EtcdAnswer, Row>> = {
   compacted: { text: /^mvcc: required revision has been compacted$/, code: 'RAFT_COMPACTED' },
   future: { text: /^mvcc: required revision is a future revision$/, code: 'RAFT_INVALID_OPTION' },
   leaseNotFound: { text: /^requested lease not found$/, code: 'RAFT_LEASE_ENDED' },
+  leaseExists: { text: /^lease already exists$/, code: 'RAFT_INVALID_OPTION' },
   busy: { text: /^too many requests$/, code: 'RAFT_OVERLOADED', mayPass: true },
   noLeader: { text: /^no leader$/, code: 'RAFT_NO_LEADER', mayPass: true, advice: needsMajority },
   learner: { text: /^rpc not supported for learner$/i, code: 'RAFT_NOT_LEADER', mayPass: true },
@@ -78,7 +79,9 @@ const answers: Readonly<Record<EtcdAnswer, Row>> = {
   full: {
     text: /^mvcc: database space exceeded$/,
     code: 'RAFT_OVERLOADED',
-    advice: 'compact and defragment etcd, and then disarm its alarm (etcdctl alarm disarm)',
+    advice:
+      'reads, compact() and delete() without a condition still work: delete what can go, compact ' +
+      'to the newest revision, run "etcdctl defrag --cluster", and then "etcdctl alarm disarm"',
   },
 };
 

@@ -7,6 +7,8 @@
 import { isEmptySpan, keyText } from '../client/key-range.js';
 import type { KeySpan } from '../client/operation.js';
 import { invalidOption } from '../options.js';
+import type { Given } from './messages.js';
+import type { ResolvedEtcdOptions } from './options.js';
 
 const own = Uint8Array.of(0xff, 0xff, 0xff);
 
@@ -16,10 +18,24 @@ export interface EtcdSpan {
   readonly rangeEnd: Uint8Array;
 }
 
+/** The span from one key to another one, with both. */
+export function spanFrom(first: Uint8Array, last: Uint8Array): EtcdSpan {
+  return { key: first, rangeEnd: Buffer.concat([last, Uint8Array.of(0)]) };
+}
+
+/** Whether no other key than the first one can be in a span. */
+export function isOneKey({ key, rangeEnd }: Given<'DeleteRangeRequest'>): boolean {
+  if (key === undefined || rangeEnd === undefined || rangeEnd.length === 0) return true;
+  if (rangeEnd.length !== key.length + 1 || rangeEnd.at(-1) !== 0) return false;
+  return Buffer.compare(key, rangeEnd.subarray(0, -1)) === 0;
+}
+
 export class KeySpace {
   readonly #prefix: Uint8Array;
+  readonly #separateLocks: boolean;
 
-  constructor(prefix: string) {
+  constructor({ prefix, separateLocks }: Pick<ResolvedEtcdOptions, 'prefix' | 'separateLocks'>) {
+    this.#separateLocks = separateLocks;
     this.#prefix = Buffer.from(prefix);
   }
 
@@ -46,6 +62,23 @@ export class KeySpace {
     const { start, end } = span;
     const isOpen = end === undefined || Buffer.compare(end, own) > 0;
     return { key: this.#behindPrefix(start), rangeEnd: this.#behindPrefix(isOpen ? own : end) };
+  }
+
+  /** What the keys of a lock are before their last slash. */
+  lockStem(name: Uint8Array): Uint8Array {
+    if (!this.#separateLocks) return this.#behindPrefix(name);
+    return Buffer.concat([this.ownKey('locks/'), name]);
+  }
+
+  /** Where the keys of all locks are. */
+  get lockSpan(): EtcdSpan {
+    if (this.#separateLocks) return { key: this.ownKey('locks/'), rangeEnd: this.ownKey('locks0') };
+    return this.span({ start: Uint8Array.of(0), end: undefined });
+  }
+
+  /** Whether lock keys have to be left out of a span. A call that names one key gets that key. */
+  hidesLocksIn(span: EtcdSpan): boolean {
+    return !this.#separateLocks && !isOneKey(span);
   }
 
   /** The text of a key that etcd has returned. */

@@ -2,17 +2,13 @@
 import { leaseEnded } from '../client/refusal.js';
 import type { Lease, LeaseId } from '../client/store.js';
 import type { CheckedCall } from '../client/verb-options.js';
-import type { Timer } from '../clock.js';
 import type { Connection } from './connection.js';
 import { answerIn } from './failure.js';
 import { withFate } from './fate.js';
+import type { Renewable } from './renewals.js';
 
-/** A lease is renewed when this part of its time has passed. */
-const renewalShare = 1 / 3;
 /** Longer than it takes to elect another leader. */
 const revokeTimeoutMs = 5_000;
-/** The least time for a renewal. The event loop may have been busy until the lease had ended. */
-const renewalTimeoutMs = 1_000;
 
 interface Grant {
   readonly id: LeaseId;
@@ -50,16 +46,15 @@ export class EtcdLease implements Lease {
   readonly ttlMs: number;
   readonly #connection: Connection;
   readonly #ending = new AbortController();
-  #endMs: number;
-  #timer: Timer | undefined;
+  readonly #renewing: Disposable;
   #closing: Promise<void> | undefined;
 
-  constructor(connection: Connection, { id, ttlMs, endMs }: Grant) {
-    this.id = id;
-    this.ttlMs = ttlMs;
+  constructor(connection: Connection, grant: Grant) {
+    this.id = grant.id;
+    this.ttlMs = grant.ttlMs;
     this.#connection = connection;
-    this.#endMs = endMs;
-    this.#renewLater();
+    const renewable: Renewable = { ...grant, lose: () => this.#end() };
+    this.#renewing = connection.renewals.add(renewable);
   }
 
   get signal(): AbortSignal {
@@ -77,30 +72,8 @@ export class EtcdLease implements Lease {
   }
 
   #end(): void {
-    this.#timer?.[Symbol.dispose]();
-    this.#ending.abort(leaseEnded(this.id));
-  }
-
-  #renewLater(): void {
-    const { clock } = this.#connection;
-    const renew = (): void => void this.#renew();
-    this.#timer = clock.setTimer(this.ttlMs * renewalShare, renew, { keepsAlive: false });
-  }
-
-  async #renew(): Promise<void> {
-    const beganMs = this.#connection.clock.nowMs();
-    const timeoutMs = Math.max(renewalTimeoutMs, this.#endMs - beganMs);
-    const call = { timeoutMs, signal: this.signal, node: undefined };
-    // Without an answer in time nobody knows whether it still lives, so it counts as lost.
-    const answer = await this.#connection
-      .call('leaseKeepAlive', { id: this.id }, call)
-      .catch(() => undefined);
     if (this.signal.aborted) return;
-    if (answer === undefined || answer.ttl <= 0) {
-      this.#end();
-      return;
-    }
-    this.#endMs = beganMs + answer.ttl * 1_000;
-    this.#renewLater();
+    this.#renewing[Symbol.dispose]();
+    this.#ending.abort(leaseEnded(this.id));
   }
 }

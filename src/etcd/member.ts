@@ -7,9 +7,11 @@ import { answerIn, type FailureMeaning, meaningOf } from './failure.js';
 import type { GrpcPackage } from './grpc.js';
 import { Login } from './login.js';
 import {
+  type Given,
   keyMethods,
   type MethodName,
   methods,
+  type Received,
   type RequestOf,
   type ResponseOf,
 } from './messages.js';
@@ -132,6 +134,7 @@ export class EtcdMember {
   ): Promise<ResponseOf<Method>> {
     const [path, requestName, responseName] = methods[method];
     const bytes = encode(requestName, request as object);
+    const { leases } = request as Given<'Renewals'>;
     // etcd learns the deadline, too, and does not begin what nobody waits for any more.
     const options = { deadline: calendarMs() + timeoutMs };
     const received = await new Promise<Buffer>((resolve, reject) => {
@@ -142,10 +145,9 @@ export class EtcdMember {
         else reject(this.#failed(failure, metadata, bytes));
       };
       const client = this.#client;
-      const call =
-        method === 'leaseKeepAlive'
-          ? askOnce(client.makeBidiStreamRequest(path, asIs, asIs, metadata, options), bytes, ended)
-          : client.makeUnaryRequest(path, asIs, asIs, bytes, metadata, options, ended);
+      const call = leases
+        ? renew(client.makeBidiStreamRequest(path, asIs, asIs, metadata, options), leases, ended)
+        : client.makeUnaryRequest(path, asIs, asIs, bytes, metadata, options, ended);
       this.#calls.add(call);
       const listener = signal && onAbort(signal, () => call.cancel());
     });
@@ -167,14 +169,15 @@ export class EtcdMember {
 }
 
 /**
- * One request and its answer on a stream. The stream stays open until the answer has come:
- * `etcd grpc-proxy` drops what it was asked as soon as the client has finished.
+ * Renews leases on one stream, and ends with all answers as `Renewed`. The stream stays open until
+ * they have come: `etcd grpc-proxy` drops what it was asked as soon as the client has finished.
  */
-function askOnce(
+function renew(
   stream: ClientDuplexStream<Buffer, Buffer>,
-  request: Buffer,
+  requests: readonly Given<'LeaseRequest'>[],
   ended: Ended,
 ): { cancel(): void } {
+  const leases: Received<'LeaseResponse'>[] = [];
   let isOver = false;
   const end: Ended = (failure, answer) => {
     if (isOver) return;
@@ -182,9 +185,16 @@ function askOnce(
     stream.end();
     ended(failure, answer);
   };
-  stream.on('data', (answer: Buffer) => end(undefined, answer));
+  stream.on('data', (answer: Buffer) => {
+    try {
+      if (leases.push(decode('LeaseResponse', answer)) < requests.length) return;
+      end(undefined, encode('Renewed', { header: leases[0]?.header, leases }));
+    } catch (failure) {
+      end(failure);
+    }
+  });
   stream.on('error', end);
   stream.on('end', () => end(new Error('the stream has ended without an answer')));
-  stream.write(request);
+  for (const request of requests) stream.write(encode('LeaseRequest', request));
   return stream;
 }

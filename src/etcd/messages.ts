@@ -32,11 +32,14 @@ export const messages = {
     rangeEnd: [2, 'bytes'],
     limit: [3, 'number'],
     revision: [4, 'number'],
-    /** 0 none, 1 upwards, 2 downwards; by key. */
+    /** 0 none, 1 upwards, 2 downwards. */
     sortOrder: [5, 'number'],
+    /** 0 by key, 2 by `createRevision`. */
+    sortTarget: [6, 'number'],
     serializable: [7, 'flag'],
     keysOnly: [8, 'flag'],
     countOnly: [9, 'flag'],
+    maxCreateRevision: [13, 'number'],
   },
   RangeResponse: {
     header: [1, 'Header'],
@@ -48,31 +51,42 @@ export const messages = {
     key: [1, 'bytes'],
     value: [2, 'bytes'],
     lease: [3, 'id'],
+    prevKv: [4, 'flag'],
     /** Keeps the lease that the key has. */
     ignoreLease: [6, 'flag'],
   },
-  PutResponse: { header: [1, 'Header'] },
-  DeleteRangeRequest: { key: [1, 'bytes'], rangeEnd: [2, 'bytes'] },
-  DeleteRangeResponse: { header: [1, 'Header'], deleted: [2, 'number'] },
+  PutResponse: { header: [1, 'Header'], prevKv: [2, 'KeyValue'] },
+  DeleteRangeRequest: { key: [1, 'bytes'], rangeEnd: [2, 'bytes'], prevKv: [3, 'flag'] },
+  DeleteRangeResponse: {
+    header: [1, 'Header'],
+    deleted: [2, 'number'],
+    prevKvs: [3, 'KeyValue', 'many'],
+  },
 
   /** One of its fields. */
   RequestOp: {
     range: [1, 'RangeRequest'],
     put: [2, 'PutRequest'],
     deleteRange: [3, 'DeleteRangeRequest'],
+    txn: [4, 'TxnRequest'],
   },
   ResponseOp: {
     range: [1, 'RangeResponse'],
     put: [2, 'PutResponse'],
     deleteRange: [3, 'DeleteRangeResponse'],
+    txn: [4, 'TxnResponse'],
   },
-  /** Of what `target` names, what is there must equal what is given. */
+  /** Compares what `target` names with what is given. With `rangeEnd`, each key has to pass. */
   Compare: {
-    /** 2 for `modRevision`, 3 for `value`. */
+    /** 0 equal, 2 less, 3 not equal. */
+    result: [1, 'number'],
+    /** 1 for `createRevision`, 2 for `modRevision`, 3 for `value`. */
     target: [2, 'number'],
     key: [3, 'bytes'],
+    createRevision: [5, 'number'],
     modRevision: [6, 'number'],
     value: [7, 'bytes'],
+    rangeEnd: [64, 'bytes'],
   },
   TxnRequest: {
     compare: [1, 'Compare', 'many'],
@@ -106,13 +120,25 @@ export const messages = {
   /** `type` is 0 for a put, 1 for a delete. */
   Event: { type: [1, 'number'], kv: [2, 'KeyValue'] },
 
-  LeaseGrantRequest: { ttl: [1, 'number'] },
+  /** Without an id, etcd chooses one. */
+  LeaseGrantRequest: { ttl: [1, 'number'], id: [2, 'id'] },
   LeaseGrantResponse: { header: [1, 'Header'], id: [2, 'id'], ttl: [3, 'number'] },
-  /** For revoking, renewing, and asking for the time that is left. */
+  /** For revoking and renewing. */
   LeaseRequest: { id: [1, 'id'] },
   LeaseRevokeResponse: { header: [1, 'Header'] },
   /** `ttl`: seconds that are left; 0 or less if the lease has ended. */
   LeaseResponse: { header: [1, 'Header'], id: [2, 'id'], ttl: [3, 'number'] },
+  LeaseTimeToLiveRequest: { id: [1, 'id'], withKeys: [2, 'flag'] },
+  /** `ttl`: whole seconds that are left; -1 if the lease is gone. */
+  LeaseTimeToLiveResponse: {
+    header: [1, 'Header'],
+    ttl: [3, 'number'],
+    /** The last of the keys that hang on it. */
+    key: [5, 'bytes'],
+  },
+  /** Not messages of etcd: all that is sent, and all that comes, on one stream of renewals. */
+  Renewals: { leases: [1, 'LeaseRequest', 'many'] },
+  Renewed: { header: [1, 'Header'], leases: [2, 'LeaseResponse', 'many'] },
 
   StatusRequest: {},
   StatusResponse: {
@@ -135,8 +161,12 @@ export const methods = {
   watch: ['/etcdserverpb.Watch/Watch', 'WatchRequest', 'WatchResponse'],
   leaseGrant: ['/etcdserverpb.Lease/LeaseGrant', 'LeaseGrantRequest', 'LeaseGrantResponse'],
   leaseRevoke: ['/etcdserverpb.Lease/LeaseRevoke', 'LeaseRequest', 'LeaseRevokeResponse'],
-  leaseKeepAlive: ['/etcdserverpb.Lease/LeaseKeepAlive', 'LeaseRequest', 'LeaseResponse'],
-  leaseTimeToLive: ['/etcdserverpb.Lease/LeaseTimeToLive', 'LeaseRequest', 'LeaseResponse'],
+  leaseKeepAlive: ['/etcdserverpb.Lease/LeaseKeepAlive', 'Renewals', 'Renewed'],
+  leaseTimeToLive: [
+    '/etcdserverpb.Lease/LeaseTimeToLive',
+    'LeaseTimeToLiveRequest',
+    'LeaseTimeToLiveResponse',
+  ],
   status: ['/etcdserverpb.Maintenance/Status', 'StatusRequest', 'StatusResponse'],
   authenticate: ['/etcdserverpb.Auth/Authenticate', 'AuthenticateRequest', 'AuthenticateResponse'],
 } as const;

@@ -43,6 +43,12 @@ export interface EtcdOptions {
    */
   readonly exactlyOnce?: boolean;
   /**
+   * Keeps the keys of locks apart from the keys of the store. Then `count`, `locks` and range
+   * deletes need not look at each key. All programs that share a lock must agree on this option.
+   * Default false: the keys are where `etcdctl lock` has them.
+   */
+  readonly separateLocks?: boolean;
+  /**
    * Connects through the HTTP proxy in the variable `grpc_proxy`, `https_proxy` or `http_proxy`,
    * unless `no_proxy` names the host. Default false: the store connects directly.
    */
@@ -65,6 +71,7 @@ export interface ResolvedEtcdOptions {
   readonly codec: CodecName;
   readonly requestTimeoutMs: number;
   readonly exactlyOnce: boolean;
+  readonly separateLocks: boolean;
   readonly httpProxy: boolean;
 }
 
@@ -104,6 +111,7 @@ const table: OptionTable<ResolvedEtcdOptions> = {
   codec: codecOption,
   requestTimeoutMs: whole({ min: 1, max: 86_400_000, default: 5_000 }),
   exactlyOnce: flag(false),
+  separateLocks: flag(false),
   httpProxy: flag(false),
 };
 

@@ -2,7 +2,7 @@
 import type { StoreOperation } from '../client/operation.js';
 import type { LeaseId } from '../client/store.js';
 import { numberAt, numberLike } from '../machine/number.js';
-import type { KeySpace } from './key-space.js';
+import type { EtcdSpan, KeySpace } from './key-space.js';
 import type { Given } from './messages.js';
 
 export type OperationOf<Kind extends StoreOperation['kind']> = Extract<
@@ -84,18 +84,36 @@ export function transactionOf(
           return { put: { key, value: one.value, lease } };
         }
         const { value, revision } = left.shift() as Sum;
-        return { put: { key, value, ignoreLease: revision > 0 } };
+        if (revision > 0) return { put: { key, value, ignoreLease: true } };
+        return { put: { key, value, lease: leases.get(one.ttlMs ?? 0) } };
       }),
     failure: checked.map(({ key }) => ({ range: { key } })),
   };
 }
 
 /** What a comparison looks at. */
-const target = { modRevision: 2, value: 3 } as const;
+const target = { createRevision: 1, modRevision: 2, value: 3 } as const;
+const result = { less: 2, notEqual: 3 } as const;
 
 /** Revision 0 stands for a key that does not exist. */
 export function revisionIs(key: Uint8Array, revision: number): Given<'Compare'> {
   return { target: target.modRevision, key, modRevision: revision };
+}
+
+/** Revision 0 stands for a key that does not exist. */
+export function createdAt(key: Uint8Array, revision: number): Given<'Compare'> {
+  return { target: target.createRevision, key, createRevision: revision };
+}
+
+/** Holds if no key of the span was created after the revision. */
+export function createdUpTo(span: EtcdSpan, revision: number): Given<'Compare'> {
+  const createRevision = revision + 1;
+  return { ...span, target: target.createRevision, result: result.less, createRevision };
+}
+
+/** Fails if the span has no keys. */
+export function noValueIsEmpty(span: EtcdSpan): Given<'Compare'> {
+  return { ...span, target: target.value, result: result.notEqual };
 }
 
 /** Fails if the key does not exist. */

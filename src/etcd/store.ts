@@ -9,7 +9,7 @@ import { compacted, notYet, tryGet } from '../client/refusal.js';
 import type * as api from '../client/store.js';
 import type { Key, KeyRange, Value } from '../client/store.js';
 import { sightOf, Turn } from '../client/turns.js';
-import type { CheckedCall, ReadCall } from '../client/verb-options.js';
+import type { CheckedCall, CheckedLease, ReadCall } from '../client/verb-options.js';
 import { StoreVerbs } from '../client/verbs.js';
 import { failureOf } from '../client/write-outcome.js';
 import { sleep, systemClock } from '../clock.js';
@@ -17,12 +17,15 @@ import { RaftError } from '../errors.js';
 import { checkOption, invalidOption, whole } from '../options.js';
 import { refuseClusterVerbs } from './cluster-verbs.js';
 import { Connection } from './connection.js';
-import { changeOf, entryOf, foundEntryOf, keyOf, type Reading } from './entry.js';
+import { changeOf, foundEntryOf, type Reading } from './entry.js';
 import { answerIn } from './failure.js';
 import { withFate } from './fate.js';
 import { loadGrpc } from './grpc.js';
 import { KeySpace } from './key-space.js';
 import { EtcdLease, grantLease } from './lease.js';
+import { EtcdLocks } from './locks/locks.js';
+import { RangeDelete } from './locks/range-delete.js';
+import { WatchFilter } from './locks/watch-filter.js';
 import { Marks } from './marks.js';
 import {
   type EtcdOptions,
@@ -30,16 +33,15 @@ import {
   type ResolvedEtcdOptions,
   resolveEtcdOptions,
 } from './options.js';
-import { ReverseReader } from './reverse-reader.js';
+import { PageReader } from './page-reader.js';
 import { compareAndSwap } from './swap.js';
+import { TtlLeases } from './ttl-leases.js';
 import { oldestRevision, Watch } from './watch.js';
 import { Writer, type Written } from './writer.js';
 
 /** etcd accepts so many checks, and so many writes, in one transaction. */
 const operationsMax = 128;
 const keyBytesMax = 1_024;
-/** Bytes of a page of entries, as far as the last page tells how long entries are. */
-const pageBytesMax = 4 * 2 ** 20;
 /** How long a store that is closed waits for its leases to end. Later they end by themselves. */
 const closingTimeoutMs = 1_000;
 
@@ -65,12 +67,13 @@ export class EtcdStore extends StoreVerbs {
   readonly #marks: Marks | undefined;
   readonly #writer: Writer;
   readonly #leases = new Set<EtcdLease>();
-  readonly #reverseReaders = new WeakMap<ReadCall, ReverseReader>();
-  #entryBytes = 2 ** 16;
+  readonly #ttlLeases: TtlLeases;
+  readonly #locks: EtcdLocks;
+  readonly #pages: PageReader;
   #ended: Promise<void> | undefined;
 
   constructor(connection: Connection, options: ResolvedEtcdOptions) {
-    const { prefix, codec, requestTimeoutMs, exactlyOnce } = options;
+    const { codec, requestTimeoutMs, exactlyOnce } = options;
     super({
       clock: connection.clock,
       codec: codecs[codec],
@@ -80,10 +83,18 @@ export class EtcdStore extends StoreVerbs {
       operationsMax: exactlyOnce ? operationsMax - 1 : operationsMax,
     });
     this.#connection = connection;
-    this.#space = new KeySpace(prefix);
-    this.#marks = exactlyOnce ? new Marks(connection, this.#space) : undefined;
-    const { codec: own } = this.common;
-    this.#writer = new Writer({ connection, space: this.#space, codec: own, marks: this.#marks });
+    const space = new KeySpace(options);
+    const marks = exactlyOnce ? new Marks(connection, space) : undefined;
+    const ttlLeases = new TtlLeases(connection);
+    const writer = new Writer({ connection, space, codec: codecs[codec], marks, ttlLeases });
+    this.#space = space;
+    this.#marks = marks;
+    this.#ttlLeases = ttlLeases;
+    this.#writer = writer;
+    this.#pages = new PageReader(connection, this.#reading);
+    const lease = (call: CheckedLease): Promise<api.Lease> => this.#openLease(call);
+    const closing = this.closing.signal;
+    this.#locks = new EtcdLocks({ connection, space, writer, keyBytesMax, closing, lease });
   }
 
   async get<T = Value>(key: Key, options?: api.ReadOptions): Promise<T | undefined> {
@@ -115,6 +126,12 @@ export class EtcdStore extends StoreVerbs {
       throw invalidOption('ifRevision', 'is given for a range', 'it for one key only');
     }
     const span = spanOf(target, this.common);
+    const inside = this.#space.span(span);
+    if (this.#space.hidesLocksIn(inside)) {
+      const deletion = new RangeDelete(this.#connection, this.#writer, call);
+      const { revision, deleted } = await deletion.run(inside);
+      return { succeeded: true, revision, index: revision, deleted, existed: deleted > 0 };
+    }
     const checks = checkOf(span.start, ifRevision);
     const written = await this.#writer.commit([...checks, { kind: 'delete', span }], call);
     const { deleted } = written;
@@ -122,11 +139,11 @@ export class EtcdStore extends StoreVerbs {
   }
 
   /** etcd cannot add. So increments of one key by this client take turns, instead of racing. */
-  async increment(key: Key, by?: number, options?: api.WriteOptions): Promise<number> {
+  async increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
     const { clock, turns } = this.common;
-    const call = checkOption(this.common.options.write, '', options);
+    const { ttlMs, ...call } = checkOption(this.common.options.increment, '', options);
     const bytes = keyBytes(key, this.common);
-    const add = { kind: 'increment', key: bytes, by: checkOption(step, 'by', by) } as const;
+    const add = { kind: 'increment', key: bytes, by: checkOption(step, 'by', by), ttlMs } as const;
     const name = keyText(bytes);
     const rest = this.#connection.restOf(call);
     const turn = new Turn(turns);
@@ -173,12 +190,12 @@ export class EtcdStore extends StoreVerbs {
   ): AsyncIterableIterator<api.RevisionChanges<T>> {
     const reading = this.#reading;
     try {
-      const watch = new Watch(
-        this.#connection,
-        this.#space.span(watchedSpanOf(target, this.common)),
-        checkOption(this.common.options.watch, '', options),
-        (event) => changeOf(event, reading),
-      );
+      const span = this.#space.span(watchedSpanOf(target, this.common));
+      const call = checkOption(this.common.options.watch, '', options);
+      const watch = new Watch(this.#connection, span, call, {
+        changeOf: (event) => changeOf(event, reading),
+        filter: this.#space.hidesLocksIn(span) ? new WatchFilter() : undefined,
+      });
       return watch as AsyncIterableIterator<api.RevisionChanges<T>>;
     } catch (error) {
       return refused(error);
@@ -186,12 +203,20 @@ export class EtcdStore extends StoreVerbs {
   }
 
   async lease(options?: api.LeaseOptions): Promise<api.Lease> {
+    return await this.#openLease(checkOption(this.common.options.lease, '', options));
+  }
+
+  override async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
     const call = checkOption(this.common.options.lease, '', options);
-    const grant = await withFate(() => grantLease(this.#connection, call));
-    const lease = new EtcdLease(this.#connection, grant);
-    this.#leases.add(lease);
-    lease.signal.addEventListener('abort', () => this.#leases.delete(lease));
-    return lease;
+    return await this.#locks.take(name, call, options?.timeoutMs);
+  }
+
+  async locks(options?: api.CallOptions): Promise<api.LockInfo[]> {
+    return await this.#locks.list(checkOption(this.common.options.call, '', options));
+  }
+
+  async breakLock(name: string, options?: api.BreakLockOptions): Promise<boolean> {
+    return await this.#locks.break(name, checkOption(this.common.options.breakLock, '', options));
   }
 
   /** The ms until a lease ends, whoever has opened it; 0 if it has ended. */
@@ -224,32 +249,8 @@ export class EtcdStore extends StoreVerbs {
     return this.#ended;
   }
 
-  protected override async readPage(query: PageQuery, call: ReadCall): Promise<Page> {
-    const { isReverse, revision, what } = query;
-    const most = what === 'entries' ? Math.ceil(pageBytesMax / this.#entryBytes) : query.limit;
-    const request = {
-      ...this.#space.span(query),
-      limit: Math.min(query.limit, most),
-      revision,
-      serializable: call.consistency === 'stale',
-      keysOnly: what === 'keys',
-      countOnly: what === 'count',
-    };
-    const { header, kvs, more, count } = await this.#past(revision, call, () => {
-      if (!isReverse) return this.#connection.call('range', request, call);
-      // All pages of one range are read with the same call.
-      const reader = this.#reverseReaders.get(call) ?? new ReverseReader(this.#connection);
-      this.#reverseReaders.set(call, reader);
-      return reader.read(request, call, most);
-    });
-    if (what === 'entries' && kvs.length > 1) {
-      const bytes = kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-      this.#entryBytes = Math.max(1, bytes / kvs.length);
-    }
-    const entries = kvs.map((kv) => {
-      return what === 'keys' ? keyOf(kv, this.#space) : entryOf(kv, this.#reading);
-    });
-    return { revision: revision || (header?.revision ?? 0), entries, hasMore: more, count };
+  protected override readPage(query: PageQuery, call: ReadCall): Promise<Page> {
+    return this.#past(query.revision, call, () => this.#pages.read(query, call));
   }
 
   protected override async commit(
@@ -271,6 +272,14 @@ export class EtcdStore extends StoreVerbs {
     return { space: this.#space, codec: this.common.codec };
   }
 
+  async #openLease(call: CheckedLease): Promise<api.Lease> {
+    const grant = await withFate(() => grantLease(this.#connection, call));
+    const lease = new EtcdLease(this.#connection, grant);
+    this.#leases.add(lease);
+    lease.signal.addEventListener('abort', () => this.#leases.delete(lease));
+    return lease;
+  }
+
   /** Says which revisions there are, if etcd refuses the one that a call names. */
   async #past<T>(revision: number, call: CheckedCall, run: () => Promise<T>): Promise<T> {
     try {
@@ -290,7 +299,7 @@ export class EtcdStore extends StoreVerbs {
     this.#connection.stop();
     // Their keys go now, and not when their time is over.
     const closing = Array.from(this.#leases, (lease) => lease.close());
-    const until = Promise.allSettled([...closing, this.#marks?.close()]);
+    const until = Promise.allSettled([...closing, this.#marks?.close(), this.#ttlLeases.settled()]);
     await sleep(this.common.clock, closingTimeoutMs, { until });
     this.#connection.close();
   }

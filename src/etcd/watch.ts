@@ -17,10 +17,20 @@ import { sleep } from '../clock.js';
 import { timedOut } from '../waiting.js';
 import type { Connection } from './connection.js';
 import type { EtcdSpan, KeySpace } from './key-space.js';
+import type { RangeReader } from './locks/lock-keys.js';
+import type { WatchFilter } from './locks/watch-filter.js';
 import type { Given, Received } from './messages.js';
 import { type EtcdTimeline, restored } from './newest.js';
 
 type Response = Received<'WatchResponse'>;
+type Event = Received<'Event'>;
+
+/** What a watch makes of the events of etcd. */
+export interface WatchView {
+  readonly changeOf: (event: Event) => Change | undefined;
+  /** Absent if the changes of lock keys stay in. */
+  readonly filter?: WatchFilter | undefined;
+}
 
 /** A stream that catches up gets so many revisions at once. The rest is a new start for etcd. */
 const batchRevisions = 1_000;
@@ -32,7 +42,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   readonly #connection: Connection;
   readonly #span: EtcdSpan;
   readonly #node: string | undefined;
-  readonly #changeOf: (event: Received<'Event'>) => Change | undefined;
+  readonly #view: WatchView;
   readonly #timeline: EtcdTimeline;
   readonly #ending = new AbortController();
   readonly #held: Disposable[] = [];
@@ -50,12 +60,12 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     connection: Connection,
     span: EtcdSpan,
     { since, node, signal }: CheckedWatch,
-    changeOf: (event: Received<'Event'>) => Change | undefined,
+    view: WatchView,
   ) {
     this.#connection = connection;
     this.#span = span;
     this.#node = node;
-    this.#changeOf = changeOf;
+    this.#view = view;
     const { timeline } = connection.restores;
     this.#timeline = timeline;
     this.#next = (since ?? timeline.revision) + 1;
@@ -103,7 +113,8 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   ): AsyncGenerator<RevisionChanges> {
     try {
       for (let { value } = await first; ; { value } = await responses.next()) {
-        yield* this.#revisionsOf(value);
+        const events = value.events.filter(({ kv }) => (kv?.modRevision ?? 0) >= this.#next);
+        yield* this.#revisionsOf(events, await this.#view.filter?.locksIn(events, this.#readRange));
       }
     } catch (error) {
       if (!this.#isReturned) throw error;
@@ -168,18 +179,21 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     this.#overlaps = true;
   }
 
-  *#revisionsOf({ events }: Response): Generator<RevisionChanges> {
+  readonly #readRange: RangeReader = (request) => {
+    const call = { node: this.#node, signal: this.#ending.signal };
+    return this.#connection.callUntilAnswered('range', request, call);
+  };
+
+  *#revisionsOf(events: readonly Event[], hidden?: ReadonlySet<Event>): Generator<RevisionChanges> {
     for (let at = 0; at < events.length; ) {
       const revision = events[at]?.kv?.modRevision ?? 0;
       const start = at;
       while (at < events.length && (events[at]?.kv?.modRevision ?? 0) === revision) at += 1;
-      if (revision < this.#next) continue;
       this.#ending.signal.throwIfAborted();
       this.#next = revision + 1;
-      yield {
-        revision,
-        changes: events.slice(start, at).flatMap((one) => this.#changeOf(one) ?? []),
-      };
+      const shown = events.slice(start, at).filter((one) => !hidden?.has(one));
+      if (shown.length === 0) continue;
+      yield { revision, changes: shown.flatMap((one) => this.#view.changeOf(one) ?? []) };
     }
   }
 

@@ -9,10 +9,9 @@ import type { Connection } from './connection.js';
 import { foundEntryOf } from './entry.js';
 import { answerIn } from './failure.js';
 import { type WriteFate, withFate } from './fate.js';
-import type { KeySpace } from './key-space.js';
-import { grantLease, revokeLease } from './lease.js';
+import { isOneKey, type KeySpace } from './key-space.js';
 import type { MarkedAnswer, Marks } from './marks.js';
-import type { Received } from './messages.js';
+import type { Given, Received } from './messages.js';
 import {
   type Counter,
   type EtcdTransaction,
@@ -21,12 +20,14 @@ import {
   sumOf,
   transactionOf,
 } from './request.js';
+import type { TtlLeases } from './ttl-leases.js';
 
 /** What the writer needs of its store. */
 export interface WriterTerms {
   readonly connection: Connection;
   readonly space: KeySpace;
   readonly codec: Codec;
+  readonly ttlLeases: TtlLeases;
   /** Only for a store that does every write exactly once. */
   readonly marks: Marks | undefined;
 }
@@ -55,10 +56,10 @@ export class Writer {
     call: CheckedCall,
     known?: readonly Counter[],
   ): Promise<Written> {
-    const { connection, space, marks } = this.#terms;
+    const { connection, space, marks, ttlLeases } = this.#terms;
     const [only] = operations.length === 1 ? operations : [];
     return withFate(async (fate) => {
-      if (only?.kind === 'set' && !marks && !only.ttlMs && !only.leaseId) {
+      if (only?.kind === 'set' && !marks && !only.ttlMs && !only.leaseId && !ttlLeases.isInUse) {
         // Most writes are like this. The way below costs the client a third more.
         const put = { key: space.inside(only.key), value: only.value };
         const { header } = await connection.call('put', put, call, fate);
@@ -66,14 +67,15 @@ export class Writer {
         return { succeeded: true, revision, entries: [], deleted: 0, sums: [] };
       }
       const rest = connection.restOf(call);
-      const leases = await this.#grantFor(operations, call);
+      const leases: Leases = new Map();
       try {
         const written = await this.#write(operations, { leases, rest, known, fate });
-        if (!written.succeeded) this.#revoke(leases);
+        const used = written.succeeded ? timesOf(operations, written.sums) : [];
+        for (const [ttlMs, id] of leases) if (!used.includes(ttlMs)) ttlLeases.endIfUnused(id);
         return written;
       } catch (error) {
-        // If the write may have happened, its keys need them.
-        if (!fate.isInDoubt) this.#revoke(leases);
+        // If the write may still happen, its keys need them.
+        if (!fate.mayLand) for (const id of leases.values()) ttlLeases.endIfUnused(id);
         throw answerIn(error) === 'leaseNotFound' ? (missingLease(operations) ?? error) : error;
       }
     });
@@ -85,11 +87,18 @@ export class Writer {
     rest: () => CheckedCall,
     fate: WriteFate,
   ): Promise<MarkedAnswer> {
+    const { ttlLeases } = this.#terms;
+    const success = transaction.success.map((one) => askingForOld(one, ttlLeases));
+    const asking = { ...transaction, success };
     const answer =
-      (await this.#sendMarked(transaction, rest, fate)) ??
-      (await this.#sendUnmarked(transaction, rest(), fate));
+      (await this.#sendMarked(asking, rest, fate)) ??
+      (await this.#sendUnmarked(asking, rest(), fate));
     if (answer.succeeded) fate.done(answer.revision);
     else fate.notDone();
+    const old = answer.responses?.flatMap(
+      (one) => one.put?.prevKv ?? one.deleteRange?.prevKvs ?? [],
+    );
+    for (const id of new Set(old?.map(({ lease }) => lease))) ttlLeases.endIfUnused(id);
     return answer;
   }
 
@@ -125,8 +134,8 @@ export class Writer {
     // A write without conditions costs etcd half as much as a transaction.
     const [only] = compare.length === 0 && success.length === 1 ? success : [];
     if (only?.put) {
-      const { header } = await connection.call('put', only.put, call, fate);
-      return { succeeded: true, revision: header?.revision ?? 0, responses: [] };
+      const put = await connection.call('put', only.put, call, fate);
+      return { succeeded: true, revision: put.header?.revision ?? 0, responses: [{ put }] };
     }
     if (only?.deleteRange) {
       const deleteRange = await connection.call('deleteRange', only.deleteRange, call, fate);
@@ -151,6 +160,7 @@ export class Writer {
     let counters = known ?? (await Promise.all(keys.map((key) => this.#counterAt(key, rest()))));
     for (;;) {
       const sums = increments.map((one, at) => this.#sum(one, counters[at]));
+      await this.#grant(timesOf(operations, sums), leases, rest);
       const transaction = transactionOf(operations, { space, sums, leases });
       const { succeeded, revision, responses } = await this.send(transaction, rest, fate);
       if (succeeded) {
@@ -203,27 +213,41 @@ export class Writer {
     return answers.reduce((sum, { count }) => sum + count, 0);
   }
 
-  /** Opens a lease for each time after which keys shall end. */
-  async #grantFor(operations: readonly StoreOperation[], call: CheckedCall): Promise<Leases> {
-    const times = operations.flatMap((one) => (one.kind === 'set' && one.ttlMs) || []);
-    if (times.length === 0) return noLeases;
-    const grants = Array.from(new Set(times), async (ttlMs) => {
-      const { id } = await grantLease(this.#terms.connection, { ...call, ttlMs });
-      return [ttlMs, id] as const;
-    });
-    return new Map(await Promise.all(grants));
-  }
-
-  /** No key hangs on them. If this fails, they end by themselves. */
-  #revoke(leases: Leases): void {
-    for (const id of leases.values())
-      revokeLease(this.#terms.connection, id).catch(() => undefined);
+  /** Opens a lease for each time that has none yet. */
+  async #grant(times: readonly number[], leases: Leases, rest: () => CheckedCall): Promise<void> {
+    const grants = [...new Set(times)]
+      .filter((ttlMs) => !leases.has(ttlMs))
+      .map(async (ttlMs) => {
+        leases.set(ttlMs, await this.#terms.ttlLeases.grant(ttlMs, rest()));
+      });
+    // If one fails, the others have to be known, so that they can be ended.
+    await Promise.allSettled(grants);
+    await Promise.all(grants);
   }
 }
 
-type Leases = ReadonlyMap<number, LeaseId>;
+/** By the time in ms after which their keys end. */
+type Leases = Map<number, LeaseId>;
 
-const noLeases: Leases = new Map();
+/** The times after which the keys of a write end. An increment has one only for a new key. */
+function timesOf(operations: readonly StoreOperation[], sums: readonly Sum[]): number[] {
+  const sets = operations.filter((one) => one.kind === 'set');
+  const increments = operations.filter((one) => one.kind === 'increment');
+  const creating = increments.filter((_, at) => sums[at]?.revision === 0);
+  return [...sets, ...creating].flatMap(({ ttlMs }) => ttlMs ?? []);
+}
+
+/**
+ * Asks for the key that a write replaces, because its lease may be left without keys. The old value
+ * comes with it, so ranges go without, and so do the puts of a store that never uses `ttlMs`.
+ */
+function askingForOld(operation: Given<'RequestOp'>, { isInUse }: TtlLeases): Given<'RequestOp'> {
+  const { put, deleteRange } = operation;
+  if (put && isInUse && !put.ignoreLease) return { put: { ...put, prevKv: true } };
+  if (deleteRange && isOneKey(deleteRange))
+    return { deleteRange: { ...deleteRange, prevKv: true } };
+  return operation;
+}
 
 interface WriteTerms {
   readonly leases: Leases;

@@ -38,7 +38,7 @@ withEtcd('behind etcd grpc-proxy a lock outlives its time, and a watch goes on',
   await until(watch, 'alarm');
 
   t.false(lock.signal.aborted);
-  t.is(await store.count({ prefix: 'job/' }), 1);
+  t.deepEqual(await store.locks(), [{ name: 'job', token: lock.token, waiters: 0 }]);
 });
 
 /** A member that names a leader and refuses all else, as a learner does. */

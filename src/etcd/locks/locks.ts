@@ -1,0 +1,225 @@
+/**
+ * The fair locks of a store. They follow etcd's recipe, so they exclude `etcdctl lock`, too.
+ *
+ * Each caller has a lease, and a key that hangs on it. So a lock that nobody releases ends with
+ * that lease. `line.ts` has the waiting.
+ */
+import { Ending } from '../../client/ending.js';
+import { keyBytes, keyText } from '../../client/key-range.js';
+import { leaseEnded } from '../../client/refusal.js';
+import type { Lease, Lock, LockInfo } from '../../client/store.js';
+import type { CheckedBreak, CheckedCall, CheckedLease } from '../../client/verb-options.js';
+import { failureOf } from '../../client/write-outcome.js';
+import { sleep } from '../../clock.js';
+import { RaftError } from '../../errors.js';
+import { checkOption, text } from '../../options.js';
+import type { Connection } from '../connection.js';
+import { answerIn } from '../failure.js';
+import { withFate } from '../fate.js';
+import type { KeySpace } from '../key-space.js';
+import { createdAt } from '../request.js';
+import { Semaphore } from '../semaphore.js';
+import type { Writer } from '../writer.js';
+import { type LockKey, LockLine, untilGone, type WaitingCall } from './line.js';
+import { despiteCompaction, lockKeysIn, partsOf, type RangeReader } from './lock-keys.js';
+
+/** What the locks need of their store. */
+export interface LockTerms {
+  readonly connection: Connection;
+  readonly space: KeySpace;
+  readonly writer: Writer;
+  readonly keyBytesMax: number;
+  /** Aborted when the store is closed. */
+  readonly closing: AbortSignal;
+  readonly lease: (call: CheckedLease) => Promise<Lease>;
+}
+
+const lockName = text('the name of a lock');
+const longestEnd = `/${'f'.repeat(16)}`;
+/** Callers that get their lease and their key at the same time. */
+const enteringMax = 32;
+/** Most locks are released before this time, and need no watch of their own key. */
+const unwatchedMs = 50;
+
+export class EtcdLocks {
+  readonly #terms: LockTerms;
+  readonly #entering = new Semaphore(enteringMax);
+  /** By name, while somebody of this store is in them. */
+  readonly #lines = new Map<string, LockLine>();
+  /** The leases of the holders in this store, by token. */
+  readonly #held = new Map<number, Lease>();
+
+  constructor(terms: LockTerms) {
+    this.#terms = terms;
+  }
+
+  /** `limitMs`: how long to wait; `undefined` for no limit. */
+  async take(name: string, call: CheckedLease, limitMs: number | undefined): Promise<Lock> {
+    const { connection, closing } = this.#terms;
+    const stem = this.#stemOf(name);
+    const { clock } = connection;
+    const late = (): RaftError => notFree(name, call.timeoutMs);
+    using ending = new Ending({ clock, signals: [call.signal, closing], timeoutMs: limitMs, late });
+    const rest = limitMs === undefined ? () => call : connection.restOf(call);
+    let lease: Lease | undefined;
+    let waiting: Ending | undefined;
+    try {
+      const entry = await this.#entering.run(async () => {
+        lease = await this.#terms.lease(rest());
+        const signals = [ending.signal, lease.signal, connection.restores.timeline.ending.signal];
+        waiting = new Ending({ clock, signals, timeoutMs: undefined, late });
+        const until = { ...call, signal: waiting.signal };
+        return { name, stem, lease, until, mine: await this.#putKey(stem, lease, until) };
+      }, ending.signal);
+      return await this.#wait(entry);
+    } catch (error) {
+      // The key goes with its lease. If nobody can be asked now, both end by themselves.
+      lease?.close().catch(() => undefined);
+      // One of its writes may have been done. But the caller has no lock, and never gets this one.
+      throw failureOf(error, 'rejected');
+    } finally {
+      waiting?.[Symbol.dispose]();
+    }
+  }
+
+  /** Reads all keys among which lock keys may be. Each page has the time limit of the call. */
+  async list(call: CheckedCall): Promise<LockInfo[]> {
+    const { connection, space } = this.#terms;
+    const read: RangeReader = (request) => connection.call('range', request, call);
+    const { locks } = await despiteCompaction(() => lockKeysIn(read, space.lockSpan, 0));
+    const start = space.lockStem(new Uint8Array(0)).length;
+    const lines = new Map<string, { token: number; waiters: number }>();
+    for (const { key, createRevision: token } of locks) {
+      // In this encoding, texts have the order of their bytes.
+      const name = partsOf(key).stem.toString('latin1', start);
+      const line = lines.get(name);
+      if (line) line.waiters += 1;
+      else if (name !== '') lines.set(name, { token, waiters: 0 });
+    }
+    return [...lines]
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([name, line]) => ({ name: keyText(Buffer.from(name, 'latin1')), ...line }));
+  }
+
+  /** Deletes the key of the holder. Its lease may have other keys, if another program owns it. */
+  async break(name: string, { token, ...call }: CheckedBreak): Promise<boolean> {
+    const { connection } = this.#terms;
+    const line = new LockLine(connection, this.#stemOf(name));
+    const rest = connection.restOf(call);
+    for (;;) {
+      const holder = await line.holder((range) => connection.call('range', range, rest()), token);
+      if (holder === undefined) return false;
+      if (!(await this.#deleteKey(holder, rest))) continue;
+      const own = this.#held.get(holder.createRevision);
+      own?.close().catch(() => undefined);
+      return true;
+    }
+  }
+
+  #stemOf(name: string): Uint8Array {
+    const key = keyBytes(checkOption(lockName, 'name', name) + longestEnd, this.#terms);
+    return this.#terms.space.lockStem(key.subarray(0, -longestEnd.length));
+  }
+
+  /** A repeat finds the key of the first attempt. */
+  async #putKey(stem: Uint8Array, { id }: Lease, call: WaitingCall): Promise<LockKey> {
+    const key = Buffer.concat([stem, Buffer.from(`/${id}`)]);
+    const request = {
+      compare: [createdAt(key, 0)],
+      success: [{ put: { key, lease: id } }],
+      failure: [{ range: { key } }],
+    };
+    const answer = await this.#terms.connection.callUntilAnswered('txn', request, call);
+    const found = answer.responses[0]?.range?.kvs[0];
+    return { key, createRevision: found?.createRevision ?? answer.header?.revision ?? 0 };
+  }
+
+  async #wait({ name, stem, lease, mine, until }: Entry): Promise<Lock> {
+    until.signal.throwIfAborted();
+    const { connection } = this.#terms;
+    const known = this.#lines.get(name);
+    const isValid = known?.timeline === connection.restores.timeline;
+    const line = isValid ? known : new LockLine(connection, stem);
+    this.#lines.set(name, line);
+    const token = mine.createRevision;
+    const leave = async (): Promise<void> => {
+      this.#held.delete(token);
+      await lease.close().then(
+        () => line.forget(token),
+        () => undefined,
+      );
+      line.leave(token);
+      if (line.isEmpty && this.#lines.get(name) === line) this.#lines.delete(name);
+    };
+    lease.signal.addEventListener('abort', () => void leave(), { once: true });
+    if (!(await line.wait(mine, until))) throw leaseEnded(lease.id);
+    until.signal.throwIfAborted();
+    this.#held.set(token, lease);
+    this.#guard(mine, lease, { ...until, signal: lease.signal }).catch(() => undefined);
+    return new HeldLock(name, token, lease);
+  }
+
+  /** Somebody may break the lock. Then its lease ends, too. */
+  async #guard(mine: LockKey, lease: Lease, call: WaitingCall): Promise<void> {
+    const { connection } = this.#terms;
+    await sleep(connection.clock, unwatchedMs, { signal: call.signal });
+    await untilGone(connection, mine, call);
+    await lease.close();
+  }
+
+  /** Resolves to false if it is gone already. */
+  async #deleteKey({ key, createRevision }: LockKey, rest: () => CheckedCall): Promise<boolean> {
+    const { writer } = this.#terms;
+    const deletion = { compare: [], success: [{ deleteRange: { key } }], failure: [] };
+    // Another program may take the lock again with the same lease, and so with the same key.
+    const guarded = { ...deletion, compare: [createdAt(key, createRevision)] };
+    return await withFate(async (fate) => {
+      try {
+        return (await writer.send(guarded, rest, fate)).succeeded;
+      } catch (error) {
+        // An etcd that is full may refuse each transaction. But then it gets no new key either.
+        if (answerIn(error) !== 'full') throw error;
+        return (await writer.send(deletion, rest, fate)).succeeded;
+      }
+    });
+  }
+}
+
+/** A caller that has its key. */
+interface Entry {
+  readonly name: string;
+  readonly stem: Uint8Array;
+  readonly lease: Lease;
+  readonly mine: LockKey;
+  readonly until: WaitingCall;
+}
+
+class HeldLock implements Lock {
+  readonly name: string;
+  readonly token: number;
+  readonly #lease: Lease;
+
+  constructor(name: string, token: number, lease: Lease) {
+    this.name = name;
+    this.token = token;
+    this.#lease = lease;
+  }
+
+  get signal(): AbortSignal {
+    return this.#lease.signal;
+  }
+
+  release(): Promise<void> {
+    return this.#lease.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.release();
+  }
+}
+
+function notFree(name: string, timeoutMs: number): RaftError {
+  return new RaftError('RAFT_TIMEOUT', `lock '${name}' was not free within ${timeoutMs} ms`, {
+    details: { outcome: 'rejected', timeoutMs },
+  });
+}
