@@ -38,6 +38,7 @@ const programs = [
   'src/cli/chistributed',
   'src/cli/balsa-node',
   'workers/check-history',
+  'workers/etcd-lines',
   'workers/load',
   'workers/mailbox-peer',
   'workers/run-script',

@@ -1,11 +1,10 @@
 /** Opens connections to one address. */
-import type { ChannelCredentials, ChannelOptions, Client as GrpcClient } from '@grpc/grpc-js';
+import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
 import { invalidOption } from '../options.js';
 import type { GrpcPackage } from './grpc.js';
-import type { Certificates, ResolvedEtcdOptions } from './options.js';
-
-/** Messages are encoded and decoded in `wire.ts`, not in grpc-js. */
-export const asIs = (bytes: Buffer): Buffer => bytes;
+import type { Certificates } from './options.js';
+import { type GrpcLine, LocalLine, SwitchingLine } from './transport/line.js';
+import type { Target } from './transport/protocol.js';
 
 const channelOptions = {
   // An answer may hold many large values.
@@ -32,12 +31,12 @@ export class Dialer {
   /** What an error says about HTTP proxies. It leaves the URL out, which may hold a password. */
   readonly proxyNote: string | undefined;
   readonly #grpc: GrpcPackage;
-  readonly #address: string;
+  readonly #target: Target;
   readonly #credentials: ChannelCredentials;
   readonly #options: ChannelOptions;
 
   /** Throws `RAFT_INVALID_OPTION` for credentials that cannot be used. */
-  constructor(grpc: GrpcPackage, address: string, options: ResolvedEtcdOptions) {
+  constructor(grpc: GrpcPackage, address: string, options: Omit<Target, 'address'>) {
     const { credentials: given, httpProxy } = options;
     // grpc-js sends the host as the name of the server, and newer versions of Node.js refuse an IP
     // address there. So another name is sent, and the certificate is checked against the host.
@@ -45,7 +44,7 @@ export class Dialer {
     const isIp = process.getBuiltinModule('node:net').isIP(host) > 0;
     const name = given && isIp ? { 'grpc.ssl_target_name_override': 'etcd.invalid' } : {};
     this.#grpc = grpc;
-    this.#address = address;
+    this.#target = { address, credentials: given, httpProxy };
     this.#credentials = given ? tlsOf(grpc, host, given) : grpc.credentials.createInsecure();
     this.#options = { ...channelOptions, ...name, 'grpc.enable_http_proxy': Number(httpProxy) };
     const variable = proxyVariables.find((one) => process.env[one]);
@@ -54,13 +53,14 @@ export class Dialer {
   }
 
   /** It connects with its first request. */
-  dial(): GrpcClient {
-    return new this.#grpc.Client(this.#address, this.#credentials, this.#options);
+  dial(): GrpcLine {
+    return new SwitchingLine(this.dialHere(), this.#target);
   }
 
-  /** Whether a request would be sent at once. */
-  isConnected(client: GrpcClient): boolean {
-    return client.getChannel().getConnectivityState(false) === this.#grpc.connectivityState.READY;
+  /** The same, always in this thread. */
+  dialHere(): LocalLine {
+    const { address } = this.#target;
+    return new LocalLine(new this.#grpc.Client(address, this.#credentials, this.#options));
   }
 }
 

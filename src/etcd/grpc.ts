@@ -1,6 +1,8 @@
 /** The package `@grpc/grpc-js`, which only a store on etcd needs. So it is loaded late. */
 import type * as Grpc from '@grpc/grpc-js';
+import { builtFile } from '../built-file.js';
 import { RaftError } from '../errors.js';
+import { chooseThread, needsThread } from './transport/line.js';
 
 export type GrpcPackage = typeof Grpc;
 
@@ -8,6 +10,7 @@ export type GrpcPackage = typeof Grpc;
 export async function loadGrpc(
   load: () => Promise<GrpcPackage> = importGrpc,
 ): Promise<GrpcPackage> {
+  needsThread();
   try {
     return await load();
   } catch (error) {
@@ -26,6 +29,10 @@ async function importGrpc(): Promise<GrpcPackage> {
   try {
     return await import('@grpc/grpc-js');
   } catch (error) {
-    throw error as Error;
+    // In Jest, files cannot use `import()`.
+    if (!String(Object(error).code).startsWith('ERR_VM_DYNAMIC_IMPORT')) throw error;
+    // What is required here belongs to the main context, and refuses callbacks of another one.
+    chooseThread();
+    return process.getBuiltinModule('node:module').createRequire(builtFile('.'))('@grpc/grpc-js');
   }
 }

@@ -1,8 +1,8 @@
 /** One address of the URL: a member of etcd, or a proxy or load balancer before several. */
-import type { ClientDuplexStream, Client as GrpcClient, Metadata } from '@grpc/grpc-js';
+import type { Metadata } from '@grpc/grpc-js';
 import { Ending, onAbort } from '../client/ending.js';
-import { type Clock, calendarMs } from '../clock.js';
-import { asIs, Dialer } from './dialer.js';
+import type { Clock } from '../clock.js';
+import { Dialer } from './dialer.js';
 import { answerIn, type FailureMeaning, meaningOf } from './failure.js';
 import type { GrpcPackage } from './grpc.js';
 import { Login } from './login.js';
@@ -16,6 +16,7 @@ import {
   type ResponseOf,
 } from './messages.js';
 import type { ResolvedEtcdOptions } from './options.js';
+import type { Ended, GrpcLine, GrpcStream } from './transport/line.js';
 import { WatchPool } from './watch-pool.js';
 import { decode, encode } from './wire.js';
 
@@ -30,8 +31,6 @@ const loginTimeoutMs = 10_000;
 const redialMsMin = 250;
 const redialMsMax = 8_000;
 
-type Ended = (failure: unknown, answer?: Buffer) => void;
-
 export class EtcdMember {
   /** `HOST:PORT` */
   readonly address: string;
@@ -42,7 +41,7 @@ export class EtcdMember {
   readonly #clock: Clock;
   readonly #dialer: Dialer;
   readonly #calls = new Set<{ cancel(): void }>();
-  #client: GrpcClient;
+  #client: GrpcLine;
   #dialedAtMs: number;
   #redialMs = redialMsMin;
   #isClosed = false;
@@ -61,7 +60,7 @@ export class EtcdMember {
 
   /** Whether a request would be sent at once. */
   get isConnected(): boolean {
-    return this.#dialer.isConnected(this.#client);
+    return this.#client.isConnected;
   }
 
   /** Whether a request need not wait for `prepare`. */
@@ -135,8 +134,7 @@ export class EtcdMember {
     const [path, requestName, responseName] = methods[method];
     const bytes = encode(requestName, request as object);
     const { leases } = request as Given<'Renewals'>;
-    // etcd learns the deadline, too, and does not begin what nobody waits for any more.
-    const options = { deadline: calendarMs() + timeoutMs };
+    const terms = { path, metadata, timeoutMs };
     const received = await new Promise<Buffer>((resolve, reject) => {
       const ended: Ended = (failure, answer) => {
         this.#calls.delete(call);
@@ -146,8 +144,8 @@ export class EtcdMember {
       };
       const client = this.#client;
       const call = leases
-        ? renew(client.makeBidiStreamRequest(path, asIs, asIs, metadata, options), leases, ended)
-        : client.makeUnaryRequest(path, asIs, asIs, bytes, metadata, options, ended);
+        ? renew(client.stream(terms), leases, ended)
+        : client.call(terms, bytes, ended);
       this.#calls.add(call);
       const listener = signal && onAbort(signal, () => call.cancel());
     });
@@ -173,7 +171,7 @@ export class EtcdMember {
  * they have come: `etcd grpc-proxy` drops what it was asked as soon as the client has finished.
  */
 function renew(
-  stream: ClientDuplexStream<Buffer, Buffer>,
+  stream: GrpcStream,
   requests: readonly Given<'LeaseRequest'>[],
   ended: Ended,
 ): { cancel(): void } {

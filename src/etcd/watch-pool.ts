@@ -4,10 +4,11 @@
  * Watches do not share the connection of the calls: proxies allow about 100 streams on each, and
  * calls would wait behind them. Time is counted in ticks, so a busy event loop blames no member.
  */
-import type { Client as GrpcClient, Metadata } from '@grpc/grpc-js';
+import type { Metadata } from '@grpc/grpc-js';
 import type { Clock, Timer } from '../clock.js';
-import { asIs, type Dialer } from './dialer.js';
+import type { Dialer } from './dialer.js';
 import { type Given, methods } from './messages.js';
+import type { GrpcLine } from './transport/line.js';
 import { WatchStream } from './watch-stream.js';
 
 /** Streams on one connection. HTTP/2 recommends that servers allow no fewer (RFC 9113 §6.5.2). */
@@ -25,9 +26,9 @@ const openingsPerTick = 50;
 export class WatchPool {
   readonly #clock: Clock;
   readonly #dialer: Dialer;
-  readonly #connections = new Map<GrpcClient, Set<WatchStream>>();
+  readonly #connections = new Map<GrpcLine, Set<WatchStream>>();
   /** They take no new stream. */
-  readonly #retired = new WeakSet<GrpcClient>();
+  readonly #retired = new WeakSet<GrpcLine>();
   #timer: Timer | undefined;
   /** Ticks that the present burst of new watches has been given. */
   #burstTicks = 0;
@@ -40,7 +41,7 @@ export class WatchPool {
   /** `stalls`: how many streams of this watch have stalled in a row. */
   open(create: Given<'WatchCreateRequest'>, metadata: Metadata, stalls: number): WatchStream {
     const [client, streams] = this.#withRoom();
-    const duplex = client.makeBidiStreamRequest(methods.watch[0], asIs, asIs, metadata, {});
+    const duplex = client.stream({ path: methods.watch[0], metadata });
     const stream = new WatchStream(duplex, create, stalls);
     streams.add(stream);
     duplex.on('status', () => streams.delete(stream));
@@ -63,7 +64,7 @@ export class WatchPool {
     this.#timer = undefined;
   }
 
-  #withRoom(): readonly [GrpcClient, Set<WatchStream>] {
+  #withRoom(): readonly [GrpcLine, Set<WatchStream>] {
     for (const [client, streams] of this.#connections) {
       if (streams.size < streamsMax && !this.#retired.has(client)) return [client, streams];
     }
@@ -90,7 +91,7 @@ export class WatchPool {
     this.#timer = all.length > 0 ? this.#nextTick() : undefined;
   }
 
-  #check(client: GrpcClient, streams: readonly WatchStream[]): void {
+  #check(client: GrpcLine, streams: readonly WatchStream[]): void {
     for (const stream of streams) stream.tick();
     const asking = streams.filter(({ isAsking }) => isAsking);
     if (asking.some((stream) => stream.silentTicks >= patienceOf(stream))) {
@@ -104,7 +105,7 @@ export class WatchPool {
     for (const stream of silent.slice(0, pingsMax)) stream.ping();
   }
 
-  #drop(client: GrpcClient): void {
+  #drop(client: GrpcLine): void {
     const failure = new Error('Deadline exceeded after a ping');
     for (const stream of this.#connections.get(client) ?? []) stream.end(failure);
     this.#connections.delete(client);

@@ -4,8 +4,8 @@
  * A stream that is silent may have no news, or lead to a member that hangs. A ping tells them
  * apart. It goes through the stream itself, because a proxy may send other requests elsewhere.
  */
-import type { ClientDuplexStream } from '@grpc/grpc-js';
 import type { Given, Received } from './messages.js';
+import type { GrpcStream } from './transport/line.js';
 import { decode, encode } from './wire.js';
 
 /** If more waits for the program, the stream ends. The watch opens another when it has read all. */
@@ -22,7 +22,7 @@ export class WatchStream implements Disposable {
   hasStalled = false;
   /** Whether a ping was answered. */
   isProven = false;
-  readonly #stream: ClientDuplexStream<Buffer, Buffer>;
+  readonly #stream: GrpcStream;
   readonly #ping: Buffer;
   #queue: Response[] = [];
   #queuedBytes = 0;
@@ -32,11 +32,7 @@ export class WatchStream implements Disposable {
   #end: { readonly failure: unknown } | undefined;
   #wake: (() => void) | undefined;
 
-  constructor(
-    stream: ClientDuplexStream<Buffer, Buffer>,
-    create: Given<'WatchCreateRequest'>,
-    stalls: number,
-  ) {
+  constructor(stream: GrpcStream, create: Given<'WatchCreateRequest'>, stalls: number) {
     this.#stream = stream;
     this.stalls = stalls;
     this.#ping = pingBeside(create);

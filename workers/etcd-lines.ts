@@ -1,0 +1,3 @@
+import { serveLines } from '../src/etcd/transport/line-server.js';
+
+await serveLines();
