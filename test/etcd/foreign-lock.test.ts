@@ -1,51 +1,50 @@
 /** Locks exclude those of etcd's own clients: `etcdctl lock`, and the lock service used here. */
-import test from 'ava';
-import type { EtcdMembers } from '../../benchmarks/etcd-members.js';
-import { openStore } from '../../src/index.js';
-import { soak } from '../soak.js';
-import { etcdOfFile, isEtcdInstalled, urlOf } from './members.js';
+import { openEtcdStore } from '../../src/etcd/store.js';
+import { all } from '../store/suite/stage.js';
+import { ask, base64, etcdOfFile, quickEtcd, urlOf, waitersAre, withEtcd } from './members.js';
 
-const etcd = etcdOfFile();
-const withEtcd = isEtcdInstalled ? soak : test.serial.skip;
-
-/** Takes or releases a lock by etcd's own service. Resolves to the key of the holder. */
-async function ask(members: EtcdMembers, verb: 'lock' | 'unlock', question: object) {
-  const response = await fetch(`http://${members.addresses[0]}/v3/lock/${verb}`, {
-    method: 'POST',
-    body: JSON.stringify(question),
-  });
-  return ((await response.json()) as { key?: string }).key ?? '';
-}
+const etcd = etcdOfFile(quickEtcd);
+const patient = { requestTimeoutMs: 60_000 };
 
 withEtcd('our lock and that of another client exclude each other', async (t) => {
   const members = await etcd();
-  await using store = await openStore(urlOf(members));
+  await using store = await openEtcdStore(urlOf(members), { ...patient, prefix: 'app/' });
   const happened: string[] = [];
-  const name = Buffer.from('door').toString('base64');
 
   const first = await store.lock('door');
-  const watch = store.watch({ prefix: 'door/' });
-  const foreign = ask(members, 'lock', { name }).then((key) => {
+  const foreign = ask(members, 'lock/lock', { name: base64('app/door') }).then((answer) => {
     happened.push('they have it');
-    return key;
+    return answer;
   });
-  // Their key is there, so they wait.
-  await watch.next();
+  await waitersAre(store, 'door', 1);
   happened.push('we release it');
   await first.release();
-  const key = await foreign;
+  const { key } = await foreign;
   const second = store.lock('door').then((lock) => {
     happened.push('we have it');
     return lock;
   });
-  // Changes of one key each: ours went, and came again.
-  await watch.next();
-  await watch.next();
+  await waitersAre(store, 'door', 1);
+  t.like(await store.delete({}), { deleted: 0 });
+  t.deepEqual(await all(store.keys()), []);
   happened.push('they release it');
-  await ask(members, 'unlock', { key });
+  await ask(members, 'lock/unlock', { key });
   await (await second).release();
 
-  const order = ['we release it', 'they have it', 'they release it', 'we have it'];
-  t.deepEqual(happened, order);
-  await watch.return?.();
+  t.deepEqual(happened, ['we release it', 'they have it', 'they release it', 'we have it']);
+});
+
+withEtcd('breakLock ends the lock of another client, and leaves its lease alone', async (t) => {
+  const members = await etcd();
+  await using store = await openEtcdStore(urlOf(members), patient);
+  await ask(members, 'lease/grant', { ID: 42, TTL: 600 });
+  await store.set('theirs', 1, { leaseId: '2a' });
+  await ask(members, 'lock/lock', { name: base64('gate'), lease: 42 });
+  const next = store.lock('gate');
+  await waitersAre(store, 'gate', 1);
+
+  t.true(await store.breakLock('gate'));
+
+  await (await next).release();
+  t.is(await store.get('theirs'), 1);
 });

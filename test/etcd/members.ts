@@ -2,6 +2,7 @@
 import test from 'ava';
 import { EtcdMembers, etcdVersion } from '../../benchmarks/etcd-members.js';
 import { ScratchDirectory } from '../../benchmarks/scratch-directory.js';
+import type { EtcdStore } from '../../src/etcd/store.js';
 
 /** Without it, these tests are skipped. */
 export const isEtcdInstalled: boolean = (await etcdVersion()) !== undefined;
@@ -44,9 +45,10 @@ export function urlOf({ addresses }: { readonly addresses: readonly string[] }):
 
 /** The parts of an answer of the JSON gateway that tests use. Numbers are texts. */
 interface GatewayAnswer {
-  readonly header: { readonly revision: string };
+  readonly header: { readonly revision: string; readonly member_id: string };
   readonly token: string;
-  readonly leases: readonly { readonly ID: string }[];
+  readonly key: string;
+  readonly leases?: readonly { readonly ID: string }[];
 }
 
 /** Another program asks the first member, through the JSON gateway. Rejects if etcd refuses. */
@@ -68,4 +70,15 @@ export async function ask(
 
 export function base64(text: string): string {
   return Buffer.from(text).toString('base64');
+}
+
+/** The ids of all leases. */
+export async function leasesOf(members: EtcdMembers): Promise<string[]> {
+  const { leases = [] } = await ask(members, 'lease/leases', {});
+  return leases.map(({ ID }) => BigInt(ID).toString(16));
+}
+
+/** Resolves when so many wait for a lock that somebody holds. */
+export async function waitersAre(store: EtcdStore, name: string, count: number): Promise<void> {
+  while ((await store.locks()).find((lock) => lock.name === name)?.waiters !== count);
 }

@@ -232,7 +232,7 @@ withEtcd('when the marks have ended, writes go on and settle does not guess', as
   void relay.next(write, after(refuse));
   const error = await t.throwsAsync<RaftError>(store.set('b', 2));
 
-  const { leases } = await ask(members, 'lease/leases', {});
+  const { leases = [] } = await ask(members, 'lease/leases', {});
   for (const lease of leases) await ask(members, 'lease/revoke', lease);
 
   t.true((await store.cas('a', 1, 2)).succeeded);

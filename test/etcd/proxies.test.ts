@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
 import type { ExecutionContext } from 'ava';
+import { openEtcdStore } from '../../src/etcd/store.js';
 import { encode } from '../../src/etcd/wire.js';
 import { openStore } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
@@ -29,7 +30,7 @@ async function grpcProxy(t: ExecutionContext): Promise<string> {
 }
 
 withEtcd('behind etcd grpc-proxy a lock outlives its time, and a watch goes on', async (t) => {
-  await using store = await openStore(await grpcProxy(t), patient);
+  await using store = await openEtcdStore(await grpcProxy(t), patient);
   await using lock = await store.lock('job', { ttlMs: 2_000 });
   const watch = store.watch('alarm');
 

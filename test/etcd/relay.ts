@@ -31,6 +31,8 @@ export class Exchange {
   /** Such as `Put` or `Status`. */
   readonly method: string;
   readonly headers: IncomingHttpHeaders;
+  /** Of the answers that were passed on. */
+  answerBytes = 0;
   readonly #stream: ServerHttp2Stream;
   readonly #etcd: ClientHttp2Session;
 
@@ -54,6 +56,9 @@ export class Exchange {
       const endStream = 'grpc-status' in headers;
       stream.respond(headers, { endStream, waitForTrailers: !endStream });
       if (!endStream) upstream.pipe(stream);
+      upstream.on('data', ({ length }: Buffer) => {
+        this.answerBytes += length;
+      });
     });
     stream.on('wantTrailers', () => stream.sendTrailers(trailers));
     stream.on('close', () => upstream.destroy());
@@ -118,6 +123,7 @@ export class Relay {
   handler: Handler = (exchange) => exchange.pass();
   /** The methods of all requests so far. */
   readonly methods: string[] = [];
+  readonly #exchanges: Exchange[] = [];
   readonly #planned: { readonly method: RegExp; readonly handler: Handler }[] = [];
 
   /** As most proxies, it allows 128 streams on a connection. */
@@ -135,6 +141,11 @@ export class Relay {
     return `etcd://${this.address}`;
   }
 
+  /** Of all answers so far. */
+  get answerBytes(): number {
+    return this.#exchanges.reduce((sum, { answerBytes }) => sum + answerBytes, 0);
+  }
+
   /** Handles the next request of a method. Resolves to the result of the handler. */
   next<T>(method: RegExp, handle: (exchange: Exchange) => T | Promise<T>): Promise<T> {
     return new Promise((resolve) => {
@@ -144,6 +155,7 @@ export class Relay {
 
   #take(exchange: Exchange): void {
     this.methods.push(exchange.method);
+    this.#exchanges.push(exchange);
     const at = this.#planned.findIndex(({ method }) => method.test(exchange.method));
     const [planned] = at < 0 ? [] : this.#planned.splice(at, 1);
     (planned ?? this).handler(exchange);

@@ -1,0 +1,96 @@
+/** A store on etcd with bursts, large values, a full etcd, and many things that have ended. */
+import { queryObjects } from 'node:v8';
+import type { RevisionChanges } from '../../src/client/store.js';
+import { EtcdLease } from '../../src/etcd/lease.js';
+import { LockLine } from '../../src/etcd/locks/line.js';
+import { openEtcdStore } from '../../src/etcd/store.js';
+import { Watch } from '../../src/etcd/watch.js';
+import { WatchStream } from '../../src/etcd/watch-stream.js';
+import type { RaftError } from '../../src/index.js';
+import { times } from '../soak.js';
+import { until } from '../store/suite/stage.js';
+import { ask, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
+
+const etcd = etcdOfFile(quickEtcd);
+const patient = { requestTimeoutMs: 60_000 };
+
+function countOf(revisions: readonly RevisionChanges[]): number {
+  return revisions.reduce((sum, { changes }) => sum + changes.length, 0);
+}
+
+withEtcd('a watch gets every change of a burst of large values', async (t) => {
+  await using store = await openEtcdStore(urlOf(await etcd()), { ...patient, prefix: 'large/' });
+  const count = times(40, 400);
+  const seen = until(store.watch({}), 'end');
+
+  const value = new Uint8Array(300_000);
+  await Promise.all(Array.from({ length: count }, (_, at) => store.set(`${at}`, value)));
+  await store.set('end', 1);
+
+  t.is(countOf(await seen), count + 1);
+});
+
+withEtcd('a watch gets a delete of many keys beside a lock in one revision', async (t) => {
+  await using store = await openEtcdStore(urlOf(await etcd()), { ...patient, prefix: 'many/' });
+  const count = times(3_000, 20_000);
+  for (let at = 0; at < count; at += 100) {
+    await store.setMany(Array.from({ length: 100 }, (_, one) => [`at/${2e12 + at + one}`, 1]));
+  }
+  await using _ = await store.lock('at');
+  const watch = store.watch({});
+
+  t.is(await store.count(), count);
+  t.like(await store.delete({}), { deleted: count });
+
+  t.is(countOf([(await watch.next()).value]), count);
+});
+
+const small = etcdOfFile({ size: 1, flags: [...quickEtcd.flags, '--quota-backend-bytes=2000000'] });
+
+withEtcd('an etcd that is full can be emptied, as its error says', async (t) => {
+  const members = await small();
+  await using store = await openEtcdStore(urlOf(members), patient);
+  const [kept] = [await store.lock('a', { ttlMs: 600_000 }), await store.lock('b')];
+  await store.set('0', 1);
+  let error: RaftError | undefined;
+  for (let at = 0; error === undefined; at += 1) {
+    await store.set(`big/${at}`, new Uint8Array(20_000)).catch((one) => {
+      error = one;
+    });
+  }
+
+  t.regex(error.message, /delete .* compact .* defrag .* disarm/);
+  await using other = await openEtcdStore(urlOf(members), patient);
+  const count = await other.count();
+  t.true(await other.breakLock('b'));
+  const { deleted, revision } = await other.delete({});
+  await other.compact(revision);
+  await ask(members, 'maintenance/defragment', {});
+  const { header } = await ask(members, 'maintenance/status', {});
+  const alarm = { action: 'DEACTIVATE', alarm: 'NOSPACE', memberID: header.member_id };
+  await ask(members, 'maintenance/alarm', alarm);
+
+  t.is(deleted, count);
+  t.like(await store.set('again', 1), { succeeded: true });
+  t.deepEqual(await store.locks(), [{ name: 'a', token: kept.token, waiters: 0 }]);
+});
+
+withEtcd('a store keeps nothing of watches, locks and leases that have ended', async (t) => {
+  await using store = await openEtcdStore(urlOf(await etcd()), { ...patient, prefix: 'ended/' });
+  const { signal } = new AbortController();
+
+  for (let at = 0; at < 50; at += 1) {
+    const watch = store.watch({}, { signal });
+    await using lease = await store.lease({ signal, ttlMs: 60_000 + 1_000 * at });
+    await using _ = await store.lock(`${at}`, { signal });
+    await store.set('key', at, { leaseId: lease.id, signal });
+    await watch.next();
+    await watch.return?.();
+  }
+  await store.get('key');
+
+  for (const kind of [Watch, WatchStream, EtcdLease, LockLine]) {
+    const count = queryObjects(kind, { format: 'count' });
+    t.true(count < 10, `${count} of ${kind.name}`);
+  }
+});
