@@ -5,16 +5,34 @@
  * matters to the whole process: Linux lets it start a child only if memory and swap could hold a
  * copy of everything that is writable.
  */
+import { RaftError } from './errors.js';
 
 /** Less than this is not worth a mapping of its own. */
 const lazyFrom = 2 ** 16;
 
-/** `byteLength` bytes can be used at once, up to `byteLengthMax` after `growMemory`. */
+/**
+ * `byteLength` bytes can be used at once, up to `byteLengthMax` after `growMemory`. Throws
+ * `RAFT_OVERLOADED` if the process cannot have that much address space.
+ */
 export function reserveMemory(byteLengthMax: number, byteLength: number): SharedArrayBuffer {
   if (byteLengthMax < lazyFrom) return new SharedArrayBuffer(byteLengthMax);
-  return new SharedArrayBuffer(Math.min(byteLength, byteLengthMax), {
-    maxByteLength: byteLengthMax,
-  });
+  try {
+    return new SharedArrayBuffer(Math.min(byteLength, byteLengthMax), {
+      maxByteLength: byteLengthMax,
+    });
+  } catch (cause) {
+    throw noAddressSpace(byteLengthMax, cause);
+  }
+}
+
+/** The error for address space that the process cannot have. */
+export function noAddressSpace(byteLength: number, cause?: unknown): RaftError {
+  return new RaftError(
+    'RAFT_OVERLOADED',
+    `balsa cannot reserve ${Math.ceil(byteLength / 2 ** 20)} MiB of address space; raise the ` +
+      'limit of the process (ulimit -v), or lower storeBytesMax, logBytesMax, size or threads',
+    { cause, details: { outcome: 'rejected', byteLength } },
+  );
 }
 
 /** A view of what is usable now. It has a length: one without follows the memory, and is slow. */

@@ -2,7 +2,9 @@
  * The memory of a node's store. It is shared: the node writes, and every thread may read
  * (`reader.ts`). It grows as it is used, up to 4 GiB, and consists of pages of 64 KiB.
  */
+import { RaftError } from '../errors.js';
 import { growMemory, reserveMemory } from '../lazy-memory.js';
+import { FreeRuns } from './free-runs.js';
 
 /** The place of a record, in units of 8 bytes. 0 is nowhere. */
 export type Address = number;
@@ -12,7 +14,7 @@ export const unitBytes = 8;
 export const pageBits = 13;
 export const pageUnits: number = 2 ** pageBits;
 const pageBytes = pageUnits * unitBytes;
-const memoryBytesMax = 2 ** 32;
+export const memoryBytesMax: number = 2 ** 32;
 /** Enough for an empty store. */
 const memoryBytesMin = 4 * pageBytes;
 
@@ -45,52 +47,48 @@ export class MemoryView {
   }
 }
 
-/** Free pages that lie together. */
-interface Run {
-  readonly page: number;
-  readonly count: number;
-}
-
 /** Gives pages to whoever keeps records in them. Page 0 belongs to the header. */
 export class Pages extends MemoryView {
-  /** In order, never touching each other. */
-  #free: Run[] = [];
+  readonly #free = new FreeRuns();
   /** The first page that was never used. */
   #next = 1;
 
   /** Pages in use. */
   get count(): number {
-    return this.#next - this.#free.reduce((sum, { count }) => sum + count, 0);
+    return this.#next - this.#free.pages;
   }
 
-  /** Takes `count` pages that lie together, and returns the first one. */
+  /** Bytes of the pages in use. */
+  get usedBytes(): number {
+    return this.count * pageBytes;
+  }
+
+  /** Free bytes in stretches that are long enough for any record. */
+  get wideBytes(): number {
+    return this.shared.maxByteLength - (this.#next - this.#free.longPages) * pageBytes;
+  }
+
+  /**
+   * Takes `count` pages that lie together, and returns the first one. Throws `RAFT_OVERLOADED` if
+   * there are none. The leader refuses new data long before that (`replica/room.ts`).
+   */
   take(count: number): number {
-    const at = this.#free.findIndex((run) => run.count >= count);
-    const run = this.#free[at];
-    if (run === undefined) return this.#takeNew(count);
-    const rest = { page: run.page + count, count: run.count - count };
-    this.#free.splice(at, 1, ...(rest.count > 0 ? [rest] : []));
-    return run.page;
+    return this.#free.take(count) || this.#takeNew(count);
   }
 
   give(page: number, count: number): void {
-    const after = this.#free.findIndex((run) => run.page > page);
-    const at = after < 0 ? this.#free.length : after;
-    const before = this.#free[at - 1];
-    const next = this.#free[at];
-    const joinsBefore = before !== undefined && before.page + before.count === page;
-    const joinsNext = next !== undefined && page + count === next.page;
-    const from = joinsBefore ? before.page : page;
-    const end = joinsNext ? next.page + next.count : page + count;
-    const gone = Number(joinsBefore) + Number(joinsNext);
-    this.#free.splice(joinsBefore ? at - 1 : at, gone, { page: from, count: end - from });
+    this.#free.give(page, count);
   }
 
   #takeNew(count: number): number {
     const page = this.#next;
     const end = (page + count) * pageBytes;
     if (end > this.shared.maxByteLength) {
-      throw new RangeError(`the memory of a store has at most ${this.shared.maxByteLength} bytes`);
+      throw new RaftError(
+        'RAFT_OVERLOADED',
+        `the store needs more than its ${this.shared.maxByteLength} bytes of memory; ` +
+          'if the process has a limit on its address space (ulimit -v), raise it',
+      );
     }
     if (end > this.shared.byteLength) {
       growMemory(this.shared, end);

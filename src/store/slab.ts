@@ -1,13 +1,17 @@
 /**
- * Records in pages. A page has slots of one length; a record above 32 KiB has pages of its own. The
- * free slots of a page form a list through the slots themselves. A page without records is free for
- * records of any length.
+ * Records in blocks of pages. A block has slots of one length; a record above 256 KiB has a block
+ * of its own. The free slots of a block form a list through the slots themselves. The pages of a
+ * block without records are free for records of any length.
+ *
+ * A long record takes about a quarter more than its length at most.
  */
 import { type Address, type Pages, pageBits, pageUnits, unitBytes } from './memory.js';
 
-interface Page {
-  readonly number: number;
-  /** 0: it begins a record that has pages of its own. */
+interface Block {
+  /** Its first page, and how many it has. */
+  readonly page: number;
+  readonly pages: number;
+  /** 0: it is one large record. */
   readonly sizeClass: number;
   /** Units of a slot, or of all pages of a large record. */
   readonly slotUnits: number;
@@ -16,24 +20,27 @@ interface Page {
   free: Address;
   /** The first slot that was never used. */
   unused: Address;
-  /** Its place in the list of pages with room, or -1. */
+  /** Its place in the list of blocks with room, or -1. */
   listedAt: number;
 }
 
-/** Slots of more units are pages of their own. */
-const slotUnitsMax = pageUnits / 2;
+/** Records of more units have a block of their own. */
+const slotUnitsMax = 4 * pageUnits;
+/** Slots up to this length leave little unused at the end of one page. */
+const shortUnitsMax = pageUnits / 8;
 
 /** Slot lengths by class: steps of a unit up to 256 bytes, then four steps for each doubling. */
 const classUnits: readonly number[] = [
   0,
   ...Array.from({ length: 32 }, (_, at) => at + 1),
-  ...Array.from({ length: 28 }, (_, at) => 2 ** (5 + (at >> 2)) * (1.25 + 0.25 * (at & 3))),
+  ...Array.from({ length: 40 }, (_, at) => 2 ** (5 + (at >> 2)) * (1.25 + 0.25 * (at & 3))),
 ];
 
 export class Slab {
   readonly #pages: Pages;
-  readonly #own: (Page | undefined)[] = [];
-  readonly #withRoom: readonly Page[][] = classUnits.map(() => []);
+  /** The block of each page. */
+  readonly #own: (Block | undefined)[] = [];
+  readonly #withRoom: readonly Block[][] = classUnits.map(() => []);
 
   constructor(pages: Pages) {
     this.#pages = pages;
@@ -44,89 +51,107 @@ export class Slab {
     const units = (byteLength + unitBytes - 1) >>> 3;
     if (units > slotUnitsMax) return this.#allocateLarge(units);
     const sizeClass = classOf(units);
-    const row = this.#withRoom[sizeClass] as Page[];
-    const page = row.at(-1) ?? this.#addPage(sizeClass);
-    page.live += 1;
-    const address = page.free;
+    const row = this.#withRoom[sizeClass] as Block[];
+    const block = row.at(-1) ?? this.#addBlock(sizeClass);
+    block.live += 1;
+    const address = block.free;
     if (address === 0) {
-      page.unused += page.slotUnits;
-      if (page.unused + page.slotUnits > endOf(page)) this.#unlist(page);
-      return page.unused - page.slotUnits;
+      block.unused += block.slotUnits;
+      if (block.unused + block.slotUnits > endOf(block)) this.#unlist(block);
+      return block.unused - block.slotUnits;
     }
-    page.free = this.#pages.words[2 * address] ?? 0;
-    if (page.free === 0 && page.unused + page.slotUnits > endOf(page)) this.#unlist(page);
+    block.free = this.#pages.words[2 * address] ?? 0;
+    if (block.free === 0 && block.unused + block.slotUnits > endOf(block)) this.#unlist(block);
     return address;
   }
 
   free(address: Address): void {
-    const page = this.#own[address >>> pageBits] as Page;
-    page.live -= 1;
-    if (page.live === 0 && this.#isSpare(page)) {
-      this.#removePage(page);
+    const block = this.#own[address >>> pageBits] as Block;
+    block.live -= 1;
+    if (block.live === 0 && this.#isSpare(block)) {
+      this.#removeBlock(block);
       return;
     }
-    this.#pages.words[2 * address] = page.free;
-    page.free = address;
-    if (page.listedAt < 0) this.#list(page);
+    this.#pages.words[2 * address] = block.free;
+    block.free = address;
+    if (block.listedAt < 0) this.#list(block);
   }
 
-  /** Frees all records. */
+  /** Frees all records. Pages that lie together are given back in one call. */
   clear(): void {
-    for (const page of this.#own) if (page !== undefined) this.#removePage(page);
+    const own = this.#own;
+    let first = 0;
+    for (let page = 0; page <= own.length; page += 1) {
+      if (own[page] !== undefined) continue;
+      if (page > first) this.#pages.give(first, page - first);
+      first = page + 1;
+    }
+    own.length = 0;
+    for (const row of this.#withRoom) row.length = 0;
   }
 
-  /** Whether there is room without this page. A record that comes and goes needs one page only. */
-  #isSpare({ sizeClass, listedAt }: Page): boolean {
-    const row = this.#withRoom[sizeClass] as Page[];
-    return sizeClass === 0 || row.length > (listedAt < 0 ? 0 : 1);
+  /** Whether an empty block may go. The last one for short records stays: they come and go. */
+  #isSpare({ sizeClass, slotUnits, listedAt }: Block): boolean {
+    const row = this.#withRoom[sizeClass] as Block[];
+    return slotUnits > shortUnitsMax || row.length > (listedAt < 0 ? 0 : 1);
   }
 
   #allocateLarge(units: number): Address {
-    const count = Math.ceil(units / pageUnits);
-    const number = this.#pages.take(count);
-    const page = this.#adopt(number, 0, count * pageUnits);
-    page.live = 1;
-    return number * pageUnits;
+    const pages = Math.ceil(units / pageUnits);
+    const block = this.#takeBlock({ pages, sizeClass: 0, slotUnits: pages * pageUnits });
+    block.live = 1;
+    return block.unused;
   }
 
-  #addPage(sizeClass: number): Page {
-    const page = this.#adopt(this.#pages.take(1), sizeClass, classUnits[sizeClass] ?? 0);
-    this.#list(page);
-    return page;
+  #addBlock(sizeClass: number): Block {
+    const slotUnits = classUnits[sizeClass] ?? 0;
+    const block = this.#takeBlock({ pages: pagesFor(slotUnits), sizeClass, slotUnits });
+    this.#list(block);
+    return block;
   }
 
-  #adopt(number: number, sizeClass: number, slotUnits: number): Page {
-    const unused = number * pageUnits;
-    const page = { number, sizeClass, slotUnits, live: 0, free: 0, unused, listedAt: -1 };
-    this.#own[number] = page;
-    return page;
+  #takeBlock(shape: Pick<Block, 'pages' | 'sizeClass' | 'slotUnits'>): Block {
+    const { pages, sizeClass, slotUnits } = shape;
+    const page = this.#pages.take(pages);
+    const unused = page * pageUnits;
+    const block = { page, pages, sizeClass, slotUnits, live: 0, free: 0, unused, listedAt: -1 };
+    for (let at = page; at < page + pages; at += 1) this.#own[at] = block;
+    return block;
   }
 
-  #removePage(page: Page): void {
-    if (page.listedAt >= 0) this.#unlist(page);
-    this.#own[page.number] = undefined;
-    this.#pages.give(page.number, Math.ceil(page.slotUnits / pageUnits));
+  #removeBlock(block: Block): void {
+    const { page, pages } = block;
+    if (block.listedAt >= 0) this.#unlist(block);
+    this.#own.fill(undefined, page, page + pages);
+    this.#pages.give(page, pages);
   }
 
-  #list(page: Page): void {
-    const row = this.#withRoom[page.sizeClass] as Page[];
-    page.listedAt = row.length;
-    row.push(page);
+  #list(block: Block): void {
+    const row = this.#withRoom[block.sizeClass] as Block[];
+    block.listedAt = row.length;
+    row.push(block);
   }
 
-  #unlist(page: Page): void {
-    const row = this.#withRoom[page.sizeClass] as Page[];
+  #unlist(block: Block): void {
+    const row = this.#withRoom[block.sizeClass] as Block[];
     const last = row.pop();
-    if (last !== undefined && last !== page) {
-      row[page.listedAt] = last;
-      last.listedAt = page.listedAt;
+    if (last !== undefined && last !== block) {
+      row[block.listedAt] = last;
+      last.listedAt = block.listedAt;
     }
-    page.listedAt = -1;
+    block.listedAt = -1;
   }
 }
 
-function endOf({ number }: Page): Address {
-  return (number + 1) * pageUnits;
+function endOf({ page, pages }: Block): Address {
+  return (page + pages) * pageUnits;
+}
+
+/** Long slots get the fewest pages that they fill without a rest. These are at most 7. */
+function pagesFor(slotUnits: number): number {
+  let pages = 1;
+  while (slotUnits > shortUnitsMax && (pages * pageUnits) % slotUnits !== 0) pages += 1;
+  return pages;
 }
 
 function classOf(units: number): number {
