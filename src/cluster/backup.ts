@@ -1,7 +1,7 @@
 /** Backups of a running cluster: a file with every write that was acknowledged before the call. */
 import { resolve } from 'node:path';
 import type { Client } from '../client/client.js';
-import { systemClock } from '../clock.js';
+import { limitClock } from '../clock.js';
 import { isRaftError, RaftError } from '../errors.js';
 import { checkOption, checkOptions, text, whole } from '../options.js';
 import type { NodeId } from '../raft/index.js';
@@ -67,9 +67,9 @@ interface Limit {
 }
 
 function limitOf(timeoutMs: number, signal: AbortSignal | undefined): () => Limit {
-  const deadlineMs = systemClock.nowMs() + timeoutMs;
+  const deadlineMs = limitClock.nowMs() + timeoutMs;
   return () => ({
-    timeoutMs: Math.max(1, Math.ceil(deadlineMs - systemClock.nowMs())),
+    timeoutMs: Math.max(1, Math.ceil(deadlineMs - limitClock.nowMs())),
     ...(signal === undefined ? {} : { signal }),
   });
 }
@@ -93,9 +93,9 @@ async function orderAt(
   const cancel = (): void => {
     Atomics.store(new Int32Array(order.givenUp), 0, 1);
     void child.call('cancelExport', [order.partPath]).catch(() => undefined);
-    patience ??= systemClock.setTimer(cancelMsMax, () => abandoned.abort(timedOut(nodeId)));
+    patience ??= limitClock.setTimer(cancelMsMax, () => abandoned.abort(timedOut(nodeId)));
   };
-  using _timer = systemClock.setTimer(timeoutMs, cancel);
+  using _timer = limitClock.setTimer(timeoutMs, cancel);
   signal?.addEventListener('abort', cancel);
   try {
     const options = { signal: abandoned.signal };

@@ -2,6 +2,7 @@
 
 import { systemClock } from '../clock.js';
 import { type ErrorRecord, isRaftError, unpackError } from '../errors.js';
+import { draftNames, makeRoomToOpen } from '../storage/disk-space.js';
 import { FaultyFileSystem } from '../storage/faulty.js';
 import { nodeFileSystem } from '../storage/file-system.js';
 import { claimDirectory, type MachineNames } from '../storage/identity.js';
@@ -49,9 +50,10 @@ export function openNodeStorage(
       return { storage: openMemoryStorage(storage.buffers), disk: undefined };
     case 'file': {
       const { options } = storage;
-      const queue = isShared ? new QueuedFileSystem() : undefined;
+      const queue = isShared ? new QueuedFileSystem(draftNames) : undefined;
       const stall = queue ? (ms: number) => queue.stall(ms, systemClock.setTimer) : block;
       const disk = new FaultyFileSystem(queue ?? nodeFileSystem, stall);
+      makeRoomToOpen(disk, options);
       claimDirectory(disk, options.directory, machines);
       const opened = openFileStorage({
         ...options,

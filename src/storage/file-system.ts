@@ -52,6 +52,8 @@ export interface FileSystem {
   /** Makes a directory, and its missing parents; durable on return. */
   makeDirectory(path: string): void;
   syncDirectory(path: string): void;
+  /** Bytes that are free on the disk of a directory. Absent, or Infinity: it is not known. */
+  freeBytes?(directory: string): number;
 }
 
 const { O_CREAT, O_EXCL, O_NONBLOCK, O_RDONLY, O_RDWR } = fs.constants;
@@ -79,7 +81,24 @@ export const nodeFileSystem: FileSystem = {
       fs.closeSync(directory);
     }
   },
+  freeBytes: freeBytesOf,
 };
+
+export function freeBytesOf(directory: string): number {
+  try {
+    const { blocks, bavail, bfree, bsize } = fs.statfsSync(directory);
+    // A file system without a size, such as ramfs, reports no blocks at all.
+    if (blocks === 0) return Number.POSITIVE_INFINITY;
+    // Some blocks are kept for root.
+    return (process.geteuid?.() === 0 ? bfree : bavail) * bsize;
+  } catch {
+    // A disk that is really broken fails the next write.
+    return Number.POSITIVE_INFINITY;
+  }
+}
+
+/** On a disk with less room than this, the next write may need the blocks of a removed file. */
+const scarceBytes = 2 ** 28;
 
 /**
  * The name is gone at once. Freeing the blocks of a large file takes tens of ms, and the last one
@@ -87,7 +106,7 @@ export const nodeFileSystem: FileSystem = {
  */
 function removeFile(path: string): void {
   // Windows keeps the name of an open file.
-  if (process.platform === 'win32') {
+  if (process.platform === 'win32' || freeBytesOf(dirname(path)) < scarceBytes) {
     fs.unlinkSync(path);
     return;
   }

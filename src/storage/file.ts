@@ -7,10 +7,13 @@
  * Any error of the disk ends this storage: it throws `RAFT_STORAGE_FAILED` then and at every later
  * call, and callers that wait for `sync` are never told that their data is durable. Opening it
  * again reads what the disk has. Files that somebody removes end it too, with `RAFT_STORAGE_LOST`.
+ *
+ * A full disk does not end it, as long as the caller asks `disk` before it appends.
  */
 
 import { RaftError } from '../errors.js';
 import type { Entry, EntryHeader, HardState } from '../raft/index.js';
+import { DiskSpace } from './disk-space.js';
 import { type FileSystem, holding, nodeFileSystem } from './file-system.js';
 import { identityPath } from './identity.js';
 import { createMemory, footprint } from './layout.js';
@@ -28,7 +31,7 @@ import {
 } from './storage.js';
 import { lost, storageFailure, withRepair } from './storage-error.js';
 import { Wal } from './wal.js';
-import { corrupt, segmentPath } from './wal-segment.js';
+import { corrupt, isOutOfRoom, segmentPath } from './wal-segment.js';
 
 /**
  * When `sync` waits for the disk.
@@ -56,8 +59,10 @@ export interface FileStorageOptions {
   readonly intervalMs?: number;
   /** The time for `interval`, in ms from any point. Default: it stands still. */
   readonly nowMs?: () => number;
-  /** Bytes of a segment's file; more, if an entry would not fit. Default: 16 MiB. */
+  /** Bytes of a segment's file; more, if an entry would not fit. Default: from 2 to 16 MiB. */
   readonly segmentBytes?: number;
+  /** Nodes that keep their data on this disk, this one included. Default 1. */
+  readonly nodesOnDisk?: number;
   /** As `MemoryStorageOptions` has them. */
   readonly logBytesMax?: number;
   readonly entriesMax?: number;
@@ -79,6 +84,13 @@ const lookEveryMs = 10;
 const writingLog = 'writing to its log';
 const writingSnapshot = 'writing a snapshot';
 
+const sinkWithoutRoom: SnapshotSink = {
+  isAbandoned: false,
+  write: () => 'full',
+  finish: () => 'full',
+  abandon: () => {},
+};
+
 /**
  * Opens the storage in a directory. It may be new, or left behind by a crash.
  *
@@ -92,6 +104,7 @@ export function openFileStorage(options: FileStorageOptions): Storage {
 class FileStorage implements Storage {
   readonly log: StoredLog;
   readonly snapshots: SnapshotShelf;
+  readonly disk: DiskSpace;
   readonly #options: FileStorageOptions;
   readonly #fs: FileSystem;
   readonly #memory: Storage;
@@ -123,6 +136,17 @@ class FileStorage implements Storage {
     this.#snapshotBytesMax = options.snapshotBytesMax ?? 256 * mebi;
     this.#syncedAtMs = options.nowMs?.() ?? 0;
     this.#identityPaths = [identityPath(options.directory)].filter((path) => this.#fs.exists(path));
+    this.disk = new DiskSpace(this.#fs, options, {
+      useLog: (action) => {
+        this.#assertUsable();
+        return this.#attempt('preparing its log', () => action(this.#wal));
+      },
+      snapshotBytes: () => this.#snapshotBytes,
+      onScarce: () => {
+        this.#hasGarbage = true;
+        this.#syncNow();
+      },
+    });
     const { wal, memory } = this.#attempt('opening it', () => this.#openNode());
     this.#wal = wal;
     this.#memory = memory;
@@ -171,14 +195,20 @@ class FileStorage implements Storage {
 
   beginSnapshot(name: SnapshotName): SnapshotSink {
     this.#assertUsable();
-    const writer = this.#attempt(writingSnapshot, () => {
+    this.#attempt(writingSnapshot, () => {
       this.#assertInPlace();
       this.#writer?.abandon();
       // Only a sync removes old snapshots. An idle node would never sync otherwise.
       if (this.#hasGarbage) this.#syncNow();
-      return new SnapshotWriter(this.#fs, this.#options, name);
     });
-    this.#writer = writer;
+    this.#writer = undefined;
+    this.#save(() => {
+      this.#writer = new SnapshotWriter(this.#fs, this.#options, name);
+    });
+    return this.#writer === undefined ? sinkWithoutRoom : this.#sinkOf(this.#writer, name);
+  }
+
+  #sinkOf(writer: SnapshotWriter, name: SnapshotName): SnapshotSink {
     const abandon = (): void => {
       if (this.#failure === undefined) this.#attempt(writingSnapshot, () => writer.abandon());
     };
@@ -189,31 +219,42 @@ class FileStorage implements Storage {
       write: (bytes) => {
         this.#assertUsable();
         if (writer.byteLength + bytes.byteLength > this.#snapshotBytesMax) abandon();
-        if (writer.isAbandoned) return 'full';
-        this.#attempt(writingSnapshot, () => writer.write(bytes));
-        return 'ok';
+        return writer.isAbandoned ? 'full' : this.#save(() => writer.write(bytes));
       },
       finish: () => {
         this.#assertUsable();
         if (writer.isAbandoned) return 'full';
-        if (name.index > this.log.snapshotIndex) this.#adopt(writer, name);
-        else abandon();
+        if (name.index <= this.log.snapshotIndex) abandon();
+        else if (this.#save(() => writer.finish()) === 'full') return 'full';
+        else this.#adopt(writer, name);
         return 'ok';
       },
       abandon,
     };
   }
 
-  /** Replaces the newest snapshot by this complete one. */
-  #adopt(writer: SnapshotWriter, { index, term }: SnapshotName): void {
+  /** Works on a snapshot. A disk without room ends only the snapshot: the log has its entries. */
+  #save(action: () => void): StorageResult {
+    return this.#attempt(writingSnapshot, () => {
+      try {
+        action();
+        return 'ok';
+      } catch (error) {
+        if (!isOutOfRoom(error)) throw error;
+        this.#writer?.abandon();
+        this.disk.noteRefusal();
+        return 'full';
+      }
+    });
+  }
+
+  /** Replaces the newest snapshot by this one, whose file is complete. */
+  #adopt({ byteLength }: SnapshotWriter, { index, term }: SnapshotName): void {
     const before = this.log.snapshotIndex;
     const continues = this.log.termAt(index) === term;
     saveSnapshot(this.#memory, { index, term, bytes: new Uint8Array() });
-    this.#attempt(writingSnapshot, () => {
-      writer.finish();
-      this.#logBounds({ continues });
-    });
-    this.#snapshotBytes = writer.byteLength;
+    this.#attempt(writingSnapshot, () => this.#logBounds({ continues }));
+    this.#snapshotBytes = byteLength;
     this.#fallbackIndex = continues ? before : index;
     this.#hasGarbage = true;
   }
@@ -253,7 +294,9 @@ class FileStorage implements Storage {
     return this.#attempt('preparing its log', () => {
       this.#lookIfDue();
       const isInterval = this.#options.syncPolicy === 'interval';
-      if (isInterval && this.#isSyncDue()) this.#syncNow();
+      if (this.disk.maintain()) this.#hasGarbage = true;
+      const needsRoom = this.#hasGarbage && this.disk.isScarce;
+      if (needsRoom || (isInterval && this.#isSyncDue())) this.#syncNow();
       return this.#wal.maintain() || (isInterval && !this.#wal.isDurable);
     });
   }
@@ -295,7 +338,7 @@ class FileStorage implements Storage {
     fs.makeDirectory(directory);
     const state = recoverState(fs, directory);
     const beforeRoll = (): void => this.#assertInPlace();
-    const options = { fs, directory, segmentBytes: this.#segmentBytes(), beforeRoll };
+    const options = { fs, directory, ...this.disk.segments, beforeRoll };
     if (state === undefined) {
       if (this.#options.mustExist === true) throw lost(directory);
       const memory = createFor(this.#options, []);
@@ -316,12 +359,6 @@ class FileStorage implements Storage {
     this.#snapshotBytes = state.snapshotBytes;
     this.#fallbackIndex = state.fallbackIndex;
     return { wal: Wal.resume(options, state.wal), memory };
-  }
-
-  #segmentBytes(): number {
-    const { entryBytesMax = mebi, segmentBytes = 16 * mebi } = this.#options;
-    // Any entry fits, together with the head of its segment.
-    return Math.max(segmentBytes, 2 ** Math.ceil(Math.log2(entryBytesMax + 512)));
   }
 
   #logBounds({ continues }: { readonly continues: boolean }): void {
@@ -363,17 +400,24 @@ class FileStorage implements Storage {
     this.#wal.assertInPlace([...this.#identityPaths, ...snapshots]);
   }
 
-  /** Removes old segments and snapshots. The durable records say that they are no longer needed. */
+  /**
+   * Removes old segments and snapshots. The durable records say that they are no longer needed. A
+   * disk with little room keeps no older snapshot to fall back on.
+   */
   #removeGarbage(): void {
     this.#assertInPlace();
     this.#hasGarbage = false;
     const { directory } = this.#options;
     const { firstIndex, snapshotIndex } = this.log;
+    const { isScarce } = this.disk;
+    if (isScarce) this.#fallbackIndex = snapshotIndex;
     this.#wal.removeBefore(Math.min(firstIndex, this.#fallbackIndex + 1));
     const known = listSnapshots(this.#fs, directory);
-    const kept = known.filter(({ index }) => index <= snapshotIndex).slice(0, 2);
+    const kept = known.filter(({ index }) => index <= snapshotIndex).slice(0, isScarce ? 1 : 2);
     for (const name of known) {
-      if (!kept.includes(name)) this.#fs.remove(snapshotPath(directory, name));
+      if (kept.includes(name)) continue;
+      this.snapshots.release();
+      this.#fs.remove(snapshotPath(directory, name));
     }
   }
 

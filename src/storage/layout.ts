@@ -20,7 +20,7 @@ export interface MemoryStorageOptions {
   /** The longest payload of one entry in bytes, 8 to 256 MiB. Default: 1 MiB. */
   readonly entryBytesMax?: number;
   /**
-   * The largest snapshot in bytes, 8 to 2 GiB. Two of them may exist, and a third while one is
+   * The largest snapshot in bytes, 8 to 4 GiB. Two of them may exist, and a third while one is
    * sent. Default: 256 MiB.
    */
   readonly snapshotBytesMax?: number;
@@ -113,7 +113,7 @@ export function footprint(byteLength: number): number {
 const table: OptionTable<Required<MemoryStorageOptions>> = {
   entriesMax: whole({ min: 1, max: 2 ** 24, default: 262_144 }),
   entryBytesMax: whole({ min: cellBytes, max: 256 * mebi, default: mebi }),
-  snapshotBytesMax: whole({ min: cellBytes, max: 2 * gibi, default: 256 * mebi }),
+  snapshotBytesMax: whole({ min: cellBytes, max: 4 * gibi, default: 256 * mebi }),
   logBytesMax: ({ entryBytesMax }) =>
     whole({ min: 2 * footprint(entryBytesMax), max: 2 * gibi, default: 256 * mebi }),
   segmentBytes: ({ entryBytesMax, logBytesMax }) =>

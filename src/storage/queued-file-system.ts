@@ -4,10 +4,19 @@
  * All calls are carried out in order. While a thread of libuv's pool syncs a file, later calls wait
  * in a queue. So a crash leaves the same files as if each call had waited. After an error, the
  * calls in the queue are not carried out, and later calls throw.
+ *
+ * Drafts are the exception. No start reads them, so they are made and written at once, unless a
+ * call in the queue concerns their name. A full disk then fails the draft, and not the queue.
  */
 import { closeSync, fsync, openSync, promises, read } from 'node:fs';
-import { join } from 'node:path';
-import { type FileSystem, makeDirectory, nodeFileSystem, type OpenFile } from './file-system.js';
+import { basename, join } from 'node:path';
+import {
+  type FileSystem,
+  freeBytesOf,
+  makeDirectory,
+  nodeFileSystem,
+  type OpenFile,
+} from './file-system.js';
 
 /** Called with the error that ended the queue before, if there was one. */
 type WhenDone = (error?: unknown) => void;
@@ -48,8 +57,29 @@ export class QueuedFileSystem implements FileSystem {
   #failure: unknown;
   #endStall: (() => void) | undefined;
 
+  readonly #draftNames: readonly string[];
+  /** How many calls in the queue concern each path. */
+  readonly #pending = new Map<string, number>();
+
+  constructor(draftNames: readonly string[] = []) {
+    this.#draftNames = draftNames;
+  }
+
   open(path: string, mode: 'existing' | 'create'): OpenFile {
     return new QueuedFile(this, path, mode);
+  }
+
+  isDraft(path: string): boolean {
+    return this.#draftNames.includes(basename(path));
+  }
+
+  /** Whether this is a draft that can be changed at once. */
+  isFreeDraft(path: string): boolean {
+    return this.isDraft(path) && this.#failure === undefined && !this.#pending.has(path);
+  }
+
+  freeBytes(directory: string): number {
+    return freeBytesOf(directory);
   }
 
   /** This looks at the disk now. It ignores changes that are still in the queue. */
@@ -62,12 +92,14 @@ export class QueuedFileSystem implements FileSystem {
   }
 
   rename(from: string, to: string): void {
-    this.run(() => nodeFileSystem.rename(from, to));
+    this.runOn(from, () => nodeFileSystem.rename(from, to));
   }
 
   remove(path: string): void {
     // A caller that lists the directory before this is done may remove the file twice.
-    this.run(() => nodeFileSystem.exists(path) && nodeFileSystem.remove(path));
+    const remove = (): unknown => nodeFileSystem.exists(path) && nodeFileSystem.remove(path);
+    if (this.isFreeDraft(path)) remove();
+    else this.runOn(path, remove);
   }
 
   /** The directory exists at once. Only its syncs wait in the queue. */
@@ -139,15 +171,29 @@ export class QueuedFileSystem implements FileSystem {
     this.#add({ run: action });
   }
 
+  /** As `run`, for a call that concerns this path. */
+  runOn(path: string, action: () => void): void {
+    this.#pending.set(path, (this.#pending.get(path) ?? 0) + 1);
+    this.run(() => {
+      const left = (this.#pending.get(path) ?? 0) - 1;
+      if (left > 0) this.#pending.set(path, left);
+      else this.#pending.delete(path);
+      action();
+    });
+  }
+
   /** Does something that ends later; everything else waits for it. */
   runInPool(begin: (done: WhenDone) => void): void {
     this.run(() => {
+      let isDone = false;
       begin((error) => {
+        isDone = true;
         this.#isBusy = false;
         if (error !== undefined) this.#end(error);
         this.#goOn();
       });
-      this.#isBusy = true;
+      // The permission model refuses a sync by calling back at once.
+      if (!isDone) this.#isBusy = true;
     });
   }
 
@@ -177,6 +223,7 @@ export class QueuedFileSystem implements FileSystem {
 class QueuedFile implements OpenFile {
   readonly path: string;
   readonly #disk: QueuedFileSystem;
+  readonly #isDraft: boolean;
   #file: OpenFile | undefined;
 
   constructor(disk: QueuedFileSystem, path: string, mode: 'existing' | 'create') {
@@ -186,8 +233,9 @@ class QueuedFile implements OpenFile {
       this.#file = nodeFileSystem.open(path, mode);
     };
     // An existing file is complete, so it can be read at once.
-    if (mode === 'existing' && disk.exists(path)) open();
-    else disk.run(open);
+    this.#isDraft = mode === 'create' && disk.isDraft(path);
+    if (mode === 'existing' ? disk.exists(path) : disk.isFreeDraft(path)) open();
+    else disk.runOn(path, open);
   }
 
   size(): number {
@@ -199,8 +247,15 @@ class QueuedFile implements OpenFile {
   }
 
   write(bytes: Uint8Array, at: number): void {
+    if (this.#isDraft && this.#disk.isFreeDraft(this.path)) {
+      this.#file?.write(bytes, at);
+      return;
+    }
     const kept = this.#disk.isIdle ? bytes : new Uint8Array(bytes);
-    this.#disk.run(() => this.#file?.write(kept, at));
+    const write = (): void => this.#file?.write(kept, at);
+    // No later write of a draft may pass this one.
+    if (this.#isDraft) this.#disk.runOn(this.path, write);
+    else this.#disk.run(write);
   }
 
   sync(): void {

@@ -10,6 +10,8 @@ import type { SnapshotBytes, SnapshotName, StoredSnapshots } from './storage.js'
 import { corrupt } from './wal-segment.js';
 
 const magic = 'balsaSNP';
+/** The name of a snapshot that is being written. */
+export const partName = 'unfinished.snapshot-part';
 
 /** A directory, and the number that marks its files. */
 export interface SnapshotHome {
@@ -41,7 +43,7 @@ export class SnapshotWriter extends PieceWriter {
     version: number = dataFormat,
   ) {
     const { directory } = home;
-    const partPath = join(directory, 'unfinished.snapshot-part');
+    const partPath = join(directory, partName);
     const head = { magic, version, name, words: wordsOf(home) };
     super(fs, { path: snapshotPath(directory, name), partPath }, head);
   }
@@ -111,6 +113,12 @@ export class SnapshotShelf implements StoredSnapshots, Disposable {
     });
   }
 
+  /** Closes the snapshot that was read last. A removed file takes its room while it is open. */
+  release(): void {
+    this.#last?.[Symbol.dispose]();
+    this.#last = undefined;
+  }
+
   [Symbol.dispose](): void {
     this.#last?.[Symbol.dispose]();
     this.#kept?.[Symbol.dispose]();
@@ -119,8 +127,7 @@ export class SnapshotShelf implements StoredSnapshots, Disposable {
   #readerOf(name: SnapshotName): SnapshotReader | undefined {
     if (isReaderOf(this.#kept, name)) return this.#kept;
     if (isReaderOf(this.#last, name)) return this.#last;
-    this.#last?.[Symbol.dispose]();
-    this.#last = undefined;
+    this.release();
     if (!this.#fs.exists(snapshotPath(this.#home.directory, name))) return undefined;
     this.#last = new SnapshotReader(this.#fs, this.#home, name);
     return this.#last;

@@ -2,6 +2,7 @@
 
 import { dirname } from 'node:path';
 import { RaftError } from '../errors.js';
+import { messageWithFlag } from '../permission.js';
 
 /** The log of a node is gone. The message names the command that repairs it. */
 export function lost(directory: string): RaftError {
@@ -49,10 +50,10 @@ export function attempt<T>(what: string, directory: string, action: () => T): T 
 /** `RAFT_STORAGE_FAILED` for an error of the operating system; any other error unchanged. */
 export function storageFailure(error: unknown, what: string, directory: string): RaftError {
   if (error instanceof RaftError) return error;
-  const { code = 'unknown', message } = error as NodeJS.ErrnoException;
+  const { code = 'unknown' } = error as NodeJS.ErrnoException;
   return new RaftError(
     'RAFT_STORAGE_FAILED',
-    `the storage in ${directory} failed while ${what}: ${message}`,
+    `the storage in ${directory} failed while ${what}: ${messageWithFlag(error)}`,
     { cause: error, details: { directory, code } },
   );
 }

@@ -51,6 +51,24 @@ export interface StorageUsage {
   readonly snapshotBytesMax: number;
 }
 
+/** The room that a storage has on its disk. */
+export interface DiskRoom {
+  /** Free bytes of the disk, divided by the nodes that use it. Infinity: it is not known. */
+  readonly freeBytes: number;
+  /** Bytes of the files that a new snapshot replaces: the newest one, and older segments. */
+  readonly replacedBytes: number;
+  /** Bytes at the end of the log that new data must leave for votes and deletes. */
+  readonly reserveBytes: number;
+  /** Whether the disk has lately refused a write for lack of room. */
+  readonly isExhausted: boolean;
+  /** While this is true, the storage keeps only what it needs, in short segments. */
+  isScarce: boolean;
+  /** Whether the log can take so many bytes even if somebody else fills the disk now. */
+  reserveLog(byteLength: number): boolean;
+  /** Whether a snapshot of this length fits. The storage gives up spare files if that helps. */
+  makeRoom(byteLength: number): boolean;
+}
+
 /** Which snapshot: the last entry that it covers, and its term. */
 export type SnapshotName = Pick<Snapshot, 'index' | 'term'>;
 
@@ -64,7 +82,7 @@ export interface SnapshotBytes {
 export interface SnapshotSink {
   /** True once another snapshot was begun: this one will never count. */
   readonly isAbandoned: boolean;
-  /** Adds bytes at the end. `full`: the snapshot is too large, and was given up. */
+  /** Adds bytes at the end. `full`: the snapshot has no room, and was given up. */
   write(bytes: Uint8Array): StorageResult;
   /** Makes it the newest one, completely or not at all. Does nothing if it is not newer. */
   finish(): StorageResult;
@@ -128,6 +146,8 @@ export interface Storage {
   readonly log: StoredLog;
   readonly snapshots: StoredSnapshots;
   readonly usage: StorageUsage;
+  /** Absent: the storage has no disk. */
+  readonly disk?: DiskRoom | undefined;
 
   /** Replaces term and vote, both or neither. */
   saveHardState(hardState: HardState): void;

@@ -25,6 +25,7 @@ import {
   corrupt,
   listSegments,
   readSegment,
+  segmentBytesOf,
   segmentHeaderBytes,
   segmentPath,
 } from './wal-segment.js';
@@ -32,6 +33,7 @@ import {
 /** An existing segment, and the highest index of an entry that was ever written to it. */
 export interface KnownSegment {
   readonly sequence: number;
+  readonly byteLength: number;
   highestIndex: number;
 }
 
@@ -94,7 +96,7 @@ class Recovery {
       throw corrupt(path, 16, 'this segment belongs to another directory');
     }
     this.#directoryId = name.directoryId;
-    const known: KnownSegment = { sequence, highestIndex: 0 };
+    const known: KnownSegment = { sequence, byteLength: segmentBytesOf(bytes), highestIndex: 0 };
     this.#previousEnd = this.#rolledAt ?? this.#active?.end.offset ?? 0;
     this.#rolledAt = undefined;
     let count = 0;

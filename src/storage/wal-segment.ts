@@ -19,7 +19,7 @@ export const segmentHeaderBytes = 32;
 const magic = 'balsaWAL';
 const crcAt = 24;
 const nameDigits = 10;
-const preparedName = 'next.wal';
+export const preparedName = 'next.wal';
 /**
  * The bytes that are written at once when a segment is made: a pause of less than a millisecond.
  */
@@ -65,10 +65,15 @@ export function readSegmentHeader(bytes: Buffer, sequence: number, path: string)
   if (found.sequence !== sequence) {
     throw corrupt(path, 12, `it is segment ${found.sequence} under the name of ${sequence}`);
   }
-  if (bytes.length < bytes.readUInt32LE(20)) {
+  if (bytes.length < segmentBytesOf(bytes)) {
     throw corrupt(path, bytes.length, 'the file ends here and not where its segment does');
   }
   return { sequence, directoryId: bytes.readUInt32LE(16) };
+}
+
+/** The length that the header of a segment says. */
+export function segmentBytesOf(segment: Buffer): number {
+  return segment.readUInt32LE(20);
 }
 
 /** A copy of the header of a segment with this version, and the checksum for it. */
@@ -124,6 +129,10 @@ export class SegmentMaker implements Disposable {
     this.#file = fs.open(join(directory, preparedName), 'create');
   }
 
+  get segmentBytes(): number {
+    return this.#segmentBytes;
+  }
+
   /** Does one step; true when the segment is complete and durable. */
   step(): boolean {
     if (this.#isWhole) return true;
@@ -147,12 +156,6 @@ export class SegmentMaker implements Disposable {
     this.#fs.rename(join(this.#directory, preparedName), path);
     this.#fs.syncDirectory(this.#directory);
     return this.#fs.open(path, 'existing');
-  }
-
-  /** Frees the room of an unfinished segment. */
-  discard(): void {
-    this[Symbol.dispose]();
-    this.#fs.remove(join(this.#directory, preparedName));
   }
 
   [Symbol.dispose](): void {

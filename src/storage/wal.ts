@@ -9,6 +9,7 @@
 import type { Entry, HardState } from '../raft/index.js';
 import { holding, type OpenFile } from './file-system.js';
 import { dataFormat } from './format.js';
+import { type SegmentWish, type SpareOptions, SpareSegment } from './spare-segment.js';
 import {
   boundsBody,
   emptyLog,
@@ -24,16 +25,9 @@ import {
   sealRecord,
 } from './wal-record.js';
 import type { KnownSegment, RecoveredWal } from './wal-recovery.js';
-import {
-  isOutOfRoom,
-  SegmentMaker,
-  type SegmentOptions,
-  segmentHeaderBytes,
-  segmentPath,
-  withVersion,
-} from './wal-segment.js';
+import { SegmentMaker, segmentHeaderBytes, segmentPath, withVersion } from './wal-segment.js';
 
-export interface WalOptions extends SegmentOptions {
+export interface WalOptions extends SpareOptions {
   /** Called before the log goes on in another file. It throws if the log must end. */
   readonly beforeRoll?: () => void;
 }
@@ -42,10 +36,11 @@ export interface WalOptions extends SegmentOptions {
 const stagingBytes = 2 ** 20;
 /** Room that stays free after any record: for its mark, and for the step to the next segment. */
 const reserveBytes = 2 * recordBytes(0);
-/** Calls of `maintain` before another attempt to make a segment that found no room. */
-const callsBetweenTries = 100;
+/** A segment needs less than this beside its records: header, head and reserve. */
+const beginningBytes = 512;
 
 export class Wal implements Disposable {
+  readonly spare: SpareSegment;
   readonly #options: WalOptions;
   readonly #segments: KnownSegment[];
   #name: SegmentName;
@@ -57,9 +52,6 @@ export class Wal implements Disposable {
   #durableTo: number;
   #staging = Buffer.allocUnsafeSlow(65_536);
   #staged = 0;
-  #maker: SegmentMaker | undefined;
-  /** Calls of `maintain` that still have to pass before the next attempt. */
-  #callsToWait = 0;
   /** Whether the newest claim in the file covers everything that is durable. */
   #isMarked = true;
 
@@ -72,7 +64,10 @@ export class Wal implements Disposable {
     this.#name = name;
     this.#file = file;
     this.#state = state;
-    this.#segments = [{ sequence: name.sequence, highestIndex: 0 }];
+    this.spare = new SpareSegment(options);
+    this.#segments = [
+      { sequence: name.sequence, byteLength: options.segmentBytes, highestIndex: 0 },
+    ];
     this.#writtenTo = end;
     this.#durableTo = end;
   }
@@ -161,13 +156,41 @@ export class Wal implements Disposable {
    * more to prepare.
    */
   maintain(): boolean {
-    const isFilling = this.#writtenTo + this.#staged > this.#options.segmentBytes / 4;
-    const hasMore = isFilling && !this.#prepareNext();
+    const isFilling = this.#writtenTo + this.#staged > this.#segmentBytes / 4;
+    const keepsSpare = this.#options.lengthOfNext !== undefined && this.#name.sequence > 1;
+    const hasMore = (isFilling || keepsSpare) && !this.spare.step(this.#wish(0));
     if (!this.#isMarked && this.isDurable) {
       this.#place(recordType.mark);
       this.write();
     }
     return hasMore;
+  }
+
+  /** Bytes of records that the newest segment can still take. */
+  get roomBytes(): number {
+    return this.#segmentBytes - reserveBytes - this.#writtenTo - this.#staged;
+  }
+
+  /** Bytes of all segments but the newest. */
+  get olderBytes(): number {
+    return this.#segments.reduce((sum, { byteLength }) => sum + byteLength, -this.#segmentBytes);
+  }
+
+  /** Whether records of so many bytes have their place in files that exist. It may make one. */
+  reserve(byteLength: number): boolean {
+    return byteLength <= this.roomBytes || this.spare.complete(this.#wish(byteLength));
+  }
+
+  /**
+   * Leaves a segment that is longer than `bytesMax`, so that it can be removed after a snapshot.
+   * The next one must have room for `roomBytes`. Returns whether it did.
+   */
+  shorten({ bytesMax, roomBytes }: { bytesMax: number; roomBytes: number }): boolean {
+    if (this.spare.byteLength > bytesMax && this.roomBytes >= roomBytes) this.spare.discard();
+    if (this.#segmentBytes <= bytesMax || this.spare.byteLength > bytesMax) return false;
+    if (!this.spare.complete(this.#wish(roomBytes))) return false;
+    this.#roll(0);
+    return true;
   }
 
   /** Whether everything is on the disk. */
@@ -188,6 +211,7 @@ export class Wal implements Disposable {
     while (this.#segments.length > 1 && (this.#segments[0]?.highestIndex ?? index) < index) {
       fs.remove(segmentPath(directory, this.#segments[0]?.sequence ?? 0));
       this.#segments.shift();
+      this.spare.endPause();
       // One after the other. Otherwise a loss of power could leave a gap between two segments.
       fs.syncDirectory(directory);
     }
@@ -202,48 +226,29 @@ export class Wal implements Disposable {
 
   /** Closes the files without writing. */
   [Symbol.dispose](): void {
-    this.#maker?.[Symbol.dispose]();
+    this.spare[Symbol.dispose]();
     this.#file[Symbol.dispose]();
   }
 
-  /**
-   * A disk without room for the next segment does not end the storage while this segment has room:
-   * a snapshot may free some. The unfinished segment is removed, because that snapshot may need its
-   * room. True when the segment is ready.
-   */
-  #prepareNext(): boolean {
-    if (this.#callsToWait > 0) {
-      this.#callsToWait -= 1;
-      return false;
-    }
-    try {
-      return this.#makerOfNext().step();
-    } catch (error) {
-      if (!isOutOfRoom(error)) throw error;
-      this.#callsToWait = callsBetweenTries;
-      const part = this.#maker;
-      this.#maker = undefined;
-      part?.discard();
-      return false;
-    }
+  get #segmentBytes(): number {
+    return this.#segments.at(-1)?.byteLength ?? 0;
   }
 
-  #makerOfNext(): SegmentMaker {
-    const { sequence, directoryId } = this.#name;
-    const next = { sequence: sequence + 1, directoryId };
-    this.#maker ??= new SegmentMaker(this.#options, next);
-    return this.#maker;
+  /** The next segment, if it has to take a record of `recordBytes`. */
+  #wish(recordBytes: number): SegmentWish {
+    const name = { ...this.#name, sequence: this.#name.sequence + 1 };
+    const bytesMin = recordBytes === 0 ? 0 : recordBytes + beginningBytes;
+    return { name, bytesBefore: this.#segmentBytes, bytesMin };
   }
 
   /**
    * Continues in the next segment. The order matters: this one is durable before the next one has
    * its name, so damage in any segment but the newest is never a torn tail.
    */
-  #roll(): void {
+  #roll(recordBytes: number): void {
     this.#options.beforeRoll?.();
     this.sync();
-    const next = this.#makerOfNext().finish();
-    this.#maker = undefined;
+    const { file: next, byteLength } = this.spare.take(this.#wish(recordBytes));
     const end = this.#writtenTo;
     holding(next, () => {
       this.#place(recordType.roll);
@@ -252,7 +257,7 @@ export class Wal implements Disposable {
     this.#file[Symbol.dispose]();
     this.#file = next;
     this.#name = { ...this.#name, sequence: this.#name.sequence + 1 };
-    this.#segments.push({ sequence: this.#name.sequence, highestIndex: 0 });
+    this.#segments.push({ sequence: this.#name.sequence, byteLength, highestIndex: 0 });
     this.#writtenTo = segmentHeaderBytes;
     this.#durableTo = segmentHeaderBytes;
     this.#writeHead(end);
@@ -265,8 +270,7 @@ export class Wal implements Disposable {
   /** Adds a record whose body has these parts, to the next segment if this one is full. */
   #record(type: number, ...body: readonly Uint8Array[]): void {
     const size = recordBytes(lengthOf(body));
-    const room = this.#options.segmentBytes - reserveBytes - this.#writtenTo - this.#staged;
-    if (size > room) this.#roll();
+    if (size > this.roomBytes) this.#roll(size);
     this.#place(type, ...body);
   }
 

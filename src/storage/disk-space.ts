@@ -1,0 +1,171 @@
+/**
+ * How a storage lives with the room on its disk.
+ *
+ * Segments are written in full before they are used, so their room belongs to the node, whoever
+ * fills the disk later. The end of the log is kept for deletes. The spare segment can be given up
+ * for the snapshot after them, and that snapshot frees the rest.
+ */
+import { join } from 'node:path';
+import type { FileStorageOptions } from './file.js';
+import type { FileSystem } from './file-system.js';
+import { recoverState } from './recovery.js';
+import { listSnapshots, partName, snapshotPath } from './snapshot-files.js';
+import type { SegmentWish, SpareOptions } from './spare-segment.js';
+import type { DiskRoom } from './storage.js';
+import { attempt } from './storage-error.js';
+import type { Wal } from './wal.js';
+import { preparedName } from './wal-segment.js';
+
+/** The files that are being made. No start reads them. */
+export const draftNames: readonly string[] = [preparedName, partName];
+
+const mebi = 2 ** 20;
+/** A log begins with a short segment, and each one is twice as long as the one before. */
+const segmentBytes = { least: 2 ** 17, first: 2 * mebi, most: 16 * mebi } as const;
+/** Room for some 2,000 deletes that come one at a time. */
+const reserveBytesMax = 2 ** 18;
+/** A disk with more free bytes than this is asked for them once a second, others every 10 ms. */
+const plentyBytes = 2 ** 32;
+/** Calls of `maintain` for which a refused write is remembered: until the log has tried again. */
+const exhaustedCalls = 110;
+
+/** What it needs of its storage. */
+export interface DiskOwner {
+  /** Uses the disk. Any error there ends the storage. */
+  useLog<T>(action: (wal: Wal) => T): T;
+  snapshotBytes(): number;
+  /** Room has become scarce: the storage removes what it can do without. */
+  onScarce(): void;
+}
+
+export class DiskSpace implements DiskRoom {
+  /** The lengths of the segments, for the log. */
+  readonly segments: Omit<SpareOptions, 'fs' | 'directory'>;
+  readonly reserveBytes: number;
+  readonly #fs: FileSystem;
+  readonly #options: FileStorageOptions;
+  readonly #owner: DiskOwner;
+  #isScarce = false;
+  #freeBytes = 0;
+  #askAtMs = Number.NEGATIVE_INFINITY;
+  #exhaustedCalls = 0;
+  #freeBytesAtRefusal = 0;
+
+  constructor(fs: FileSystem, options: FileStorageOptions, owner: DiskOwner) {
+    this.#fs = fs;
+    this.#options = options;
+    this.#owner = owner;
+    const { entryBytesMax = mebi, segmentBytes: fixed } = options;
+    // Any entry fits, together with the head of its segment.
+    const entryRoom = 2 ** Math.ceil(Math.log2(entryBytesMax + 512));
+    this.segments = {
+      segmentBytes: fixed === undefined ? segmentBytes.first : Math.max(fixed, entryRoom),
+      onRefusal: () => this.noteRefusal(),
+      ...(fixed === undefined && { lengthOfNext: (wish) => this.#lengthOfNext(wish) }),
+    };
+    this.reserveBytes = Math.min(reserveBytesMax, this.segments.segmentBytes / 8);
+  }
+
+  get freeBytes(): number {
+    const nowMs = this.#options.nowMs?.();
+    if (nowMs === undefined || nowMs >= this.#askAtMs) {
+      this.#freeBytes = this.#ask();
+      this.#askAtMs = (nowMs ?? 0) + (this.#freeBytes > plentyBytes ? 1_000 : 10);
+    }
+    return this.#freeBytes / (this.#options.nodesOnDisk ?? 1);
+  }
+
+  get replacedBytes(): number {
+    return this.#owner.snapshotBytes() + this.#owner.useLog((wal) => wal.olderBytes);
+  }
+
+  get isExhausted(): boolean {
+    return this.#exhaustedCalls > 0;
+  }
+
+  get isScarce(): boolean {
+    return this.#isScarce;
+  }
+
+  set isScarce(isScarce: boolean) {
+    if (isScarce === this.#isScarce) return;
+    this.#isScarce = isScarce;
+    this.#owner.useLog((wal) => {
+      if (isScarce) this.#owner.onScarce();
+      else wal.spare.endPause();
+    });
+    this.#askAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  reserveLog(byteLength: number): boolean {
+    return this.#owner.useLog((wal) => {
+      if (byteLength <= wal.roomBytes) return true;
+      // A spare segment that is too short goes only if a longer one has room.
+      const missing = byteLength + 1_024 - wal.spare.byteLength;
+      const hasNoRoom = wal.spare.byteLength > 0 && missing > 0 && this.#ask() < 2 * missing + mebi;
+      return !hasNoRoom && wal.reserve(byteLength);
+    });
+  }
+
+  makeRoom(byteLength: number): boolean {
+    const missing = byteLength - this.#ask();
+    if (missing <= 0 && !this.isExhausted) return true;
+    return this.#owner.useLog(({ spare, roomBytes }) => {
+      // The record of the snapshot, and a vote, must still fit into the log.
+      const mayGo = spare.byteLength > missing && roomBytes >= this.reserveBytes / 16;
+      if (mayGo) spare.giveUp();
+      return byteLength <= this.#ask();
+    });
+  }
+
+  /** The disk has refused a write. It may claim to have room, as it does under a quota. */
+  noteRefusal(): void {
+    this.#exhaustedCalls = exhaustedCalls;
+    this.#freeBytesAtRefusal = this.#ask();
+    this.#askAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Call it with the `maintain` of the storage. True if a segment may have become useless. */
+  maintain(): boolean {
+    if (this.isExhausted && this.#ask() > this.#freeBytesAtRefusal + mebi) {
+      this.#exhaustedCalls = 0;
+      this.#owner.useLog(({ spare }) => spare.endPause());
+    }
+    if (this.isExhausted) this.#exhaustedCalls -= 1;
+    if (!this.#isScarce || this.segments.lengthOfNext === undefined) return false;
+    // A segment for one long entry must stay, or it would be made again and again.
+    const entryBytes = (this.#options.entryBytesMax ?? mebi) + 2 * this.reserveBytes;
+    const bytesMax = Math.max(segmentBytes.first, entryBytes);
+    return this.#owner.useLog((wal) => wal.shorten({ bytesMax, roomBytes: this.reserveBytes }));
+  }
+
+  #lengthOfNext({ bytesBefore, bytesMin }: SegmentWish): number {
+    const { least, first, most } = segmentBytes;
+    const usual = this.#isScarce ? first : Math.min(most, Math.max(first, 2 * bytesBefore));
+    const share = this.#ask() / (2 * (this.#options.nodesOnDisk ?? 1));
+    this.#askAtMs = Number.NEGATIVE_INFINITY;
+    return least * Math.ceil(Math.max(least, bytesMin, Math.min(usual, share)) / least);
+  }
+
+  #ask(): number {
+    return this.#fs.freeBytes?.(this.#options.directory) ?? Number.POSITIVE_INFINITY;
+  }
+}
+
+/**
+ * Removes what a start does not need, as far as it needs the room: it may have to write its
+ * identity. Throws `RAFT_STORAGE_FAILED`, and `RAFT_STORAGE_CORRUPT`.
+ */
+export function makeRoomToOpen(fs: FileSystem, { directory }: FileStorageOptions): void {
+  const hasRoom = (): boolean => (fs.freeBytes?.(directory) ?? mebi) >= mebi;
+  const remove = (path: string): unknown => fs.exists(path) && fs.remove(path);
+  attempt('opening it', directory, () => {
+    remove(join(directory, partName));
+    if (!hasRoom()) remove(join(directory, preparedName));
+    if (hasRoom() || listSnapshots(fs, directory).length < 2) return;
+    const sound = recoverState(fs, directory)?.snapshot.index ?? 0;
+    for (const name of listSnapshots(fs, directory)) {
+      if (name.index < sound) remove(snapshotPath(directory, name));
+    }
+  });
+}
