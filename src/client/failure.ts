@@ -6,12 +6,16 @@ import { type ErrorCode, RaftError, unpackError } from '../errors.js';
 import type { NodeId } from '../raft/index.js';
 import type { Batch, LastWord } from './batch.js';
 
+type NoRoom = 'disk-full' | 'memory-full';
+
 /** A code and a sentence for each reason why a batch gets no answer. */
-const reasons: Readonly<Record<LastWord['reason'], readonly [ErrorCode, string]>> = {
+const reasons: Readonly<Record<LastWord['reason'] | NoRoom, readonly [ErrorCode, string]>> = {
   'not-leader': ['RAFT_NOT_LEADER', 'is not the leader'],
   'no-leader': ['RAFT_NO_LEADER', 'knows no leader: there is no quorum, or an election goes on'],
   overloaded: ['RAFT_OVERLOADED', 'has too much to do'],
   'log-full': ['RAFT_LOG_FULL', 'has no room in its log'],
+  'disk-full': ['RAFT_OVERLOADED', 'takes no new data, because the disk is full; delete keys'],
+  'memory-full': ['RAFT_OVERLOADED', 'takes no new data, because its memory is full; delete keys'],
   'in-doubt': ['RAFT_NO_QUORUM', 'took it and could not tell whether a quorum has it'],
   'read-aborted': ['RAFT_NO_LEADER', 'lost its leader, or its leadership, during the read'],
   malformed: ['RAFT_BROKEN_INVARIANT', 'and this client do not understand each other'],
@@ -89,6 +93,25 @@ export function refusedForGood(
     cause,
     details: { outcome: reason === 'malformed' ? failedOutcome : 'rejected', nodeId },
   });
+}
+
+/** A node has no room for new data. An earlier attempt may have been done. */
+export function noRoom({ nodeId, failedOutcome }: Batch, reason: NoRoom): RaftError {
+  const [code, sentence] = reasons[reason];
+  const resource = reason === 'disk-full' ? 'disk' : 'memory';
+  return new RaftError(code, `${nodeId} ${sentence}`, {
+    details: { outcome: failedOutcome, nodeId, resource },
+  });
+}
+
+/** The state machine has refused a command that adds data. */
+export function storeFull(): RaftError {
+  return new RaftError(
+    'RAFT_OVERLOADED',
+    'the store holds as much as it may (storeBytesMax, the number of keys, or its disk); ' +
+      'delete keys to make room',
+    { details: { outcome: 'rejected', resource: 'store' } },
+  );
 }
 
 /** A custom machine threw, and so has changed nothing; see `machine.ts`. */
