@@ -23,7 +23,7 @@ import { handleUnreachable } from './replication.js';
 import { dueTicks, elapse, endRest, hasNothingToDo } from './rest.js';
 import { completeInstall, oldestTransfer, refuseInstall, restartTransfer } from './snapshot.js';
 import { createState, hearsLeader, type RaftState, type SnapshotPosition } from './state.js';
-import { statusOf } from './status.js';
+import { heardPeers, statusOf } from './status.js';
 import { step } from './step.js';
 import { becomeFollower } from './transition.js';
 
@@ -217,6 +217,11 @@ export class Raft {
    */
   get transfer(): SnapshotPosition | undefined {
     return oldestTransfer(this.#state);
+  }
+
+  /** The peers that a leader has heard lately. None if this node does not lead. */
+  get heardPeers(): NodeId[] {
+    return heardPeers(this.#state);
   }
 
   /** The newest index behind which the log still holds at least so many payload bytes. */

@@ -1,7 +1,9 @@
 /**
  * Status: the state of a node copied out as plain data.
  */
+
 import { lastIndex, lastTerm } from './log.js';
+import type { NodeId } from './message.js';
 import { inflight } from './progress.js';
 import type { ProgressStatus, RaftStatus } from './ready.js';
 import type { LeaderState, RaftState } from './state.js';
@@ -26,6 +28,13 @@ export function statusOf(state: RaftState): RaftStatus {
     readsWaiting: state.reads.waiting.length,
     ...(leadership === undefined ? undefined : { progress: progressOf(state, leadership) }),
   };
+}
+
+/** It counts from the last word of any peer, because nobody speaks while a cluster rests. */
+export function heardPeers({ leadership, options }: RaftState): NodeId[] {
+  const peers = [...(leadership?.progress.values() ?? [])];
+  const since = Math.max(...peers.map(({ heardAt }) => heardAt)) - options.electionTicksMax;
+  return peers.filter(({ heardAt }) => heardAt >= since).map(({ id }) => id);
 }
 
 function progressOf(state: RaftState, leadership: LeaderState): Record<string, ProgressStatus> {
