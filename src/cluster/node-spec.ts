@@ -78,11 +78,13 @@ interface World {
   readonly hosts: readonly Host[];
   /** What their threads run. */
   readonly worker: URL;
+  /** The calendar minus the clock of the nodes. */
+  readonly calendarOffsetMs?: number;
 }
 
 export function specOf(
   node: RosterNode,
-  { roster, data, hosts, worker }: World,
+  { roster, data, hosts, worker, calendarOffsetMs = 0 }: World,
   options: ResolvedOptions,
 ): ChildSpec {
   const host = hosts[roster.nodes.indexOf(node) % hosts.length];
@@ -98,6 +100,7 @@ export function specOf(
     machines: options.machines,
     memory: node.storeMemory,
     run: newClusterId,
+    calendarOffsetMs,
     tickMs: options.tickMs,
     ...(recordTo === undefined ? {} : { recordTo: { directory: recordTo, run: newClusterId } }),
     raft: raftOptionsOf(options),

@@ -28,8 +28,10 @@ export interface ReplicaRecord {
   readonly limits: ReplicaLimits;
   /** The unit of the core's timers, in ms. */
   readonly tickMs: number;
-  /** When this life began, in ms since 1970. The time of the store follows from it. */
+  /** When this life began, on the monotonic clock that all nodes of the run share. */
   readonly startedAtMs: number;
+  /** The calendar minus that clock when the run began. Default 0. */
+  readonly calendarOffsetMs?: number;
   /** Names this run of the cluster. Threads of other runs are gone. */
   readonly run: string;
   /** All nodes live in this process, and no earlier process has them any longer. */
@@ -40,6 +42,8 @@ export interface ReplicaRecord {
 export interface Life extends Pick<ReplicaOptions, 'onLeadership' | 'onDurable'> {
   /** From 1. */
   readonly incarnation: number;
+  /** Reads that clock. If it is given, the life begins when the state has been restored. */
+  readonly nowMs?: () => number;
   readonly storage: Storage;
   readonly exchange: Exchange;
   /** Actors that are connected already, with their lives; nodes among them are left out. */
@@ -54,6 +58,8 @@ export interface BootedReplica {
   readonly raft: Raft;
   readonly machine: StoreStateMachine;
   readonly replica: Replica;
+  /** The ticks of the replica count from here. */
+  readonly startedAtMs: number;
 }
 
 /** Restores the state machine and the core from storage, and joins them. */
@@ -65,6 +71,7 @@ export function bootReplica(record: ReplicaRecord, life: Life): BootedReplica {
   if (storage.log.snapshotIndex > 0) restoreSnapshot(storage, machine);
   machine.promisedTerm = storage.log.hardState.currentTerm;
   const raft = createCore(record, life);
+  const startedAtMs = life.nowMs?.() ?? record.startedAtMs;
   const replica = new Replica({
     self,
     members,
@@ -73,12 +80,12 @@ export function bootReplica(record: ReplicaRecord, life: Life): BootedReplica {
     machine,
     exchange,
     limits,
-    clock: record,
+    clock: { ...record, startedAtMs },
     onLeadership,
     onDurable,
   });
   for (const client of life.clients) replica.attachClient(...client);
-  return { raft, machine, replica };
+  return { raft, machine, replica, startedAtMs };
 }
 
 /** Reads piece by piece: a large snapshot never fills the memory beside the state made of it. */
