@@ -33,7 +33,7 @@ export async function importSnapshot(
   checkMachines(machines, Object.fromEntries(own), path);
   const missing = Object.keys(cluster.machines).find((place) => !Object.hasOwn(machines, place));
   if (missing !== undefined) throw lacksMachine(path, missing);
-  const { snapshotBytesMax, valueBytesMax } = cluster;
+  const { storeBytesMax: snapshotBytesMax, valueBytesMax } = cluster;
   const limits = { snapshotBytesMax, valueBytesMax, timeoutMs, signal };
   const index = await importState({ machines, parts: backup.parts() }, { client, ...limits });
   return { index, byteLength: backup.byteLength };

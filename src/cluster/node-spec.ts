@@ -1,5 +1,5 @@
 /** What the thread of each node is started with, from the options of the cluster. */
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import type { StartActor } from '../actor/actor.js';
 import type { ChildSpec } from '../actor/child.js';
 import { type Host, HostThread, hostHere, importHere } from '../actor/host.js';
@@ -12,6 +12,7 @@ import { loadNode, scriptPath } from '../replica/node-script.js';
 import type { NodeStorage } from '../replica/node-storage.js';
 import type { NodeDirectories } from './node-directories.js';
 import type { ResolvedOptions } from './options.js';
+import { threadLimits } from './reservation.js';
 import type { Roster, RosterNode } from './roster.js';
 
 /** The thread of a node. It is CommonJS, because the loader of modules takes long to start. */
@@ -132,7 +133,7 @@ export function specOf(
       startedAtMs: calendarMs(),
     }),
     // A thread with a large heap takes longer to end, and a new election starts only after that.
-    resourceLimits: { maxYoungGenerationSizeMb: 8 },
+    resourceLimits: { maxYoungGenerationSizeMb: 8, ...threadLimits() },
     startTimeoutMs: options.startTimeoutMs,
     shutdownTimeoutMs: 1000,
   };
@@ -146,7 +147,7 @@ function storageOf(
   if (memory !== undefined) return { kind: 'memory', buffers: memory };
   const own = data?.of(id);
   if (own?.refusal !== undefined) return { kind: 'refused', error: packError(own.refusal) };
-  const { logBytesMax, entryBytesMax, snapshotBytesMax, syncPolicy, syncIntervalMs } = options;
+  const { logBytesMax, entryBytesMax, syncPolicy, syncIntervalMs } = options;
   return {
     kind: 'file',
     options: {
@@ -157,9 +158,26 @@ function storageOf(
       intervalMs: syncIntervalMs,
       logBytesMax,
       entryBytesMax,
-      snapshotBytesMax,
+      // Whatever a store holds can be saved. Its limit is kept where writes come in.
+      snapshotBytesMax: Number.MAX_SAFE_INTEGER,
+      nodesOnDisk: nodesOnDisk(id, options),
     },
   };
+}
+
+/** How many nodes have their directories on the same disk as this one. */
+function nodesOnDisk(id: string, { dataDir = {} }: ResolvedOptions): number {
+  const own = deviceOf(dataDir[id] ?? '');
+  return Math.max(1, Object.values(dataDir).filter((path) => deviceOf(path) === own).length);
+}
+
+function deviceOf(directory: string): number | undefined {
+  try {
+    return statSync(directory).dev;
+  } catch {
+    // Its node says what is wrong with it.
+    return undefined;
+  }
 }
 
 function raftOptionsOf(options: ResolvedOptions): NodeRecord['raft'] {

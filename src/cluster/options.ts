@@ -17,6 +17,8 @@ import {
   whole,
 } from '../options.js';
 import type { SyncPolicy } from '../storage/index.js';
+import { storeBytesDefault } from '../store/capacity.js';
+import { withinAddressSpace } from './reservation.js';
 
 export type { SyncPolicy };
 
@@ -84,15 +86,22 @@ export interface ClusterOptions {
   readonly entryBytesMax?: number;
   /**
    * Log bytes that one node may hold, default 256 MiB; memory is used only as the log grows. A
-   * quarter of it is kept for followers that lag; those that lag further get a snapshot. The log
-   * gets full only when the state cannot be saved: writes are then refused with `RAFT_LOG_FULL`.
+   * quarter of it is kept for followers that lag; those that lag further get a snapshot. Writes
+   * wait while it is full, until a snapshot has made room.
    */
   readonly logBytesMax?: number;
   /** Log bytes after which a node saves its state and trims its log. Default 16 MiB. */
   readonly checkpointBytes?: number;
   /**
-   * The largest saved state of one node, in bytes, up to 2 GiB; default 512 MiB, used as needed.
+   * The most bytes of keys, values, leases, locks and custom machines. Each key counts 32 bytes
+   * more. 4 KiB to 2 GiB, of which keys and values have at most 1.75 GiB. That is the default,
+   * unless the address space of the process is limited. Memory is used only as the store grows.
+   *
+   * A full store refuses writes that add data with `RAFT_OVERLOADED`. All else goes on. The limit
+   * may differ at each start, and may be less than the store has.
    */
+  readonly storeBytesMax?: number;
+  /** @deprecated Use `storeBytesMax`, whose default this sets. */
   readonly snapshotBytesMax?: number;
   /**
    * Bytes of recent changes that each node always remembers, for watches and reads of the past.
@@ -249,7 +258,9 @@ const table: OptionTable<CheckedOptions> = {
     const standard = Math.min(16 * mebibyte, Math.floor(logBytesMax / 4));
     return whole({ min: entryBytesMax, max: Math.floor(logBytesMax / 2), default: standard });
   },
-  snapshotBytesMax: whole({ min: 4_096, max: 2 ** 31, default: 2 ** 29 }),
+  snapshotBytesMax: whole({ min: 4_096, max: 2 ** 31, default: storeBytesDefault }),
+  storeBytesMax: ({ snapshotBytesMax }) =>
+    whole({ min: 4_096, max: 2 ** 31, default: snapshotBytesMax }),
   historyBytes: whole({ min: 0, max: 256 * mebibyte, default: mebibyte }),
   historyBytesMax: ({ historyBytes: min }) =>
     whole({ min, max: 512 * mebibyte, default: Math.max(min, 64 * mebibyte) }),
@@ -291,15 +302,19 @@ function urlSuchAs(example: string): Option<string> {
   };
 }
 
-/** Checks all options at once and fills in the defaults. Throws `RAFT_INVALID_OPTION`. */
+/**
+ * Checks all options at once and fills in the defaults. Throws `RAFT_INVALID_OPTION`, and
+ * `RAFT_OVERLOADED` if the address space of the process is too small for them.
+ */
 export function resolveOptions(options: ClusterOptions = {}): ResolvedOptions {
   const { stateMachine, ...checked } = checkOptions(table, options);
   const machines =
     stateMachine === undefined ? checked.machines : { ...checked.machines, '': stateMachine };
   const newClusterId = `${randomSeed().toString(16)}-${randomSeed().toString(16)}`;
   const { dataDir: directories, syncPolicy, syncIntervalMs } = checked;
-  return {
+  const resolved = {
     ...checked,
+    snapshotBytesMax: checked.storeBytesMax,
     machines,
     nodes: nodesOf(checked),
     newClusterId,
@@ -308,6 +323,7 @@ export function resolveOptions(options: ClusterOptions = {}): ResolvedOptions {
     durability: directories && { directories, syncPolicy, syncIntervalMs },
     stateMachine,
   };
+  return withinAddressSpace(resolved, options);
 }
 
 function machineUrls(): Option<Readonly<Record<string, string>>> {

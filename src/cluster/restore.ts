@@ -17,6 +17,7 @@ import {
   type NewCluster,
   restoreDirectories,
 } from '../storage/restore.js';
+import { snapshotBytesFor } from '../store/capacity.js';
 import { type Candidate, isKnown, look, resume } from './candidate.js';
 import { inTurns } from './in-turns.js';
 import type { ResolvedOptions } from './options.js';
@@ -33,15 +34,17 @@ export async function restoreCluster(
   { restoreFrom = '', ...options }: ResolvedOptions,
   memories: readonly MemoryStorageBuffers[],
 ): Promise<void> {
-  const { dataDir, newClusterId, snapshotBytesMax, machines, statedCodec } = options;
+  const { dataDir, newClusterId, storeBytesMax, machines, statedCodec } = options;
   using backup = await openBackup(restoreFrom);
   checkCodec(backup.words.codec, statedCodec, restoreFrom);
   // Only the nodes load the machines and know their own names.
   const own = Object.keys(machines).map((place) => [place, backup.words.machines[place] ?? '']);
   checkMachines(backup.words.machines, Object.fromEntries(own), restoreFrom);
-  if (backup.byteLength > snapshotBytesMax) {
+  // An export is longer than its store. One that is a little too large makes a full store.
+  const sessionBytes = Math.ceil(storeBytesMax / 4);
+  if (backup.byteLength > snapshotBytesFor(storeBytesMax, { sessionBytes })) {
     const expected = `at least ${backup.byteLength}, the bytes of the state to restore`;
-    throw invalidOption('snapshotBytesMax', `is ${snapshotBytesMax}`, expected);
+    throw invalidOption('storeBytesMax', `is ${storeBytesMax}`, expected);
   }
   const state = { ...backup, words: { ...backup.words, codec: statedCodec } };
   if (dataDir) await foundFrom(state, { clusterId: newClusterId, directories: dataDir });

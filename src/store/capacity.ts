@@ -1,0 +1,38 @@
+/**
+ * How the sizes of a node follow from the limit of its store.
+ *
+ *     limit      keys with their values, leases, locks, custom machines, an import under way
+ *     snapshot   the same with padding, and what has limits of its own: sessions, recent changes
+ *     memory     the same in slots, the table of the keys, the history, and a reserve for deletes
+ */
+import { memoryBytesMax } from './memory.js';
+
+const mebi = 2 ** 20;
+
+/** The default limit, and the most that keys and values ever have: 1.75 GiB. */
+export const storeBytesDefault: number = 7 * 2 ** 28;
+/** Two groups of kept answers, and the evicted names of sessions, at their largest. */
+const sessionBytesMax = 384 * mebi;
+const keysMax = 2 ** 23;
+/** What a key may take in a snapshot beyond what it counts: its padding. */
+export const keyPaddingBytes = 14;
+
+/** The room for a snapshot of a full store whose sessions take at most `sessionBytes`. */
+export function snapshotBytesFor(
+  storeBytesMax: number,
+  { sessionBytes = sessionBytesMax }: { readonly sessionBytes?: number } = {},
+): number {
+  const paddingBytes = Math.min(storeBytesMax, keyPaddingBytes * keysMax);
+  // The changes in a snapshot take a quarter of the limit at most, and never more than 1 MiB.
+  const changesBytes = Math.min(2 * mebi, storeBytesMax);
+  return storeBytesMax + paddingBytes + sessionBytes + changesBytes;
+}
+
+/** The memory of a full store. */
+export function memoryBytesFor(limits: {
+  readonly storeBytesMax: number;
+  readonly historyBytesMax: number;
+}): number {
+  const wanted = 4 * limits.storeBytesMax + 2 * limits.historyBytesMax + 32 * mebi;
+  return Math.min(memoryBytesMax, mebi * Math.ceil(wanted / mebi));
+}
