@@ -5,10 +5,11 @@
 import type { Host } from '../actor/host.js';
 import { Supervisor } from '../actor/supervisor.js';
 import type { SupervisorEvent } from '../actor/supervisor-event.js';
+import { calendarOffset } from '../client/calendar.js';
 import type { CodecName } from '../client/codec.js';
 import { allocateFailures, FailureBoard } from '../client/failure.js';
 import type { ClientPort } from '../client/port.js';
-import { type Clock, systemClock } from '../clock.js';
+import { type Clock, calendarMs, systemClock } from '../clock.js';
 import { type ErrorRecord, RaftError, unpackError } from '../errors.js';
 import { EventHub } from '../events.js';
 import { atExit } from '../exit.js';
@@ -156,7 +157,14 @@ export class Assembly implements AsyncDisposable {
     const inheritance = await inheritanceOf(this.options);
     const worker = threadOf(this.options);
     this.#hosts = hostsOf(this.options, worker, this.supervisor);
-    const world = { roster: this.roster, data: this.#data, hosts: this.#hosts, worker };
+    const calendarOffsetMs = calendarOffset(calendarMs, this.supervisor.space.clock);
+    const world = {
+      roster: this.roster,
+      data: this.#data,
+      hosts: this.#hosts,
+      worker,
+      calendarOffsetMs,
+    };
     const connecting = nodes.flatMap((node, at) =>
       nodes.slice(at + 1).map((peer) => this.supervisor.connect(node.actor, peer.actor)),
     );

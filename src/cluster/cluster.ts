@@ -76,6 +76,9 @@ export class Cluster
       const port = cluster.assembly.openPort();
       const [, client] = await Promise.all([cluster.assembly.start(), openClient(port)]);
       cluster.#client = client;
+      // Only a later run and custom machines look at the calendar.
+      const hasMachines = Object.keys(options.machines).length > 0;
+      if (options.dataDir !== undefined || hasMachines) client.watchCalendar();
       openClusters().announce({ name: options.name, port, client });
       return cluster;
     } catch (error) {

@@ -9,7 +9,7 @@ import { nodeDown } from '../actor/failure.js';
 import type { Frame } from '../actor/mailbox.js';
 import { actorRef } from '../actor/message.js';
 import { supervisorId } from '../actor/space.js';
-import { systemClock } from '../clock.js';
+import { nextTurn, systemClock } from '../clock.js';
 import { type ErrorRecord, isRaftError, RaftError } from '../errors.js';
 import type { Machine } from '../machine/machine.js';
 import { MachineHost } from '../machine/machine-host.js';
@@ -75,7 +75,7 @@ export type ClusterHandlers = {
 
 /** What the cluster can call in a node. */
 export interface NodeControl {
-  inspect(): { lastApplied: number; digest: string; keys: number };
+  inspect(): Promise<{ lastApplied: number; digest: string; keys: number }>;
   /** Each lease with the ms until it ends. */
   leases(): [leaseId: string, leftMs: number][];
   /** The last entries of the log, at most so many. */
@@ -172,9 +172,17 @@ class Node implements Behavior {
     );
     // Until now the gauges show the previous life, which may have led.
     this.#board.write(this.#booted.replica.gauges);
-    const { replica } = this.#booted;
+    const { replica, startedAtMs: sinceMs } = this.#booted;
     const { space } = context;
-    this.#time = new Timekeeper({ replica, clock: space.clock, tickMs, space, self, members });
+    this.#time = new Timekeeper({
+      replica,
+      clock: space.clock,
+      tickMs,
+      sinceMs,
+      space,
+      self,
+      members,
+    });
     // The others may not run yet. They will find the vote request when they start.
     if (context.data.isFirst && context.incarnation === 1) this.control.leaderEnded(0, true);
   }
@@ -222,18 +230,8 @@ class Node implements Behavior {
   };
 
   readonly control: NodeControl & Record<string, (...args: never[]) => unknown> = {
-    inspect: () => ({
-      lastApplied: this.#booted.replica.lastApplied,
-      digest: this.#booted.machine.digest(),
-      keys: this.#booted.machine.size,
-    }),
-    leases: () => {
-      const { leases, nowMs } = this.#booted.machine;
-      return leases.rows.map(({ leaseId, ttlMs, endsAtMs }) => {
-        // While its thread lives, it has its whole time.
-        return [leaseId.toString(16), Math.min(ttlMs, endsAtMs - nowMs)];
-      });
-    },
+    inspect: () => this.#inspect(),
+    leases: () => this.#booted.machine.timesLeft(),
     logTail: (entriesMax: number) => tailOf(this.#opened.storage.log, entriesMax),
     turns: () => {
       this.#watch ??= new TurnWatch();
@@ -305,6 +303,16 @@ class Node implements Behavior {
     for (const queue of queues) await queue?.settled();
   }
 
+  /** A large state is read a piece at a time, between the turns. */
+  async #inspect(): ReturnType<NodeControl['inspect']> {
+    const work = this.#booted.replica.inspect();
+    for (let step = work.next(); ; step = work.next()) {
+      if (step.done) return step.value;
+      await nextTurn();
+      if (this.#isAbandoned || this.#refused) throw nodeDown(this.#context.data.self.id);
+    }
+  }
+
   async #export(options: SnapshotOrderOptions): Promise<ExportedSnapshot> {
     const { recordTo, isShared } = this.#context.data;
     if (recordTo !== undefined) throw notOnTape();
@@ -367,6 +375,7 @@ class Node implements Behavior {
     };
     const booted = bootReplica(data, {
       incarnation,
+      nowMs: () => space.clock.nowMs(),
       storage,
       exchange: this.#tape?.exchange(exchange) ?? exchange,
       clients,
@@ -376,9 +385,15 @@ class Node implements Behavior {
       memory: data.memory,
     });
     if (image === undefined) return booted;
-    const { self, members, seed, raft, store, limits, tickMs, startedAtMs } = data;
+    const { self, members, seed, raft, store, limits, tickMs, calendarOffsetMs = 0 } = data;
     const common = { self, members, seed, raft, store, limits };
-    const record: ReplicaRecord = { ...common, tickMs, startedAtMs, run: data.run };
+    const record: ReplicaRecord = {
+      ...common,
+      tickMs,
+      calendarOffsetMs,
+      startedAtMs: booted.startedAtMs,
+      run: data.run,
+    };
     const run = data.recordTo?.run ?? '';
     this.#tape?.begin({ run, record, incarnation, clients, sizes, image });
     return booted;

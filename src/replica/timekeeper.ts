@@ -13,6 +13,8 @@ export interface TimekeeperOptions {
   readonly clock: Pick<Clock, 'nowMs'>;
   /** The unit of the core's timers, in ms. */
   readonly tickMs: number;
+  /** When the ticks of the replica began. Default: now. */
+  readonly sinceMs?: number;
   readonly space: Space;
   readonly self: Member;
   /** All nodes, this one included. */
@@ -35,7 +37,7 @@ export class Timekeeper {
   constructor(options: TimekeeperOptions) {
     const { clock, tickMs, members } = options;
     this.#options = options;
-    this.#ticks = new TickCounter(tickMs, clock.nowMs());
+    this.#ticks = new TickCounter(tickMs, options.sinceMs ?? clock.nowMs());
     this.#actors = members.map(({ actor }) => actor);
   }
 
