@@ -94,7 +94,8 @@ export class Translation {
       returnedAt: outcome === 'info' ? undefined : completedAt,
     };
     if (outcome === 'fail') return [act];
-    const isUntold = op === 'delete' && completion?.isSettled && operation.result == null;
+    const onlyDeletes = steps.length > 0 && steps.every(({ kind }) => kind === 'delete');
+    const isUntold = onlyDeletes && completion?.isSettled && resultOf(operation, 0) == null;
     if (isUntold && act.revision !== undefined) {
       return [{ ...act, revision: undefined, endsAt: act.revision }];
     }

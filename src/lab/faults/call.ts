@@ -163,6 +163,13 @@ export class Caller {
   }
 
   async #transact(steps: readonly SeenStep[], options: CallOptions, run: Run): Promise<Done> {
+    const [first] = steps;
+    // The store deletes a range only by itself.
+    if (steps.length === 1 && first?.op === 'delete' && 'range' in first) {
+      const result = await this.#store.delete(first.range, options);
+      const { answer, index } = writtenBy(result);
+      return { answer: { ...answer, results: [result.deleted] }, index };
+    }
     if (steps.some(({ op }) => op === 'check')) {
       const write = this.#store.atomic();
       for (const step of steps) {
@@ -179,7 +186,8 @@ export class Caller {
       for (const step of steps) {
         if (step.op === 'get') found.push(((await tx.get(step.key)) ?? null) as Json);
         else found.push(null);
-        if (step.op === 'set') tx.set(step.key, step.value);
+        if (step.op === 'set')
+          tx.set(step.key, step.value, step.ttlMs ? { ttlMs: step.ttlMs } : {});
         if (step.op === 'delete' && 'key' in step) tx.delete(step.key);
       }
       if (run.throws) throw run.throws;

@@ -46,7 +46,7 @@ export const keysEnd = '~';
 /** The workloads by name. */
 export const workloads: {
   readonly [name in WorkloadName]: (prng: Prng, commons: Commons) => Requester;
-} = { register, cas, append, bank, transactions, watches, leases, locks, outcomes };
+} = { register, cas, append, bank, transactions, watches, leases, locks, outcomes, bursts };
 
 export const workloadNames = [
   'register',
@@ -58,6 +58,7 @@ export const workloadNames = [
   'leases',
   'locks',
   'outcomes',
+  'bursts',
 ] as const;
 export type WorkloadName = (typeof workloadNames)[number];
 
@@ -247,6 +248,33 @@ function* locks(prng: Prng): Requester {
     const { type: found, value = null } = yield read(`count ${name}`, prng);
     if (found === 'ok') yield { op: 'set', key: `count ${name}`, value: Number(value) + 1 };
     yield { op: 'unlock', key: name, value: token };
+  }
+}
+
+const groupKeys = 12;
+const groupPadding = 'x'.repeat(100);
+
+/** Groups of keys that come and go together, by range or by deadline, and locks of their names. */
+function* bursts(prng: Prng, commons: Commons): Requester {
+  for (;;) {
+    const name = `g${prng.int(0, 3)}`;
+    const range = { prefix: `${name}/` };
+    const drawn = prng.next();
+    if (drawn < 0.2) {
+      const value = `${commons.unique()} ${groupPadding}`;
+      const ttl = prng.chance(0.3) ? { ttlMs: prng.int(1, 20) } : {};
+      const steps = Array.from({ length: groupKeys }, (_, place) => {
+        return { op: 'set', key: `${name}/${place}`, value, ...ttl } as const;
+      });
+      yield { op: 'transaction', key: '', steps };
+    } else if (drawn < 0.35) yield { op: 'transaction', key: '', steps: [{ op: 'delete', range }] };
+    else if (drawn < 0.5) {
+      const { type, value: token = null } = yield { op: 'lock', key: name };
+      if (type !== 'ok') continue;
+      yield { op: 'entries', key: '', range };
+      yield { op: 'unlock', key: name, value: token };
+    } else if (drawn < 0.7) yield { op: 'count', key: '', range };
+    else yield read(`${name}/${prng.int(0, groupKeys - 1)}`, prng);
   }
 }
 

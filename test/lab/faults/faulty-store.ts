@@ -3,6 +3,7 @@
 import type {
   Atomic,
   CallOptions,
+  DeleteResult,
   KeyRange,
   RevisionChanges,
   SetOptions,
@@ -27,6 +28,7 @@ export const defects = [
   'duplicate apply',
   'ghost of a refused write',
   'half a transaction',
+  'half a range delete',
   'gap in a watch',
   'early end of a key',
   'second holder of a lock',
@@ -97,11 +99,18 @@ class FaultyStore {
     }, options);
   }
 
-  delete(key: string, options: WriteOptions): Promise<WriteResult & { readonly existed: boolean }> {
+  delete(target: string | SeenRange, options: WriteOptions): Promise<DeleteResult> {
+    const range = typeof target === 'string' ? { gte: target, lte: target } : target;
     return this.#around(() => {
-      const existed = this.#entries.entry(key) !== undefined;
-      return { ...this.#write([{ op: 'delete', key }]), existed };
+      const steps = this.#entries.list(range).map(({ key }) => ({ op: 'delete', key }) as const);
+      const deleted = steps.length;
+      if (deleted > 1 && this.#shows('half a range delete')) this.#again(5, steps.splice(1));
+      return { ...this.#write(steps), deleted, existed: deleted > 0 };
     }, options);
+  }
+
+  count(range: SeenRange): Promise<number> {
+    return this.#around(() => this.#entries.list(range).length);
   }
 
   cas(
