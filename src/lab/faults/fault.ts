@@ -34,6 +34,12 @@ export type SimulatedFault =
   | { readonly kind: 'stall'; readonly client: number }
   /** Their clocks jump once, by this much. */
   | { readonly kind: 'clock-jump'; readonly nodes: Selector; readonly byMs: number }
+  /** The calendar of the machine is set, by this much. Monotonic clocks go on. */
+  | { readonly kind: 'calendar-jump'; readonly byMs: number }
+  /** The thread of a client, from 1, ends without closing anything. Another starts at the end. */
+  | { readonly kind: 'thread-exit'; readonly client: number }
+  /** All nodes and clients die, and a new run begins at the end. A reboot resets the clocks. */
+  | { readonly kind: 'process-exit'; readonly isReboot: boolean }
   /** Every sync takes this much longer. */
   | { readonly kind: 'slow-disk'; readonly nodes: Selector; readonly byMs: number }
   /** Each node loses its power after this many changes of its disk, and starts at the end. */

@@ -17,6 +17,8 @@ export interface Victims {
   readonly leaderId?: string | undefined;
 }
 
+const dayMs = 86_400_000;
+
 type Named = (ids: readonly string[]) => string;
 /** The first word for one node, the second one for several. */
 type Either = (one: string, several: string) => string;
@@ -45,10 +47,14 @@ export function faultSentence(fault: FaultSpec, { nodes, links, leaderId }: Vict
       return `the leader is asked to hand over to ${who}`;
     case 'stall':
       return `thread ${fault.client + 1} of the clients stands still`;
-    case 'clock-jump': {
-      const way = `${timeText(Math.abs(fault.byMs))} ${fault.byMs < 0 ? 'back' : 'ahead'}`;
-      return `the ${either('clock', 'clocks')} of ${who} ${has} jumped ${way}`;
-    }
+    case 'clock-jump':
+      return `the ${either('clock', 'clocks')} of ${who} ${has} jumped ${jumpText(fault.byMs)}`;
+    case 'calendar-jump':
+      return `the calendar has jumped ${jumpText(fault.byMs)}`;
+    case 'thread-exit':
+      return `thread ${fault.client + 1} of the clients has ended`;
+    case 'process-exit':
+      return fault.isReboot ? 'the machine reboots' : 'the process has ended';
     case 'slow-disk':
       return `the ${disk} of ${who} ${is} slow`;
     case 'power-loss':
@@ -163,7 +169,12 @@ function delayText(delay: NonNullable<LinkOptions['delayMs']>): string {
   return `${timeText(minMs)} to ${timeText(maxMs)}`;
 }
 
+function jumpText(byMs: number): string {
+  return `${timeText(Math.abs(byMs))} ${byMs < 0 ? 'back' : 'ahead'}`;
+}
+
 function timeText(ms: number): string {
+  if (ms >= 2 * dayMs) return `${ms / dayMs} days`;
   return ms < 1_000 ? `${ms} ms` : `${ms / 1_000} s`;
 }
 

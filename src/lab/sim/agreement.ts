@@ -21,6 +21,7 @@ export function disagreement(
   const leader = leaderOf(nodes);
   const led = leader?.life;
   if (leader === undefined || led === undefined) return 'nobody leads';
+  if (led.machine.isBusy) return `${leader.id} applies an entry`;
   const digest = led.machine.digest();
   for (const node of nodes) {
     // Its directory has lost something: it stays away until somebody repairs it.
@@ -36,6 +37,7 @@ export function disagreement(
     if (raft.lastLogIndex !== last) return `${id} has ${raft.lastLogIndex} of ${last} entries`;
     if (raft.commitIndex !== last) return `${id} has committed ${raft.commitIndex} of ${last}`;
     if (replica.lastApplied !== last) return `${id} has applied ${replica.lastApplied} of ${last}`;
+    if (machine.isBusy) return `${id} applies an entry`;
     if (machine.digest() !== digest) return `${id} has another state`;
     const { pending } = replica.gauges;
     if (pending > 0) return `${pending} requests wait at ${id}`;

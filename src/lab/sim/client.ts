@@ -11,35 +11,74 @@ import type { End } from './wire.js';
 const wakeMsMax = 0.1;
 
 export class SimClient {
-  readonly store: Client;
+  readonly id: string;
+  readonly actor: ActorId;
+  /** It is closed while the thread is gone. The next thread has a new one. */
+  store: Client;
   readonly clock: Clock;
   readonly #stage: Stage;
   readonly #prng: Prng;
   readonly #inbox = new Inbox();
+  readonly #isMain: boolean;
+  #incarnation = 1;
   #isWoken = false;
   #isStalled = false;
   readonly #waiting: (() => void)[] = [];
   #tickEnds: (() => void)[] = [];
 
-  constructor(stage: Stage, self: End) {
-    const { setup, time, wiring } = stage;
+  /** The main thread has opened the cluster. It looks at the calendar for all. */
+  constructor(stage: Stage, self: End, { isMain }: { readonly isMain: boolean }) {
+    this.#isMain = isMain;
+    const { time, host } = stage;
+    this.id = self.id;
+    this.actor = self.actor;
     this.#stage = stage;
     this.#prng = stage.prng.fork(self.id);
     this.clock = {
-      nowMs: () => time.nowMs(),
+      nowMs: () => host.clockMs,
       setTimer: (delayMs, callback) => time.setTimer(delayMs, () => this.do(callback)),
     };
-    this.store = new Client({
+    this.store = this.#connect();
+  }
+
+  /** The thread ends, and closes nothing. */
+  exit(): void {
+    if (this.store.isClosed) return;
+    this.store.stop();
+    void this.store.close();
+    this.#stage.wiring.space.setIncarnation(this.actor, 0);
+    this.#inbox.clear();
+    this.#stage.stir();
+    for (const node of this.#stage.nodes)
+      node.tell(({ replica }) => replica.detachClient(this.actor));
+  }
+
+  /** Another thread takes its place. A new process counts the lives of its actors anew. */
+  start({ isNewProcess }: { readonly isNewProcess: boolean }): void {
+    if (!this.store.isClosed) return;
+    const incarnation = isNewProcess ? 1 : this.#incarnation + 1;
+    this.#incarnation = incarnation;
+    this.#stage.wiring.space.setIncarnation(this.actor, incarnation);
+    this.store = this.#connect();
+    for (const node of this.#stage.nodes) {
+      node.tell(({ replica }) => replica.attachClient(this.actor, incarnation));
+    }
+  }
+
+  #connect(): Client {
+    const stage = this.#stage;
+    const { setup, wiring } = stage;
+    const client = new Client({
       room: {
-        id: self.actor,
+        id: this.actor,
         space: wiring.space,
         mailbox: this.#inbox,
-        link: (peer: ActorId) => wiring.wire(self.actor, peer),
+        link: (peer: ActorId) => wiring.wire(this.actor, peer),
       },
       nodes: stage.ends.nodes,
       // Every other client reads with messages only.
-      stores: self.actor % 2 === 0 ? stage.nodes.map(({ memory }) => memory) : undefined,
-      run: `${setup.seed}`,
+      stores: this.actor % 2 === 0 ? stage.nodes.map(({ memory }) => memory) : undefined,
+      run: stage.host.run,
       tickMs: setup.options.tickMs,
       options: {
         requestTimeoutMs: setup.options.requestTimeoutMs,
@@ -48,12 +87,15 @@ export class SimClient {
         seed: setup.seed % 2 ** 32,
       },
       clock: this.clock,
+      calendar: () => stage.host.calendarMs,
       whenTickEnds: (callback) => {
         this.#tickEnds.push(callback);
         stage.stir();
       },
       leave: () => {},
     });
+    if (this.#isMain) client.watchCalendar();
+    return client;
   }
 
   receive(frame: SimFrame): void {

@@ -106,6 +106,13 @@ export class SimulatedCluster extends Stage implements FaultTarget {
       case 'clock-jump':
         for (const { clock } of nodes) clock.jump(fault.byMs);
         return () => {};
+      case 'calendar-jump':
+        this.host.jump(fault.byMs);
+        return () => {};
+      case 'thread-exit':
+        return this.#exitThread(fault.client);
+      case 'process-exit':
+        return this.#exitProcess(fault);
       case 'slow-disk':
         this.#slow(nodes, fault.byMs);
         return () => this.#slow(nodes, -fault.byMs);
@@ -154,6 +161,28 @@ export class SimulatedCluster extends Stage implements FaultTarget {
     } finally {
       this.onAnswer();
     }
+  }
+
+  #exitThread(place: number): Undo {
+    // The main thread ends only with its process.
+    const client = place === 0 ? undefined : this.clients[place];
+    client?.exit();
+    return () => this.host.isRunning && client?.start({ isNewProcess: false });
+  }
+
+  #exitProcess({ isReboot }: { readonly isReboot: boolean }): Undo {
+    const { host, nodes, clients } = this;
+    if (!host.isRunning) return () => {};
+    for (const node of nodes) node.crash();
+    host.end();
+    for (const client of clients) client.exit();
+    const upMs = isReboot ? host.reboot() : 0;
+    for (const { clock } of nodes) clock.jump(-upMs);
+    return () => {
+      host.begin();
+      for (const client of clients) client.start({ isNewProcess: true });
+      for (const node of nodes) node.start();
+    };
   }
 
   #slow(nodes: readonly SimNode[], byMs: number): void {

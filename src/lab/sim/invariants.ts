@@ -17,6 +17,10 @@ interface LastTurn {
   commitIndex: number;
   lastApplied: number;
   frames: number;
+  /** Its keys. A snapshot replaces them. */
+  records: object | undefined;
+  /** The oldest revision of these keys when they were first seen. */
+  restoredFrom: number;
   /** The newest term that it was seen to lead. */
   ledTerm: number;
   /** Of a leader, in this term: what each peer has. */
@@ -26,6 +30,8 @@ interface LastTurn {
 /** Has to be told of every turn of a node and of every frame that it sends. */
 export class Invariants {
   readonly ledger: Ledger;
+  /** The newest revision at which the history of a snapshot began, on a node that has led since. */
+  restoredFrom = 0;
   readonly #nodes: readonly SimNode[];
   readonly #report: Report;
   readonly #lastTurns = new Map<SimNode, LastTurn>();
@@ -49,7 +55,10 @@ export class Invariants {
     this.#rises(node, 'last applied', last.lastApplied, lastApplied);
     if (currentTerm > last.currentTerm) last.matches.clear();
     last.currentTerm = currentTerm;
+    if (machine.records !== last.records) last.restoredFrom = machine.records.history.oldest;
+    last.records = machine.records;
     if (raft.role === 'leader') {
+      this.restoredFrom = Math.max(this.restoredFrom, last.restoredFrom);
       this.ledger.lead(node.id, currentTerm, storage.log);
       this.#ownVoteIsStored(node, currentTerm);
       if (node.frames > last.frames) this.#matchesRise(node, last);
@@ -65,7 +74,8 @@ export class Invariants {
     last.commitIndex = commitIndex;
     if (lastApplied > last.lastApplied) {
       last.lastApplied = lastApplied;
-      if (this.ledger.isCompared(lastApplied)) {
+      // A node that has paused within the next entry has a part of it.
+      if (this.ledger.isCompared(lastApplied) && !machine.isBusy) {
         this.ledger.apply(node.id, lastApplied, machine.digest());
       }
     }
@@ -172,6 +182,8 @@ export class Invariants {
       commitIndex: 0,
       lastApplied: 0,
       frames: 0,
+      records: undefined,
+      restoredFrom: 0,
       ledTerm: 0,
       matches: new Map(),
     };

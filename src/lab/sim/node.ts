@@ -85,8 +85,8 @@ export class SimNode {
   }
 
   start(): void {
-    if (this.#booted !== undefined) return;
-    const { wiring, ends } = this.#stage;
+    const { wiring, ends, host } = this.#stage;
+    if (this.#booted !== undefined || !host.isRunning) return;
     this.isRefused = false;
     this.incarnation += 1;
     const { incarnation } = this;
@@ -94,7 +94,8 @@ export class SimNode {
     this.#guard(() => {
       const storage = this.disk.open();
       this.#storage = storage;
-      const record = { ...this.#record, startedAtMs: this.clock.nowMs() };
+      const { run, calendarOffsetMs } = host;
+      const record = { ...this.#record, startedAtMs: this.clock.nowMs(), run, calendarOffsetMs };
       const booted = bootReplica(record, {
         incarnation,
         storage,
@@ -107,7 +108,9 @@ export class SimNode {
             this.wake();
           },
         },
-        clients: ends.clients.map(({ actor }) => [actor, wiring.space.incarnation(actor)] as const),
+        clients: ends.clients
+          .map(({ actor }) => [actor, wiring.space.incarnation(actor)] as const)
+          .filter(([, life]) => life > 0),
         onLeadership: () => {},
         onDurable: () => this.wake(),
       });
@@ -162,8 +165,13 @@ export class SimNode {
 
   /** Does something with the running node, which throws when it breaks. */
   act(deed: (life: BootedReplica) => void): void {
+    if (!this.isStalled) this.tell(deed);
+  }
+
+  /** The same for news that the node must not miss, even if it waits for its disk. */
+  tell(deed: (life: BootedReplica) => void): void {
     const booted = this.#booted;
-    if (booted === undefined || this.isStalled) return;
+    if (booted === undefined) return;
     this.#guard(() => deed(booted));
     this.wake();
   }

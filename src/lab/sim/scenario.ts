@@ -5,6 +5,7 @@
 
 import type { Consistency } from '../../machine/protocol.js';
 import type { ReplicaRecord } from '../../replica/boot.js';
+import type { StoreOptions } from '../../store/store-state-machine.js';
 import type { OperationName } from '../check/event.js';
 import type { EarlyEnd } from '../faults/early-end.js';
 import type { PlannedFault } from '../faults/fault.js';
@@ -22,6 +23,8 @@ export interface Scenario {
   readonly clockRates: readonly number[];
   readonly faults: readonly PlannedFault[];
   readonly operations: readonly PlannedOperation[];
+  /** At most one of each kind. Their calls are not in the history. Default: none. */
+  readonly programs?: readonly PlannedProgram[];
   /**
    * One more process watches all keys, and answers are recorded with their revisions. So the store
    * is judged as a whole. Default: each key is judged by itself.
@@ -55,6 +58,10 @@ export interface ScenarioOptions {
   /** Room in a snapshot for answers that sessions keep, beside the usual room. Default 0. */
   readonly keptAnswerBytes?: number;
   readonly inflightEntriesMax: number;
+  /** Limits of the store that are scaled down. Default: those of a real cluster. */
+  readonly store?: StoreOptions;
+  /** Keys that one turn may change. Default: as in a real cluster. */
+  readonly applyStepsMax?: number;
   readonly sessionsMax: number;
   readonly serialWindowMax: number;
   readonly forwardsMax: number;
@@ -97,6 +104,24 @@ export interface PlannedOperation {
   readonly earlyEnd?: EarlyEnd;
 }
 
+/** A program that uses the store, and judges its answers itself (`programs/`). */
+export interface PlannedProgram {
+  readonly kind:
+    | 'feed'
+    | 'table'
+    | 'deadlines'
+    | 'payments'
+    | 'sweeps'
+    | 'polls'
+    | 'locks'
+    | 'queue';
+  /** The most calls of a burst, keys of a group, or waiters of a lock. */
+  readonly count: number;
+  readonly valueBytes: number;
+  /** The longest pause between two rounds. */
+  readonly pauseMs: number;
+}
+
 /** The smallest log has this many rows. The replica keeps 2,048 of them in reserve. */
 const entriesMin = 4096;
 const snapshotBytesMin = 2 ** 16;
@@ -126,10 +151,15 @@ export function recordOf(
     tickMs: options.tickMs,
     startedAtMs: 0,
     run: `${seed}`,
-    store: { sessionsMax: options.sessionsMax, serialWindowMax: options.serialWindowMax },
+    store: {
+      ...options.store,
+      sessionsMax: options.sessionsMax,
+      serialWindowMax: options.serialWindowMax,
+    },
     limits: {
       entryBytesMax: options.entryBytesMax,
       applyBytesMax: 4 * options.entryBytesMax,
+      ...(options.applyStepsMax && { applyStepsMax: options.applyStepsMax }),
       checkpointBytes: options.checkpointBytes,
       forwardsMax: options.forwardsMax,
       patienceTicks: 2 * options.electionTicksMax,

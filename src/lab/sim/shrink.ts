@@ -61,6 +61,7 @@ class Shrinker {
       await this.#shorten();
       await this.#reduceFaults();
       await this.#reduce('operations');
+      await this.#reducePrograms();
       await this.#simplify();
     }
     return { scenario: this.#current, violation: this.#violation, runs: this.#runs };
@@ -94,6 +95,16 @@ class Shrinker {
     }
   }
 
+  /** Fewer programs, with smaller bursts and values. */
+  async #reducePrograms(): Promise<void> {
+    await this.#reduce('programs');
+    for (const { kind } of this.#current.programs ?? []) {
+      for (const size of ['count', 'valueBytes'] as const) {
+        while (await this.#try(halved(this.#current, kind, size)));
+      }
+    }
+  }
+
   /** Fewer nodes, fewer clients, right clocks, quick disks, plain calls. */
   async #simplify(): Promise<void> {
     for (let nodes = 1; nodes < this.#current.nodes; nodes += 1) {
@@ -119,11 +130,12 @@ class Shrinker {
   }
 
   /** Leaves out halves, quarters, … and at last single elements (Zeller's ddmin). */
-  async #reduce(name: 'faults' | 'operations'): Promise<void> {
-    let chunk = this.#current[name].length;
+  async #reduce(name: 'faults' | 'operations' | 'programs'): Promise<void> {
+    const listOf = (): readonly unknown[] => this.#current[name] ?? [];
+    let chunk = listOf().length;
     while (chunk >= 1 && this.#hasRuns) {
-      for (let start = 0; start < this.#current[name].length; ) {
-        const list = this.#current[name];
+      for (let start = 0; start < listOf().length; ) {
+        const list = listOf();
         const rest = [...list.slice(0, start), ...list.slice(start + chunk)];
         // What was there is gone now, so the next chunk begins at the same place.
         if (!(await this.#try({ ...this.#current, [name]: rest }))) start += chunk;
@@ -156,14 +168,23 @@ class Shrinker {
 
 /** How much there is to read in a scenario. */
 function sizeOf({ nodes, clients, faults, operations, ...rest }: Scenario): number {
-  const { clockRates, safetyMs, options } = rest;
+  const { clockRates, safetyMs, options, programs = [] } = rest;
+  const load = programs.reduce((sum, one) => sum + 200 + one.count + one.valueBytes / 100, 0);
   const skewed = clockRates.filter((rate) => rate !== 1).length;
   const words = operations.reduce((sum, one) => sum + Object.keys(one).length, 0);
   const processes = new Set(operations.map(({ process }) => process)).size;
   const links = faults.reduce((sum, { fault }) => sum + weightOf(fault), 0);
   const disk = (options.syncMs === undefined ? 0 : 20) + (options.disk === undefined ? 0 : 40);
   const time = safetyMs + faults.reduce((sum, { at, until }) => sum + until - at, 0);
-  return 100 * (nodes + clients + skewed + links) + 10 * words + 20 * processes + disk + time / 1e4;
+  const calls = 10 * words + 20 * processes + load;
+  return 100 * (nodes + clients + skewed + links) + calls + disk + time / 1e4;
+}
+
+function halved(scenario: Scenario, kind: string, size: 'count' | 'valueBytes'): Scenario {
+  const programs = (scenario.programs ?? []).map((program) => {
+    return program.kind === kind ? { ...program, [size]: Math.ceil(program[size] / 2) } : program;
+  });
+  return { ...scenario, programs };
 }
 
 /** A write that loses its name keeps only its first call: its value has to stay its own. */

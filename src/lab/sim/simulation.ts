@@ -8,6 +8,7 @@
  *                now and then, without a minority that stays down
  *     settling   `settle()` is asked about every outcome that is still unknown
  *     reading    every key is read once, and every lock that nobody holds is taken
+ *     finishing  programs do their last checks; then no table may have a row for any of their calls
  *     checking   what the clients saw has to be linearizable
  *
  * One seed fixes everything.
@@ -20,9 +21,11 @@ import { faultShot } from '../film/shots.js';
 import { disagreement } from './agreement.js';
 import type { Camera } from './camera.js';
 import { SimulatedCluster } from './cluster.js';
+import { leftovers } from './leftovers.js';
 import type { SimNode } from './node.js';
 import { Observer } from './observer.js';
 import { Process, Recording } from './process.js';
+import { Programs } from './programs/programs.js';
 import type { PlannedOperation, Scenario } from './scenario.js';
 import type { Violation } from './stage.js';
 import { drawScenario } from './swarm.js';
@@ -113,6 +116,7 @@ class Simulation {
   readonly #nemesis: Nemesis;
   readonly #recording: Recording;
   readonly #observer: Observer | undefined;
+  readonly #programs: Programs;
   #agreedAfterMs = 0;
   #verdict: HistoryVerdict['verdict'] = 'unknown';
 
@@ -125,11 +129,14 @@ class Simulation {
       clients,
       options,
       clockRates,
+      hasCalendar: faults.some(({ fault }) => fault.kind === 'calendar-jump'),
       trace,
       camera,
     });
     const stage = this.#stage;
     this.#recording = new Recording(stage, scenario);
+    const { ended } = this.#recording;
+    this.#programs = new Programs(stage, { untilMs: scenario.safetyMs, ended });
     const [client] = stage.clients;
     if (scenario.isObserved && client) this.#observer = new Observer(this.#recording, client);
     this.#nemesis = new Nemesis({
@@ -148,12 +155,13 @@ class Simulation {
   }
 
   async run(): Promise<RunResult> {
-    const { operations, safetyMs, absent } = this.#scenario;
+    const { operations, programs = [], safetyMs, absent } = this.#scenario;
     for (const node of this.#stage.nodes) node.start();
     this.#nemesis.schedule();
     const processes = this.#createProcesses(operations);
     for (const process of processes) process.goOn();
     this.#observer?.goOn();
+    for (const plan of programs) this.#programs.start(plan);
     await this.#stage.runUntil(safetyMs);
     this.#nemesis.stop();
     this.#stage.heal(absent);
@@ -164,6 +172,7 @@ class Simulation {
     await this.#settleAll(processes);
     await this.#takeLocks(processes);
     await this.#readAll();
+    if (programs.length > 0) await this.#finishPrograms();
     this.#recording.doubts.giveUp();
     this.#check();
     return this.#result();
@@ -302,6 +311,19 @@ class Simulation {
     await this.#waitWhile(() => !observer.keys.has(lastKey));
     if (observer.keys.has(lastKey)) return;
     stage.report('a watch tells every change', `it was not told of '${lastKey}'`);
+  }
+
+  async #finishPrograms(): Promise<void> {
+    const stage = this.#stage;
+    if (stage.violation !== undefined || !this.#isServing(stage.nodes)) return;
+    const { running } = this.#programs;
+    this.#programs.finish();
+    await this.#waitWhile(() => running.size > 0);
+    if (running.size > 0) stage.report('every call ends', `${[...running]} still waits`);
+    const left = (): string | undefined => leftovers(stage.nodes, stage.clients);
+    await this.#waitWhile(() => left() !== undefined);
+    const text = left();
+    if (text !== undefined) stage.report('what has ended leaves nothing behind', text);
   }
 
   #check(): void {

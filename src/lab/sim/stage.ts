@@ -14,6 +14,7 @@ import { FileDisk } from './file-disk.js';
 import { Invariants } from './invariants.js';
 import type { Report } from './ledger.js';
 import { SimNode } from './node.js';
+import { ProcessHost } from './process-host.js';
 import { diskSizesOf, type ScenarioOptions } from './scenario.js';
 import type { StorageWatch } from './storage-life.js';
 import { nodeText, Trace } from './trace.js';
@@ -35,6 +36,8 @@ export interface StageOptions {
   readonly options: ScenarioOptions;
   /** How fast the clock of each node runs; default: right. */
   readonly clockRates?: readonly number[];
+  /** Whether the first client watches the calendar. Its timer never ends. Default false. */
+  readonly hasCalendar?: boolean;
   /** Default: one of its own, at 0. */
   readonly time?: VirtualTime;
   /** Gets a line for everything that happens. */
@@ -50,6 +53,7 @@ const firstClientActor = 100;
 
 export class Stage {
   readonly time: VirtualTime;
+  readonly host: ProcessHost;
   readonly trace: Trace;
   readonly wiring: Wiring;
   /** None of them runs before it is started. */
@@ -69,10 +73,12 @@ export class Stage {
   #isStirred = false;
   /** For the trace. */
   readonly #leading = new Set<string>();
+  readonly #afterTurns = new Set<() => void>();
 
   constructor(options: StageOptions) {
     this.setup = options;
     this.time = options.time ?? new VirtualTime();
+    this.host = new ProcessHost(this.time, options.seed);
     this.prng = new Prng(options.seed).fork('run');
     this.#news = this.prng.fork('news');
     this.trace = new Trace(options.trace);
@@ -86,7 +92,9 @@ export class Stage {
     this.nodes = nodes.map((self, place) => {
       return new SimNode(this, self, this.#createDisk(self.id), options.clockRates?.[place] ?? 1);
     });
-    this.clients = clients.map((self) => new SimClient(this, self));
+    this.clients = clients.map((self, place) => {
+      return new SimClient(this, self, { isMain: place === 0 && options.hasCalendar === true });
+    });
     this.invariants = new Invariants(this.nodes, (invariant, text) => {
       this.report(invariant, text);
     });
@@ -127,7 +135,9 @@ export class Stage {
    * nodes are told, too. Some hear it late, as if the program was busy, and some never.
    */
   tellDeath(endedTerm: number | undefined): void {
+    const { run } = this.host;
     this.time.setTimer(1, () => {
+      if (this.host.run !== run) return;
       for (const client of this.clients) client.peerDown();
       if (endedTerm !== undefined) this.#callElection(endedTerm);
     });
@@ -208,6 +218,13 @@ export class Stage {
     this.trace.turned(this.time.nowMs(), node.actor, commitIndex, currentTerm);
     if (this.setup.trace !== undefined) this.#remarkLeadership(node);
     this.invariants.turned(node);
+    for (const look of this.#afterTurns) look();
+  }
+
+  /** Calls `look` between any two turns of nodes, until the result is disposed. */
+  afterEachTurn(look: () => void): Disposable {
+    this.#afterTurns.add(look);
+    return { [Symbol.dispose]: () => void this.#afterTurns.delete(look) };
   }
 
   /** The storage of a node let it down, and it has stopped: it may be started again. */

@@ -11,6 +11,7 @@ import type { FaultSpec, PlannedFault } from '../faults/fault.js';
 import { drawLink, drawPartition, faultKinds, oneWayShapes, shapes } from '../faults/kinds.js';
 import { drawAbsences, drawDiskFaults, drawStorage, hasSmallLog } from './disk-swarm.js';
 import { drawOutcomes } from './outcome-swarm.js';
+import { drawPrograms } from './program-swarm.js';
 import type { PlannedOperation, Scenario, ScenarioOptions } from './scenario.js';
 import { drawStoreOperations } from './store-swarm.js';
 
@@ -23,11 +24,20 @@ interface Draft {
   readonly readsByLease: boolean;
 }
 
+/** Multiples of this seed run programs instead of planned calls. */
+const programsEvery = 5;
+
 const sizes = [1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7];
 
 /** The scenario of a seed, a safe integer. */
 export function drawScenario(seed: number): Scenario {
-  return drawOutcomes(new Prng(seed).fork('outcomes'), drawPlainScenario(seed));
+  const prng = new Prng(seed);
+  const plain = drawPlainScenario(seed);
+  if (seed % programsEvery === 0) return drawPrograms(prng.fork('programs'), plain);
+  // In half of the other runs, too, the nodes pause within an entry.
+  const applyStepsMax = prng.fork('steps').pick([1, 2, 4_096, 4_096]);
+  const options = { ...plain.options, applyStepsMax };
+  return drawOutcomes(prng.fork('outcomes'), { ...plain, options });
 }
 
 /** The same with plain calls: none is interrupted, repeated or settled. */

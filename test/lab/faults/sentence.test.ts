@@ -70,6 +70,25 @@ test('a fault of links says which messages it changes, and how', (t) => {
   );
 });
 
+test('a fault of the host says what has happened to it', (t) => {
+  const faults: FaultSpec[] = [
+    { kind: 'calendar-jump', byMs: -3 * 86_400_000 },
+    { kind: 'thread-exit', client: 1 },
+    { kind: 'process-exit', isReboot: false },
+    { kind: 'process-exit', isReboot: true },
+  ];
+
+  t.deepEqual(
+    faults.map((fault) => faultSentence(fault, { nodes: [], links: [] })),
+    [
+      'the calendar has jumped 3 days back',
+      'thread 2 of the clients has ended',
+      'the process has ended',
+      'the machine reboots',
+    ],
+  );
+});
+
 test('every other fault has a sentence for one node and for several', (t) => {
   const faults: FaultSpec[] = [
     { kind: 'pause', nodes: 'all' },

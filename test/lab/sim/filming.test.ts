@@ -31,7 +31,7 @@ test('the film of a seed shows its nodes, logs, messages, faults and calls', asy
   const calls = film.shots.filter(({ kind }) => kind === 'call');
   t.is(calls.length, history.filter(({ type }) => type === 'invoke').length);
   const faults = film.shots.flatMap((shot) => (shot.kind === 'fault' ? shot.text : []));
-  t.true(faults.includes('n2 is cut off from n1, n3, n4 and n5'), faults.join('\n'));
+  t.regex(faults.join('\n'), /^n\d is cut off from n\d, n\d, n\d and n\d$/m);
   const lost = film.shots.filter((shot) => shot.kind === 'message' && shot.until === null);
   t.true(lost.length > 0);
 });

@@ -48,6 +48,7 @@ test('the swarm draws every kind of fault, size and option', (t) => {
   t.deepEqual(
     distinct(({ faults }) => faults.map(({ fault }) => fault.kind)),
     [
+      'calendar-jump',
       'campaign',
       'clock-jump',
       'crash',
@@ -56,9 +57,11 @@ test('the swarm draws every kind of fault, size and option', (t) => {
       'partition',
       'pause',
       'power-loss',
+      'process-exit',
       'rot',
       'slow-disk',
       'stall',
+      'thread-exit',
       'transfer',
     ],
   );
@@ -91,7 +94,9 @@ test('the swarm draws every kind of fault, size and option', (t) => {
       ...['throw done', 'throw plain', 'throw rejected', 'timeout'],
     ],
   );
-  t.true(scenarios.every(({ settleAfterMs }) => settleAfterMs !== undefined));
+  t.true(
+    scenarios.every(({ settleAfterMs, programs }) => (settleAfterMs ?? programs) !== undefined),
+  );
   t.is(distinct(({ options }) => [`${options.preVote} ${options.checkQuorum}`]).length, 4);
   t.true(scenarios.some(({ faults }) => faults.length === 0));
   t.true(scenarios.some(({ clockRates }) => clockRates.some((rate) => rate !== 1)));

@@ -1,0 +1,140 @@
+/**
+ * Many keys with deadlines, judged by true time.
+ *
+ *     call ── answer ─────────── call + ttlMs ── answer + ttlMs ── slack ──>
+ *             the key is there                                             it is gone
+ *
+ * Only a change of the calendar between two runs may move a deadline, and only by its size.
+ */
+import type { Client } from '../../../client/client.js';
+import type { RevisionChanges, StoreEntry } from '../../../client/store.js';
+import { isRaftError } from '../../../errors.js';
+import { listOf, markOf, type Program, patient } from './program.js';
+import { Watcher } from './watcher.js';
+
+interface Write {
+  readonly calledMs: number;
+  /** Infinity for a key without a deadline. */
+  readonly ttlMs: number;
+  /** When it was first known to be done. */
+  doneMs: number;
+}
+
+const never = Number.POSITIVE_INFINITY;
+const shortMsMax = 2_000;
+const hourMs = 3_600_000;
+/** Leaders count whole ticks. */
+const slackTicks = 5;
+/** At rest nobody writes. The leader has to commit an entry of its own. */
+const restSlackMs = 300;
+/** The main thread looks at the calendar so often. */
+const calendarLookMs = 1_000;
+const prefix = 'token/';
+const notEarly = 'a key never ends early';
+const notLate = 'a key is gone soon after its time';
+
+export async function deadlines(program: Program): Promise<void> {
+  const { plan } = program;
+  const judge = new DeadlineJudge(program);
+  const watcher = new Watcher(program, { prefix, onChanges: (told) => judge.changed(told) });
+
+  await Promise.all([
+    program.repeat(plan.pauseMs, (store) => {
+      const length = program.prng.int(1, plan.count);
+      return Promise.all(Array.from({ length }, () => judge.write(store)));
+    }),
+    // A leader that is cut off cannot end keys. One that has just committed a write could.
+    program.repeat(plan.pauseMs, async (store) => {
+      const calledMs = program.nowMs;
+      if (isRaftError(await program.attempt('probe', store.set('probe', 0)))) return;
+      if (store === program.stage.clients[0]?.store) {
+        judge.probes.push({ calledMs, doneMs: program.nowMs });
+      }
+      const entries = await program.attempt('entries', listOf(store.entries({ prefix })));
+      if (!isRaftError(entries)) judge.found(entries, calledMs);
+    }),
+  ]);
+
+  await program.rest;
+  const thread = program.anyThread();
+  await program.sleep(thread, shortMsMax + 2 * restSlackMs);
+  const entries = await program.demand('a cluster at rest serves reads', 'entries', () => {
+    return listOf(thread.store.entries({ prefix }, patient));
+  });
+  judge.found(entries, program.nowMs - restSlackMs);
+  await watcher.finish(entries.map((entry) => ({ ...entry, mark: markOf(entry.value) })));
+}
+
+class DeadlineJudge {
+  /** Acknowledged writes of the main thread. It could have told the nodes of a jump as well. */
+  readonly probes: { readonly calledMs: number; readonly doneMs: number }[] = [];
+  readonly #program: Program;
+  /** By the mark of their value. */
+  readonly #writes = new Map<number, Write>();
+  /** The write that each key has, as the watch tells it. */
+  readonly #watched = new Map<string, Write | undefined>();
+
+  constructor(program: Program) {
+    this.#program = program;
+  }
+
+  /** Keys are used again. So deadlines are replaced by earlier ones, later ones and none. */
+  async write(store: Client): Promise<void> {
+    const program = this.#program;
+    const { prng, plan } = program;
+    const ttlMs = prng.chance(0.8) ? prng.int(1, shortMsMax) : prng.pick([hourMs, never]);
+    const value = program.value();
+    const write = { calledMs: program.nowMs, ttlMs, doneMs: never };
+    this.#writes.set(markOf(value), write);
+    const key = `${prefix}${prng.int(1, 3 * plan.count)}`;
+    const call = store.set(key, value, ttlMs === never ? {} : { ttlMs });
+    const result = await program.attempt(`set ${key} for ${ttlMs} ms`, call);
+    if (!isRaftError(result)) write.doneMs = Math.min(write.doneMs, program.nowMs);
+  }
+
+  changed({ changes }: RevisionChanges): void {
+    const { nowMs } = this.#program;
+    for (const { type, key, value } of changes) {
+      const write = this.#watched.get(key);
+      this.#watched.set(key, type === 'set' ? this.#done(value) : undefined);
+      if (type === 'set' || write === undefined) continue;
+      this.#program.stage.reach('key expired');
+      const livedMs = nowMs - write.calledMs;
+      if (livedMs + this.#movedMs(write, 'ahead') >= write.ttlMs) continue;
+      const text = `${key} had ${write.ttlMs} ms, and was gone after ${livedMs.toFixed(3)}`;
+      this.#program.report(notEarly, text);
+    }
+  }
+
+  /** These entries were there at `atMs` or later. */
+  found(entries: readonly StoreEntry[], atMs: number): void {
+    const slackMs = slackTicks * this.#program.stage.setup.options.tickMs;
+    for (const { key, value } of entries) {
+      const write = this.#done(value);
+      const livedMs = atMs - write.doneMs;
+      if (livedMs <= write.ttlMs + slackMs + this.#movedMs(write, 'back')) continue;
+      const text = `${key} had ${write.ttlMs} ms, and was there after ${livedMs.toFixed(3)}`;
+      this.#program.report(notLate, text);
+    }
+  }
+
+  #done(value: unknown): Write {
+    const write = this.#writes.get(markOf(value));
+    if (write === undefined) throw new RangeError(`nobody has written ${markOf(value)}`);
+    write.doneMs = Math.min(write.doneMs, this.#program.nowMs);
+    return write;
+  }
+
+  /** The sum of the jumps that a later run cannot tell from time in which the store was closed. */
+  #movedMs({ calledMs }: Write, way: 'ahead' | 'back'): number {
+    const { jumps, downtimes } = this.#program.stage.host;
+    const sign = way === 'ahead' ? 1 : -1;
+    const unseen = jumps.filter(({ atMs }) => {
+      const next = downtimes.find(({ untilMs }) => untilMs >= atMs);
+      if (next === undefined || (downtimes.at(-1)?.untilMs ?? 0) < calledMs) return false;
+      const told = this.probes.find((probe) => probe.calledMs > atMs + calendarLookMs);
+      return told === undefined || told.doneMs + calendarLookMs > next.atMs;
+    });
+    return unseen.reduce((sum, { byMs }) => sum + Math.max(0, sign * byMs), 0);
+  }
+}

@@ -1,0 +1,124 @@
+/**
+ * Workers that compete for locks, while others write, list and delete data of the same names. The
+ * simulator knows who holds a lock at each moment.
+ */
+import type { Client } from '../../../client/client.js';
+import type { Lock } from '../../../client/store.js';
+import { isRaftError } from '../../../errors.js';
+import type { SimClient } from '../client.js';
+import { listOf, type Program, patient } from './program.js';
+import { Watcher } from './watcher.js';
+
+interface Holder {
+  readonly lock: Lock;
+  /** If it is closed, the thread of the holder has ended. */
+  readonly store: Client;
+}
+
+const names = ['user', 'user/ann'];
+const keys = ['user', 'user/ann', 'user/ann/mail', 'user/bob'];
+/** How long a lock may outlive its process. */
+const ttlMs = 500;
+const apart = 'locks never meet data';
+
+export async function locks(program: Program): Promise<void> {
+  const { prng, plan } = program;
+  const judge = new LockJudge(program);
+  const isData = (key: string): void => {
+    if (!keys.includes(key)) program.report(apart, `nobody has written the key ${key}`);
+  };
+  const watcher = new Watcher(program, {
+    prefix: 'user',
+    onChanges: ({ changes }) => {
+      for (const { key } of changes) isData(key);
+    },
+  });
+  const useData = async (store: Client): Promise<void> => {
+    const key = prng.pick(keys);
+    if (prng.chance(0.7)) await program.attempt(`set ${key}`, store.set(key, 0));
+    else await program.attempt('delete', store.delete({ prefix: 'user' }));
+    const found = await program.attempt('keys', listOf(store.keys({ prefix: 'user' })));
+    if (!isRaftError(found)) found.forEach(isData);
+  };
+  const crowd = (_store: Client, thread: SimClient): Promise<unknown> =>
+    Promise.all(Array.from({ length: prng.int(1, plan.count) }, () => judge.work(thread)));
+
+  await Promise.all([
+    program.repeat(plan.pauseMs, crowd),
+    program.repeat(plan.pauseMs, crowd),
+    program.repeat(plan.pauseMs / 4, (_store, thread) => judge.work(thread)),
+    program.repeat(plan.pauseMs, useData),
+    prng.chance(0.5) && program.repeat(plan.pauseMs, (store) => judge.breakOne(store)),
+  ]);
+
+  await program.rest;
+  const { store } = program.anyThread();
+  const data = keys.map((key) => [key, 0] as const);
+  await program.demand(apart, 'setMany', () => store.setMany(data, patient));
+  for (const name of names) {
+    const free = 'a lock that nobody holds is free';
+    const lock = await program.demand(free, name, () => store.lock(name, { ...patient, ttlMs }));
+    await program.attempt(`release ${name}`, lock.release());
+  }
+  await watcher.finish();
+}
+
+class LockJudge {
+  readonly #program: Program;
+  readonly #holders = new Map<string, Holder>();
+  /** The last token of each name. */
+  readonly #tokens = new Map<string, number>();
+  /** Somebody has tried to break these. Their holders may hear of it late, or of their lock. */
+  readonly #broken = new Set<number>();
+
+  constructor(program: Program) {
+    this.#program = program;
+  }
+
+  /** Takes a lock, holds it for a moment, and releases it. */
+  async work(thread: SimClient): Promise<void> {
+    const program = this.#program;
+    const { prng } = program;
+    const { store } = thread;
+    const name = prng.pick(names);
+    const timeoutMs = prng.pick([20, 300, 2_000]);
+    const lock = await program.attempt(`lock ${name}`, store.lock(name, { timeoutMs, ttlMs }));
+    if (isRaftError(lock)) return;
+    const holder = { lock, store };
+    if (this.#holds(holder)) this.#taken(holder);
+    await program.sleep(thread, prng.next() * prng.pick([1, 1, 50]));
+    if (lock.signal.aborted && this.#holds(holder)) {
+      program.report('a lock stays with its holder', `${name}: ${lock.signal.reason}`);
+    }
+    if (this.#holders.get(name) === holder) this.#holders.delete(name);
+    await program.attempt(`release ${name} ${lock.token}`, lock.release());
+  }
+
+  async breakOne(store: Client): Promise<void> {
+    const program = this.#program;
+    const listed = await program.attempt('locks', store.locks());
+    if (isRaftError(listed)) return;
+    for (const { name, token } of listed.filter((info) => names.includes(info.name))) {
+      this.#broken.add(token);
+      const isBroken = await program.attempt(`break ${token}`, store.breakLock(name, { token }));
+      if (isBroken === true) program.stage.reach('lock broken');
+    }
+  }
+
+  #holds({ lock, store }: Holder): boolean {
+    return !store.isClosed && !this.#broken.has(lock.token);
+  }
+
+  #taken(holder: Holder): void {
+    const { name, token } = holder.lock;
+    const other = this.#holders.get(name);
+    if (other !== undefined && this.#holds(other)) {
+      const text = `${name} is held with the tokens ${other.lock.token} and ${token}`;
+      this.#program.report('a lock has one holder', text);
+    }
+    const before = this.#tokens.get(name) ?? 0;
+    if (token <= before) this.#program.report('tokens rise', `${name}: ${token} after ${before}`);
+    this.#holders.set(name, holder);
+    this.#tokens.set(name, token);
+  }
+}

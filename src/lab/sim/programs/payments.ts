@@ -1,0 +1,35 @@
+/** Named writes that are repeated much later: by other threads, in other runs, after jumps. */
+import type { Client } from '../../../client/client.js';
+import { isRaftError } from '../../../errors.js';
+import { listOf, type Program, patient } from './program.js';
+
+const once = 'a named write happens once';
+
+export async function payments(program: Program): Promise<void> {
+  const { prng, plan } = program;
+  const acknowledged = new Set<string>();
+  const pay = async (store: Client, number: number): Promise<void> => {
+    const key = `paid/${number}`;
+    const call = store.increment(key, 1, { once: { session: `payment ${number}`, serial: 1 } });
+    const sum = await program.attempt(`increment ${key}`, call);
+    if (isRaftError(sum)) return;
+    if (acknowledged.has(key)) program.stage.reach('named write repeated');
+    acknowledged.add(key);
+    if (sum !== 1) program.report(once, `${key} is ${sum}`);
+  };
+  const payAny = (store: Client): Promise<void> => pay(store, prng.int(1, plan.count));
+
+  await Promise.all([program.repeat(plan.pauseMs, payAny), program.repeat(plan.pauseMs, payAny)]);
+
+  await program.rest;
+  const { store } = program.anyThread();
+  for (let number = 1; number <= plan.count; number += 1) await pay(store, number);
+  const entries = await program.demand('a cluster at rest serves reads', 'entries', () => {
+    return listOf(store.entries({ prefix: 'paid/' }, patient));
+  });
+  for (const { key, value } of entries) {
+    acknowledged.delete(key);
+    if (value !== 1) program.report(once, `${key} is ${value}`);
+  }
+  for (const key of acknowledged) program.report(once, `${key} was acknowledged, and is gone`);
+}

@@ -1,0 +1,86 @@
+/** Waiters that join the line of a lock one by one, and have to get it in that order. */
+import type { Client } from '../../../client/client.js';
+import type { Lock } from '../../../client/store.js';
+import { isRaftError } from '../../../errors.js';
+import type { SimClient } from '../client.js';
+import { type Program, patient } from './program.js';
+
+/** `ttlMs`: how long a lock may outlive its process. */
+const terms = { ...patient, ttlMs: 500 } as const;
+/** How often the list of locks is read for one new waiter. */
+const looksMax = 5;
+const listed = 'locks can be listed and broken';
+
+export async function queue(program: Program): Promise<void> {
+  let rounds = 0;
+
+  await program.repeat(program.plan.pauseMs, (_store, thread) => {
+    rounds += 1;
+    return formLine(program, thread, `line ${rounds}`);
+  });
+
+  await program.rest;
+  await breakAtRest(program, program.anyThread().store);
+}
+
+async function formLine(program: Program, thread: SimClient, name: string): Promise<void> {
+  const first = await program.attempt(`lock ${name}`, thread.store.lock(name, terms));
+  if (isRaftError(first)) return;
+  const served: number[] = [];
+  const waits: Promise<void>[] = [];
+  const wait = async (place: number): Promise<void> => {
+    const { store } = program.anyThread();
+    const lock = await program.attempt(`wait ${place} for ${name}`, store.lock(name, terms));
+    if (isRaftError(lock)) return;
+    served.push(place);
+    await program.attempt(`release ${place} of ${name}`, lock.release());
+  };
+  // Each waiter but the last one was seen in the line before the next one has asked.
+  do waits.push(wait(waits.length));
+  while (
+    waits.length < program.plan.count &&
+    (await hasWaiters(program, thread, first, waits.length))
+  );
+  await program.attempt(`release ${name}`, first.release());
+  await Promise.all(waits);
+  if (served.length > 2) program.stage.reach('line served');
+  if (served.every((place, at) => place > (served[at - 1] ?? -1))) return;
+  program.report('locks are fair', `the waiters for ${name} got it in the order ${served}`);
+}
+
+async function hasWaiters(
+  program: Program,
+  thread: SimClient,
+  { name, token }: Lock,
+  count: number,
+): Promise<boolean> {
+  for (let looks = 0; looks < looksMax && !program.isOver; looks += 1) {
+    await program.sleep(thread, 2 ** looks);
+    const locks = await program.attempt('locks', thread.store.locks());
+    if (isRaftError(locks)) return false;
+    const info = locks.find((one) => one.name === name);
+    if (info?.token !== token) return false;
+    if (info.waiters > count) program.report(listed, `${info.waiters} of ${count} wait`);
+    if (info.waiters === count) return true;
+  }
+  return false;
+}
+
+async function breakAtRest(program: Program, store: Client): Promise<void> {
+  const name = 'last line';
+  const other = program.anyThread().store;
+  const lock = await program.demand(listed, 'lock', () => store.lock(name, terms));
+  const tokenOf = async (): Promise<number | undefined> => {
+    const locks = await program.demand(listed, 'locks', () => other.locks(patient));
+    return locks.find((info) => info.name === name)?.token;
+  };
+  const breakWith = (token: number): Promise<boolean> =>
+    program.demand(listed, 'breakLock', () => other.breakLock(name, { ...patient, token }));
+
+  if (await breakWith(lock.token + 1)) program.report(listed, 'another token has broken a lock');
+  if ((await tokenOf()) !== lock.token) program.report(listed, 'a held lock is not listed');
+  await breakWith(lock.token);
+  if ((await tokenOf()) !== undefined) program.report(listed, 'a broken lock is listed');
+  if (await program.until(() => lock.signal.aborted)) return;
+  program.report(listed, 'the holder of a broken lock is not told');
+}

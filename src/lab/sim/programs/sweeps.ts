@@ -1,0 +1,126 @@
+/**
+ * Groups of keys that come in one write and go together: by a range delete, with their lease, or
+ * at their deadline. The nodes take several turns for that. No reader may see a part of a group.
+ */
+import type { Client } from '../../../client/client.js';
+import type { ReadOptions, RevisionChanges, SetOptions } from '../../../client/store.js';
+import { isRaftError } from '../../../errors.js';
+import type { SimClient } from '../client.js';
+import { type Program, patient } from './program.js';
+import { Watcher } from './watcher.js';
+
+interface Group {
+  readonly prefix: string;
+  readonly keys: readonly string[];
+  readonly end: 'range' | 'lease' | 'deadline';
+}
+
+const atomic = 'keys that end together are atomic to readers';
+const ttlMs = 30;
+const leaseMs = 500;
+/** Reads by message while one group goes. */
+const readsMax = 12;
+
+export async function sweeps(program: Program): Promise<void> {
+  const { prng, plan } = program;
+  const groups: Group[] = [];
+  const watcher = new Watcher(program, {
+    prefix: 'group/',
+    onChanges: (told) => judgeChanges(program, groups, told),
+  });
+
+  await program.repeat(plan.pauseMs, (_store, thread) => {
+    const prefix = `group/${groups.length}/`;
+    const keys = Array.from({ length: plan.count }, (_, place) => `${prefix}${100 + place}`);
+    const group = { prefix, keys, end: prng.pick(['range', 'lease', 'deadline'] as const) };
+    groups.push(group);
+    return comeAndGo(program, thread, group);
+  });
+
+  await program.rest;
+  const { store } = program.anyThread();
+  for (const { prefix, end } of groups) {
+    const count = (): Promise<number> =>
+      program.demand('a cluster at rest serves reads', prefix, () => {
+        return store.count({ prefix }, patient);
+      });
+    if (end === 'range') {
+      await program.demand('a cluster at rest serves writes', prefix, () => {
+        return store.delete({ prefix }, patient);
+      });
+    }
+    // The thread or the process of a lease may have ended without closing it.
+    if (await program.until(async () => (await count()) === 0)) continue;
+    program.report('keys go when their end has come', `${prefix} has outlived its ${end}`);
+  }
+  await watcher.finish();
+}
+
+async function comeAndGo(program: Program, thread: SimClient, group: Group): Promise<void> {
+  const { store } = thread;
+  const { prefix, keys, end } = group;
+  const lease =
+    end === 'lease' ? await program.attempt('lease', store.lease({ ttlMs: leaseMs })) : undefined;
+  if (isRaftError(lease)) return;
+  const terms: SetOptions = lease ? { leaseId: lease.id } : end === 'deadline' ? { ttlMs } : {};
+  const write = store.atomic();
+  for (const key of keys) write.set(key, 0, terms);
+  await program.attempt(`set ${prefix}`, write.commit());
+  using _peeks = program.stage.afterEachTurn(() => peek(program, group));
+  if (end === 'deadline') await program.sleep(thread, ttlMs);
+  await Promise.all([
+    end === 'range' && program.attempt(`delete ${prefix}`, store.delete({ prefix })),
+    lease && program.attempt(`close ${prefix}`, lease.close()),
+    read(program, group),
+    read(program, group),
+  ]);
+  program.stage.reach(`group ended by ${end}`);
+}
+
+/** No time passes between these reads of shared memory. */
+function peek(program: Program, { prefix, keys }: Group): void {
+  const store = program.stage.clients[0]?.store;
+  try {
+    const [first, last] = [keys[0], keys.at(-1)].map((key) => store?.peek(key ?? ''));
+    if (first !== last) program.report(atomic, `peek finds only one end of ${prefix}`);
+  } catch (error) {
+    if (!isRaftError(error)) throw error;
+  }
+}
+
+async function read(program: Program, group: Group): Promise<void> {
+  const { prng, stage } = program;
+  const { store } = program.anyThread();
+  for (let left = readsMax; left > 0; left -= 1) {
+    const stale = { node: prng.pick(stage.nodes).id, consistency: 'stale' } as const;
+    const call = countOf(store, group, { ...(prng.chance(0.6) && stale) }, prng.next());
+    const count = await program.attempt(`read ${group.prefix}`, call);
+    if (count === group.keys.length) continue;
+    if (count === 0 || isRaftError(count)) return;
+    program.report(atomic, `a read finds ${count} of ${group.keys.length} keys of ${group.prefix}`);
+  }
+}
+
+async function countOf(
+  store: Client,
+  { prefix, keys }: Group,
+  options: ReadOptions,
+  drawn: number,
+): Promise<number> {
+  if (drawn < 0.5) return await store.count({ prefix }, options);
+  return (await store.getMany(keys, options)).filter((value) => value !== undefined).length;
+}
+
+/** Each key that expires takes a revision of its own. All other changes of a group share one. */
+function judgeChanges(
+  program: Program,
+  groups: readonly Group[],
+  { revision, changes }: RevisionChanges,
+): void {
+  const [first] = changes;
+  const group = groups[Number(first?.key.split('/')[1])];
+  if (group === undefined || (group.end === 'deadline' && first?.type === 'delete')) return;
+  if (changes.length === group.keys.length) return;
+  const part = `${changes.length} of ${group.keys.length} keys of ${group.prefix}`;
+  program.report(atomic, `a watch is told of ${part} at revision ${revision}`);
+}

@@ -1,0 +1,92 @@
+/** A table of several pages that is rewritten in bursts, and slow scans that must see one state. */
+import type { Client } from '../../../client/client.js';
+import type { StoreEntry } from '../../../client/store.js';
+import { isRaftError } from '../../../errors.js';
+import type { SimClient } from '../client.js';
+import { markOf, type Program, patient } from './program.js';
+import { type Acknowledged, judgeCompaction } from './watcher.js';
+
+/** What a scan has returned, without the values. */
+interface Scan {
+  readonly rows: readonly Acknowledged[];
+  /** The newest revision that was acknowledged when it began. */
+  readonly after: number;
+}
+
+const oneState = 'a scan shows one revision';
+
+export async function table(program: Program): Promise<void> {
+  const { prng, plan } = program;
+  const keys = Array.from({ length: plan.count }, (_, place) => `table/${1_000 + place}`);
+  const writes: Acknowledged[] = [];
+  const scans: Scan[] = [];
+  let newest = 0;
+  const write = async (store: Client, key: string): Promise<void> => {
+    const value = program.value();
+    const result = await program.attempt(`set ${key}`, store.set(key, value));
+    if (isRaftError(result)) return;
+    writes.push({ key, mark: markOf(value), revision: result.revision });
+    newest = Math.max(newest, result.revision);
+  };
+  const scan = async (_store: Client, thread: SimClient): Promise<void> => {
+    const after = newest;
+    const rows: Acknowledged[] = [];
+    const result = await program.attempt('scan', readSlowly(program, thread, rows));
+    if (!isRaftError(result)) scans.push({ rows, after });
+    else if (result.code === 'RAFT_COMPACTED') {
+      judgeCompaction(program, 'a scan', Math.max(after, newestOf(rows)), result);
+    }
+  };
+
+  await Promise.all([
+    program.repeat(plan.pauseMs, (store) => Promise.all(keys.map((key) => write(store, key)))),
+    program.repeat(plan.pauseMs, scan),
+    prng.chance(0.5) && program.repeat(plan.pauseMs, scan),
+  ]);
+
+  await program.rest;
+  const thread = program.anyThread();
+  await program.demand('a cluster at rest serves reads', 'scan', async () => {
+    const rows: Acknowledged[] = [];
+    await readSlowly(program, thread, rows);
+    scans.push({ rows, after: newest });
+  });
+  for (const one of scans) judge(program, one, writes);
+}
+
+/** A scan takes about as long as the writer needs for three rounds. */
+async function readSlowly(
+  program: Program,
+  thread: SimClient,
+  rows: Acknowledged[],
+): Promise<void> {
+  const { prng, plan } = program;
+  const options = { ...patient, reverse: prng.chance(0.3) };
+  for await (const entry of thread.store.entries({ prefix: 'table/' }, options)) {
+    rows.push(rowOf(entry));
+    if (!program.isOver) await program.sleep(thread, (3 * plan.pauseMs * prng.next()) / plan.count);
+  }
+}
+
+/** Up to the newest revision that the scan shows, it has to show every write. */
+function judge(program: Program, { rows, after }: Scan, writes: readonly Acknowledged[]): void {
+  const shown = new Map(rows.map((row) => [row.key, row]));
+  if (shown.size < rows.length) program.report(oneState, 'it has returned a key twice');
+  const upTo = Math.max(after, newestOf(rows));
+  for (const { key, mark, revision } of writes) {
+    const row = shown.get(key);
+    const isRight =
+      row?.revision === revision ? row.mark === mark : (row?.revision ?? 0) > revision;
+    if (isRight || revision > upTo) continue;
+    const found = row ? `value ${row.mark} of revision ${row.revision}` : 'nothing';
+    program.report(oneState, `at ${upTo} or later, ${key} has ${found}; ${revision} set ${mark}`);
+  }
+}
+
+function rowOf({ key, value, revision }: StoreEntry): Acknowledged {
+  return { key, mark: markOf(value), revision };
+}
+
+function newestOf(rows: readonly Acknowledged[]): number {
+  return Math.max(0, ...rows.map(({ revision }) => revision));
+}

@@ -1,0 +1,129 @@
+/** A watch that keeps reading, and judges what it is told. */
+import type { Change, RevisionChanges } from '../../../client/store.js';
+import { isRaftError, type RaftError } from '../../../errors.js';
+import type { SimClient } from '../client.js';
+import { markOf, type Program } from './program.js';
+
+/** A write that was acknowledged. */
+export interface Acknowledged {
+  readonly key: string;
+  readonly mark: number;
+  readonly revision: number;
+}
+
+export interface WatcherOptions {
+  readonly prefix: string;
+  /** It takes up to so long for each revision. Default: no time. */
+  readonly pauseMs?: number;
+  readonly onChanges?: (changes: RevisionChanges) => void;
+}
+
+const everyChange = 'a watch tells every change';
+
+export class Watcher {
+  readonly #program: Program;
+  readonly #options: WatcherOptions;
+  readonly #thread: SimClient;
+  readonly #stopping = new AbortController();
+  readonly #reading: Promise<void>;
+  /** `revision key mark` of each set that it was told. */
+  readonly #told = new Set<string>();
+  readonly #versions = new Map<string, number>();
+  /** An empty store has revision 1. */
+  #position = 1;
+  /** It has lost its place, and that was no fault of the store. */
+  #isLost = false;
+
+  constructor(program: Program, options: WatcherOptions) {
+    this.#program = program;
+    this.#options = options;
+    this.#thread = program.anyThread();
+    this.#reading = this.#read().catch((error: unknown) => {
+      program.report(everyChange, `the watch of ${options.prefix} ended with ${error}`);
+    });
+  }
+
+  /** Ends the watch, after it was told of those of these writes that are in its range. */
+  async finish(writes: readonly Acknowledged[] = []): Promise<void> {
+    const { prefix } = this.#options;
+    const own = writes.filter(({ key }) => key.startsWith(prefix));
+    const last = own.reduce((newest, { revision }) => Math.max(newest, revision), 0);
+    const program = this.#program;
+    for (let before = 0; before < this.#position; ) {
+      before = this.#position;
+      await program.until(() => this.#isLost || this.#position >= last || this.#position > before);
+    }
+    const missed = own.find(({ revision, key, mark }) => {
+      const isDue = !this.#isLost || revision <= this.#position;
+      return isDue && !this.#told.has(`${revision} ${key} ${mark}`);
+    });
+    if (missed !== undefined) {
+      const where = `the watch of ${prefix} is at revision ${this.#position}`;
+      program.report(everyChange, `${where}, and has missed ${missed.key} at ${missed.revision}`);
+    }
+    this.#stopping.abort();
+    await this.#reading;
+  }
+
+  async #read(): Promise<void> {
+    const { signal } = this.#stopping;
+    const { prefix, pauseMs = 0 } = this.#options;
+    const program = this.#program;
+    for (let isFirst = true; !signal.aborted && !this.#isLost; isFirst = false) {
+      const since = this.#position;
+      try {
+        for await (const changes of this.#thread.store.watch({ prefix }, { since, signal })) {
+          this.#judge(changes);
+          if (pauseMs > 0) await program.sleep(this.#thread, pauseMs * program.prng.next());
+        }
+      } catch (error) {
+        if (signal.aborted) return;
+        if (isRaftError(error, 'RAFT_STOPPED')) await program.sleep(this.#thread, 20);
+        else if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
+        else {
+          this.#isLost = true;
+          // Nobody has held the history while its thread was gone.
+          if (isFirst) judgeCompaction(program, `the watch of ${prefix}`, this.#position, error);
+        }
+      }
+    }
+  }
+
+  #judge(told: RevisionChanges): void {
+    const { revision, changes } = told;
+    if (revision <= this.#position) {
+      this.#program.report(everyChange, `revision ${revision} came after ${this.#position}`);
+    }
+    this.#position = revision;
+    for (const change of changes) this.#judgeChange(change);
+    this.#options.onChanges?.(told);
+  }
+
+  /** Versions show a gap also where nobody knows that a write was done. */
+  #judgeChange(change: Change): void {
+    const { key, revision } = change;
+    const before = this.#versions.get(key) ?? 0;
+    const version = change.type === 'set' ? change.version : 0;
+    this.#versions.set(key, version);
+    if (change.type === 'set') this.#told.add(`${revision} ${key} ${markOf(change.value)}`);
+    const isNext = change.type === 'set' ? version === before + 1 : before > 0;
+    if (isNext && key.startsWith(this.#options.prefix)) return;
+    const text = `version ${version} of ${key} came after version ${before}, at ${revision}`;
+    this.#program.report(everyChange, text);
+  }
+}
+
+/**
+ * A reader that keeps reading was told that its revision is gone. No run writes as much as the
+ * nodes hold for a reader. But a snapshot has only the last changes.
+ */
+export function judgeCompaction(
+  program: Program,
+  reader: string,
+  revision: number,
+  error: RaftError,
+): void {
+  const { stage } = program;
+  if (revision < stage.invariants.restoredFrom) stage.reach('reader behind a snapshot');
+  else program.report('a reader that keeps reading holds its history', `${reader}: ${error}`);
+}
