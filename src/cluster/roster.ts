@@ -45,10 +45,14 @@ export class Roster {
 
   /** Lets go of logs, snapshots and keys, once no node runs. The gauges stay. */
   release(): void {
+    let usedBytes = 0;
     for (const node of this.nodes) {
+      const { log, snapshots = [] } = node.memory ?? {};
+      for (const memory of [node.storeMemory, log, ...snapshots]) usedBytes += memory?.byteLength ?? 0;
       node.memory = undefined;
       node.storeMemory = new SharedArrayBuffer(0);
     }
+    if (usedBytes >= collectFromBytes) promptCollection();
   }
 
   addClient(actor: number): string {
@@ -79,6 +83,21 @@ export class Roster {
 
   isNode(actor: number): boolean {
     return this.#byActor.has(actor);
+  }
+}
+
+/** Less than this may wait until the program needs a garbage collection anyway. */
+const collectFromBytes = 2 ** 26;
+
+/**
+ * V8 does not count shared memory, so it would leave it to a program that allocates little. It does
+ * count this buffer, which takes no real memory while nobody touches it.
+ */
+function promptCollection(): void {
+  try {
+    for (let count = 0; count < 3; count += 1) Buffer.allocUnsafeSlow(collectFromBytes);
+  } catch {
+    // The process is short of address space. Then V8 has just collected what it could.
   }
 }
 
