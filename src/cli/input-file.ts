@@ -1,13 +1,17 @@
 /** Reads files that a user names. Opening a FIFO, or reading from a device, could last for ever. */
 import { readFile, stat } from 'node:fs/promises';
+import { decodeText } from '../lab/text/line-reader.js';
 
 /** What this process has open already: whoever redirects it means it. */
 const ownDescriptor = /^\/dev\/(?:stdin|fd\/\d+)$/;
 
-/** All of a file, as text. Rejects with the error of the system, or as `refuseEndless` does. */
+/**
+ * All of a file, as text whose lines end in `\n`. Rejects with a `TextError`, with the error of the
+ * system, or as `refuseEndless` does.
+ */
 export async function readInput(path: string): Promise<string> {
   await refuseEndless(path);
-  return await readFile(path, 'utf8');
+  return decodeText(await readFile(path));
 }
 
 /** Rejects with an error whose code is `EINVAL` for a FIFO, a socket or a device. */
