@@ -4,10 +4,13 @@ import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
 import { setting, type ValuesOf } from '../../benchmarks/benchmark.js';
 import { stopwatch } from '../../benchmarks/stopwatch.js';
+import { orNothing } from '../cluster/stored-codec.js';
 import { RaftError } from '../errors.js';
 import { readHistory } from '../lab/check/history.js';
 import { checkHistory } from '../lab/check/history-check.js';
 import type { PageHistory } from '../lab/check/history-page.js';
+import { withInitialValue } from '../lab/check/initial-value.js';
+import { type Json, parseJson } from '../lab/check/json.js';
 import type { Operation } from '../lab/check/operation.js';
 import { decimal, type Option, optional, text } from '../options.js';
 import type { CommandMaker } from './command.js';
@@ -27,8 +30,14 @@ import {
 /** How long a history may be checked, in seconds. */
 export const checkSeconds: Option<number> = decimal({ min: 0.001, max: 1_000_000, default: 60 });
 
+const jsonValue: Option<Json> = {
+  expected: `a value in JSON, such as 0 or '"a"'`,
+  accept: (word) => (typeof word === 'string' ? orNothing(() => parseJson(word)) : undefined),
+};
+
 const options = {
   timeout: setting('seconds for each history', checkSeconds),
+  initial: setting('the value of every key at the start, by default none', optional(jsonValue)),
   html: setting('write a page that shows the histories in a browser', optional(text('a file'))),
 };
 
@@ -37,7 +46,8 @@ export const checkCommand: CommandMaker = define({
   summary: 'check whether histories are linearizable',
   description:
     'Reads histories of a store, and says whether each one is linearizable. ' +
-    'A history has one event on each line. docs/laboratory.md describes the format.',
+    "A history has one event on each line, or is Jepsen's history of a register in EDN, in " +
+    'JSON or as a log. docs/laboratory.md describes the formats.',
   words: { '<files...>': 'histories; - is standard input' },
   options,
   examples: `
@@ -45,6 +55,7 @@ Examples:
   balsa check history.jsonl
   balsa check --timeout 10 runs/*.jsonl
   balsa check --html page.html history.jsonl
+  balsa check --initial 0 store/latest/history.edn
 
 Each line of the output begins with linearizable, illegal or unknown.
 
@@ -52,12 +63,13 @@ Exit codes:
   0    all are linearizable
   1    at least one is illegal
   2    none is illegal, but a file cannot be read or written
-  3    none is illegal, but at least one is undecided: not enough time or memory`,
+  3    none is illegal, but at least one is undecided: there was not enough time or
+       memory, or no operation has succeeded`,
   run,
 });
 
 async function run(
-  { timeout: seconds, html }: ValuesOf<typeof options>,
+  { timeout: seconds, initial = null, html }: ValuesOf<typeof options>,
   terminal: Terminal,
   files: readonly string[],
 ): Promise<number> {
@@ -70,7 +82,8 @@ async function run(
   for (const file of files) {
     signal.throwIfAborted();
     const code = await attempt(terminal, ` (${file})`, async () => {
-      const checked = await check(file, await read(file), seconds, signal);
+      const operations = withInitialValue(await read(file), initial);
+      const checked = await check(file, operations, seconds, signal);
       stdout.write(`${sentence(checked)}\n`);
       const { result } = checked;
       if (html !== undefined)

@@ -75,7 +75,7 @@ export async function storyOf(file: string): Promise<ClusterStory> {
   try {
     const lines = text
       .split('\n')
-      .filter((line) => line !== '')
+      .filter((line) => line.trim() !== '')
       .map((line) => parseJson(line) as unknown as Band | PageLeader)
       .filter(({ at, until = at }) => isInteger(at) && isInteger(until));
     return {
@@ -107,6 +107,7 @@ export function sentence({ file, operations, result, seconds }: CheckedHistory):
   const where = isWhole ? '' : ` on ${counted(keys.length, 'key')}`;
   const amount = `${counted(operations.length, 'operation')}${where}`;
   const size = `${amount}, ${seconds.toFixed(2)} s`;
+  if (result.reason !== undefined) return `${verdict} ${file}: ${result.reason}; ${size}`;
   const blamed = keys.filter((key) => key.verdict === verdict);
   const [first] = blamed;
   if (verdict === 'linearizable' || first === undefined) return `${verdict} ${file}: ${size}`;

@@ -69,7 +69,8 @@ function samplesOf(fs: FileSystem, { directory, identity }: KnownDirectory): Buf
   return samples.length === 0 && contents.snapshot !== undefined ? undefined : samples;
 }
 
-function orNothing<T>(read: () => T): T | undefined {
+/** What `read` returns, or `undefined` if it throws. */
+export function orNothing<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch {

@@ -35,7 +35,7 @@ const firstWords = (stdout: string): string[] =>
     .map((line) => line.split(' ')[0] ?? '');
 
 test('a linearizable history: exit code 0', async (t) => {
-  await withFiles([good, ''], async (files) => {
+  await withFiles([good, good], async (files) => {
     const ended = await balsaHere(['check', ...files]);
 
     t.is(ended.stderr, '');
@@ -143,5 +143,30 @@ test('a file beside the history that holds no faults changes no verdict', async 
       t.is(ended.stderr, '', faults);
       t.is(ended.exitCode, 0);
     }
+  });
+});
+
+test('a history in which nothing has succeeded does not pass: exit code 3', async (t) => {
+  const timedOut = text(new Recorder().set([0, 1], 1).ending('info', 'timeout').events);
+  const nemesis = '{:process :nemesis, :type :info, :f :start}';
+
+  await withFiles(['', '[]', nemesis, timedOut], async (files) => {
+    const ended = await balsaHere(['check', '--initial', '0', ...files]);
+
+    t.is(ended.exitCode, 3);
+    t.deepEqual(firstWords(ended.stdout), ['unknown', 'unknown', 'unknown', 'unknown']);
+    t.regex(ended.stdout, /^unknown .*: nothing to check: it has no operations/);
+    t.regex(ended.stdout, /3.jsonl: nothing to check: no operation has succeeded/);
+  });
+});
+
+test('--initial gives every key its first value', async (t) => {
+  const reads = '0 :invoke :read [1 nil]\n0 :ok :read [1 0]\n0 :invoke :read [2 nil]\n';
+
+  await withFiles([`${reads}0 :ok :read [2 0]`], async (files) => {
+    t.is((await balsaHere(['check', ...files])).exitCode, 1);
+    t.is((await balsaHere(['check', '--initial', '0', ...files])).exitCode, 0);
+    t.is((await balsaHere(['check', '--initial', '1', ...files])).exitCode, 1);
+    t.is((await balsaHere(['check', '--initial', 'zero', ...files])).exitCode, 2);
   });
 });

@@ -109,7 +109,7 @@ test('checkCalls gives up by the clock that it is given', (t) => {
 const invalid = { code: 'RAFT_INVALID_OPTION' };
 
 test('checkHistory accepts a number of threads', async (t) => {
-  t.like(await checkHistory([], { threads: 1 }), { verdict: 'linearizable' });
+  t.like(await checkHistory([], { threads: 1 }), { verdict: 'unknown' });
   await t.throwsAsync(checkHistory([], { threads: 0 }), invalid);
 });
 

@@ -43,7 +43,7 @@ const clockOption: Option<Pick<Clock, 'nowMs'>> = {
 /** The result of a check. Calls are numbers in the given list. */
 export interface CallsResult {
   readonly verdict: Verdict;
-  /** Which limit was met if the verdict is unknown. */
+  /** Which limit was met if the verdict is unknown. Absent then: no call is `ok`. */
   readonly exhausted: Exhausted | undefined;
   /** A linearization, or the longest partial one that was found. */
   readonly order: readonly number[];
@@ -52,7 +52,8 @@ export interface CallsResult {
 }
 
 /**
- * Whether calls of one object are linearizable.
+ * Whether calls of one object are linearizable. If no call is `ok`, there is nothing to check, and
+ * the verdict is `unknown`.
  *
  * Throws `RAFT_INVALID_HISTORY` for a call without an outcome or a time, and for one that returned
  * before it was invoked; `RAFT_INVALID_OPTION` for an option out of its range.
@@ -75,6 +76,8 @@ export function checkCalls<State, Input, Output>(
   const numbered = list.map((call, number) => ({ call, number }));
   const ordered = numbered.toSorted((a, b) => compare(a.call.invokedAt, b.call.invokedAt));
   const required = ordered.filter(({ call }) => call.outcome === 'ok');
+  if (required.length === 0)
+    return { verdict: 'unknown', exhausted: undefined, order: [], stuck: [] };
   const optional = ordered.filter(({ call }) => call.outcome === 'info');
   const all = [...required, ...optional];
   const positions = positionsOf(

@@ -10,6 +10,7 @@
 
 import { RaftError } from '../../errors.js';
 import { describe } from '../../options.js';
+import { lookalikeIn } from '../text/typography.js';
 import { type StoreFields, wrongField } from './fields.js';
 import { formatJson, type Json, parseJson } from './json.js';
 
@@ -67,15 +68,6 @@ export interface HistoryEvent extends StoreFields {
 }
 
 /**
- * Reads one line. `line` is its number from 1, for the error.
- *
- * Throws `RAFT_INVALID_HISTORY`. Unknown fields are ignored.
- */
-export function parseEvent(text: string, line: number): HistoryEvent {
-  return checkedEvent(parseLine(text, line), line);
-}
-
-/**
  * Checks that an event has the fields that its kind needs. `line` is its number from 1, for the
  * error. Throws `RAFT_INVALID_HISTORY`.
  */
@@ -129,11 +121,13 @@ export function shown(value: Json | undefined): string {
 
 const shownMax = 60;
 
-function parseLine(text: string, line: number): Json {
+/** Reads the JSON of an event. `line` counts from 1. Throws `RAFT_INVALID_HISTORY`. */
+export function parseLine(text: string, line: number): Json {
   try {
     return parseLargeTime(text) ?? parseJson(text);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const lookalike = lookalikeIn(text.replace(/"(?:[^"\\]|\\.)*"/g, ''));
+    const why = lookalike ? `it has ${lookalike}` : (error as Error).message;
     throw invalidHistory(line, `cannot be read as JSON: ${why}`);
   }
 }

@@ -13,7 +13,7 @@ import {
 } from '../../options.js';
 import { bounds, type CheckLimits } from './call-check.js';
 import type { CheckTask } from './check-task.js';
-import type { Operation } from './operation.js';
+import { hasKnownOutcome, type Operation } from './operation.js';
 import { checkPart, type Part, type PartResult, partsOf, problemOf } from './part.js';
 import type { Exhausted, Verdict } from './search.js';
 
@@ -61,10 +61,12 @@ export interface KeyResult {
 
 /** The result for a history. */
 export interface HistoryResult {
-  /** `illegal` if any key is; else `unknown` if any key is. */
+  /** `illegal` if any key is; else `unknown` if any key is, or if there was nothing to check. */
   readonly verdict: Verdict;
   /** In the order of their first invocations. */
   readonly keys: readonly KeyResult[];
+  /** Present if there was nothing to check: no operation is known to have had an effect. */
+  readonly reason?: string;
 }
 
 /** Most keys need far fewer steps. A part that needs more is checked on a thread of a pool. */
@@ -105,7 +107,10 @@ export async function checkHistory(
     keys[at] = keyResult(parts[at] as Part, result);
   }
   const results = keys as KeyResult[];
-  return { verdict: worst(results.map(({ verdict }) => verdict)), keys: results };
+  const verdict = worst(results.map(({ verdict }) => verdict));
+  if (verdict !== 'linearizable' || list.some(hasKnownOutcome)) return { verdict, keys: results };
+  const why = list.length === 0 ? 'it has no operations' : 'no operation has succeeded';
+  return { verdict: 'unknown', keys: results, reason: `nothing to check: ${why}` };
 }
 
 /** `illegal` if any is, else `unknown` if any is. */

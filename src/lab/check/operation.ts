@@ -11,6 +11,7 @@ import {
   invalidHistory,
   type Nanoseconds,
   type OperationName,
+  precondition,
   shown,
 } from './event.js';
 import type { Json } from './json.js';
@@ -38,6 +39,11 @@ export interface Operation {
   readonly completedAt: Nanoseconds | undefined;
   /** The line of the invocation, from 1. */
   readonly line: number;
+}
+
+/** Whether it tells anything about the store. A history without one proves nothing. */
+export function hasKnownOutcome({ outcome, error }: Operation): boolean {
+  return outcome === 'ok' || (outcome === 'fail' && error === precondition);
 }
 
 /** An event and the line that it stood on, from 1. */

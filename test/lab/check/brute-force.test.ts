@@ -4,7 +4,7 @@ import { checkCalls } from '../../../src/lab/check/call-check.js';
 import type { Nanoseconds } from '../../../src/lab/check/event.js';
 import { checkHistory } from '../../../src/lab/check/history-check.js';
 import { type RegisterInput, registerModel } from '../../../src/lab/check/model.js';
-import { type Operation, operationsOf } from '../../../src/lab/check/operation.js';
+import { hasKnownOutcome, type Operation, operationsOf } from '../../../src/lab/check/operation.js';
 import { Prng } from '../../../src/prng.js';
 import { times } from '../../soak.js';
 import { isLinearizable, outputOf } from './brute-force.js';
@@ -25,7 +25,8 @@ test('both searches agree with one that tries every order, on small random histo
     const prng = new Prng(seed);
     const operations = operationsOf(drawHistory(prng, drawShape(prng, 7)));
 
-    const expected = isLinearizable(operations) ? 'linearizable' : 'illegal';
+    const legal = operations.some(hasKnownOutcome) ? 'linearizable' : 'unknown';
+    const expected = isLinearizable(operations) ? legal : 'illegal';
     counts[expected] += 1;
     t.is((await checkHistory(operations)).verdict, expected);
     t.is(checkCalls(registerModel, operations.map(callOf) as never).verdict, expected);

@@ -1,11 +1,19 @@
 import test from 'ava';
-import { formatEvent, type HistoryEvent, parseEvent } from '../../../src/lab/check/event.js';
+import {
+  checkedEvent,
+  formatEvent,
+  type HistoryEvent,
+  parseLine,
+} from '../../../src/lab/check/event.js';
 import { readHistory } from '../../../src/lab/check/history.js';
 import { canonicalJson, formatJson, parseJson } from '../../../src/lab/check/json.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
 
 const invoke = '{"process":0,"type":"invoke","op":"set","key":"x","value":1,"time":1}';
 const ok = '{"process":0,"type":"ok","op":"set","key":"x","time":2}';
+
+const parseEvent = (text: string, line: number): HistoryEvent =>
+  checkedEvent(parseLine(text, line), line);
 
 /** The history of a text, in chunks of so many bytes. */
 function read(text: string | Uint8Array, chunkBytes = 7): ReturnType<typeof readHistory> {
@@ -122,8 +130,8 @@ test('an operation without completion is one of unknown outcome, and so is one w
 const wrong: readonly (readonly [problem: string, text: string, message: RegExp])[] = [
   ['no JSON', `${invoke}\nset x`, /^line 2 cannot be read as JSON/],
   ['a line that was cut off', `${invoke}\n${ok.slice(0, 20)}`, /^line 2 cannot be read as JSON/],
-  ['no object', '[]', /^line 1 is \[\]; expected an object/],
-  ['null', 'null', /^line 1 is null; expected an object/],
+  ['no object', `${invoke}\n[]`, /^line 2 is \[\]; expected an object/],
+  ['null', 'null', /^line 1 is "null"; expected an event in JSON or EDN/],
   ['no process', invoke.replace('"process":0,', ''), /has no process; expected an integer/],
   ['a process that is none', invoke.replace(':0', ':"a"'), /has process "a"; expected an integer/],
   ['an unknown type', invoke.replace('invoke', 'call'), /has type "call"; expected invoke, ok/],
@@ -166,11 +174,14 @@ for (const [problem, text, message] of wrong) {
   });
 }
 
-test('refused: bytes that are not UTF-8', async (t) => {
+test('refused: bytes that are no text', async (t) => {
   const bytes = new TextEncoder().encode(`${invoke}\n${ok}`);
-  bytes[bytes.indexOf('x'.charCodeAt(0))] = 0xff;
+  bytes[bytes.lastIndexOf('x'.charCodeAt(0))] = 0x81;
 
-  await t.throwsAsync(() => read(bytes), { code: 'RAFT_INVALID_HISTORY', message: /not UTF-8/ });
+  await t.throwsAsync(() => read(bytes), {
+    code: 'RAFT_INVALID_HISTORY',
+    message: /^line 2 is not text/,
+  });
 });
 
 test('events come back from their lines as they were', (t) => {

@@ -10,7 +10,6 @@ interface Case {
 }
 
 const legal: readonly (readonly [string, Case['write']])[] = [
-  ['nothing', (r) => r],
   ['a key is absent at first', (r) => r.get([0, 1], null).mismatch([2, 3], 1, 2)],
   ['a read of what was written', (r) => r.set([0, 1], 'a').get([2, 3], 'a')],
   ['a read during a write, of the old', (r) => r.set([0, 1], 1).set([2, 9], 2).get([3, 4], 1)],
@@ -49,8 +48,14 @@ const legal: readonly (readonly [string, Case['write']])[] = [
     'a failed cas without precondition says nothing',
     (r) => r.set([0, 1], 1).cas([2, 3], 1, 2).ending('fail', 'overloaded').get([4, 5], 1),
   ],
-  ['a read of unknown outcome says nothing', (r) => r.get([0, 1], 7).ending('info', 'timeout')],
-  ['a failed read says nothing', (r) => r.get([0, 1], 7).ending('fail', 'timeout')],
+  [
+    'a read of unknown outcome says nothing',
+    (r) => r.get([0, 1], 7).ending('info', 'timeout').get([2, 3], null),
+  ],
+  [
+    'a failed read says nothing',
+    (r) => r.get([0, 1], 7).ending('fail', 'timeout').get([2, 3], null),
+  ],
   ['deletes', (r) => r.delete([0, 1], false).set([2, 3], 1).delete([4, 5], true).get([6, 7], null)],
   ['a delete that does not say', (r) => r.set([0, 1], 1).delete([2, 3]).get([4, 5], null)],
   ['equal values of two writes', (r) => r.set([0, 1], 1).set([2, 3], 1).get([4, 5], 1)],

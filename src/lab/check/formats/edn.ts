@@ -1,0 +1,99 @@
+/**
+ * Reads one value of EDN, the notation of Clojure, as JSON.
+ *
+ * A keyword becomes a string that begins with its colon; as the key of a map it loses the colon.
+ * Lists and vectors become arrays, and a record becomes its map. Whole numbers stay exact.
+ *
+ * The packages for EDN round large numbers and accept text that is cut off. Either could change a
+ * verdict.
+ */
+import { lookalikeIn } from '../../text/typography.js';
+import { canonicalJson, type Json } from '../json.js';
+
+const token = /(?:[\s,]|;.*)*("(?:[^"\\]|\\[\s\S])*"|#[{_]|[()[\]{}"]|\\.\w*|[^\s,;"()[\]{}]+|$)/y;
+const closers: Readonly<Record<string, string>> = { '(': ')', '[': ']', '{': '}', '#{': '}' };
+const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', b: '\b', f: '\f' };
+const depthMax = 500;
+
+/** The first value of a text, and what follows it. Throws a `SyntaxError`. */
+export function parseEdn(text: string): { readonly value: Json; readonly rest: string } {
+  const reader = new EdnReader(text);
+  const value = reader.value(reader.next(), 0);
+  return { value, rest: text.slice(reader.at).trim() };
+}
+
+class EdnReader {
+  at = 0;
+  readonly #text: string;
+
+  constructor(text: string) {
+    this.#text = text;
+  }
+
+  /** The next token; empty at the end. */
+  next(): string {
+    token.lastIndex = this.at;
+    const [, word = ''] = token.exec(this.#text) ?? [];
+    this.at = token.lastIndex;
+    return word;
+  }
+
+  value(word: string, depth: number): Json {
+    if (depth > depthMax) throw new SyntaxError(`it is nested more than ${depthMax} times`);
+    const closer = Object.hasOwn(closers, word) ? closers[word] : undefined;
+    if (closer !== undefined) {
+      const items = this.#items(closer, depth + 1);
+      if (word === '#{') return { '#set': items.map(canonicalJson).sort() };
+      return word === '{' ? mapOf(items) : items;
+    }
+    if (!/^#[^#]/.test(word)) return atomOf(word);
+    const tagged = this.value(this.next(), depth + 1);
+    const isRecord = typeof tagged === 'object' && tagged !== null && !Array.isArray(tagged);
+    return isRecord ? tagged : { [word]: tagged };
+  }
+
+  #items(closer: string, depth: number): Json[] {
+    const items: Json[] = [];
+    for (let word = this.next(); word !== closer; word = this.next()) {
+      if (word === '#_') this.value(this.next(), depth);
+      else items.push(this.value(word, depth));
+    }
+    return items;
+  }
+}
+
+function mapOf(items: readonly Json[]): Json {
+  if (items.length % 2 === 1) throw new SyntaxError('a map has a key without a value');
+  const entries: [string, Json][] = [];
+  for (let at = 0; at < items.length; at += 2) {
+    const key = items[at] as Json;
+    const isKeyword = typeof key === 'string' && key.startsWith(':');
+    entries.push([isKeyword ? key.slice(1) : canonicalJson(key), items[at + 1] as Json]);
+  }
+  return Object.fromEntries(entries);
+}
+
+function atomOf(word: string): Json {
+  if (word === '') throw new SyntaxError('it ends too early');
+  if (word === '"') throw new SyntaxError('a string is not closed');
+  if (')]}'.includes(word)) throw new SyntaxError(`${word} closes nothing`);
+  if (word.startsWith('"')) return unescaped(word.slice(1, -1));
+  if (word === 'nil') return null;
+  if (word === 'true' || word === 'false') return word === 'true';
+  if (/^[+-]?\d+N?$/.test(word)) {
+    const digits = word.replace('N', '');
+    return Number.isSafeInteger(Number(digits)) ? Number(digits) : BigInt(digits);
+  }
+  if (/^[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d{1,2})?$/.test(word)) return Number(word);
+  const lookalike = lookalikeIn(word);
+  if (lookalike !== undefined) throw new SyntaxError(`it has ${lookalike}`);
+  // Symbols, characters, ratios and exact decimals are equal if they are written alike.
+  return word.startsWith(':') ? word : { '#symbol': word };
+}
+
+function unescaped(text: string): string {
+  return text.replace(/\\(?:u([\da-fA-F]{4})|([\s\S]))/g, (_, code?: string, letter = '') => {
+    if (code !== undefined) return String.fromCharCode(Number.parseInt(code, 16));
+    return escapes[letter] ?? letter;
+  });
+}

@@ -1,0 +1,129 @@
+/**
+ * Turns Jepsen's history of a register into events.
+ *
+ *     {:process 0, :type :invoke, :f :cas, :value [1 2]}        one register
+ *     {:process 0, :type :invoke, :f :cas, :value ["x" [1 2]]}  independent keys
+ *
+ * Its order is that of its entries. Their times can go back, because each thread notes its own.
+ */
+import { checkedEvent, invalidHistory, type Nanoseconds, shown } from '../event.js';
+import { canonicalJson, formatJson, type Json } from '../json.js';
+import type { NumberedEvent } from '../operation.js';
+
+type Fields = { readonly [name: string]: Json | undefined };
+
+/** An entry of a client. */
+export interface JepsenEntry {
+  readonly process: Json | undefined;
+  readonly type: Json | undefined;
+  readonly f: 'read' | 'write' | 'cas';
+  readonly key: Json | undefined;
+  readonly value: Json;
+  readonly error: Json | undefined;
+  readonly time: Json | undefined;
+  readonly line: number;
+}
+
+/** The key of a history that has only one register. */
+const onlyKey = 'register';
+
+/** How far apart entries without a time are. */
+const stepNanoseconds = 1_000_000n;
+
+/** Whether a map has Jepsen's fields, and not those of an event. */
+export function isOfJepsen(map: Json): boolean {
+  const { f, op, process } = Object(map) as Fields;
+  return op === undefined && (f !== undefined || nameOf(process) === 'nemesis');
+}
+
+/** `undefined` for an entry of the nemesis. Throws `RAFT_INVALID_HISTORY`. */
+export function jepsenEntryOf(map: Json, line: number): JepsenEntry | undefined {
+  const { process, type, f: given, key, value = null, error, time } = Object(map) as Fields;
+  if (nameOf(process) === 'nemesis') return undefined;
+  const f = nameOf(given);
+  if (f !== 'read' && f !== 'write' && f !== 'cas') {
+    const found = given === undefined ? 'no f' : `f ${shown(given)}`;
+    throw invalidHistory(line, `has ${found}; expected read, write or cas of a register`);
+  }
+  return { process, type: nameOf(type), f, key, value, error: nameOf(error), time, line };
+}
+
+/** Throws `RAFT_INVALID_HISTORY`. */
+export function eventsOfJepsen(entries: readonly JepsenEntry[]): NumberedEvent[] {
+  const hasTuples = hasIndependentKeys(entries);
+  /** By process: the key of its last invocation, and its operation. */
+  const open = new Map<Json | undefined, { key: string; op: string; f: string }>();
+  let time = -stepNanoseconds;
+  return entries.map((entry) => {
+    const { process, type, f, error, line } = entry;
+    const invoked = type === 'invoke' ? undefined : open.get(process);
+    // Other completions often have an error in the place of the value.
+    const hasValue = type === 'invoke' || (type === 'ok' && f === 'read');
+    const [named, value] =
+      hasTuples && hasValue ? pairOf(entry, entry.value, '[key value]') : [entry.key, entry.value];
+    const key = named === undefined ? (invoked?.key ?? onlyKey) : keyOf(named);
+    const op = invoked?.f === f ? invoked.op : operationOf(f, value);
+    if (type === 'invoke') open.set(process, { key, op, f });
+    time = timeAfter(time, entry.time);
+    const event = {
+      ...{ process, type, op, key, time: exact(time) },
+      ...(hasValue && valuesOf(entry, value)),
+      ...(error != null && { error: typeof error === 'string' ? error : formatJson(error) }),
+    };
+    return { event: checkedEvent(event as Json, line), line };
+  });
+}
+
+/** A read is invoked without a value, so a pair there is a key. So is a pair around a cas. */
+function hasIndependentKeys(entries: readonly JepsenEntry[]): boolean {
+  const invocations = entries.filter(({ type }) => type === 'invoke');
+  const isTuple = ({ f, value }: JepsenEntry): boolean =>
+    isPair(value) && (f !== 'cas' || isPair(value[1]));
+  if (invocations.some(({ f, value }) => f === 'read' && isPair(value) && value[1] === null)) {
+    return true;
+  }
+  const isKeyedCas = ({ f, value }: JepsenEntry): boolean =>
+    f === 'cas' && isPair(value) && value[0] !== null && !Array.isArray(value[0]);
+  return invocations.every(isTuple) && invocations.some(isKeyedCas);
+}
+
+function operationOf(f: JepsenEntry['f'], value: Json): string {
+  if (f === 'write') return value === null ? 'delete' : 'set';
+  return f === 'read' ? 'get' : 'cas';
+}
+
+function valuesOf(entry: JepsenEntry, value: Json): Fields {
+  if (entry.f === 'read') return entry.type === 'ok' ? { value } : {};
+  if (entry.f === 'write') return value === null ? {} : { value };
+  const [expected, next] = pairOf(entry, value, '[old new]');
+  return { expected, value: next };
+}
+
+function pairOf({ f, line }: JepsenEntry, value: Json, form: string): readonly [Json, Json] {
+  if (isPair(value)) return value;
+  throw invalidHistory(line, `has the value ${shown(value)} in a ${f}; expected ${form}`);
+}
+
+function isPair(value: Json): value is readonly [Json, Json] {
+  return Array.isArray(value) && value.length === 2;
+}
+
+/** The key 1 and the key "1" stay apart. */
+function keyOf(key: Json): string {
+  return typeof key === 'string' && /^[:\p{L}]/u.test(key) ? key : canonicalJson(key);
+}
+
+/** A keyword without its colon. Converters to JSON keep it or leave it out. */
+function nameOf(value: Json | undefined): Json | undefined {
+  return typeof value === 'string' && value.startsWith(':') ? value.slice(1) : value;
+}
+
+function timeAfter(before: bigint, given: Json | undefined): bigint {
+  if (typeof given !== 'bigint' && !Number.isInteger(given)) return before + stepNanoseconds;
+  const time = BigInt(given as bigint | number);
+  return time > before ? time : before + 1n;
+}
+
+function exact(time: bigint): Nanoseconds {
+  return Number.isSafeInteger(Number(time)) ? Number(time) : time;
+}

@@ -1,0 +1,87 @@
+/**
+ * Cuts lines of JSON or EDN into their outermost maps, wherever the line ends are. The maps may
+ * stand in a list, and may have commas between them.
+ */
+import { invalidHistory, shown } from '../event.js';
+
+/** The longest map, in UTF-16 code units. One that is never closed must not fill the memory. */
+const mapLengthMax = 2 ** 26;
+
+/** What may stand between two maps: also the tag of a record, as in `#jepsen.history.Op{…}`. */
+const between = /(?:[\s,]|#[a-z][\w./-]*|;.*)*/y;
+const special = /\\.?|["{};]/g;
+
+export class MapCutter {
+  readonly #onMap: (text: string, line: number) => void;
+  /** The list around the maps, while it is open. */
+  #list: { readonly closer: string; readonly line: number } | undefined;
+  /** The earlier lines of the open map. */
+  #text = '';
+  #firstLine = 0;
+  #depth = 0;
+  #isInString = false;
+
+  constructor(onMap: (text: string, line: number) => void) {
+    this.#onMap = onMap;
+  }
+
+  /** Throws `RAFT_INVALID_HISTORY`. */
+  add(text: string, line: number): void {
+    for (let at = 0; at < text.length; ) {
+      at = this.#depth > 0 ? this.#readMap(text, at) : this.#readBetween(text, at, line);
+    }
+    if (this.#depth > 0) this.#text += '\n';
+    if (this.#text.length <= mapLengthMax) return;
+    throw invalidHistory(
+      this.#firstLine,
+      `begins an event of more than ${mapLengthMax} characters`,
+    );
+  }
+
+  /** Throws `RAFT_INVALID_HISTORY` if the text is cut off. */
+  end(): void {
+    if (this.#depth > 0) {
+      const lacking = this.#isInString ? 'a closing quote' : 'its closing }';
+      throw invalidHistory(this.#firstLine, `begins an event that lacks ${lacking}`);
+    }
+    if (this.#list === undefined) return;
+    const { closer, line } = this.#list;
+    throw invalidHistory(line, `begins a list that lacks its closing ${closer}: it is cut off`);
+  }
+
+  #readBetween(text: string, from: number, line: number): number {
+    between.lastIndex = from;
+    between.test(text);
+    const at = between.lastIndex;
+    const found = text.charAt(at);
+    if (found === '{') {
+      [this.#text, this.#firstLine, this.#depth] = ['{', line, 1];
+    } else if (this.#list === undefined && (found === '[' || found === '(')) {
+      this.#list = { closer: found === '[' ? ']' : ')', line };
+    } else if (found === this.#list?.closer) {
+      this.#list = undefined;
+    } else if (found !== '') {
+      throw invalidHistory(line, `has ${shown(text.slice(at))}; expected an event in { }`);
+    }
+    return at + 1;
+  }
+
+  #readMap(text: string, from: number): number {
+    special.lastIndex = from;
+    for (let match = special.exec(text); match !== null; match = special.exec(text)) {
+      const [found] = match;
+      if (found === '"') this.#isInString = !this.#isInString;
+      if (this.#isInString) continue;
+      if (found === ';') break;
+      if (found === '{') this.#depth += 1;
+      if (found === '}') this.#depth -= 1;
+      if (this.#depth > 0) continue;
+      const whole = this.#text + text.slice(from, match.index + 1);
+      this.#text = '';
+      this.#onMap(whole, this.#firstLine);
+      return match.index + 1;
+    }
+    this.#text += text.slice(from);
+    return text.length;
+  }
+}

@@ -1,0 +1,153 @@
+/** The formats of histories: the same operations give the same verdict in each of them. */
+import test from 'ava';
+import { parseEdn } from '../../../src/lab/check/formats/edn.js';
+import { checkCalls, checkHistory, readHistory, registerModel } from '../../../src/lab/index.js';
+import { savings } from '../text/saved.js';
+
+type Entry = readonly [process: number | 'nemesis', type: string, f: string, value: unknown];
+
+/** The write of 3 has timed out, and takes effect late. */
+const entriesUntil = (lastRead: number): readonly Entry[] => [
+  [0, 'invoke', 'read', null],
+  [0, 'ok', 'read', null],
+  [0, 'invoke', 'write', 1],
+  [0, 'ok', 'write', 1],
+  ['nemesis', 'info', 'start', 'cut {"n1" #{"n2"}}; né'],
+  [1, 'invoke', 'write', 3],
+  [1, 'info', 'write', 3],
+  [2, 'invoke', 'cas', [1, 2]],
+  [2, 'ok', 'cas', [1, 2]],
+  [2, 'invoke', 'write', 4],
+  [2, 'fail', 'write', 4],
+  [0, 'invoke', 'read', null],
+  [0, 'ok', 'read', lastRead],
+];
+
+const edn = (value: unknown): string =>
+  Array.isArray(value)
+    ? `[${value.map(edn).join(' ')}]`
+    : JSON.stringify(value).replace('null', 'nil');
+const who = (process: Entry[0]): string => (process === 'nemesis' ? ':nemesis' : `${process}`);
+const map = ([process, type, f, value]: Entry): string =>
+  `{:process ${who(process)}, :type :${type}, :f :${f}, :value ${edn(value)}}`;
+const object = ([process, type, f, value]: Entry): object => ({ process, type, f, value });
+const row = ([process, type, f, value]: Entry): string =>
+  `${who(process)}\t:${type}\t:${f}\t${type === 'info' ? ':timed-out' : edn(value)}`;
+const lines = (entries: readonly Entry[], form: (entry: Entry, at: number) => string): string =>
+  `${entries.map(form).join('\n')}\n`;
+const keyed = (key: unknown, [process, type, f, value]: Entry): Entry => [
+  process,
+  type,
+  f,
+  process === 'nemesis' ? value : [key, value],
+];
+
+const forms: Readonly<Record<string, (entries: readonly Entry[]) => string>> = {
+  'a map on each line': (entries) => lines(entries, map),
+  'a vector on one line': (entries) => `[${entries.map(map).join(' ')}]`,
+  'a list with comments': (entries) => `; {\n(${lines(entries, (one) => `${map(one)} ; "`)})`,
+  'maps over several lines': (entries) => lines(entries, map).replaceAll(', ', '\n '),
+  records: (entries) => lines(entries, (entry) => `#jepsen.history.Op${map(entry)}`),
+  'times that go back': (entries) =>
+    lines(entries, (entry, at) => map(entry).replace(/}$/, `, :time ${1_000 - at}}`)),
+  'JSON lines': (entries) => lines(entries, (entry) => JSON.stringify(object(entry))),
+  'a JSON array': (entries) => JSON.stringify(entries.map(object), undefined, '\t'),
+  'history.txt': (entries) => lines(entries, row),
+  'the log of Porcupine': (entries) => lines(entries, (one) => `INFO  jepsen.util - ${row(one)}`),
+  'a whole log': (entries) =>
+    lines(
+      entries,
+      (one) => `[main] 5 nodes\nINFO [12:00] jepsen worker 1 - jepsen.util ${row(one)}`,
+    ),
+  'independent keys': (entries) =>
+    lines([...entriesUntil(2).map((e) => keyed(1, e)), ...entries.map((e) => keyed('1', e))], map),
+};
+
+async function verdictOf(text: string | Buffer): Promise<string> {
+  return (await checkHistory(await readHistory([Buffer.from(text)]))).verdict;
+}
+
+for (const [name, form] of Object.entries(forms)) {
+  test(`Jepsen's history is read as ${name}, however it was saved`, async (t) => {
+    for (const [saving, save] of Object.entries(savings)) {
+      t.is(await verdictOf(save(form(entriesUntil(2)))), 'linearizable', saving);
+      t.is(await verdictOf(save(form(entriesUntil(3)))), 'linearizable', saving);
+      t.is(await verdictOf(save(form(entriesUntil(1)))), 'illegal', saving);
+      t.is(await verdictOf(save(form(entriesUntil(4)))), 'illegal', saving);
+    }
+  });
+}
+
+test('events may stand in an array, and each keeps its line', async (t) => {
+  const event = { process: 0, op: 'set', key: '}"', value: 1 };
+  const events = ['invoke', 'ok'].map((type, time) => ({ ...event, type, time }));
+
+  const [operation] = await readHistory([Buffer.from(JSON.stringify(events, undefined, 2))]);
+
+  t.like(operation, { key: '}"', outcome: 'ok', line: 2 });
+});
+
+test('a failed cas proves another value only in the log of Porcupine', async (t) => {
+  const rows = [
+    '0 :invoke :write 1',
+    '0 :ok :write 1',
+    '0 :invoke :cas [1 2]',
+    '0 :fail :cas [1 2]',
+  ];
+  const log = rows.map((text) => `INFO  jepsen.util - ${text}`).join('\n');
+
+  t.is(await verdictOf(rows.join('\n')), 'linearizable');
+  t.is(await verdictOf(log), 'illegal');
+  t.is(await verdictOf(`${log} :no-leader`), 'linearizable');
+});
+
+test('a register may hold pairs, and a write of nil empties it', async (t) => {
+  const rows = ['0 :invoke :write [1 2]', '0 :ok :write [1 2]', '0 :invoke :read nil'];
+  const emptied = ['0 :ok :read [1 2]', '0 :invoke :write nil', '0 :ok :write nil'];
+  const text = [...rows, ...emptied, '0 :invoke :read nil', '0 :ok :read '].join('\n');
+
+  t.is(await verdictOf(`${text}nil`), 'linearizable');
+  t.is(await verdictOf(`${text}[1 2]`), 'illegal');
+});
+
+test('values of EDN are equal only if they are the same', (t) => {
+  const read = (text: string): unknown => parseEdn(text).value;
+
+  t.deepEqual(read('[9007199254740993 -2N 1.5 "a\\n\\u00e9" :a #_ 1 true]'), [
+    ...[9007199254740993n, -2, 1.5, 'a\né', ':a', true],
+  ]);
+  t.deepEqual(read('#{1 (2)}'), read('#{[2], 1}'));
+  t.notDeepEqual(read('a'), read('"a"'));
+  t.notThrows(() => read('{:error #object[java.io.Error 0x1f "}"], [1] \\], :b ##Inf}'));
+});
+
+const write = map([0, 'invoke', 'write', 1]);
+const refused: readonly (readonly [what: string, text: string, message: RegExp])[] = [
+  ['a vector that is cut off', `\n[${write}\n`, /^line 2 begins a list that lacks its closing ]/],
+  ['a map that is cut off', `${write}\n{:process 0`, /^line 2 begins an event that lacks/],
+  ['a key without a value', `${write}\n{:process}`, /^line 2 .* a key without a value/],
+  ['a transaction', map([0, 'invoke', 'txn', []]), /^line 1 has f ":txn"; expected read, write/],
+  ['a cas of one value', map([0, 'invoke', 'cas', 1]), /^line 1 .* expected \[old new\]/],
+  ['a misspelt nemesis', write.replace('0', ':nemsis'), /^line 1 has process ":nemsis"/],
+  ['a misspelt type', '0 :invoke :read nil\n0 :okay :read 1', /^line 2 has type "okay"/],
+  ['half a line of a log', 'INFO  jepsen.util - 0 :invoke', /^line 1 is .* expected a process/],
+  ['a damaged row', '0 :invoke :read nil\n0 ok :read 1', /^line 2 is "0 ok :read 1"/],
+  ['a read without its key', '0 :invoke :read [1 nil]\n0 :ok :read 1', /^line 2 .*\[key value\]/],
+  ['a read of another key', '0 :invoke :read [1 nil]\n0 :ok :read [2 1]', /^line 2 completes/],
+  ['curly quotes', '\n{“process”: 0}', /^line 2 .* curly quote “; write " instead/],
+  ['a table', 'process,type,f\n0,invoke,read', /^line 1 is "process,type,f"; expected an event/],
+  ['endless brackets', `{:a ${'['.repeat(100_000)}}`, /^line 1 .* nested more than 500/],
+];
+
+for (const [what, text, message] of refused) {
+  test(`refused with its line: ${what}`, async (t) => {
+    await t.throwsAsync(verdictOf(text), { code: 'RAFT_INVALID_HISTORY', message });
+  });
+}
+
+test('calls of which none is ok prove nothing', (t) => {
+  const input = { kind: 'get' } as never;
+
+  t.is(checkCalls(registerModel, []).verdict, 'unknown');
+  t.is(checkCalls(registerModel, [{ input, outcome: 'info', invokedAt: 0 }]).verdict, 'unknown');
+});
