@@ -8,6 +8,8 @@ import { systemClock } from '../clock.js';
 import { RaftError } from '../errors.js';
 import type { BatchRun, BatchTask } from '../lab/chistributed/batch-task.js';
 import { type Departure, Expectation } from '../lab/chistributed/expectation.js';
+import { mistakeText } from '../lab/chistributed/mistake.js';
+import { lookalikeIn } from '../lab/text/typography.js';
 import { readInput } from './input-file.js';
 import { writeFor } from './output-file.js';
 
@@ -70,6 +72,16 @@ export async function findScripts(folder: string): Promise<BatchScript[]> {
   if (names.length === 0) {
     throw new RaftError('RAFT_INVALID_SCRIPT', `there are no scripts (*.chi) in ${folder}`);
   }
+  // Its script would pass whatever it prints.
+  const orphan = files.find((file) => {
+    const isMeant = /\.expected(?:\.txt)?$/i.test(file);
+    return isMeant && !names.some((name) => file === `${name}.expected`);
+  });
+  const bare = names.find((name) => !files.includes(`${name}.expected`));
+  if (orphan !== undefined && bare !== undefined) {
+    const text = `${join(folder, orphan)} belongs to no script, and ${bare}.chi has no expectation`;
+    throw new RaftError('RAFT_INVALID_SCRIPT', `${text}; expected the name ${bare}.expected`);
+  }
   return Promise.all(names.sort().map((name) => findScript(folder, name)));
 }
 
@@ -83,9 +95,15 @@ async function findScript(folder: string, name: string): Promise<BatchScript> {
     name,
     path: join(folder, `${name}.chi`),
     configuration: beside(`${name}.conf`) ?? beside('chistributed.conf'),
-    expectation:
-      expected === undefined ? undefined : new Expectation(await readInput(expected), expected),
+    expectation: expected === undefined ? undefined : await readExpectation(expected),
   };
+}
+
+async function readExpectation(path: string): Promise<Expectation> {
+  const text = await readInput(path).catch((cause: Error) => {
+    throw new RaftError('RAFT_INVALID_SCRIPT', `${path}: ${cause.message}`, { cause });
+  });
+  return new Expectation(text, path);
 }
 
 /** Resolves when all runs are done, or the signal has ended them; in no particular order. */
@@ -194,14 +212,20 @@ function failureOf(run: BatchRun, script: BatchScript, limitMs: number): string 
   if (run.ended === 'node-crashed') return 'a node crashed while it started';
   if (run.exitCode !== 0) return `exit code ${run.exitCode}: ${(run.stdout + run.stderr).trim()}`;
   const departure = script.expectation?.departure(run.stdout);
-  return departure && departureText(departure);
+  if (departure !== undefined) return departureText(departure);
+  const mistake = run.mistakes.find(({ isInOutput }) => !(isInOutput && script.expectation));
+  return mistake && mistakeText(mistake);
 }
 
 function departureText({ line, expected, found }: Departure): string {
   const quoted = (text: string): string => `'${text}'`;
   const wanted = expected.length === 0 ? 'the end' : expected.map(quoted).join(' or ');
   const seen = found === undefined ? 'the end' : quoted(found);
-  return `line ${line} is ${seen}; expected ${wanted}`;
+  const bare = (text: string): string => text.replace(/\s/g, '');
+  const isAlike = found !== undefined && expected.some((text) => bare(text) === bare(found));
+  const lookalike = lookalikeIn(expected.join(' '));
+  const cause = isAlike ? 'only the white space differs' : lookalike && `that has ${lookalike}`;
+  return `line ${line} is ${seen}; expected ${wanted}${cause ? ` (${cause})` : ''}`;
 }
 
 function overTime(limitMs: number): string {

@@ -45,7 +45,7 @@ Examples:
   balsa chi batch scripts --repeat 10 --parallel 4 --transcripts out --junit report.xml
 
 Exit codes:
-  0    every run passed: it finished, and its output was as expected
+  0    every run passed: it finished, each line could be run, and its output was as expected
   1    a run failed
   2    nothing could be run
   130  ended by Ctrl-C`,

@@ -1,10 +1,18 @@
 /** Runs what `balsa chi` and `balsa-chistributed` were asked for: a script, then lines. */
 import { existsSync } from 'node:fs';
-import { createInterface } from 'node:readline';
+import { RaftError } from '../errors.js';
 import type { ConfigurationSource } from '../lab/chistributed/configuration.js';
+import { type Mistake, mistakeText } from '../lab/chistributed/mistake.js';
 import type { ChiOutput } from '../lab/chistributed/printer.js';
-import { type Complete, type RunScriptOptions, runScript } from '../lab/chistributed/run-script.js';
+import {
+  type Complete,
+  type RunScriptOptions,
+  type RunScriptResult,
+  runScript,
+} from '../lab/chistributed/run-script.js';
+import { linesOf, TextError } from '../lab/text/line-reader.js';
 import type { ChiOptions } from './chi-options.js';
+import { readInput } from './input-file.js';
 import { Shell } from './shell.js';
 import type { Output, Terminal } from './terminal.js';
 
@@ -21,7 +29,7 @@ export async function runChi(
   });
   const stdout = aboveThePrompt(terminal.stdout);
   const stderr = aboveThePrompt(terminal.stderr);
-  return runFor(
+  const { exitCode, mistakes } = await runFor(
     { ...terminal, stdout, stderr },
     {
       script: run,
@@ -36,20 +44,37 @@ export async function runChi(
       ...options,
     },
   );
+  // The tool's own text says neither the file nor the line.
+  const unplaced = mistakes.filter(({ isInOutput, where }) => isInOutput && !/^input:/.test(where));
+  if (!options.isStrict) await reportMistakes(terminal, unplaced, run);
+  return exitCode;
 }
 
-/** Runs a script with the streams of a command. Resolves to the exit code. */
-export async function runFor(terminal: Terminal, options: RunScriptOptions): Promise<number> {
+/** Prints the mistakes that `NAME.expected` beside the script does not ask for, and counts them. */
+export async function reportMistakes(
+  { stderr }: Terminal,
+  mistakes: readonly Mistake[],
+  script = '',
+): Promise<number> {
+  const file = script.replace(/(?:\.chi)?$/, '.expected');
+  const expected = mistakes.length === 0 ? '' : await readInput(file).catch(() => '');
+  const lines = expected.split('\n');
+  const unmeant = mistakes.filter(({ isInOutput, text }) => !(isInOutput && lines.includes(text)));
+  for (const mistake of unmeant) stderr.write(`balsa: ${mistakeText(mistake)}\n`);
+  return unmeant.length;
+}
+
+/** Runs a script with the streams of a command. */
+export function runFor(terminal: Terminal, options: RunScriptOptions): Promise<RunScriptResult> {
   const outputOf = ({ write, colours }: Output): ChiOutput => {
     return { write, isTTY: colours.isColorSupported };
   };
-  const { exitCode } = await runScript({
+  return runScript({
     stdout: outputOf(terminal.stdout),
     stderr: outputOf(terminal.stderr),
     signal: terminal.signal,
     ...options,
   });
-  return exitCode;
 }
 
 /** What the tool does: the file, which has to be there, and the overrides. */
@@ -74,9 +99,23 @@ export function lenientConfiguration(options: ChiOptions): ConfigurationSource |
 
 const defaultFile = 'chistributed.conf';
 
-/** Opened when the first line is asked for: lines that come before that would be lost. */
+/** Rejects with `RAFT_INVALID_SCRIPT` for what is not text. */
 export function linesOfStandardInput(): AsyncIterable<string> {
+  const refuse = (error: unknown): never => {
+    if (!(error instanceof TextError)) throw error;
+    throw new RaftError('RAFT_INVALID_SCRIPT', `standard input: ${error.message}`);
+  };
   return {
-    [Symbol.asyncIterator]: () => createInterface({ input: process.stdin })[Symbol.asyncIterator](),
+    [Symbol.asyncIterator]: () => {
+      const lines = linesOf(process.stdin);
+      return {
+        next: () => lines.next().catch(refuse),
+        // A read that waits for a writer would keep the process alive.
+        return: async () => {
+          process.stdin.destroy();
+          return { done: true, value: undefined };
+        },
+      };
+    },
   };
 }

@@ -2,14 +2,20 @@
 
 import { setting, type ValuesOf } from '../../benchmarks/benchmark.js';
 import { clusterSeed } from '../cluster/options.js';
-import { optional } from '../options.js';
+import { Simulated } from '../lab/chistributed/simulated.js';
+import { Threads } from '../lab/chistributed/threads.js';
+import { flag, optional } from '../options.js';
 import { addConfigOptions, type ConfigOptions } from './chi-options.js';
-import { linesOfStandardInput, runFor } from './chi-run.js';
-import type { CommandMaker } from './command.js';
+import { linesOfStandardInput, reportMistakes, runFor } from './chi-run.js';
+import { type CommandMaker, exitCode } from './command.js';
 import { define } from './definition.js';
 
 const options = {
   seed: setting('makes election timeouts repeatable', optional(clusterSeed)),
+  virtualTime: setting(
+    'simulate the nodes on one thread; equal seeds print equal text',
+    flag(false),
+  ),
 };
 
 export const runCommand: CommandMaker = define({
@@ -30,19 +36,24 @@ Examples:
   echo 'start -n a' | balsa run -c nodes=a -
 
 Exit codes:
-  0    the script ended
+  0    the script ended, and each line could be run
+  1    a line could not be run, there is no command, or a node crashed while it started
   2    the script cannot be read
   255  the configuration is wrong`,
   run: async (
-    { configFile, config, seed }: ValuesOf<typeof options> & ConfigOptions,
+    { configFile, config, seed, virtualTime }: ValuesOf<typeof options> & ConfigOptions,
     terminal,
     file: string,
   ) => {
     const isGiven = configFile !== undefined || config !== undefined;
-    return runFor(terminal, {
+    const result = await runFor(terminal, {
       ...(file === '-' ? { input: linesOfStandardInput() } : { script: file }),
       configuration: isGiven ? { file: configFile, overrides: config } : undefined,
       seed,
+      runtime: virtualTime ? new Simulated() : new Threads(),
     });
+    if (result.exitCode !== exitCode.ok) return result.exitCode;
+    const mistakes = await reportMistakes(terminal, result.mistakes, file);
+    return mistakes === 0 && result.ended !== 'node-crashed' ? exitCode.ok : exitCode.failed;
   },
 });

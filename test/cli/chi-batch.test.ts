@@ -18,7 +18,7 @@ const failing = {
   'good.expected': unknown,
   'bad.chi': 'x\nquit\n',
   'bad.expected': 'y\n',
-  'free.chi': 'x\nx\nquit\n',
+  'free.chi': 'show_queue\nquit\n',
 };
 
 test('a run fails that prints something else than expected; one without expectation passes', async (t) => {
@@ -78,7 +78,7 @@ test('nodes come from the configuration beside the script, or of the folder', as
     'two.chi': 'get -n a\nget -n b\n',
     'two.expected': 'No such node: a\n',
     'wrong.chi': 'quit\n',
-    'wrong.conf': 'nodes: [a]\n',
+    'wrong.conf': 'nodes: 5\n',
   });
 
   const ended = await balsa(['chi', 'batch', folder.path, '--json']);

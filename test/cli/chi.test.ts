@@ -162,7 +162,11 @@ test.serial(
       ['missing.chi', 'does not exist or is not a file'],
       ['folder.chi', 'does not exist or is not a file'],
       ['empty.chi', 'is empty'],
-      ['binary.chi', 'is not a text file in UTF-8'],
+      [
+        'binary.chi',
+        'cannot be read: line 1 is not text in UTF-8, UTF-16 or Windows-1252; ' +
+          'save the file as UTF-8',
+      ],
     ]) {
       const ended = await tool(['--run', `${script}`], options);
 

@@ -1,7 +1,9 @@
 /** The configuration of chistributed: which nodes there are. */
 import { readFile, stat } from 'node:fs/promises';
-import { parse } from 'yaml';
+import { parse, YAMLParseError } from 'yaml';
 import { RaftError } from '../../errors.js';
+import { decodeText, TextError } from '../text/line-reader.js';
+import { lookalikeIn } from '../text/typography.js';
 
 /** Where a configuration comes from. */
 export interface ConfigurationSource {
@@ -14,12 +16,16 @@ export interface ConfigurationSource {
 /**
  * The names of the nodes, in order, each once.
  *
+ * With `isStrict` they must be one string, as in the tool. Otherwise they may be a list, too.
  * `node-executable` is accepted and ignored: nodes are hosted here. Rejects with
  * `RAFT_INVALID_OPTION` and a message that is the tool's text after `ERROR: `.
  */
-export async function readNodes(source: ConfigurationSource): Promise<string[]> {
+export async function readNodes(
+  source: ConfigurationSource,
+  { isStrict = false }: { readonly isStrict?: boolean } = {},
+): Promise<string[]> {
   const overrides = (source.overrides ?? []).map(readOverride);
-  const fromFile = source.file === undefined ? [] : await readEntries(source.file);
+  const fromFile = source.file === undefined ? [] : await readEntries(source.file, { isStrict });
   const entries = new Map<string, unknown>([...fromFile, ...overrides]);
   if (!entries.has('nodes')) {
     const where = source.file ?? '(none given)';
@@ -27,12 +33,25 @@ export async function readNodes(source: ConfigurationSource): Promise<string[]> 
   }
   const nodes = entries.get('nodes');
   if (nodes === null || nodes === undefined) throw invalid('Option nodes must have a value');
-  if (typeof nodes !== 'string') {
+  const isList = !isStrict && Array.isArray(nodes) && nodes.every((id) => typeof id === 'string');
+  if (typeof nodes !== 'string' && !isList) {
     throw invalid('Option nodes must be one string: names separated by white space');
   }
-  const names = new Set(nodes.split(/\s+/).filter((name) => name !== ''));
+  const names = new Set(namesIn([nodes].flat().join(' ')));
   if (names.size === 0) throw invalid('Option nodes must have a value');
   return [...names];
+}
+
+/**
+ * `a b c`, `a, b, c` and `a,b,c` are three names. Other commas belong to a name: some projects
+ * call a node `100:R1,R2`.
+ */
+function namesIn(text: string): string[] {
+  const words = text.split(/\s+/).map((word) => word.replace(/^[,;“”‘’]+|[,;“”‘’]+$/g, ''));
+  const [only, ...others] = words.filter((word) => word !== '');
+  if (only === undefined) return [];
+  if (others.length > 0 || only.includes(':')) return [only, ...others];
+  return only.split(/,+/);
 }
 
 function readOverride(text: string): readonly [string, string] {
@@ -41,27 +60,45 @@ function readOverride(text: string): readonly [string, string] {
   throw invalid(`Unexpected exception Invalid configuration parameter: ${text}`);
 }
 
-async function readEntries(file: string): Promise<[string, unknown][]> {
+async function readEntries(
+  file: string,
+  { isStrict }: { readonly isStrict: boolean },
+): Promise<[string, unknown][]> {
   const text = await readText(file);
   let mapping: unknown;
   try {
     // The tool reads YAML 1.1, where `yes` is a boolean.
-    mapping = parse(text, { version: '1.1', logLevel: 'error' });
+    mapping = parse(withoutTabs(text), { version: '1.1', logLevel: 'error' });
   } catch (error) {
-    throw invalid(`${file} is not valid YAML`, error);
+    throw invalid(`${file} is not valid YAML: ${faultOf(error, text)}`, error);
   }
   if (typeof mapping !== 'object' || mapping === null || Array.isArray(mapping)) {
-    throw invalid(`${file} is not valid YAML`);
+    const hint = isStrict ? '' : ": expected a line such as 'nodes: a b c'";
+    throw invalid(`${file} is not valid YAML${hint}`);
   }
   return Object.entries(mapping);
+}
+
+/** YAML forbids tabs before a line, but editors put them there. */
+function withoutTabs(text: string): string {
+  return text.replace(/^[ \t]+/gm, (indent) => indent.replaceAll('\t', '    '));
+}
+
+function faultOf(error: unknown, text: string): string {
+  if (!(error instanceof YAMLParseError)) return String(error);
+  const line = error.linePos?.[0].line ?? 1;
+  const lookalike = lookalikeIn(text.split('\n')[line - 1] ?? '');
+  if (lookalike !== undefined) return `line ${line} has ${lookalike}`;
+  return `line ${line}: ${error.message.replace(/(?: at line \d+|\n).*/s, '')}`;
 }
 
 async function readText(file: string): Promise<string> {
   try {
     // A FIFO that nobody writes to would hold its reader for ever.
     if (!(await stat(file)).isFile()) throw new Error(`${file} is not a file`);
-    return await readFile(file, 'utf8');
+    return decodeText(await readFile(file));
   } catch (error) {
+    if (error instanceof TextError) throw invalid(`${file}: ${error.message}`, error);
     const isMissing = error instanceof Error && 'code' in error && error.code === 'ENOENT';
     const why = isMissing ? 'does not exist.' : 'cannot be read.';
     throw invalid(`Unexpected exception Configuration file (${file}) ${why}`, error);

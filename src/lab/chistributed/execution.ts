@@ -3,15 +3,18 @@
  * fails never ends the run.
  */
 import { isRaftError } from '../../errors.js';
+import { lookalikeIn } from '../text/typography.js';
 import { type Command, commands, refusedCommands } from './commands.js';
-import { readLine } from './line.js';
+import { readLine, splitWords, withoutQuotes } from './line.js';
 import { parseOptions, usageLines } from './options.js';
 import { PythonError } from './python.js';
 import type { Run } from './run.js';
+import type { ScriptLine } from './script.js';
 
 /** Never rejects for anything that a line can do wrong. */
-export async function execute(run: Run, raw: string): Promise<void> {
+export async function execute(run: Run, { text: raw, where }: ScriptLine): Promise<void> {
   const { printer, options } = run;
+  printer.where = where;
   try {
     const line = readLine(raw);
     if (line === undefined) return;
@@ -20,13 +23,16 @@ export async function execute(run: Run, raw: string): Promise<void> {
       return;
     }
     const { name, argumentText } = line;
+    run.commandCount += name === 'quit' ? 0 : 1;
     const command = commands.get(name);
     if (command !== undefined && (command.isOfTool || !options.isStrict)) {
       await act(run, name, command, argumentText);
     } else if (refusedCommands.has(name)) printer.error(`${name} is not available in balsa`);
-    else printer.line(`*** Unknown syntax: ${name} ${argumentText}`);
+    else printer.refusal(`*** Unknown syntax: ${name} ${argumentText}`);
   } catch (error) {
     report(run, error);
+  } finally {
+    printer.where = undefined;
   }
 }
 
@@ -39,8 +45,26 @@ async function act(run: Run, name: string, command: Command, text: string): Prom
   const options = parseOptions(command.options, text);
   const usage = usageLines(name, command.options);
   for (let asked = 0; asked < options.helpAsked; asked += 1) printer.lines(usage);
-  if (options.refused !== undefined) printer.lines([options.refused, ...usage]);
-  else if (options.helpAsked === 0) await command.act(run, options);
+  const [stray] = options.words;
+  if (options.refused !== undefined) {
+    printer.refusal(options.refused);
+    printer.lines(usage);
+  } else if (stray !== undefined && !command.isOfTool) {
+    // `drop a` must not drop the messages of all nodes.
+    printer.error(`${name} has the word ${stray}, which belongs to no option; it was not run`);
+  } else if (options.helpAsked === 0) {
+    noteLookalikes(run, text, stray);
+    await command.act(run, options);
+  }
+}
+
+/** The tool knows only straight quotes, so `-v “two words”` stores `“two`. */
+function noteLookalikes({ printer }: Run, text: string, stray: string | undefined): void {
+  const unquoted = splitWords(text).filter((word) => withoutQuotes(word) === word);
+  const lookalike = lookalikeIn(unquoted.join(' '));
+  if (lookalike === undefined) return;
+  if (stray === undefined) printer.warning(`${printer.where}: the line has ${lookalike}`);
+  else printer.misreading(`${stray} is ignored, because the line has ${lookalike}`);
 }
 
 function report({ options, printer }: Run, error: unknown): void {

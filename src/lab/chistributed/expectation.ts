@@ -41,13 +41,13 @@ export class Expectation {
    * directive that is not one, and for a block that is not closed.
    */
   constructor(text: string, path: string = 'the expectation') {
-    this.#start = new Reading(text.split('\n'), path).whole()(undefined);
+    this.#start = new Reading(linesIn(text), path).whole()(undefined);
   }
 
   /** The first departure of a transcript, on the reading that gets furthest; none if it fits. */
   departure(transcript: string): Departure | undefined {
     let states: Iterable<State> = [this.#start];
-    const lines = transcript.split('\n');
+    const lines = linesIn(transcript);
     for (let at = 0; ; at += 1) {
       const found = lines[at];
       const open = [...states].flatMap(withoutChoices);
@@ -64,6 +64,13 @@ export class Expectation {
       return { line: at + 1, expected: [...expected], found };
     }
   }
+}
+
+/** Editors add and remove line ends at the end of a file, so these do not count. */
+function linesIn(text: string): string[] {
+  const lines = text.split('\n');
+  while (lines.at(-1) === '') lines.pop();
+  return lines;
 }
 
 /** The blocks that may come first. */

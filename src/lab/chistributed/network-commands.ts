@@ -1,4 +1,5 @@
 /** The commands that cut the network, and look at what is held back. */
+import { symmetric } from '../../network/partition.js';
 import type { ParsedOptions } from './options.js';
 import { chistributedException, PythonError, pythonLiteral, pythonText } from './python.js';
 import type { Run } from './run.js';
@@ -11,6 +12,7 @@ export async function failNode(run: Run, options: ParsedOptions): Promise<void> 
   if (node === undefined) return;
   const { id, state } = node;
   if (state === 'partitioned') {
+    run.printer.excuse();
     throw chistributedException(`Node ${id} is already in a failed state`);
   }
   if (state !== 'running') {
@@ -29,7 +31,10 @@ export async function recoverNode(run: Run, options: ParsedOptions): Promise<voi
   const node = run.nodeOf(options);
   if (node === undefined) return;
   const { id, state } = node;
-  if (state !== 'partitioned') throw chistributedException(`Node ${id} is not in a failed state`);
+  if (state !== 'partitioned') {
+    run.printer.excuse();
+    throw chistributedException(`Node ${id} is not in a failed state`);
+  }
   const name = `${failurePrefix}${id}#`;
   if (!heal(run, name, options)) throw chistributedException(`No such partition: ${name}`);
   node.state = 'running';
@@ -38,7 +43,7 @@ export async function recoverNode(run: Run, options: ParsedOptions): Promise<voi
 export async function createPartition(run: Run, { texts }: ParsedOptions): Promise<void> {
   const name = texts.get('name') ?? null;
   if (run.partitions.has(name)) {
-    run.printer.line(`There is already a partition with this name: ${pythonText(name)}`);
+    run.printer.refusal(`There is already a partition with this name: ${pythonText(name)}`);
     return;
   }
   const side1 = texts.get('partition')?.split(',');
@@ -49,13 +54,13 @@ export async function createPartition(run: Run, { texts }: ParsedOptions): Promi
   const side2 = partition2 === '' ? othersThan(run, side1) : partition2.split(',');
   const unknown = [...side1, ...side2].find((id) => !run.nodes.has(id));
   if (unknown === undefined) await cut(run, name, side1, side2);
-  else run.printer.line(`No such node: ${unknown}`);
+  else run.printer.refusal(`No such node: ${unknown}`);
 }
 
 export function removePartition(run: Run, options: ParsedOptions): void {
   const name = options.texts.get('name') ?? null;
   if (heal(run, name, options)) return;
-  run.printer.line(`There is no partition with this name: ${pythonText(name)}`);
+  run.printer.refusal(`There is no partition with this name: ${pythonText(name)}`);
 }
 
 export function showPartitions(run: Run, { flags }: ParsedOptions): void {
@@ -135,7 +140,11 @@ async function cut(
   const [side1, side2] = [[...new Set(nodes1)], [...new Set(nodes2)]];
   const shape = { kind: 'symmetric', groups: [side1, side2] } as const;
   const cluster = await run.open();
-  const inForce = cluster.partition(shape, { mode: 'hold', name: name ?? 'None' });
+  // The tool accepts a partition that separates nothing. A cluster refuses it.
+  const inForce =
+    symmetric(shape.groups).length === 0
+      ? { release: () => {} }
+      : cluster.partition(shape, { mode: 'hold', name: name ?? 'None' });
   run.partitions.set(name, { side1, side2, inForce });
 }
 

@@ -52,7 +52,7 @@ async function toRunning(
   const node = run.nodeOf(options);
   if (node === undefined) return undefined;
   if (!run.isAlive(node.id)) {
-    run.printer.line(`Node ${node.id} is not running`);
+    run.printer.refusal(`Node ${node.id} is not running`);
     return undefined;
   }
   await act(await run.open(), [node.id]);

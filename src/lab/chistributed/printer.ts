@@ -1,5 +1,6 @@
 /** Where the lines of a run go. Colours on a terminal only. */
 import type { Clock } from '../../clock.js';
+import { type Mistake, mistakesMax } from './mistake.js';
 
 /** A place for text. `process.stdout` is one. */
 export interface ChiOutput {
@@ -27,6 +28,10 @@ const reset = '\u001b[0m';
 type Colour = keyof typeof colours;
 
 export class Printer {
+  /** The first lines that did not do what they say. */
+  readonly mistakes: Mistake[] = [];
+  /** The place of the line that is being run. */
+  where: string | undefined;
   readonly #options: PrinterOptions;
   readonly #beganMs: number;
 
@@ -44,6 +49,23 @@ export class Printer {
     for (const text of texts) this.line(text);
   }
 
+  /** Why a line was not run. The tool prints that on standard output. */
+  refusal(text: string): void {
+    this.#note(text, { isInOutput: true });
+    this.line(text);
+  }
+
+  /** A line that was run as the tool runs it, but hardly as its author meant it. */
+  misreading(text: string): void {
+    this.#note(text, { isInOutput: false });
+    this.warning(`${this.where}: ${text}`);
+  }
+
+  /** The line is no mistake, whatever it reports: what it asks for is the case already. */
+  excuse(): void {
+    this.where = undefined;
+  }
+
   /** An answer of a node, or a warning about one: standard output too. */
   answer(colour: Colour, text: string): void {
     this.line(painted(this.#options.stdout, bright + colours[colour], text));
@@ -51,6 +73,7 @@ export class Printer {
 
   /** `ERROR: TEXT` on standard error. */
   error(text: string): void {
+    this.#note(text, { isInOutput: false });
     this.#complain('red', `ERROR: ${text}`);
   }
 
@@ -61,6 +84,7 @@ export class Printer {
 
   /** Reports a failed line in the tool's own two lines, with its wrong advice. */
   exception(type: string, text: string): void {
+    this.#note(text, { isInOutput: false });
     this.#complain('red', `EXCEPTION of type '${type}' occurred with message: '${text}'`);
     this.#complain(
       'yellow',
@@ -82,6 +106,13 @@ export class Printer {
     if (levels.indexOf(level) > levels.indexOf(logLevel)) return;
     const seconds = ((clock.nowMs() - this.#beganMs) / 1_000).toFixed(3).padStart(8);
     this.trace(`${seconds} [chistributed] ${level.toUpperCase()}: ${text}`);
+  }
+
+  #note(text: string, { isInOutput }: Pick<Mistake, 'isInOutput'>): void {
+    const { where, mistakes } = this;
+    const alike = mistakes.filter((mistake) => mistake.isInOutput === isInOutput);
+    if (where === undefined || alike.length >= mistakesMax) return;
+    mistakes.push({ where, text, isInOutput });
   }
 
   #complain(colour: Colour, text: string): void {

@@ -5,6 +5,7 @@ import { checkOption, decimal, invalidOption } from '../../options.js';
 import { type Completion, completeLine } from './completion.js';
 import { type ConfigurationSource, readNodes } from './configuration.js';
 import { execute } from './execution.js';
+import type { Mistake } from './mistake.js';
 import { type ChiOutput, type LogLevel, Printer } from './printer.js';
 import { Run } from './run.js';
 import type { Runtime } from './runtime.js';
@@ -69,6 +70,8 @@ export interface RunScriptResult {
   readonly ended: 'end' | 'quit' | 'node-crashed' | 'interrupted' | 'refused';
   /** Elections won. */
   readonly elections: number;
+  /** The first lines that did not do what they say. They change no exit code, as in the tool. */
+  readonly mistakes: readonly Mistake[];
   /** What repeats the draws of the run. Absent where there was no cluster. */
   readonly seed?: number | undefined;
 }
@@ -103,9 +106,10 @@ export async function runScript(options: RunScriptOptions): Promise<RunScriptRes
   }
   const printer = new Printer({ stdout, stderr, logLevel, clock: runtime.clock });
   const script = await readOrReport(options, printer);
-  if (script === 'unreadable') return { exitCode: 2, ended: 'refused', elections: 0 };
+  const refused = { ended: 'refused', elections: 0, mistakes: [] } as const;
+  if (script === 'unreadable') return { ...refused, exitCode: 2 };
   const nodes = await nodesOrReport(options, script, printer);
-  if (nodes === undefined) return { exitCode: 255, ended: 'refused', elections: 0 };
+  if (nodes === undefined) return { ...refused, exitCode: 255 };
   printer.log('info', 'Starting broker');
   const limits = { waitLimitMs, startLimitMs, signal };
   await using run = new Run({ ...options, ...limits, nodes, runtime, printer });
@@ -119,8 +123,13 @@ export async function runScript(options: RunScriptOptions): Promise<RunScriptRes
     exitCode: signal.aborted ? 130 : violation === undefined ? 0 : 1,
     ended: signal.aborted ? 'interrupted' : (run.ended ?? 'end'),
     elections,
+    mistakes: run.commandCount > 0 ? printer.mistakes : [...printer.mistakes, noCommand(script)],
     seed: run.cluster?.options.seed,
   };
+}
+
+function noCommand(script: Script | undefined): Mistake {
+  return { where: script?.path ?? 'input', text: 'there is no command to run', isInOutput: false };
 }
 
 /** Runs the lines of the script, then those of the input, each followed by what it loads. */
@@ -137,10 +146,10 @@ async function runLines(run: Run, { input }: RunScriptOptions): Promise<void> {
   const lines = typeof input === 'function' ? input(complete) : input;
   const iterator = lines[Symbol.asyncIterator]();
   try {
-    while (!isOver()) {
+    for (let line = 1; !isOver(); line += 1) {
       const next = await unlessAborted(iterator.next(), signal);
       if (next === undefined || next.done === true) return;
-      await execute(run, next.value);
+      await execute(run, { text: next.value, where: `input:${line}` });
       await runScripted(run, isOver);
     }
   } finally {
@@ -184,13 +193,13 @@ async function readOrReport(
 
 /** A configuration that is wrong goes to standard output, as in the tool. */
 async function nodesOrReport(
-  { configuration }: RunScriptOptions,
+  { configuration, isStrict = false }: RunScriptOptions,
   script: Script | undefined,
   printer: Printer,
 ): Promise<string[] | undefined> {
   if (configuration === undefined) return script === undefined ? [] : nodesStarted(script);
   try {
-    return await readNodes(configuration);
+    return await readNodes(configuration, { isStrict });
   } catch (error) {
     if (!isRaftError(error, 'RAFT_INVALID_OPTION')) throw error;
     printer.line(`ERROR: ${error.message}`);

@@ -66,6 +66,8 @@ export class Run implements AsyncDisposable {
   readonly requests: ScriptRequests;
   /** Why no further line is run. */
   ended: 'quit' | 'node-crashed' | undefined;
+  /** How many commands were read, without `quit`. */
+  commandCount = 0;
   #seed: number | undefined;
   readonly #open: OpenCluster;
   #opening: Promise<ScriptCluster> | undefined;
@@ -123,7 +125,7 @@ export class Run implements AsyncDisposable {
   nodeOf({ texts }: ParsedOptions): ChiNode | undefined {
     const id = texts.get('node_id') ?? null;
     const node = id === null ? undefined : this.nodes.get(id);
-    if (node === undefined) this.printer.line(`No such node: ${pythonText(id)}`);
+    if (node === undefined) this.printer.refusal(`No such node: ${pythonText(id)}`);
     return node;
   }
 

@@ -3,6 +3,7 @@ import { readFile, stat } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { RaftError } from '../../errors.js';
+import { decodeText, TextError } from '../text/line-reader.js';
 import { commands } from './commands.js';
 import { readLine, splitWords, withoutQuotes } from './line.js';
 import { parseOptions } from './options.js';
@@ -15,6 +16,12 @@ export interface Script {
   readonly lines: readonly string[];
 }
 
+export interface ScriptLine {
+  readonly text: string;
+  /** Its file and its number, for messages. */
+  readonly where: string;
+}
+
 /** A script is at most this long. */
 const scriptBytesMax = 64 * 1024 * 1024;
 
@@ -22,7 +29,7 @@ const scriptBytesMax = 64 * 1024 * 1024;
 const loadsMax = 1_000;
 
 /**
- * Reads a script in UTF-8, with LF or CRLF, whole.
+ * Reads a script, whole.
  *
  * `~` is the home directory. Rejects with `RAFT_INVALID_SCRIPT` and the tool's text for what is
  * missing, not a file (a directory, a pipe), empty, binary, too long or not readable.
@@ -31,9 +38,7 @@ export async function readScript(file: string, directory: string = '.'): Promise
   const path = resolve(directory, file.replace(/^~(?=\/|$)/, homedir()));
   const bytes = await readBytes(path);
   if (bytes.length === 0) throw invalid(`${path} is empty`);
-  const text = textOf(bytes);
-  if (text === undefined) throw invalid(`${path} is not a text file in UTF-8`);
-  const lines = text.split(/\r\n|\n|\r/);
+  const lines = textOf(bytes, path).split('\n');
   if (lines.at(-1) === '') lines.pop();
   return { path, lines };
 }
@@ -44,11 +49,11 @@ export class ScriptLines {
   #loads = 0;
 
   /** The next line; `undefined` when all scripts are at their end. */
-  next(): string | undefined {
+  next(): ScriptLine | undefined {
     for (let frame = this.#frames.at(-1); frame !== undefined; frame = this.#frames.at(-1)) {
       const line = frame.script.lines[frame.next];
       frame.next += 1;
-      if (line !== undefined) return line;
+      if (line !== undefined) return { text: line, where: `${frame.script.path}:${frame.next}` };
       this.#frames.pop();
     }
     return undefined;
@@ -139,13 +144,13 @@ async function readBytes(path: string): Promise<Uint8Array> {
   }
 }
 
-/** The text, without a byte order mark; `undefined` for what is not text. */
-function textOf(bytes: Uint8Array): string | undefined {
-  if (bytes.includes(0)) return undefined;
+function textOf(bytes: Uint8Array, path: string): string {
   try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
-  } catch {
-    return undefined;
+    return decodeText(bytes);
+  } catch (error) {
+    throw error instanceof TextError
+      ? invalid(`${path} cannot be read: ${error.message}`, error)
+      : error;
   }
 }
 

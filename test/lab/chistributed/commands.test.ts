@@ -269,7 +269,6 @@ test('create_partition takes sides as given, or the rest, started or not (§4)',
   t.deepEqual(cluster?.calls, [
     'partition a: node-1 | node-2 node-3',
     'partition b: node-1 node-2 | node-2',
-    'partition c: node-3 node-1 node-2 | ',
     'partition d: node-1 | node-2 node-3',
     'close',
   ]);

@@ -22,6 +22,25 @@ test('an override replaces a value; alone it needs no file (§1)', async (t) => 
   t.deepEqual(await readNodes({ overrides: ['nodes=a b'] }), ['a', 'b']);
 });
 
+for (const content of [
+  'nodes: a, b, c',
+  'nodes: a,b,c',
+  'nodes: a , b ,c,',
+  'nodes: a; b; c',
+  'nodes: [a, b, c]',
+  'nodes:\n\t- a\n\t- b\n\t- c\n',
+  'nodes:\ta\tb\tc\r\n',
+  '\ufeffnodes: “a b c”',
+]) {
+  test(`the configuration ${JSON.stringify(content)} has three nodes`, async (t) => {
+    t.deepEqual(await nodesOf(content), ['a', 'b', 'c']);
+  });
+}
+
+test('a name that carries data keeps its commas (§13)', async (t) => {
+  t.deepEqual(await nodesOf('nodes: 100:R1,R2'), ['100:R1,R2']);
+});
+
 /** What stands in the file, and the text (§1, §2). F is the file. */
 const refused: readonly (readonly [string, string])[] = [
   ['other: 1', 'Configuration file F does not include required option nodes'],
@@ -33,7 +52,7 @@ const refused: readonly (readonly [string, string])[] = [
   ['- a', 'F is not valid YAML'],
   ['just text', 'F is not valid YAML'],
   ['', 'F is not valid YAML'],
-  ['nodes: [a', 'F is not valid YAML'],
+  ['a: 1\na: 2', 'F is not valid YAML: line 2: Map keys must be unique'],
 ];
 
 for (const [content, text] of refused) {
@@ -41,7 +60,7 @@ for (const [content, text] of refused) {
     await using folder = await temporaryFolder();
     const file = await folder.write('bad.conf', content);
 
-    await t.throwsAsync(readNodes({ file }), {
+    await t.throwsAsync(readNodes({ file }, { isStrict: true }), {
       code: 'RAFT_INVALID_OPTION',
       message: text.replace('F', file),
     });

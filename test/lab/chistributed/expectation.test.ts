@@ -12,24 +12,25 @@ test('a file without directives is the transcript itself, letter by letter', (t)
     expected: ['SET id=1 OK: A = 1'],
     found: 'SET id=1 OK: A = 1 ',
   });
-  t.deepEqual(expectation.departure('SET id=1 OK: A = 1\n\n'), {
-    line: 3,
-    expected: ['# no comment'],
-    found: '',
+  t.deepEqual(expectation.departure('SET id=1 OK: A = 1\n# no comment\n'), {
+    line: 2,
+    expected: [''],
+    found: '# no comment',
   });
 });
 
-test('a transcript that goes on, or lacks its last newline, does not fit', (t) => {
+test('a transcript that goes on does not fit; line ends at the end do not count', (t) => {
   const expectation = new Expectation(text('a'));
 
-  t.deepEqual(expectation.departure('a\nb\n'), { line: 2, expected: [''], found: 'b' });
-  t.deepEqual(expectation.departure('a'), { line: 2, expected: [''], found: undefined });
-  t.deepEqual(new Expectation('a').departure('a\n'), { line: 2, expected: [], found: '' });
+  t.deepEqual(expectation.departure('a\nb\n'), { line: 2, expected: [], found: 'b' });
+  t.deepEqual(expectation.departure(''), { line: 1, expected: ['a'], found: undefined });
+  t.is(new Expectation('a').departure('a\n'), undefined);
+  t.is(new Expectation('a\n\n\n').departure('a\n'), undefined);
 });
 
 test('an empty file expects nothing', (t) => {
   t.is(new Expectation('').departure(''), undefined);
-  t.not(new Expectation('').departure('\n'), undefined);
+  t.not(new Expectation('').departure('a\n'), undefined);
 });
 
 const anyOrder = new Expectation(text('%% any order', 'a', 'b', 'a', '%% end', 'z'));

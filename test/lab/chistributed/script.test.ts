@@ -26,11 +26,14 @@ test('CRLF changes nothing in what a script does', async (t) => {
   t.is(dos.stderr, '');
 });
 
+const noText =
+  'cannot be read: line 1 is not text in UTF-8, UTF-16 or Windows-1252; save the file as UTF-8';
+
 /** What is wrong, what stands in the file, what is said about it. */
 const unusable: readonly (readonly [string, string | Uint8Array, string])[] = [
   ['empty', '', 'is empty'],
-  ['binary', new Uint8Array([0x7f, 0x45, 0x4c, 0x46, 0, 1]), 'is not a text file in UTF-8'],
-  ['in another encoding', new Uint8Array([0x67, 0xe9, 0x74, 0x0a]), 'is not a text file in UTF-8'],
+  ['binary', new Uint8Array([0x7f, 0x45, 0x4c, 0x46, 0, 1]), noText],
+  ['in another encoding', new Uint8Array([0x67, 0x81, 0x74, 0x0a]), noText],
 ];
 
 for (const [what, content, said] of unusable) {
