@@ -17,9 +17,9 @@ import {
   type ReleaseOptions,
 } from '../network/installed.js';
 import type { Link, TrafficCounters } from '../network/link.js';
-import { cutLinks, type PartitionShape } from '../network/partition.js';
+import { cutLinks, isolate, type PartitionShape } from '../network/partition.js';
 import { Router } from '../network/router.js';
-import type { Direction, Ends, LinkOptions, Rule } from '../network/rule.js';
+import type { Direction, Ends, LinkOptions, Participants, Rule } from '../network/rule.js';
 import { isRole, resolve, type Selector } from '../network/selector.js';
 import { checkOption, checkOptions, type OptionTable, text } from '../options.js';
 import { Prng } from '../prng.js';
@@ -27,6 +27,13 @@ import type { NodeId } from '../raft/index.js';
 import { type MessageRecord, recordOf } from '../replica/message-record.js';
 import { frameOfRecord } from '../replica/record-frame.js';
 import { decodeMessage, frameName } from '../replica/wire.js';
+import {
+  checkCut,
+  checkLinkScope,
+  checkRuleScope,
+  refuseNobody,
+  withPresentKinds,
+} from './fault-scope.js';
 import type { ResolvedOptions } from './options.js';
 import type { Roster } from './roster.js';
 import { SlowMotion } from './slow-motion.js';
@@ -153,10 +160,17 @@ export class NetworkFaults implements Disposable {
     return resolve(who, this.#context);
   }
 
+  /** The same for a verb that hurts nodes. It refuses an empty list. */
+  victims(who: Selector): NodeId[] {
+    refuseNobody('selector', who);
+    return this.resolve(who);
+  }
+
   /** `standardName` is the name of a partition whose options have none. */
   partition(shape: PartitionShape, options: PartitionOptions = {}, standardName?: string): Fault {
     const { mode } = checkOptions(partitionOptions, options, 'partition');
-    const links = cutLinks(shape, this.#context);
+    const links = this.#linksCutBy(shape);
+    checkCut(shape, links, this.#options.roster.nodes.length);
     const name = options.name ?? standardName ?? `partition ${shape.kind}`;
     const installed = this.#router.network.partition(links, { mode, name });
     return this.#install(name, installed, { kind: 'partition', links, mode });
@@ -164,6 +178,7 @@ export class NetworkFaults implements Disposable {
 
   link(given: LinkOptions): Fault {
     const options = this.#withoutRoles('link', given);
+    checkLinkScope(options, this.#ends);
     return this.#install('link', this.#router.network.link(guarded(options)), {
       kind: 'link',
       options,
@@ -172,6 +187,7 @@ export class NetworkFaults implements Disposable {
 
   rule(given: Rule): Fault {
     const rule = this.#withoutRoles('rule', given);
+    checkRuleScope(rule, this.#ends);
     const installed = this.#router.network.install(guarded(rule));
     return this.#install(installed.name, installed, { kind: 'rule', rule });
   }
@@ -283,20 +299,40 @@ export class NetworkFaults implements Disposable {
     };
   }
 
+  get #ends(): Participants {
+    const { roster } = this.#options;
+    const nodes = new Set(roster.nodes.map(({ id }) => id));
+    return { nodes, clients: new Set([...roster.ends().keys()].filter((id) => !nodes.has(id))) };
+  }
+
+  /** A client can be isolated, too. All other shapes are made of nodes. */
+  #linksCutBy(shape: PartitionShape): Link[] {
+    const accept = (): Link[] => {
+      if (!isObject(shape) || shape.kind !== 'isolate') return cutLinks(shape, this.#context);
+      const { nodes, clients } = this.#ends;
+      const named = [shape.nodes].flat();
+      const lonely = named.filter((id) => clients.has(id));
+      const others = lonely.length === 0 ? shape.nodes : named.filter((id) => !clients.has(id));
+      const links = cutLinks({ ...shape, nodes: others }, this.#context);
+      return [...links, ...isolate([...nodes], lonely)];
+    };
+    return checkOption({ expected: 'an object with a kind', accept }, 'partition', shape);
+  }
+
   /** Replaces roles in a rule by the nodes that have them now. */
-  #withoutRoles<T extends Pick<Rule, 'between'>>(name: string, given: T): T {
-    const accept = (rule: unknown): T => this.#resolveRoles(rule as T);
+  #withoutRoles<T extends Pick<Rule, 'between' | 'kinds'>>(name: string, given: T): T {
+    const accept = (rule: unknown): T => withPresentKinds(this.#resolveRoles(rule as T));
     return checkOption({ expected: 'an object with options', accept }, name, given);
   }
 
   #resolveRoles<T extends Pick<Rule, 'between'>>(rule: T): T {
     const between = rule?.between;
     if (!isObject(between) || !isDirection(between)) return rule;
-    const { from, to, ...rest } = between;
+    const { from, to } = between;
     return {
       ...rule,
       between: {
-        ...rest,
+        ...between,
         ...(from === undefined ? {} : { from: this.#endsOf(from) }),
         ...(to === undefined ? {} : { to: this.#endsOf(to) }),
       },
@@ -306,7 +342,9 @@ export class NetworkFaults implements Disposable {
   #endsOf(ends: Ends): Ends {
     const list = typeof ends === 'string' ? [ends] : ends;
     if (!Array.isArray(list) || !list.some(isRole)) return ends;
-    return list.flatMap((end) => (isRole(end) ? this.resolve(end) : [end]));
+    const ids = list.flatMap((end) => (isRole(end) ? this.resolve(end) : [end]));
+    // A single node has no followers, and no link to another node either.
+    return ids.length > 0 ? ids : 'nodes';
   }
 
   #install(name: string, installed: Installed, effect: FaultEffect): Fault {

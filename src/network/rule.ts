@@ -30,7 +30,7 @@ export interface Rule {
   readonly effect: Effect;
   /** On which links. Default: 'nodes'. */
   readonly between?: Between;
-  /** Only messages of these kinds. Default: all. */
+  /** Only messages of these kinds, such as `append-entries` or `write-reply`. Default: all. */
   readonly kinds?: readonly string[];
   /** Only messages of Raft with this content: `{ term: 2 }`. Default: all frames. */
   readonly content?: ContentPredicate;
@@ -81,7 +81,7 @@ export type Effect =
  */
 export type Between = 'nodes' | 'everyone' | Direction | readonly Link[];
 
-/** Links by their ends. */
+/** Links by their ends. A cluster refuses a `from` or `to` that is `undefined` or an empty list. */
 export interface Direction {
   /** Default: 'nodes'. */
   readonly from?: Ends;
