@@ -9,7 +9,10 @@ import { define } from './definition.js';
 import { showLivePage, untilEnded } from './live-page.js';
 
 const options = {
-  nodes: setting('nodes of the cluster', clusterSize),
+  nodes: setting(
+    'nodes of the cluster, by default 3 or those of --data-dir',
+    optional(clusterSize),
+  ),
   port: setting('port of the page, 0 for a free one', portOption),
   dataDir: setting(
     'where the nodes keep their data; without it they have no disks that could fail',
@@ -35,7 +38,7 @@ Examples:
   balsa dashboard --data-dir data`,
   run: async ({ nodes: size, port, dataDir, seed, open }, terminal) => {
     await using cluster = await createCluster({
-      size,
+      ...(size === undefined ? {} : { size }),
       ...(dataDir === undefined ? {} : { dataDir }),
       ...(seed === undefined ? {} : { seed }),
     });

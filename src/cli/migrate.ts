@@ -1,15 +1,18 @@
 /** `balsa migrate`: copies a store to another place, such as a real etcd, and verifies the copy. */
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { setting, type ValuesOf } from '../../benchmarks/benchmark.js';
 import { count, counted } from '../../benchmarks/figures.js';
 import type { LeaseId, Store } from '../client/store.js';
 import { Cluster } from '../cluster/cluster.js';
 import { openEtcdStore } from '../etcd/store.js';
+import { parseDocument } from '../lab/text/json-document.js';
 import { flag, invalidOption, optional, text } from '../options.js';
+import { type OpenedCluster, openCopy, openInPlace, openRaw } from './closed-cluster.js';
 import { type CommandMaker, exitCode } from './command.js';
 import { define } from './definition.js';
+import { readInput } from './input-file.js';
 import { createProgress } from './progress.js';
-import { nodesIn, openRaw, snapshotBytesMax } from './snapshot.js';
+import { isOld, nodesIn, snapshotBytesMax } from './snapshot.js';
 import {
   type CopyOptions,
   type CopyResult,
@@ -58,22 +61,21 @@ const warning =
 async function run(flags: Flags, terminal: Terminal): Promise<number> {
   const { from, to, dryRun: isDryRun, replace } = flags;
   const { stdout, stderr } = terminal;
-  await using source = await openSource(from, optionsIn('--from-options', flags.fromOptions));
+  const fromOptions = await optionsIn('--from-options', flags.fromOptions);
+  const toOptions = await optionsIn('--to-options', flags.toOptions);
+  await using source = await openSource(flags, fromOptions);
   if (isEtcd(to) && !isEtcd(from)) await checkKeysFitEtcd(source.store);
   // The values keep their codec, so the target must have it.
   const codec = source.store instanceof Cluster ? source.store.options.statedCodec : undefined;
-  const given = { ...(codec && { codec }), ...optionsIn('--to-options', flags.toOptions) };
-  await using target = await openTarget(flags, given);
-  const keys = (await target?.count()) ?? 0;
-  if (keys > 0 && !replace) {
-    const expected = 'an empty one, or --replace, which makes it equal to the source';
-    throw invalidOption('--to', `has ${counted(keys, 'key')}`, expected);
-  }
+  await using opened = await openTarget(flags, { ...(codec && { codec }), ...toOptions });
+  const target = opened?.store;
+  if (!replace) await refuseKeys(target);
   const { copied, found } = await copyAndVerify({ source, target, isDryRun }, terminal);
   stdout.write(`${summary(flags, copied)}\n`);
   if (found === undefined) return exitCode.ok;
   const { digest } = copied.source;
   if (found.digest === digest) {
+    if (copied.source.keys === 0) stderr.write(`${from} has no keys, so nothing was copied\n`);
     stdout.write(`verified: both have the same keys and values, digest ${digest}\n`);
     return exitCode.ok;
   }
@@ -128,56 +130,86 @@ const isEtcd = (place: string): boolean => /^etcd:|^\w{2,}:\/\/|^[^/]+:\d+$/.tes
 /** Values are copied as they are, whatever codec programs use. */
 const asTheyAre = { codec: 'bytes' } as const;
 
-async function openSource(from: string, given: object): Promise<CopySource & AsyncDisposable> {
+async function openSource(flags: Flags, given: object): Promise<CopySource & AsyncDisposable> {
+  const { from, dryRun } = flags;
   if (isEtcd(from)) {
     const store = await openEtcdStore(from, { ...given, ...asTheyAre });
-    return sourceOf(store, (leaseId) => store.timeLeftOf(leaseId));
+    return { ...closing(store), timeLeftOf: (leaseId) => store.timeLeftOf(leaseId) };
   }
   const found = statSync(from, { throwIfNoEntry: false });
   if (found === undefined) throw invalidOption('--from', `names ${from}`, 'something that exists');
-  const cluster = found.isDirectory()
-    ? await openDirectory(from, given)
-    : await openRaw({ size: 1, snapshotBytesMax, ...given, restoreFrom: from });
-  if (cluster === undefined) {
+  // The earlier release must still be able to open the source.
+  const opened = found.isDirectory()
+    ? await openDirectory(from, given, dryRun || isOld(nodesIn(from)) ? openCopy : openInPlace)
+    : await openInPlace({ size: 1, snapshotBytesMax, ...given, restoreFrom: from });
+  if (opened === undefined) {
     throw invalidOption('--from', `names ${from}`, 'a directory that has a cluster');
   }
+  const { cluster } = opened;
   let leases: Promise<ReadonlyMap<LeaseId, number>> | undefined;
-  return sourceOf(cluster, async (leaseId) => {
+  const timeLeftOf = async (leaseId: LeaseId): Promise<number> => {
     leases ??= cluster.waitForLeader().then((leader) => cluster.leases(leader));
     return (await leases).get(leaseId) ?? 0;
-  });
+  };
+  return { ...closing(cluster, opened), timeLeftOf };
 }
 
-function sourceOf(
-  store: Store,
-  timeLeftOf: CopySource['timeLeftOf'],
-): CopySource & AsyncDisposable {
-  return { store, timeLeftOf, [Symbol.asyncDispose]: () => store.close() };
+/** Disposing it closes the store. */
+interface OpenedStore extends AsyncDisposable {
+  readonly store: Store;
+}
+
+function closing(store: Store, owner: AsyncDisposable = store): OpenedStore {
+  return { store, [Symbol.asyncDispose]: async () => await owner[Symbol.asyncDispose]() };
 }
 
 /** A dry run makes no cluster, so it may have no target. */
-async function openTarget({ to, dryRun }: Flags, given: object): Promise<Store | undefined> {
-  // A lost member shall not end a long copy.
-  if (isEtcd(to)) return await openEtcdStore(to, { exactlyOnce: true, ...given, ...asTheyAre });
-  const known = existsSync(to) ? await openDirectory(to, given) : undefined;
-  if (known || dryRun) return known;
-  return await openRaw({ ...given, dataDir: to });
+async function openTarget(flags: Flags, given: object): Promise<OpenedStore | undefined> {
+  const { to, dryRun, replace } = flags;
+  if (isEtcd(to)) {
+    // A lost member shall not end a long copy.
+    return closing(await openEtcdStore(to, { exactlyOnce: true, ...given, ...asTheyAre }));
+  }
+  const known = existsSync(to) ? nodesIn(to) : [];
+  if (known.length === 0) {
+    return dryRun ? undefined : closing(await openRaw({ ...given, dataDir: to }));
+  }
+  if (!dryRun && !replace && isOld(known)) {
+    // A target that is refused must not be upgraded.
+    await using copy = await openDirectory(to, given, openCopy);
+    await refuseKeys(copy?.cluster);
+  }
+  const opened = await openDirectory(to, given, dryRun ? openCopy : openInPlace);
+  return opened && closing(opened.cluster, opened);
+}
+
+async function refuseKeys(target: Store | undefined): Promise<void> {
+  const keys = (await target?.count()) ?? 0;
+  if (keys === 0) return;
+  const expected = 'an empty one, or --replace, which makes it equal to the source';
+  throw invalidOption('--to', `has ${counted(keys, 'key')}`, expected);
 }
 
 /** The cluster in a directory, if there is one. */
-async function openDirectory(dataDir: string, given: object): Promise<Cluster | undefined> {
+async function openDirectory(
+  dataDir: string,
+  given: object,
+  open: typeof openCopy,
+): Promise<OpenedCluster | undefined> {
   const [{ identity } = {}] = nodesIn(dataDir);
-  if (identity === undefined) return undefined;
-  const { nodes } = identity;
-  return await openRaw({ snapshotBytesMax, ...given, dataDir, nodes });
+  return identity && (await open({ snapshotBytesMax, ...given, dataDir, nodes: identity.nodes }));
 }
 
-function optionsIn(option: string, file: string | undefined): object {
+async function optionsIn(option: string, file: string | undefined): Promise<object> {
   if (file === undefined) return {};
+  const expected = 'a JSON file with one object of options';
+  let options: unknown;
   try {
-    return JSON.parse(readFileSync(file, 'utf8')) as object;
+    options = parseDocument(await readInput(file));
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
-    throw invalidOption(option, `cannot be read (${why})`, 'a JSON file with options', cause);
+    throw invalidOption(option, `cannot be read (${file}: ${why})`, expected, cause);
   }
+  if (typeof options === 'object' && options !== null && !Array.isArray(options)) return options;
+  throw invalidOption(option, `names ${file}, which has no object`, expected);
 }

@@ -1,12 +1,8 @@
 /** `balsa snapshot`: the state of a cluster on disk as a file, and back. */
 import { existsSync } from 'node:fs';
-import { cp, mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
 import { setting } from '../../benchmarks/benchmark.js';
-import { Cluster } from '../cluster/cluster.js';
 import { inTurns } from '../cluster/in-turns.js';
-import { type ClusterOptions, clusterSize, resolveOptions } from '../cluster/options.js';
+import { clusterSize, resolveOptions } from '../cluster/options.js';
 import { foundFrom, openBackup, replaceFrom } from '../cluster/restore.js';
 import { isRaftError, RaftError } from '../errors.js';
 import { flag, text } from '../options.js';
@@ -19,7 +15,7 @@ import { lockDirectories } from '../storage/directory-lock.js';
 import { readOnlyFileSystem } from '../storage/file-system.js';
 import { dataFormat } from '../storage/format.js';
 import { checkCodec, checkMachines, isFounded, readIdentity } from '../storage/identity.js';
-import { storageFailure } from '../storage/storage-error.js';
+import { openCopy, openInPlace } from './closed-cluster.js';
 import type { CommandMaker } from './command.js';
 import { define } from './definition.js';
 import { directoriesIn } from './log.js';
@@ -95,52 +91,16 @@ async function exportClosed(
   file: string,
 ): Promise<string | undefined> {
   const { nodes = [] } = known[0]?.identity ?? {};
-  const exportAt = async (directory: string): Promise<void> => {
-    await using cluster = await openRaw({ dataDir: directory, nodes, snapshotBytesMax });
-    await cluster.exportSnapshot(file);
-  };
+  // A backup before an upgrade must leave the directories to the earlier release.
+  const open = isOld(known) ? openCopy : openInPlace;
   try {
-    const isOld = known.every(({ identity }) => identity.format < dataFormat);
-    await (isOld ? withCopy(known, exportAt) : exportAt(dataDir));
+    await using opened = await open({ dataDir, nodes, snapshotBytesMax });
+    await opened.cluster.exportSnapshot(file);
     return undefined;
   } catch (error) {
     if (isRaftError(error, 'RAFT_STORAGE_LOCKED')) return 'is in use by another process';
     throw error;
   }
-}
-
-/** A backup before an upgrade must leave the directories to the earlier release. */
-async function withCopy(
-  nodes: readonly KnownDirectory[],
-  use: (dataDir: string) => Promise<void>,
-): Promise<void> {
-  const directories = nodes.map(({ directory }) => directory);
-  using _locks = await lockDirectories(directories);
-  const copy = await mkdtemp(join(tmpdir(), 'balsa-export-'));
-  try {
-    for (const from of directories) {
-      const filter = (path: string): boolean =>
-        path === from || /\.(?:wal|snapshot|json)$/.test(path);
-      await cp(from, join(copy, basename(from)), {
-        recursive: true,
-        dereference: true,
-        filter,
-      }).catch((error: unknown) =>
-        Promise.reject(storageFailure(error, `copying it to ${copy}`, from)),
-      );
-    }
-    await use(copy);
-  } finally {
-    await rm(copy, { recursive: true, force: true });
-  }
-}
-
-/**
- * Opens a cluster whose values are read and written as their stored bytes. `options.codec` says
- * which codec these have; without it, none is checked or recorded.
- */
-export function openRaw(options: ClusterOptions): Promise<Cluster> {
-  return Cluster.open({ ...resolveOptions(options), codec: 'bytes', isRaw: true });
 }
 
 async function replaceIn(dataDir: string, file: string, known: KnownDirectory): Promise<string> {
@@ -192,6 +152,11 @@ export function nodesIn(dataDir: string): KnownDirectory[] {
   if (clusters.size <= 1) return present;
   const found = known.map(({ directory, identity }) => `${directory} is of ${identity.clusterId}`);
   throw invalid(`${dataDir} holds nodes of ${clusters.size} clusters: ${found.join(', ')}`);
+}
+
+/** Whether opening these nodes would upgrade them. */
+export function isOld(nodes: readonly KnownDirectory[]): boolean {
+  return nodes.every(({ identity }) => identity.format < dataFormat);
 }
 
 function invalid(message: string): RaftError {

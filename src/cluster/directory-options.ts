@@ -17,6 +17,7 @@ export function directoryOptionsOf(
     newClusterId,
     codec: statedCodec ?? (hasDefault ? options.codec : undefined),
     isDefaultCodec: statedCodec === undefined,
+    isRestored: restoreFrom !== undefined,
     machinePlaces: Object.keys(machines),
     upgrade: {
       sessionsMax,

@@ -9,6 +9,7 @@ import type { NodeId } from '../raft/index.js';
 import type { KnownDirectory } from '../storage/backup-file.js';
 import { lockDirectories } from '../storage/directory-lock.js';
 import { type FileSystem, readOnlyFileSystem } from '../storage/file-system.js';
+import { Footprint } from '../storage/footprint.js';
 import { dataFormat } from '../storage/format.js';
 import {
   checkCodec,
@@ -16,6 +17,7 @@ import {
   directoryIdOf,
   type Identity,
   leadingNodes,
+  readIdentity,
   type StoredCodec,
   writeIdentity,
 } from '../storage/identity.js';
@@ -25,7 +27,7 @@ import { discardStaged } from '../storage/replacement.js';
 import { storageFailure } from '../storage/storage-error.js';
 import { type Candidate, isKnown, listOf, look, objectionTo, resume } from './candidate.js';
 import { inTurns } from './in-turns.js';
-import { isCodecOf, recordedCodec } from './stored-codec.js';
+import { isCodecOf, orNothing, recordedCodec } from './stored-codec.js';
 import {
   catchUp,
   failureOf,
@@ -55,6 +57,8 @@ export interface NodeDirectoryOptions {
   readonly isDefaultCodec?: boolean;
   /** The places of the custom state machines. Default: none. */
   readonly machinePlaces?: readonly string[];
+  /** Whether a backup is put into the directories before they are opened. Default: false. */
+  readonly isRestored?: boolean;
   /** How a log of data format 1 is read. Absent: its nodes are refused. */
   readonly upgrade?: Omit<UpgradeOptions, 'segmentBytes'>;
 }
@@ -70,6 +74,8 @@ export class NodeDirectories {
   readonly #failures = new Map<NodeId, unknown>();
   #clusterId = '';
   #codec: StoredCodec | undefined;
+  #footprint: Footprint | undefined;
+  #isRefused = false;
 
   constructor(options: NodeDirectoryOptions) {
     this.#options = options;
@@ -79,6 +85,18 @@ export class NodeDirectories {
   /** The codec that the directories record. */
   get codec(): StoredCodec | undefined {
     return this.#codec;
+  }
+
+  /** Remembers what is on disk before anything is written, for `refuse`. */
+  noteFootprint(): void {
+    const { directories, newClusterId } = this.#options;
+    this.#footprint = new Footprint(Object.values(directories), newClusterId);
+  }
+
+  /** The cluster does not start, because of this error. `close` takes back what was written. */
+  refuse(error: unknown): void {
+    // Whoever has the lock may be founding a cluster in these directories.
+    this.#isRefused = !isRaftError(error, 'RAFT_STORAGE_LOCKED');
   }
 
   /**
@@ -91,8 +109,18 @@ export class NodeDirectories {
   async open(): Promise<void> {
     // A lock is a change, too.
     refuseNewerFiles(readOnlyFileSystem, Object.values(this.#options.directories));
-    for (const nodeId of this.#names) await this.#take(nodeId);
-    for (const failure of this.#failures.values()) {
+    const found = Object.entries(this.#options.directories).map(
+      ([nodeId, directory]): Candidate => {
+        const identity = orNothing(() => readIdentity(readOnlyFileSystem, directory));
+        return { nodeId, directory, identity, refusal: undefined };
+      },
+    );
+    const known = found.filter(isKnown);
+    this.#checkNodes(leadingNodes(known));
+    // A missing directory is made only when nobody else has the others.
+    for (const { nodeId } of [...known, ...found.filter((node) => !isKnown(node))]) {
+      await this.#take(nodeId);
+      const failure = this.#failures.get(nodeId);
       if (isRaftError(failure, 'RAFT_STORAGE_LOCKED')) throw failure;
     }
     await inTurns((fs) => this.admitAll(fs));
@@ -114,8 +142,14 @@ export class NodeDirectories {
 
   async close(): Promise<void> {
     await Promise.allSettled(this.#taking.values());
+    const footprint = this.#isRefused ? this.#footprint : undefined;
+    if (this.#locks.size === this.#names.length) {
+      footprint?.removeFiles(this.#options.isRestored ? 'restoring' : 'founding');
+      footprint?.restoreIdentities();
+    }
     for (const lock of this.#locks.values()) lock[Symbol.dispose]();
     this.#locks.clear();
+    footprint?.removeDirectories();
   }
 
   /**
@@ -181,10 +215,7 @@ export class NodeDirectories {
   /** Throws unless the options fit the cluster of these nodes. */
   #checkOptions(nodes: readonly KnownDirectory[]): void {
     const { codec, machinePlaces = [] } = this.#options;
-    const [known] = nodes;
-    if (listOf(known?.identity.nodes ?? []) !== listOf(this.#names)) {
-      throw otherNodes(this.#names, known);
-    }
+    this.#checkNodes(nodes);
     for (const { directory, identity } of nodes) {
       checkCodec(identity.codec, codec, directory);
       if (identity.format1Log === undefined) continue;
@@ -192,6 +223,11 @@ export class NodeDirectories {
       const own = machinePlaces.map((place) => [place, identity.machines?.[place] ?? '']);
       checkMachines(identity.machines, Object.fromEntries(own), directory);
     }
+  }
+
+  #checkNodes([known]: readonly KnownDirectory[]): void {
+    if (known === undefined || listOf(known.identity.nodes) === listOf(this.#names)) return;
+    throw otherNodes(this.#names, known);
   }
 
   #provenCodec(fs: FileSystem, nodes: readonly KnownDirectory[]): StoredCodec | undefined {
@@ -280,11 +316,14 @@ function* untilDurable(directory: string, steps: Iterable<void> = [undefined]): 
   }
 }
 
-function otherNodes(nodes: readonly NodeId[], known: KnownDirectory | undefined): RaftError {
-  const founded = `${known?.directory} has ${listOf(known?.identity.nodes ?? [])}`;
+function otherNodes(nodes: readonly NodeId[], known: KnownDirectory): RaftError {
+  const founded = `${known.directory} has ${listOf(known.identity.nodes)}`;
   return new RaftError(
     'RAFT_INVALID_OPTION',
-    `nodes is ${nodes.join(', ')}; the cluster in ${founded}`,
+    `nodes is ${nodes.join(', ')}; the cluster in ${founded}. ` +
+      'Leave `size` and `nodes` out to open it. ' +
+      'To change its size, run `balsa snapshot export`, and then `balsa snapshot import ' +
+      `--nodes ${nodes.length}\` with a new directory`,
     { details: { option: 'nodes' } },
   );
 }

@@ -1,0 +1,35 @@
+/** Opens a cluster on disk for a command that does not know the program behind it. */
+import { Cluster } from '../cluster/cluster.js';
+import { type ClusterOptions, resolveOptions } from '../cluster/options.js';
+import { copyDirectories } from '../storage/directory-copy.js';
+
+/**
+ * Opens a cluster whose values are read and written as their stored bytes. `options.codec` says
+ * which codec these have; without it, none is checked or recorded.
+ */
+export function openRaw(options: ClusterOptions): Promise<Cluster> {
+  return Cluster.open({ ...resolveOptions(options), codec: 'bytes', isRaw: true });
+}
+
+/** Disposing it closes the cluster. */
+export interface OpenedCluster extends AsyncDisposable {
+  readonly cluster: Cluster;
+}
+
+/** The same on a temporary copy, so the directories stay as they are, in their data format. */
+export async function openCopy(options: ClusterOptions): Promise<OpenedCluster> {
+  const copy = await copyDirectories(resolveOptions(options).dataDir ?? {});
+  try {
+    const cluster = await openRaw({ ...options, dataDir: copy.directories });
+    const dispose = (): Promise<void> => cluster.close().finally(copy[Symbol.asyncDispose]);
+    return { cluster, [Symbol.asyncDispose]: dispose };
+  } catch (error) {
+    await copy[Symbol.asyncDispose]();
+    throw copy.aboutOriginals(error);
+  }
+}
+
+export async function openInPlace(options: ClusterOptions): Promise<OpenedCluster> {
+  const cluster = await openRaw(options);
+  return { cluster, [Symbol.asyncDispose]: () => cluster.close() };
+}
