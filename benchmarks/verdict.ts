@@ -17,7 +17,9 @@ export async function judge(
 ): Promise<LoadVerdict> {
   const { samples, ...found } = await verifyLoad(cluster, ledgers, signal);
   const disagreement = await findDisagreement(cluster, signal);
+  const isVoid = found.acknowledged === 0 && found.rejected + found.unknown > 0;
   const problem = [
+    ...(isVoid ? ['no write was acknowledged, so nothing was verified'] : []),
     ...(samples.length > 0 ? [`wrong values at ${samples.join(', ')}`] : []),
     ...(disagreement === undefined ? [] : [disagreement]),
   ].join('; ');

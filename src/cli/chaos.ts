@@ -30,7 +30,7 @@ import { prepareTapes } from '../replica/tape-file.js';
 import { HistoryFile } from './chaos-files.js';
 import { faultTarget, restartStopped } from './chaos-target.js';
 import { check, checkSeconds } from './check.js';
-import type { CommandMaker } from './command.js';
+import { type CommandMaker, exitCode } from './command.js';
 import { define } from './definition.js';
 import { LeaderWatch } from './leader-watch.js';
 import { tryFile } from './output-file.js';
@@ -87,7 +87,8 @@ Exit codes:
   0    the history is linearizable
   1    it is not, or the nodes do not agree at the end
   2    the command line cannot be used, or a file cannot be written
-  3    undecided: not enough time or memory`,
+  3    undecided: not enough time or memory, no call has succeeded, or no fault of
+       --nemesis has happened`,
   run,
 });
 
@@ -127,6 +128,11 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   stdout.write(`${sentence(checked)}\n`);
   stdout.write(`  ${summary(events, bands, recorded.missed)}\n`);
   const codes = [exitCodeOf[result.verdict]];
+  if (bands.length === 0 && flags.nemesis.length > 0) {
+    const advice = 'give the run more --seconds, or the cluster more --nodes';
+    terminal.stderr.write(`balsa: no fault has happened; ${advice}\n`);
+    if (given.nemesis !== undefined) codes.push(exitCode.unknown);
+  }
   if (output !== undefined)
     codes.push(await attempt(terminal, '', () => output.finish({ bands, leaders })));
   if (recordTo !== undefined) {

@@ -3,10 +3,12 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setting } from '../../benchmarks/benchmark.js';
-import { RaftError } from '../errors.js';
+import { isRaftError, RaftError } from '../errors.js';
 import { flag } from '../options.js';
+import type { KnownDirectory } from '../storage/backup-file.js';
 import { readOnlyFileSystem } from '../storage/file-system.js';
 import { dataFormat } from '../storage/format.js';
+import { readIdentity } from '../storage/identity.js';
 import {
   inspectLog,
   type LogLine,
@@ -15,8 +17,10 @@ import {
   verifyLog,
 } from '../storage/index.js';
 import { refuseNewerFiles } from '../storage/newer-files.js';
-import type { CommandMaker } from './command.js';
+import { repairOf } from '../storage/storage-error.js';
+import { type CommandMaker, exitCode, failureOf } from './command.js';
 import { define } from './definition.js';
+import { membershipProblems } from './log-members.js';
 import type { Terminal } from './terminal.js';
 
 const inspectCommand = define({
@@ -34,14 +38,11 @@ const verifyCommand = define({
   name: 'verify',
   summary: 'read everything and check it',
   description:
-    'Reads everything that a node has on disk, and checks it. At the first damage it exits ' +
-    'with 1, and names the file and the offset. The node may be running.',
+    'Reads everything that a node has on disk, and checks it. For the directory of a cluster ' +
+    'it also checks that every node is there. It exits with 1 if a node is lost or damaged, ' +
+    'and names the file and the offset. The nodes may be running.',
   words: { '<directory>': 'the directory of a node, or of a cluster with all its nodes' },
-  run: async (_options, { stdout }, directory: string) => {
-    for (const node of nodesIn(directory)) {
-      stdout.write(`${sentence(known(verifyLog(node), node))}\n`);
-    }
-  },
+  run: async (_options, terminal, directory: string) => verify(directory, terminal),
 });
 
 const rebuildCommand = define({
@@ -91,6 +92,36 @@ export function directoriesIn(dataDir: string): string[] {
 
 function isNode(directory: string): boolean {
   return existsSync(join(directory, 'identity.json'));
+}
+
+function verify(directory: string, { stdout, stderr }: Terminal): number {
+  const nodes = nodesIn(directory);
+  const isCluster = !nodes.includes(directory);
+  const identified: KnownDirectory[] = [];
+  const problems: unknown[] = [];
+  for (const node of nodes) {
+    try {
+      const identity = readIdentity(readOnlyFileSystem, node);
+      if (identity !== undefined) identified.push({ directory: node, identity });
+      const summary = known(verifyLog(node), node);
+      if (identity === undefined) throw withoutIdentity(node);
+      stdout.write(`${sentence(summary)}\n`);
+    } catch (error) {
+      if (!isCluster || !isRaftError(error)) throw error;
+      problems.push(error);
+    }
+  }
+  const unread = nodes.filter((node) => !identified.some((one) => one.directory === node));
+  if (isCluster) problems.push(...membershipProblems(directory, identified, unread));
+  for (const problem of problems) {
+    stderr.write(`${stderr.colours.red(failureOf(problem).text ?? '')}\n`);
+  }
+  return problems.length === 0 ? exitCode.ok : exitCode.failed;
+}
+
+function withoutIdentity(directory: string): RaftError {
+  const text = `${directory} has a log, but no identity.json. ${repairOf(directory)}`;
+  return new RaftError('RAFT_STORAGE_LOST', text, { details: { directory } });
 }
 
 function inspect(directory: string, json: boolean, { stdout }: Terminal): void {

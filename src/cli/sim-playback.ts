@@ -76,6 +76,7 @@ async function readTapes(directory: string): Promise<ReadTape[]> {
     tapes.push({ tape, records: readTape(text, tape) });
   }
   checkRuns(tapes);
+  checkLives(tapes);
   return tapes;
 }
 
@@ -91,6 +92,20 @@ function checkRuns(tapes: readonly ReadTape[]): void {
     stranger.tape,
     `comes from another run than ${first.tape}; expected tapes of one run`,
   );
+}
+
+/** Without a tape, the turns of its node would pass unseen. */
+function checkLives(tapes: readonly ReadTape[]): void {
+  const records = tapes.flatMap(({ records }) => records);
+  if (!records.some(({ kind }) => kind === 'turn')) {
+    throw unusable('no tape', 'has a turn, so there is nothing to check');
+  }
+  const begins = records.filter((record) => record.kind === 'begin');
+  const taped = new Set(begins.map(({ record }) => record.self.actor));
+  const frames = records.flatMap((record) => (record.kind === 'turn' ? record.frames : []));
+  const heard = new Set(frames.map(({ source }) => source));
+  const lost = begins[0]?.record.members.find(({ actor }) => heard.has(actor) && !taped.has(actor));
+  if (lost !== undefined) throw unusable(lost.id, 'has sent messages, but has no tape');
 }
 
 function runOf({ records: [first] }: ReadTape): string | undefined {

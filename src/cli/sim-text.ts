@@ -30,7 +30,9 @@ export function swarmText(swarm: Swarm, colours: Output['colours']): string {
       `${count(elections)} elections, ${count(committed)} entries committed`,
     ...reachedLines(swarm),
   ];
-  if (failure?.violation === undefined) {
+  if (seeds === 0) {
+    lines.push(colours.yellow('no seed was run, so nothing was checked'));
+  } else if (failure?.violation === undefined) {
     lines.push(
       undecided === 0
         ? colours.green('every invariant held, every history is linearizable')

@@ -93,7 +93,7 @@ async function run(flags: Flags, { stdout, stderr, signal }: Terminal): Promise<
   const report = await runSwarm(range, flags, { stderr, signal });
   stdout.write(flags.json ? swarmJson(report, range) : swarmText(report, stdout.colours));
   if (report.failure !== undefined) return exitCode.failed;
-  return report.undecided === 0 ? exitCode.ok : exitCode.unknown;
+  return report.undecided === 0 && report.seeds > 0 ? exitCode.ok : exitCode.unknown;
 }
 
 /** Runs the seeds of a range until one breaks something. */

@@ -115,3 +115,12 @@ test.serial(
     });
   },
 );
+
+test.serial('a run in which no fault of --nemesis has happened does not pass', async (t) => {
+  const flags = ['--nodes', '1', '--seconds', '0.6', '--nemesis', 'transfer', '--clients', '1'];
+
+  const { exitCode, stderr } = await balsa(['chaos', ...flags]);
+
+  t.is(exitCode, 3);
+  t.regex(stderr, /no fault has happened/);
+});

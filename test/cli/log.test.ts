@@ -1,4 +1,4 @@
-import { readdirSync, rmSync } from 'node:fs';
+import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster } from '../../src/index.js';
@@ -116,3 +116,32 @@ test.serial(
     t.is(await cluster.get('k0'), 0);
   },
 );
+
+const losses: Readonly<Record<string, (node: (id: string) => string, other: string) => void>> = {
+  'is gone': (node) => rmSync(node('n2'), { recursive: true }),
+  'has lost its identity': (node) => rmSync(join(node('n2'), 'identity.json')),
+  'has lost its log': (node) => rmSync(join(node('n2'), '0000000001.wal')),
+  'is a copy of another node': (node) => cpSync(node('n1'), node('n2'), { recursive: true }),
+  'is of another cluster': (node, other) =>
+    cpSync(join(other, 'n2'), node('n2'), { recursive: true }),
+};
+
+for (const [what, lose] of Object.entries(losses)) {
+  test.serial(`balsa log verify names a node that ${what}, and checks the others`, async (t) => {
+    const dataDir = await closedCluster(t, 1);
+    lose((id) => join(dataDir, id), await closedCluster(t, 1));
+
+    const { exitCode, stdout, stderr } = await balsaHere(['log', 'verify', dataDir]);
+
+    t.is(exitCode, 1);
+    t.regex(stderr, /^balsa: RAFT_STORAGE_(?:LOST|CORRUPT): \S*n2\b[^\n]*\n$/);
+    t.regex(stdout, /n3: n3, term/);
+  });
+}
+
+test.serial('balsa log verify does not pass a single node without its identity', async (t) => {
+  const directory = join(await closedCluster(t, 1), 'n1');
+  rmSync(join(directory, 'identity.json'));
+
+  t.is((await balsaHere(['log', 'verify', directory])).exitCode, 1);
+});
