@@ -14,6 +14,15 @@ export async function readInput(path: string): Promise<string> {
   return decodeText(await readFile(path));
 }
 
+/**
+ * The same for a file that balsa has written, and that may end in the middle of a character. Only
+ * its line ends may have changed, as git does that.
+ */
+export async function readWritten(path: string): Promise<string> {
+  await refuseEndless(path);
+  return (await readFile(path, 'utf8')).replaceAll('\r\n', '\n');
+}
+
 /** Rejects with an error whose code is `EINVAL` for a FIFO, a socket or a device. */
 export async function refuseEndless(path: string): Promise<void> {
   if (ownDescriptor.test(path)) return;

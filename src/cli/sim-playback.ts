@@ -12,7 +12,7 @@ import { readTape, tapesIn } from '../replica/tape-file.js';
 import { type CommandMaker, exitCode } from './command.js';
 import { define } from './definition.js';
 import { pageSetting, writeFilm } from './film-page.js';
-import { readInput } from './input-file.js';
+import { readWritten } from './input-file.js';
 import { tryFile } from './output-file.js';
 import { readShots } from './tape-shots.js';
 import type { Terminal } from './terminal.js';
@@ -70,7 +70,7 @@ async function readTapes(directory: string): Promise<ReadTape[]> {
   if (names.length === 0) throw unusable(directory, 'has no tapes');
   const tapes: ReadTape[] = [];
   for (const tape of names) {
-    const text = await readInput(join(directory, tape)).catch((cause: Error) => {
+    const text = await readWritten(join(directory, tape)).catch((cause: Error) => {
       throw unusable(tape, `cannot be read: ${cause.message}`);
     });
     tapes.push({ tape, records: readTape(text, tape) });

@@ -8,7 +8,7 @@ import { systemClock } from '../clock.js';
 import type { Shot } from '../lab/film/film.js';
 import { callShots, loadShots } from '../lab/film/shots.js';
 import { exitCode } from './command.js';
-import { readInput } from './input-file.js';
+import { readWritten } from './input-file.js';
 import { writeFor } from './output-file.js';
 import { type CheckedHistory, sentence } from './verdict.js';
 
@@ -45,7 +45,7 @@ export async function writeShots(
 
 /** Empty if there are none: a program that records its own cluster writes only tapes. */
 export async function readShots(directory: string): Promise<Shot[]> {
-  const text = await readInput(join(directory, fileName)).catch(() => '');
+  const text = await readWritten(join(directory, fileName)).catch(() => '');
   const lines = text.split('\n').slice(0, -1);
   return lines.map((line) => JSON.parse(line) as Shot);
 }
