@@ -150,10 +150,7 @@ export class Assembly implements AsyncDisposable {
       );
     }
     if (recordTo !== undefined) await prepareTapes(recordTo, 'recordTo');
-    if (dataDir !== undefined) {
-      this.#data = new NodeDirectories(directoryOptionsOf(this.options, dataDir));
-      await this.#data.open();
-    }
+    await this.#data?.open();
     const inheritance = await inheritanceOf(this.options);
     const worker = threadOf(this.options);
     this.#hosts = hostsOf(this.options, worker, this.supervisor);
@@ -183,8 +180,15 @@ export class Assembly implements AsyncDisposable {
     }
   }
 
+  /** The start has failed. Closing takes back what it has written to the disk. */
+  refuse(error: unknown): void {
+    this.#data?.refuse(error);
+  }
+
   #prepareDisk(dataDir: Readonly<Record<string, string>>): void {
     assertSyncAllowed(Object.values(dataDir).join(', '));
+    this.#data = new NodeDirectories(directoryOptionsOf(this.options, dataDir));
+    this.#data.noteFootprint();
     if (this.options.threads > 0) this.#exit = atExit('stop', () => this.#stopForExit());
   }
 

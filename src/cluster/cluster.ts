@@ -23,7 +23,8 @@ import { checkFaults, type DiskFaults } from './disk-faults.js';
 import { type ClusterEvent, publishEvent } from './event.js';
 import { type ImportedSnapshot, importSnapshot } from './import.js';
 import type { Fault, HeldMessage, InjectedMessage, SeenMessage } from './network-faults.js';
-import { type ClusterOptions, type ResolvedOptions, resolveOptions } from './options.js';
+import { openWith } from './opening.js';
+import type { ClusterOptions, ResolvedOptions } from './options.js';
 import { type SlowMotionOptions, slowMotionOptions } from './slow-motion.js';
 import { ClusterView } from './view.js';
 
@@ -42,7 +43,7 @@ import { ClusterView } from './view.js';
  * await cluster.set('answer', 42);
  */
 export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  return Cluster.open(resolveOptions(options));
+  return openWith(options, Cluster.open);
 }
 
 export interface CrashOptions {
@@ -82,6 +83,7 @@ export class Cluster
       openClusters().announce({ name: options.name, port, client });
       return cluster;
     } catch (error) {
+      cluster.assembly.refuse(error);
       await cluster.close();
       throw error;
     }
@@ -189,7 +191,7 @@ export class Cluster
    */
   async crash(who: Selector, options: CrashOptions = {}): Promise<NodeId[]> {
     const { restart } = checkOptions(crashOptions, options);
-    const ids = this.#resolve(who);
+    const ids = this.#victims(who);
     await Promise.all(ids.map((id) => this.assembly.supervisor.crash(id, { restart })));
     return ids;
   }
@@ -211,7 +213,7 @@ export class Cluster
    * Stops these nodes as SIGSTOP would, and resolves when they stand still. Their messages wait.
    */
   async pause(who: Selector): Promise<NodeId[]> {
-    const ids = this.#resolve(who);
+    const ids = this.#victims(who);
     await Promise.all(ids.map((id) => this.assembly.supervisor.pause(id)));
     for (const nodeId of ids)
       this.assembly.emit({ kind: 'node-paused', nodeId, at: systemClock.nowMs() });
@@ -233,7 +235,7 @@ export class Cluster
     return this.assembly.networkFaults.partition(shape, options);
   }
 
-  /** Cuts these nodes off from all others, each by itself. */
+  /** Cuts these nodes off from all others, each by itself. `client.id` cuts a client off. */
   isolate(who: Selector, options?: PartitionOptions): Fault {
     this.assembly.assertOpen();
     return this.assembly.networkFaults.partition(
@@ -321,7 +323,7 @@ export class Cluster
    */
   async disk(who: Selector, faults: DiskFaults): Promise<NodeId[]> {
     const { seed = this.options.seed, ...checked } = checkFaults(faults);
-    const ids = this.#resolve(who);
+    const ids = this.#victims(who);
     for (const [at, nodeId] of ids.entries()) {
       // With the same seed, all disks would fail at the same moment.
       const own = { ...checked, seed: seed + at };
@@ -363,6 +365,11 @@ export class Cluster
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  #victims(who: Selector): NodeId[] {
+    this.assembly.assertOpen();
+    return this.assembly.networkFaults.victims(who);
   }
 
   #resolve(who: Selector): NodeId[] {

@@ -3,6 +3,7 @@
  * clients.
  */
 
+import { clientName } from '../client/client-name.js';
 import { unknownNode } from '../options.js';
 import type { NodeId } from '../raft/index.js';
 import { allocateGauges, GaugeBoard, type Gauges } from '../replica/gauges.js';
@@ -56,9 +57,7 @@ export class Roster {
   }
 
   addClient(actor: number): string {
-    const short = `c${actor}`;
-    // A node may have this name.
-    const name = this.#byId.has(short) ? `client ${actor}` : short;
+    const name = clientName(actor, this.nodes);
     this.#clients.set(actor, name);
     return name;
   }
