@@ -25,6 +25,9 @@ export interface Clock {
    * is negative or not a number.
    */
   setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer;
+
+  /** Only a clock for time limits has it: the same clock, but one that also counts freezes. */
+  readonly steady?: Clock;
 }
 
 /** How a timer behaves. */
@@ -101,6 +104,7 @@ export const limitClock: Clock = {
     return nowMs - freezes.frozenMs(nowMs);
   },
   setTimer: systemClock.setTimer,
+  steady: systemClock,
 };
 
 /** Resolves after the event loop has looked for input. */

@@ -49,6 +49,7 @@ export class SharedClock implements Clock {
       return this.#shownAt(nowMs) - frozen.shownMs;
     },
     setTimer: (delayMs, callback, options) => this.setTimer(delayMs, callback, options),
+    steady: this,
   };
 
   constructor(memory: SharedArrayBuffer) {
