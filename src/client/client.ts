@@ -256,7 +256,7 @@ export class Client extends ClientReads {
     return await this.#holdings.lease({ terms: this.termsOf(call, false), ttlMs: call.ttlMs });
   }
 
-  override async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
+  async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
     const call = checkOption(this.common.options.lease, '', options);
     const request = { terms: this.termsOf(call, false), ttlMs: call.ttlMs };
     const timeoutMs = options?.timeoutMs;

@@ -110,7 +110,10 @@ export type LeaseId = string;
 
 /** When to write, and for how long. */
 export interface SetOptions extends WriteOptions {
-  /** The key is deleted after this time, unless it is set again before. Whole ms > 0. */
+  /**
+   * The key is deleted after this time, unless it is set again before. The time in which the store
+   * is closed counts. Whole ms > 0.
+   */
   readonly ttlMs?: number;
   /** The key is deleted when this lease ends. Not together with `ttlMs`. */
   readonly leaseId?: LeaseId;
@@ -282,7 +285,7 @@ export interface BreakLockOptions extends CallOptions {
  * changes to them do not matter. A `Buffer` comes back as a `Uint8Array`.
  *
  * One revision counts the changes of the whole store. A write takes one revision, however many keys
- * it changes. Reads, and writes that change nothing, take none.
+ * it changes. Reads, and writes that change nothing, take none. A `lock` takes one as its token.
  *
  * Every call can reject with these codes; the ones of its arguments leave no trace:
  *
@@ -434,13 +437,22 @@ export interface Store extends AsyncDisposable {
   /**
    * Takes a lock, and waits for it in a fair order. It excludes all other holders of the same name,
    * until it is released or its thread ends. Rejects with `RAFT_TIMEOUT` only if `timeoutMs` is
-   * given.
+   * given. A lock has nothing to do with a key of the same name.
    *
    * @example
    * await using lock = await store.lock('report');
    * await save(report, { fence: lock.token });
    */
   lock(name: string, options?: LeaseOptions): Promise<Lock>;
+
+  /** Lists the locks that are held, in the order of their names. */
+  locks(options?: CallOptions): Promise<LockInfo[]>;
+
+  /**
+   * Ends the holder of a lock by force: its `signal` is aborted, and the next waiter gets the lock.
+   * Resolves to false if nobody holds it, or if the holder has another `token`.
+   */
+  breakLock(name: string, options?: BreakLockOptions): Promise<boolean>;
 
   /** Forgets the history before a revision. The store also limits its history by itself. */
   compact(revision: number, options?: CallOptions): Promise<void>;

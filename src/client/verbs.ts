@@ -4,7 +4,6 @@
  *     readPage   entry, getMany, entries, keys, count
  *     commit     setMany, atomic
  *     both       transaction
- *     and lease, watch     lock
  *
  * An engine may override any of them if it has a faster way.
  */
@@ -13,7 +12,6 @@ import { anyList, checkOption, type Option } from '../options.js';
 import { type AtomicTerms, AtomicWrite } from './atomic.js';
 import type { Codec } from './codec.js';
 import { fieldsOfRange, keyBytes, keyText, spanOfKey, spanOfRange } from './key-range.js';
-import { type LockEngine, takeLock } from './lock.js';
 import { Nesting } from './nesting.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from './operation.js';
 import { oneEntry, pagesOf } from './pages.js';
@@ -62,7 +60,7 @@ export abstract class StoreVerbs implements api.Store {
    * and locks that wait for something else than an answer of the engine.
    */
   protected readonly closing: AbortController = new AbortController();
-  readonly #engine: TransactionEngine & LockEngine;
+  readonly #engine: TransactionEngine;
 
   /** A handle of another store takes over its terms. */
   constructor(origin: EngineTerms | StoreVerbs) {
@@ -80,8 +78,6 @@ export abstract class StoreVerbs implements api.Store {
       closing: this.closing.signal,
       readPage: (query, call) => this.readPage(query, call),
       commit: (operations, call) => this.commit(operations, call),
-      lease: (options) => this.lease(options),
-      watch: (target, options) => this.watch(target, options),
     };
   }
 
@@ -101,6 +97,9 @@ export abstract class StoreVerbs implements api.Store {
     options?: api.WatchOptions,
   ): AsyncIterableIterator<api.RevisionChanges<T>>;
   abstract lease(options?: api.LeaseOptions): Promise<api.Lease>;
+  abstract lock(name: string, options?: api.LeaseOptions): Promise<api.Lock>;
+  abstract locks(options?: api.CallOptions): Promise<api.LockInfo[]>;
+  abstract breakLock(name: string, options?: api.BreakLockOptions): Promise<boolean>;
   abstract compact(revision: number, options?: api.CallOptions): Promise<void>;
   abstract close(): Promise<void>;
 
@@ -198,10 +197,6 @@ export abstract class StoreVerbs implements api.Store {
     options?: api.CallOptions,
   ): Promise<T> {
     return runTransaction(this.#engine, run, options);
-  }
-
-  lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
-    return takeLock(this.#engine, name, options);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -206,7 +206,7 @@ export class EtcdStore extends StoreVerbs {
     return await this.#openLease(checkOption(this.common.options.lease, '', options));
   }
 
-  override async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
+  async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
     const call = checkOption(this.common.options.lease, '', options);
     return await this.#locks.take(name, call, options?.timeoutMs);
   }

@@ -121,6 +121,8 @@ const opNames = new Map<number, string>(Object.entries(op).map(([name, code]) =>
 
 /** The name of an operation, such as `set`. */
 export function opName(code: number): string {
+  // Programs know the end of a lease or lock by this name.
+  if (code === op.release) return 'revoke';
   return opNames.get(code) ?? `operation ${code}`;
 }
 

@@ -1,5 +1,6 @@
 /** The leader's side of writes: batches of clients and its own become entries of the log. */
-import type { ByteRange } from '../machine/bytes.js';
+import { isOneBatch } from '../machine/batch-check.js';
+import { type ByteRange, viewOf } from '../machine/bytes.js';
 import type { RefusalReason } from '../machine/protocol.js';
 import type { Checkpoint } from './checkpoint.js';
 import type { LeaseKeeper } from './lease-keeper.js';
@@ -40,7 +41,9 @@ export class Proposer {
   gather(batch: ByteRange, origin: Origin): void {
     const { proposals, replies, keeper, raft, limits } = this.#parts;
     const byteLength = batch.end - batch.start;
-    if (byteLength > limits.entryBytesMax) {
+    // What is no batch must not even bring the clock into the log.
+    const isSound = this.#hasClock || isOneBatch(viewOf(batch.bytes), batch.start, batch.end);
+    if (!isSound || byteLength > limits.entryBytesMax) {
       replies.refuse(origin, 'malformed');
       return;
     }

@@ -1,20 +1,29 @@
 /** A copy of a store: complete, also after an interruption, and nothing is written twice. */
 import test from 'ava';
 import { type CopyOptions, copyStore, totalsOf } from '../../src/cli/store-copy.js';
-import { codecs } from '../../src/client/codec.js';
+import { type Cluster, createCluster } from '../../src/index.js';
 import { Prng } from '../../src/prng.js';
-import { PlainHistory } from '../store/plain-history.js';
-import { PlainStore } from '../store/plain-store.js';
 
 const quiet = { signal: new AbortController().signal, tell: () => undefined };
 
-async function storeWith(entries: Iterable<readonly [string, string]>): Promise<PlainStore> {
-  const store = new PlainStore(new PlainHistory(codecs.bytes));
-  for (const [key, value] of entries) await store.set(key, Buffer.from(value));
+const opened: Cluster[] = [];
+test.afterEach.always(async () => {
+  for (const store of opened.splice(0)) await store.close();
+});
+
+async function storeWith(entries: Iterable<readonly [string, string]>): Promise<Cluster> {
+  const store = await createCluster({
+    size: 1,
+    threads: 0,
+    codec: 'bytes',
+    requestTimeoutMs: 60_000,
+  });
+  opened.push(store);
+  await Promise.all(Array.from(entries, ([key, value]) => store.set(key, Buffer.from(value))));
   return store;
 }
 
-async function textsIn(store: PlainStore): Promise<Record<string, string>> {
+async function textsIn(store: Cluster): Promise<Record<string, string>> {
   const found: Record<string, string> = {};
   for await (const { key, value } of store.entries<Uint8Array>()) {
     found[key] = Buffer.from(value).toString();
@@ -22,7 +31,7 @@ async function textsIn(store: PlainStore): Promise<Record<string, string>> {
   return found;
 }
 
-function copy(source: PlainStore, target: PlainStore, options: Partial<CopyOptions> = {}) {
+function copy(source: Cluster, target: Cluster, options: Partial<CopyOptions> = {}) {
   const timeLeftOf = async () => 60_000;
   return copyStore({
     source: { store: source, timeLeftOf },
@@ -33,7 +42,7 @@ function copy(source: PlainStore, target: PlainStore, options: Partial<CopyOptio
   });
 }
 
-test('only what differs is written, whatever was there', async (t) => {
+test.serial('only what differs is written, whatever was there', async (t) => {
   const prng = new Prng(1);
   for (let round = 0; round < 30; round += 1) {
     const draw = (): [string, string][] => {
@@ -54,7 +63,7 @@ test('only what differs is written, whatever was there', async (t) => {
   }
 });
 
-test('a dry run counts, and writes nothing', async (t) => {
+test.serial('a dry run counts, and writes nothing', async (t) => {
   const source = await storeWith([
     ['a', '1'],
     ['b', '22'],
@@ -67,7 +76,7 @@ test('a dry run counts, and writes nothing', async (t) => {
   t.deepEqual(await textsIn(target), { c: '1' });
 });
 
-test('an interrupted copy goes on', async (t) => {
+test.serial('an interrupted copy goes on', async (t) => {
   const source = await storeWith(Array.from({ length: 1_000 }, (_, at) => [`k${at}`, `${at}`]));
   const target = await storeWith([]);
   const reason = new Error('enough');
@@ -85,7 +94,7 @@ test('an interrupted copy goes on', async (t) => {
   t.deepEqual(await textsIn(target), await textsIn(source));
 });
 
-test('large values travel alone, and an error of the target ends the copy', async (t) => {
+test.serial('large values travel alone, and an error of the target ends the copy', async (t) => {
   const source = await storeWith([
     ['a', 'x'.repeat(400_000)],
     ['b', 'x'.repeat(400_000)],
@@ -99,7 +108,7 @@ test('large values travel alone, and an error of the target ends the copy', asyn
   await t.throwsAsync(copy(source, target), { code: 'RAFT_STOPPED' });
 });
 
-test('digests differ if a key, a value or their border does', async (t) => {
+test.serial('digests differ if a key, a value or their border does', async (t) => {
   const stores = [[['a', '1']], [['a', '2']], [['b', '1']], [['a1', '']], []] as const;
   const digests = await Promise.all(
     stores.map(async (entries) => (await totalsOf(await storeWith(entries), quiet)).digest),

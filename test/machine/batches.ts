@@ -7,6 +7,7 @@ import { type ByteRange, viewOf } from '../../src/machine/bytes.js';
 import { type BatchStamp, batchField, batchHeaderBytes, op } from '../../src/machine/command.js';
 import { outcomeName } from '../../src/machine/outcome.js';
 import type { EntryPlace, StateMachine } from '../../src/machine/state-machine.js';
+import { readNews } from '../../src/machine/ticket.js';
 import { decodeValue, type Value } from '../../src/machine/value.js';
 
 export type Command =
@@ -50,6 +51,10 @@ export const set = (key: string, value: Value, terms?: readonly number[]): Comma
 };
 export const del = (key: string): Command => ({ kind: 'delete', key });
 export const get = (key: string): Command => ({ kind: 'get', key });
+/** The first command of a leader whose monotonic clock and calendar show these times. */
+export const clock = (run: string, clockMs = 0, calendarMs: number = clockMs): Command => {
+  return { kind: 'clock', key: run, terms: [clockMs, calendarMs - clockMs] };
+};
 export const register: Command = { kind: 'register', key: '' };
 
 export function addCommand(writer: BatchWriter, command: Command): boolean {
@@ -146,6 +151,7 @@ function resultOf(kind: Command['kind'] | undefined, outcome: string, bytes: Buf
   if (['registered', 'future', 'compacted'].includes(outcome) || withNumbers.has(kind)) {
     return [...new Float64Array(Uint8Array.from(bytes).buffer)];
   }
+  if (kind === 'lock') return [...readNews({ bytes, start: 0, end: bytes.length })][0];
   if (kind === 'page' || kind === 'changes') return bytes;
   return decodeValue(bytes, 0, bytes.length);
 }

@@ -70,6 +70,9 @@ export class Fleet {
   readonly #options: Required<FleetOptions>;
   readonly #fragments = new Map<number, Buffer>();
   #nextRequest = 1;
+  #nowMs = 0;
+  /** The run of the nodes that start from now on. */
+  run = 'fleet';
 
   constructor(options: FleetOptions = {}) {
     this.#options = {
@@ -132,6 +135,7 @@ export class Fleet {
       while (node.replica.flush());
       node.mailbox.release();
     }
+    this.#nowMs += ticks;
     this.#clientMailbox.drain((frame) => this.#receive(frame));
     this.#clientMailbox.release();
   }
@@ -285,8 +289,8 @@ export class Fleet {
       },
       store: {},
       tickMs: 1,
-      startedAtMs: 0,
-      run: 'fleet',
+      startedAtMs: this.#nowMs,
+      run: this.run,
       limits: {
         entryBytesMax,
         applyBytesMax: 2 ** 20,

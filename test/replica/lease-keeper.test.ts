@@ -3,27 +3,28 @@ import { BatchReader, op } from '../../src/machine/command.js';
 import { ownerName } from '../../src/machine/protocol.js';
 import { LeaseKeeper } from '../../src/replica/lease-keeper.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { apply } from '../machine/batches.js';
+import { apply, clock } from '../machine/batches.js';
 
 const actor = 7;
+const owner = ownerName('run', actor, 2);
 const newsTicks = 100;
 
 /** A leader with the first lease of the second life of a client. */
-function open(): { readonly keeper: LeaseKeeper; readonly revoked: (ticks: number) => number[] } {
+function open(): { readonly keeper: LeaseKeeper; readonly revoked: (ticks: number) => string[] } {
   const machine = new StoreStateMachine();
-  const lease = { kind: 'lease', key: ownerName('run', actor, 2), terms: [10_000] } as const;
-  apply(machine, 1, { commands: [lease] });
+  const lease = { kind: 'lease', key: owner, terms: [10_000] } as const;
+  apply(machine, 1, { commands: [clock('run'), lease] });
   const keeper = new LeaseKeeper({ machine, run: 'run', startedAtMs: 0, tickMs: 10 });
-  const revoked = (ticks: number): number[] => {
+  const revoked = (ticks: number): string[] => {
     const batch = keeper.batch(ticks);
     if (batch === undefined) return [];
     const reader = new BatchReader();
-    const leases: number[] = [];
+    const owners: string[] = [];
     reader.reset(batch);
     while (reader.nextBatch()) {
-      while (reader.nextCommand()) if (reader.op === op.revoke) leases.push(reader.term(0));
+      while (reader.nextCommand()) if (reader.op === op.leave) owners.push(reader.key());
     }
-    return leases;
+    return owners;
   };
   return { keeper, revoked };
 }
@@ -47,7 +48,7 @@ test('a lease ends as soon as its client has left', (t) => {
 
   keeper.clientLeft(actor);
 
-  t.deepEqual(revoked(1), [1]);
+  t.deepEqual(revoked(1), [owner]);
 });
 
 test('a lease ends if the leader never hears of its client', (t) => {
@@ -56,5 +57,5 @@ test('a lease ends if the leader never hears of its client', (t) => {
 
   t.is(keeper.dueTicks(1), newsTicks - 1);
   t.deepEqual(revoked(newsTicks - 1), []);
-  t.deepEqual(revoked(newsTicks), [1]);
+  t.deepEqual(revoked(newsTicks), [owner]);
 });

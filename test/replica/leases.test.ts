@@ -38,34 +38,42 @@ test('a key with a time is deleted on every node, even if nobody writes any more
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
 
-test('a key whose leader fails has its whole time again with the next one', (t) => {
+test('a key keeps its deadline when its leader fails', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
-  fleet.answer(fleet.write(leader.id, (batch) => batch.set('k', 1, [-1, 0, ttlMs])));
-  for (let round = 0; round < ttlMs - 10; round += 1) fleet.round();
+  fleet.answer(fleet.write(leader.id, (batch) => batch.set('k', 1, [-1, 0, 2 * ttlMs])));
+  for (let round = 0; round < ttlMs; round += 1) fleet.round();
 
   fleet.crash(leader.id);
-  fleet.until(() => fleet.leader !== undefined);
 
   const rounds = roundsUntilEmpty(fleet);
-  t.true(rounds >= ttlMs - 5, `${rounds}`);
+  t.true(rounds >= ttlMs - 5 && rounds < ttlMs + 15, `${rounds}`);
 });
 
-test('a leader whose clock is behind counts on from the time in the log', (t) => {
-  const fleet = new Fleet();
-  fleet.elect();
-  for (let round = 0; round < 10 * ttlMs; round += 1) fleet.round();
-  const { id } = fleet.elect();
-  fleet.answer(fleet.write(id, (batch) => batch.set('k', 1, [-1, 0, ttlMs])));
-
-  // The clock of the fleet begins at 0 in each life of a node.
+/** Stops all nodes, lets time pass, and starts them as another run. */
+function reopen(fleet: Fleet, closedMs: number): FleetNode {
   for (const node of fleet.nodes) fleet.crash(node.id);
+  fleet.round({ ticks: closedMs });
+  fleet.run = 'later';
   for (const node of fleet.nodes) fleet.restart(node.id);
-  fleet.elect();
-  fleet.until(() => fleet.nodes.every(({ machine }) => machine.size === 1));
+  fleet.until(() => fleet.leader !== undefined);
+  return fleet.leader as FleetNode;
+}
 
-  const rounds = roundsUntilEmpty(fleet);
-  t.true(rounds < 3 * ttlMs, `${rounds}`);
+test('the first read of a run finds no key whose time was over while it was closed', (t) => {
+  const fleet = new Fleet();
+  const { id } = fleet.elect();
+  fleet.answer(
+    fleet.write(id, (batch) => {
+      batch.set('over', 1, [-1, 0, 1_000]);
+      batch.set('stays', 2, [-1, 0, 3_000]);
+    }),
+  );
+
+  const leader = reopen(fleet, 2_000);
+
+  t.like(fleet.answer(fleet.get(leader.id, ['over', 'stays'])), { values: [undefined, 2] });
+  t.true(roundsUntilEmpty(fleet) > 900);
 });
 
 test('the lease of a thread lasts as long as the thread, and ends with it', (t) => {
@@ -118,10 +126,10 @@ test('a thread may leave thousands of leases', (t) => {
 
 test('a thread of an earlier run cannot come back: its lease ends after its time', (t) => {
   const fleet = new Fleet();
-  const leader = fleet.elect();
-  setFor(fleet, leader, ownerName('earlier', clientActor, 1));
+  setFor(fleet, fleet.elect(), ownerName('fleet', clientActor, 1));
 
-  const rounds = roundsUntilEmpty(fleet);
+  const leader = reopen(fleet, 0);
 
-  t.true(rounds >= ttlMs - 5 && rounds < ttlMs + 15, `${rounds}`);
+  t.like(fleet.answer(fleet.get(leader.id, ['k'])), { values: [1] });
+  t.true(roundsUntilEmpty(fleet) < ttlMs);
 });

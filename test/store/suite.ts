@@ -1,7 +1,7 @@
 /**
  * The promises of `Store` as tests: an implementation is a store if it passes `testStore`.
  *
- *     testStore('plain', { open: async () => new PlainStore(history), supports });
+ *     testStore('live', { open: () => connect(), supports });
  *
  * The tests run one after the other, on one store that may be used before and afterwards. None of
  * them sleeps. Whoever lacks a feature says so in `supports`, and the skipped tests say it, too.

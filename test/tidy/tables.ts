@@ -21,7 +21,7 @@ export const importTable: ImportTable = {
   errors: [],
   events: ['clock', 'options'],
   exit: ['clock'],
-  'lazy-memory': [],
+  'lazy-memory': ['errors'],
   permission: [],
   options: ['errors'],
   prng: [],

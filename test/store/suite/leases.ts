@@ -1,5 +1,5 @@
 /** Leases: keys that end with their time, or with their owner. The waits are for watch events. */
-import { codeOf, type Fact, inShort, until } from './stage.js';
+import { all, codeOf, type Fact, inShort, until } from './stage.js';
 
 export function testLeases(fact: Fact): void {
   fact('the keys of a lease are deleted together when it is closed', async (t, { store }) => {
@@ -80,6 +80,38 @@ export function testLeases(fact: Fact): void {
     }
     t.is(await store.get('stays'), 2);
     await watch.return?.();
+  });
+
+  fact('increment gives a time only to a key that it creates', async (t, { store, supports }) => {
+    const ttlMs = supports.ttlMsMin;
+    const { revision: since } = await store.set('old', 1);
+    await store.increment('old', 1, { ttlMs });
+    await store.increment('long', 1, { ttlMs: 3_600_000 });
+    await store.increment('long', 1, { ttlMs });
+    await store.increment('new', 1, { ttlMs });
+    await store.atomic().increment('also new', 1, { ttlMs }).commit();
+
+    const open = new Set(['new', 'also new']);
+    for await (const { changes } of store.watch({}, { since })) {
+      for (const { type, key } of changes) if (type === 'delete') open.delete(key);
+      if (open.size === 0) break;
+    }
+
+    t.deepEqual(await store.getMany(['old', 'long']), [2, 2]);
+    t.is(await codeOf(() => store.increment('a', 1, { ttlMs: 0 })), 'RAFT_INVALID_OPTION');
+  });
+
+  fact('the lease of a key with a time can be given to other writes', async (t, { store }) => {
+    await store.set('a', 1, { ttlMs: 3_600_000 });
+    const { leaseId = '' } = (await store.entry('a')) ?? {};
+
+    await store.set('a', 2, { leaseId });
+    await store.set('b', 3, { leaseId });
+
+    t.like(await all(store.entries()), [
+      { value: 2, leaseId },
+      { value: 3, leaseId },
+    ]);
   });
 
   fact('a lease lives longer than its time, as long as its owner lives', async (t, stage) => {

@@ -1,13 +1,18 @@
-/** Locks: one holder at a time, in a fair order, and nothing left behind. */
+/** Locks: one holder at a time, in a fair order, apart from the keys, and nothing left behind. */
+import { once } from 'node:events';
 import type { Lock, Store } from '../../../src/client/store.js';
-import { all, codeOf, type Fact, inShort, until } from './stage.js';
+import { all, codeOf, type Fact, inShort } from './stage.js';
 
-/** Asks for a lock, and resolves once the request has its place in the order. */
+/** Resolves when so many wait for a lock. Each question takes a round trip. */
+async function haveQueued(store: Store, name: string, count: number): Promise<void> {
+  while ((await store.locks()).find((lock) => lock.name === name)?.waiters !== count);
+}
+
+/** Asks for a lock that is held, and resolves once the request has its place in the order. */
 async function queueUp(store: Store, name: string): Promise<{ readonly lock: Promise<Lock> }> {
-  const watch = store.watch({ prefix: `${name}/` });
+  const { waiters = 0 } = (await store.locks()).find((lock) => lock.name === name) ?? {};
   const lock = store.lock(name);
-  await watch.next();
-  await watch.return?.();
+  await haveQueued(store, name, waiters + 1);
   return { lock };
 }
 
@@ -34,7 +39,7 @@ export function testLocks(fact: Fact): void {
       tokens,
       [...new Set(tokens)].sort((a, b) => a - b),
     );
-    t.is(await store.count(), 0);
+    t.deepEqual(await store.locks(), []);
   });
 
   fact('who asks first has the lock first; other names do not wait', async (t, { store, open }) => {
@@ -61,52 +66,64 @@ export function testLocks(fact: Fact): void {
     t.deepEqual(order, [0, 1, 2, 3, 4, 5]);
   });
 
-  fact('a lock is a key under its name, as etcd has it', async (t, { store, open }) => {
-    const lock = await store.lock('l');
+  fact('neither data nor other locks below its name hold a lock', async (t, { store }) => {
+    await store.set('user/ann', 1);
+    await using _below = await store.lock('user/bob');
 
-    const [entry, ...rest] = await all(store.entries({}));
-    t.deepEqual(rest, []);
-    t.is(entry?.key, `l/${entry?.leaseId}`);
-    t.is(entry?.createRevision, lock.token);
-    // Another program queues up with the same recipe.
-    const other = await open();
-    const lease = await other.lease();
-    await other.set(`l/${lease.id}`, '', { leaseId: lease.id });
-    const { lock: last } = await queueUp(store, 'l');
-    await lock.release();
-    const watch = store.watch({ prefix: 'l/' });
-    t.is(await store.count({ prefix: 'l/' }), 2);
-    await lease.close();
-    await (await last).release();
-    t.deepEqual((await until(watch, `l/${lease.id}`)).map(inShort), [`-l/${lease.id}`]);
+    await using lock = await store.lock('user', { timeoutMs: 30_000 });
+
+    t.is(lock.name, 'user');
+  });
+
+  fact('ranges and watches do not see a lock, and a delete does not end it', async (t, stage) => {
+    const { store } = stage;
+    const { revision: since } = await store.set('job/0', 0);
+    await using lock = await store.lock('job');
+    await store.set('job/1', 1);
+
+    t.deepEqual(await all(store.keys({ prefix: 'job/' })), ['job/0', 'job/1']);
+    t.is(await store.count(), 2);
+    t.like(await store.delete({}), { deleted: 2 });
+
+    t.deepEqual(await store.locks(), [{ name: 'job', token: lock.token, waiters: 0 }]);
+    t.false(lock.signal.aborted);
+    const watch = store.watch({}, { since });
+    t.is(inShort((await watch.next()).value), 'job/1=1');
+    t.is(inShort((await watch.next()).value), '-job/0 -job/1');
     await watch.return?.();
+  });
+
+  fact('the locks are listed by name, with their holders and waiters', async (t, { store }) => {
+    await using second = await store.lock('b');
+    const first = await store.lock('a');
+    const { lock: next } = await queueUp(store, 'a');
+
+    t.deepEqual(await store.locks(), [
+      { name: 'a', token: first.token, waiters: 1 },
+      { name: 'b', token: second.token, waiters: 0 },
+    ]);
+    await first.release();
+    await (await next).release();
   });
 
   fact('who gives up leaves nothing behind, and the next one is served', async (t, { store }) => {
     const reason = new Error('enough');
     const controller = new AbortController();
     const first = await store.lock('l');
-    const watch = store.watch({});
     const aborted = store.lock('l', { signal: controller.signal });
-    const request = await watch.next();
+    await haveQueued(store, 'l', 1);
     const { lock: last } = await queueUp(store, 'l');
-    await watch.next();
 
     controller.abort(reason);
 
     t.is(await t.throwsAsync(aborted), reason);
-    t.deepEqual((await watch.next()).value.changes[0]?.key, request.value.changes[0]?.key);
     const late = store.lock('l', { timeoutMs: 1_000 });
     const error = await t.throwsAsync(late, { code: 'RAFT_TIMEOUT' });
     t.like(error, { details: { outcome: 'rejected', timeoutMs: 1_000 } });
-    // Its key came and went.
-    await watch.next();
-    await watch.next();
-    t.is(await store.count(), 2);
+    await haveQueued(store, 'l', 1);
     await first.release();
     await (await last).release();
-    t.is(await store.count(), 0);
-    await watch.return?.();
+    t.deepEqual(await store.locks(), []);
   });
 
   fact('a lock is free when its holder has ended', async (t, { store, open }) => {
@@ -121,41 +138,41 @@ export function testLocks(fact: Fact): void {
     await (await next).release();
   });
 
-  fact('a holder whose key is deleted by hand has lost the lock', async (t, { store }) => {
+  fact('a broken lock is lost to its holder, and goes to the next one', async (t, stage) => {
+    const { store, open } = stage;
     const lock = await store.lock('l');
-    const lost = new Promise((resolve) => {
-      lock.signal.addEventListener('abort', resolve);
-    });
-    t.false(lock.signal.aborted);
+    const lost = once(lock.signal, 'abort');
+    const other = await open();
+    const { lock: waiting } = await queueUp(other, 'l');
 
-    await store.delete({ prefix: 'l/' });
+    t.true(await other.breakLock('l'));
 
     await lost;
-    await using next = await store.lock('l');
+    await using next = await waiting;
     t.true(next.token > lock.token);
+    await lock.release();
+    t.deepEqual(await store.locks(), [{ name: 'l', token: next.token, waiters: 0 }]);
   });
 
-  fact('who has lost its key while it waited does not get the lock', async (t, { store }) => {
-    const first = await store.lock('l');
-    const watch = store.watch({});
-    const second = codeOf(() => store.lock('l'));
-    const { value } = await watch.next();
-    const { lock: third } = await queueUp(store, 'l');
+  fact('only the holder with the given token is broken', async (t, { store }) => {
+    t.false(await store.breakLock('l'));
+    const old = await store.lock('l');
+    await old.release();
+    await using lock = await store.lock('l');
 
-    await store.delete(value.changes[0].key);
-    await first.release();
-
-    await using _held = await third;
-    t.is(await second, 'RAFT_LEASE_ENDED');
-    await watch.return?.();
+    t.false(await store.breakLock('l', { token: old.token }));
+    t.false(lock.signal.aborted);
+    t.true(await store.breakLock('l', { token: lock.token }));
+    t.deepEqual(await store.locks(), []);
   });
 
   fact('a lock has a name', async (t, { store }) => {
     for (const name of ['', 1, undefined, 'half \ud800']) {
       t.is(await codeOf(() => store.lock(name as string)), 'RAFT_INVALID_OPTION');
+      t.is(await codeOf(() => store.breakLock(name as string)), 'RAFT_INVALID_OPTION');
     }
     t.is(await codeOf(() => store.lock('n'.repeat(1_024))), 'RAFT_KEY_TOO_LONG');
     t.is(await codeOf(() => store.lock('l', { ttlMs: 0 })), 'RAFT_INVALID_OPTION');
-    t.is(await store.count(), 0);
+    t.deepEqual(await store.locks(), []);
   });
 }
