@@ -15,7 +15,7 @@ import { decodeValue, type Value } from '../machine/value.js';
 import { invalidOption } from '../options.js';
 import type { Batch } from './batch.js';
 import { type Codec, codecs } from './codec.js';
-import { machineThrew, refusedForGood, resultLost, sessionExpired } from './failure.js';
+import { machineThrew, refusedForGood, resultLost, sessionExpired, storeFull } from './failure.js';
 import { keyText } from './key-range.js';
 import type { Key, LeaseId, SetResult, StoreEntry } from './store.js';
 import { unreadableAt } from './stored-value.js';
@@ -183,9 +183,7 @@ function errorOf(batch: Batch, answer: CommandAnswer): RaftError | undefined {
   const { outcome: code, bytes, revision } = answer;
   switch (code) {
     case outcome.full:
-      return new RaftError('RAFT_OVERLOADED', 'the store holds as much as it may', {
-        details: { outcome: 'rejected' },
-      });
+      return storeFull();
     case outcome.answeredLongAgo:
     case outcome.sessionExpired:
       return sessionExpired(batch);

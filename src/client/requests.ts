@@ -30,6 +30,7 @@ import {
   majorityLost,
   namesFull,
   nodeDown,
+  noRoom,
   refusedForGood,
   sessionExpired,
   stopped,
@@ -300,6 +301,10 @@ export class Requests implements Keeper {
     const hasOther = this.routing.refused(slot, bytes.readUInt32LE(start + 4));
     // A refusal of an earlier attempt says nothing about the current one.
     if (!isCurrent) return;
+    if (reason === 'disk-full' || reason === 'memory-full') {
+      this.fail(batch, noRoom(batch, reason));
+      return;
+    }
     batch.refusals += 1;
     // The client follows the first refusal that names another node at once, but no chain of them.
     const isFollowed = hasOther && batch.terms.route.pin === undefined && batch.refusals === 1;

@@ -16,6 +16,7 @@ import { atExit } from '../exit.js';
 import type { NodeId } from '../raft/index.js';
 import type { LeadershipNotice } from '../replica/node.js';
 import type { StorageNotice } from '../replica/refused-node.js';
+import type { RoomNotice } from '../replica/room.js';
 import { successorAmong } from '../replica/succession.js';
 import { prepareTapes } from '../replica/tape-file.js';
 import { assertSyncAllowed } from '../storage/directory-lock.js';
@@ -103,9 +104,11 @@ export class Assembly implements AsyncDisposable {
     };
     this.supervisor.subscribe((event) => this.#onSupervisor(event));
     this.supervisor.messenger.onReceive(({ message }) => {
-      const notice = message as LeadershipNotice | StorageNotice;
+      const notice = message as LeadershipNotice | StorageNotice | RoomNotice;
       if (notice.kind === 'leadership') this.#onLeadership(notice);
       else if (notice.kind === 'storage') this.#onStorageFailure(notice);
+      else if (notice.kind === 'store-nearly-full')
+        this.emit({ ...notice, at: systemClock.nowMs() });
     });
   }
 

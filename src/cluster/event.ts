@@ -3,6 +3,7 @@ import { channel } from 'node:diagnostics_channel';
 import { debuglog } from 'node:util';
 import type { DownReason } from '../actor/supervisor-event.js';
 import type { NodeId } from '../raft/index.js';
+import type { RoomWarning } from '../replica/room.js';
 
 /** Why a node's thread ended; see `actor/supervisor-event.ts`. */
 export type { DownReason };
@@ -28,6 +29,8 @@ export type ClusterEvent = At &
         readonly code: string;
         readonly message: string;
       }
+    /** A resource is 80 % full. It warns again only after it was below 70 %. */
+    | ({ readonly kind: 'store-nearly-full'; readonly nodeId: NodeId } & RoomWarning)
     /** A node won an election. */
     | { readonly kind: 'leader-elected'; readonly nodeId: NodeId; readonly term: number }
     /** A leader went back to being a follower. */
@@ -46,6 +49,7 @@ const kinds: { readonly [Kind in ClusterEvent['kind']]: true } = {
   'node-resumed': true,
   'node-given-up': true,
   'storage-failed': true,
+  'store-nearly-full': true,
   'leader-elected': true,
   'leader-stepped-down': true,
   'campaign-started': true,

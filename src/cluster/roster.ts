@@ -11,6 +11,7 @@ import type { Member } from '../replica/replica.js';
 import { createMemory, type MemoryStorageBuffers } from '../storage/index.js';
 import { reserveStoreMemory } from '../store/memory.js';
 import type { ResolvedOptions } from './options.js';
+import { reservationOf } from './reservation.js';
 
 /** One node: its name, its actor, and the shared memory that all its incarnations use. */
 export interface RosterNode extends Member {
@@ -26,6 +27,8 @@ export interface RosterNode extends Member {
 /** The names of actors: nodes have their own names, clients have `c` and a number. */
 export class Roster {
   readonly nodes: readonly RosterNode[];
+  /** Where each node tells the others that it is short of room. */
+  readonly shortages: SharedArrayBuffer;
   readonly #byId: ReadonlyMap<NodeId, RosterNode>;
   readonly #byActor: ReadonlyMap<number, RosterNode>;
   readonly #clients = new Map<number, string>();
@@ -33,6 +36,7 @@ export class Roster {
   constructor(options: ResolvedOptions, allocateActor: () => number) {
     const members = options.nodes.map((id) => ({ id, actor: allocateActor() }));
     this.nodes = members.map((member) => createNode(member, options));
+    this.shortages = new SharedArrayBuffer(4 * members.length);
     this.#byId = new Map(this.nodes.map((node) => [node.id, node]));
     this.#byActor = new Map(this.nodes.map((node) => [node.actor, node]));
   }
@@ -101,7 +105,8 @@ function promptCollection(): void {
 }
 
 function createNode(member: Member, options: ResolvedOptions): RosterNode {
-  const { logBytesMax, entryBytesMax, snapshotBytesMax, nodes, dataDir } = options;
+  const { logBytesMax, entryBytesMax, nodes, dataDir } = options;
+  const { memoryBytes, snapshotBytes: snapshotBytesMax } = reservationOf(options);
   const gaugeMemory = allocateGauges();
   const board = new GaugeBoard(gaugeMemory, nodes);
   let last = board.read() as Gauges;
@@ -109,7 +114,7 @@ function createNode(member: Member, options: ResolvedOptions): RosterNode {
     ...member,
     memory: dataDir ? undefined : createMemory({ logBytesMax, entryBytesMax, snapshotBytesMax }),
     gaugeMemory,
-    storeMemory: reserveStoreMemory(),
+    storeMemory: reserveStoreMemory(memoryBytes),
     gauges: () => {
       last = board.read() ?? last;
       return last;

@@ -115,6 +115,10 @@ export const op = {
    * have, and to hold. If both are right, the answer is empty.
    */
   tickets: 28,
+  /** The leader's limit for the bytes of keys and values (`store/quota.ts`). Terms: the bytes. */
+  limit: 29,
+  /** Stands for a command that the leader had no room for. It ends as `full`. */
+  full: 30,
 } as const;
 
 const opNames = new Map<number, string>(Object.entries(op).map(([name, code]) => [code, name]));

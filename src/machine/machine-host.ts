@@ -25,6 +25,9 @@ export interface MachineIntake {
 }
 
 export class MachineHost {
+  /** The length of the state when it was last saved or restored, and of the commands since. */
+  measuredBytes = 0;
+  unmeasuredBytes = 0;
   readonly #machine: Machine;
   #scratch: Buffer = Buffer.allocUnsafeSlow(2 ** 16);
 
@@ -35,6 +38,7 @@ export class MachineHost {
   /** Does the command at the reader. `nowMs` is the time of the leader. */
   do(command: BatchReader, index: number, nowMs: number, answer: AnswerWriter): void {
     const value = commandAt(command, index);
+    this.unmeasuredBytes += 1 + command.valueEnd - command.keyEnd;
     let result: Value;
     try {
       const seed = `${index} ${command.clientId} ${command.firstSerial} ${answer.count}`;
@@ -115,6 +119,7 @@ export class MachineHost {
   restore(image: Uint8Array): void {
     try {
       this.#machine.restore(image);
+      this.measuredBytes = image.length;
     } catch (cause) {
       throw machineFailed('restore', cause);
     }
@@ -145,13 +150,17 @@ export class MachineHost {
   /** The pieces of the machine's snapshot. Any failure becomes `RAFT_MACHINE_FAILED`. */
   *#pieces(): Generator<Uint8Array, undefined> {
     let piece: unknown;
+    let byteLength = 0;
+    this.unmeasuredBytes = 0;
     try {
       const image: unknown = this.#machine.snapshot();
       const pieces = image instanceof Uint8Array ? [image] : (image as Iterable<unknown>);
       for (piece of pieces) {
         if (!(piece instanceof Uint8Array)) throw new TypeError(`it gave a ${typeof piece}`);
+        byteLength += piece.length;
         yield piece;
       }
+      this.measuredBytes = byteLength;
     } catch (cause) {
       throw machineFailed('snapshot', cause);
     }

@@ -54,6 +54,8 @@ export const refusalCode = {
   stopping: 9,
   'wrong-machine': 10,
   'answer-too-large': 11,
+  'disk-full': 20,
+  'memory-full': 21,
 } as const;
 export type RefusalReason = keyof typeof refusalCode;
 

@@ -267,6 +267,8 @@ export abstract class StateMachine {
   abstract readonly nextEndMs: number;
   /** Another leader writes a log of data format 2. */
   protected abstract termBegan(): Work;
+  /** A leader has set its clock. */
+  protected abstract leaderBegan(): void;
   /** Another run has begun. The threads of the last one were alive at `lastMs`. */
   protected abstract runBegan(lastMs: number): Work;
   /** Does what is due at `nowMs`. */
@@ -312,7 +314,7 @@ export abstract class StateMachine {
         answer = copyOf(this.#answer.finish(index, revision));
         // A batch without commands has no serial number.
         if (session && count > 0) this.#sessions.keep(session, firstSerial, answer);
-        if (count === 1 && batch.op === op.clock) commands -= 1;
+        if (count === 1 && (batch.op === op.clock || batch.op === op.limit)) commands -= 1;
       }
       const publishing = this.publish();
       if (publishing) yield* publishing;
@@ -355,6 +357,7 @@ export abstract class StateMachine {
       time.correctCalendar(command.term(0));
       return;
     }
+    this.leaderBegan();
     const reading = { run: command.key(), clockMs: command.term(0), offsetMs: command.term(1) };
     if (reading.run === time.run) return;
     const { run: lastRun, nowMs: lastMs } = time;

@@ -9,6 +9,7 @@ import type { Checkpoint } from './checkpoint.js';
 import type { Proposals } from './proposals.js';
 import type { ReplicaParts } from './replica.js';
 import type { Replies } from './replies.js';
+import { intakeFor } from './snapshot-intake.js';
 
 /** The keys of so many steps take 2 to 8 ms. */
 const stepsMax = 4_096;
@@ -91,9 +92,12 @@ export class Applier {
    * that is busy for longer than an election timeout would be missed.
    */
   install({ snapshotIndex: index, snapshotTerm: term, offset, bytes, isLast }: SnapshotPart): void {
-    const { raft, storage, machine } = this.#parts;
+    const { raft, storage } = this.#parts;
     if (offset === 0) {
-      this.#coming = { sink: storage.beginSnapshot({ index, term }), intake: machine.restore() };
+      this.#coming = {
+        sink: storage.beginSnapshot({ index, term }),
+        intake: intakeFor(this.#parts),
+      };
     }
     const coming = this.#coming;
     if (coming?.sink.write(bytes) !== 'ok') {

@@ -3,7 +3,6 @@
  * in the simulator and in tests.
  */
 import type { ActorId } from '../actor/space.js';
-import type { StateMachine } from '../machine/state-machine.js';
 import { Prng } from '../prng.js';
 import { Raft, type RaftOptions } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
@@ -14,9 +13,8 @@ import {
 } from '../store/store-state-machine.js';
 import type { Exchange } from './channel.js';
 import { type Member, Replica, type ReplicaLimits, type ReplicaOptions } from './replica.js';
-
-/** Bytes of a snapshot that are read at once when a node starts. */
-const restoreBytes = 2 ** 20;
+import type { RoomOptions } from './room.js';
+import { restoreSnapshot } from './snapshot-intake.js';
 
 /** What stays the same in all lives of a node. Structured-cloneable. */
 export interface ReplicaRecord {
@@ -26,6 +24,7 @@ export interface ReplicaRecord {
   readonly raft: Omit<RaftOptions, 'id' | 'configuration' | 'drawElectionTicks'>;
   readonly store: StoreOptions;
   readonly limits: ReplicaLimits;
+  readonly shortages?: RoomOptions['shortages'];
   /** The unit of the core's timers, in ms. */
   readonly tickMs: number;
   /** When this life began, on the monotonic clock that all nodes of the run share. */
@@ -40,6 +39,7 @@ export interface ReplicaRecord {
 
 /** What belongs to one life. */
 export interface Life extends Pick<ReplicaOptions, 'onLeadership' | 'onDurable'> {
+  readonly onWarning?: RoomOptions['onWarning'];
   /** From 1. */
   readonly incarnation: number;
   /** Reads that clock. If it is given, the life begins when the state has been restored. */
@@ -81,26 +81,12 @@ export function bootReplica(record: ReplicaRecord, life: Life): BootedReplica {
     exchange,
     limits,
     clock: { ...record, startedAtMs },
+    room: { shortages: record.shortages, onWarning: life.onWarning },
     onLeadership,
     onDurable,
   });
   for (const client of life.clients) replica.attachClient(...client);
   return { raft, machine, replica, startedAtMs };
-}
-
-/** Reads piece by piece: a large snapshot never fills the memory beside the state made of it. */
-function restoreSnapshot(storage: Storage, machine: StateMachine): void {
-  const { snapshotIndex: index, snapshotTerm: term } = storage.log;
-  const name = { index, term };
-  const intake = machine.restore();
-  for (let offset = 0, isLast = false; !isLast; ) {
-    const part = storage.snapshots.part(name, offset, restoreBytes);
-    if (part === undefined) throw new Error(`the snapshot of entry ${name.index} is not there`);
-    intake.write(part.bytes);
-    offset += part.bytes.byteLength;
-    isLast = part.isLast;
-  }
-  intake.finish();
 }
 
 function createCore(

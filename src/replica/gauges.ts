@@ -33,6 +33,10 @@ const counts = {
   messagesRefused: 0,
   /** Requests of clients that have not been answered yet. */
   pending: 0,
+  /** Bytes of the store that count against `storeBytesMax`. */
+  storeBytes: 0,
+  /** How full the fullest of these is: bytes, keys, memory, disk. At 1, new data is refused. */
+  usedRatio: 0,
 };
 
 export interface Gauges extends Readonly<typeof counts> {
@@ -87,6 +91,8 @@ export class GaugeBoard {
     this.#values[13] = gauges.forwarded;
     this.#values[14] = gauges.messagesRefused;
     this.#values[15] = gauges.pending;
+    this.#values[16] = gauges.storeBytes;
+    this.#values[17] = gauges.usedRatio;
     this.#values[roleAt] = roles.indexOf(gauges.role);
     this.#values[leaderAt] = this.#numberOf(gauges.leaderId);
     this.#values[votedForAt] = this.#numberOf(gauges.votedFor);

@@ -32,6 +32,7 @@ import {
   type StorageRecord,
 } from './node-storage.js';
 import { packRefusal, RefusedNode, type StorageNotice } from './refused-node.js';
+import type { RoomNotice } from './room.js';
 import {
   type ExportedSnapshot,
   SnapshotOrder,
@@ -71,6 +72,7 @@ export interface LeadershipNotice extends NonNullable<Ready['leadership']> {
 export type ClusterHandlers = {
   readonly leadership: (notice: LeadershipNotice) => void;
   readonly storage: (notice: StorageNotice) => void;
+  readonly 'store-nearly-full': (notice: RoomNotice) => void;
 };
 
 /** What the cluster can call in a node. */
@@ -380,6 +382,7 @@ class Node implements Behavior {
       exchange: this.#tape?.exchange(exchange) ?? exchange,
       clients,
       onLeadership: (leadership) => this.#announce(leadership),
+      onWarning: (notice) => this.#context.tell(actorRef<ClusterHandlers>(supervisorId), notice),
       onDurable: () => this.#context.wake(),
       machines: new Map(Array.from(machines, ([at, machine]) => [at, new MachineHost(machine)])),
       memory: data.memory,

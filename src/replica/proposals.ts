@@ -51,6 +51,11 @@ export class Proposals {
     return this.#used - this.#start >= entryBytesWanted;
   }
 
+  /** Bytes that are not in the log yet. */
+  get unstoredBytes(): number {
+    return this.#used;
+  }
+
   hasRoom(byteLength: number): boolean {
     return this.#used + byteLength <= this.#payload.length;
   }

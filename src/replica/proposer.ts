@@ -2,6 +2,7 @@
 import { isOneBatch } from '../machine/batch-check.js';
 import { type ByteRange, viewOf } from '../machine/bytes.js';
 import type { RefusalReason } from '../machine/protocol.js';
+import type { Admission } from './admission.js';
 import type { Checkpoint } from './checkpoint.js';
 import type { LeaseKeeper } from './lease-keeper.js';
 import type { Proposals } from './proposals.js';
@@ -13,6 +14,7 @@ export interface ProposerParts extends ReplicaParts {
   readonly replies: Replies;
   readonly checkpoint: Checkpoint;
   readonly keeper: LeaseKeeper;
+  readonly admission: Admission;
   /** Stores and sends what was proposed. */
   readonly pump: () => void;
 }
@@ -37,18 +39,30 @@ export class Proposer {
     this.#parts.keeper.look();
   }
 
-  /** A batch becomes part of the next entry. */
+  /** The batch of a client becomes part of the next entry, if there is room for its data. */
   gather(batch: ByteRange, origin: Origin): void {
-    const { proposals, replies, keeper, raft, limits } = this.#parts;
-    const byteLength = batch.end - batch.start;
+    const { proposals, replies, admission, limits } = this.#parts;
     // What is no batch must not even bring the clock into the log.
     const isSound = this.#hasClock || isOneBatch(viewOf(batch.bytes), batch.start, batch.end);
-    if (!isSound || byteLength > limits.entryBytesMax) {
+    if (!isSound || batch.end - batch.start > limits.entryBytesMax) {
       replies.refuse(origin, 'malformed');
       return;
     }
+    const admitted = admission.admit(batch, proposals.unstoredBytes);
+    if (typeof admitted === 'string') {
+      replies.refuse(origin, admitted);
+      return;
+    }
     if (!this.#hasClock) this.#addClock();
-    const refusal = this.#makeRoom(byteLength);
+    const limit = admission.takeLimit();
+    if (limit !== undefined) this.#add(limit, nobody);
+    this.#add(admitted, origin);
+  }
+
+  #add(batch: ByteRange, origin: Origin): void {
+    const { proposals, replies, keeper, raft } = this.#parts;
+    if (!this.#hasClock) this.#addClock();
+    const refusal = this.#makeRoom(batch.end - batch.start);
     if (refusal !== undefined && !this.#hasClock) this.#refuse([origin], refusal);
     else if (!proposals.add(batch, origin, keeper.timeMs(raft.ticks))) {
       replies.refuse(origin, 'malformed');
@@ -58,7 +72,7 @@ export class Proposer {
   /** Gathers what the leader has to do for leases and deadlines. */
   keepLeases(): void {
     const batch = this.#parts.keeper.batch(this.#parts.raft.ticks);
-    if (batch !== undefined) this.gather(batch, nobody);
+    if (batch !== undefined) this.#add(batch, nobody);
   }
 
   /** What was gathered becomes an entry. Returns why not, if it does not. */
@@ -83,6 +97,7 @@ export class Proposer {
     const batch = keeper.clockBatch(raft.ticks);
     this.#makeRoom(batch.end - batch.start);
     this.#hasClock = proposals.add(batch, nobody, 0);
+    this.#parts.admission.forgetLimit();
   }
 
   #makeRoom(byteLength: number): RefusalReason | undefined {

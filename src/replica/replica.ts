@@ -20,6 +20,7 @@ import type { NodeId, OutboundMessage, Raft, Ready, TickOptions } from '../raft/
 import { isResponse } from '../raft/message.js';
 import type { Storage } from '../storage/storage.js';
 import type { StoreStateMachine } from '../store/store-state-machine.js';
+import { Admission } from './admission.js';
 import { Applier } from './applier.js';
 import type { Exchange } from './channel.js';
 import { Checkpoint } from './checkpoint.js';
@@ -32,6 +33,7 @@ import { Proposals } from './proposals.js';
 import { Proposer } from './proposer.js';
 import { Reads } from './reads.js';
 import { type Origin, originOf, Replies } from './replies.js';
+import { Room, type RoomOptions } from './room.js';
 import type { SnapshotOrder } from './snapshot-order.js';
 import { areSmall, Wakes } from './wakes.js';
 import { decodeMessage, encodeMessage, type MessageSource } from './wire.js';
@@ -54,6 +56,8 @@ export interface ReplicaLimits {
   readonly applyStepsMax?: number;
   /** Log bytes after which the state is saved and the log may be trimmed. */
   readonly checkpointBytes: number;
+  /** Bytes above which the store takes no new data. Default: 1.75 GiB. */
+  readonly storeBytesMax?: number;
   /** Client batches that may be on their way to the leader through this node. */
   readonly forwardsMax: number;
   /** Ticks after which a forwarded request or a read that got no word is given up. */
@@ -72,6 +76,7 @@ export interface ReplicaOptions extends ReplicaParts {
   readonly self: Member;
   readonly members: readonly Member[];
   readonly exchange: Exchange;
+  readonly room?: RoomOptions;
   readonly clock: Omit<LeaseKeeperOptions, 'machine'>;
   /** Called when role, leader or term changed. */
   readonly onLeadership: (leadership: NonNullable<Ready['leadership']>) => void;
@@ -94,6 +99,7 @@ export class Replica {
   readonly #reads: Reads;
   readonly #wakes: Wakes;
   readonly #checkpoint: Checkpoint;
+  readonly #room: Room;
   readonly #applier: Applier;
   readonly #leases: LeaseKeeper;
   readonly #proposer: Proposer;
@@ -140,6 +146,7 @@ export class Replica {
     this.#reads = new Reads(options, this.#replies);
     this.#wakes = new Wakes(exchange, members.length);
     this.#checkpoint = new Checkpoint(options);
+    this.#room = new Room(options, this.#checkpoint);
     this.#applier = new Applier(options, this.#checkpoint, this.#proposals, this.#replies);
     this.#leases = new LeaseKeeper({ ...options.clock, machine: options.machine });
     this.#proposer = new Proposer({
@@ -148,6 +155,7 @@ export class Replica {
       replies: this.#replies,
       checkpoint: this.#checkpoint,
       keeper: this.#leases,
+      admission: new Admission(options, this.#room, this.#checkpoint),
       pump: () => this.#pump(),
     });
     this.#lockNews = new LockNews(this.#replies, options.clock.run);
@@ -275,6 +283,8 @@ export class Replica {
       firstLogIndex: this.#storage.log.firstIndex,
       replicatedByAll: this.#raft.replicatedByAll,
       logBytes: usage.logBytes,
+      storeBytes: this.#room.storeBytes,
+      usedRatio: this.#room.usedRatio,
       commandsApplied: this.#applier.commandsApplied,
       entriesProposed: this.#proposer.proposed,
       readsServed: this.#reads.served,
@@ -340,6 +350,7 @@ export class Replica {
     this.#reads.giveUpOlderThan(oldest);
     this.#checkpoint.trim();
     this.#hasChores = this.#storage.maintain();
+    if (this.#room.look()) this.#hasChores = true;
   }
 
   #receiveFromNode(frame: Frame, from: NodeId): void {

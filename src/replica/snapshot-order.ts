@@ -92,10 +92,3 @@ export class SnapshotOrder {
     }
   }
 }
-
-/** The error for a state that is larger than a snapshot may be. */
-export function stateTooLarge(): RaftError {
-  return new RaftError('RAFT_OVERLOADED', 'the state is larger than snapshotBytesMax', {
-    details: { outcome: 'rejected' },
-  });
-}

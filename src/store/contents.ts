@@ -47,6 +47,8 @@ export class Contents {
   readonly leases: LeaseTable = new LeaseTable();
   /** The state after an older revision may not be read. */
   compacted = 0;
+  /** The limit that the leader has logged; see `quota.ts`. */
+  bytesMax: number = Number.POSITIVE_INFINITY;
   staged: StagedImport | undefined;
   /** What the last command has to say besides its outcome. */
   result: Buffer | undefined;

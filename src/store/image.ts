@@ -41,6 +41,8 @@ interface Numbers {
   /** The revision of the entries. Changes after it follow them. */
   readonly from: number;
   readonly compacted: number;
+  /** Absent if the leader has logged no limit. */
+  readonly bytesMax?: number;
   readonly lastLeaseId: number;
   readonly leases: number;
   /** The names of the machines, in the order of their parts. */
@@ -61,7 +63,8 @@ export function imageOf(contents: Contents, machines: Machines, bytesMax: number
   const head: Numbers = staged
     ? { ...numbers, staged: { ...staged, parts: staged.parts.length } }
     : numbers;
-  const values = valuePieces(inTurn([head], rows, [...(staged?.parts ?? [])]));
+  const limit = Number.isFinite(contents.bytesMax) && { bytesMax: contents.bytesMax };
+  const values = valuePieces(inTurn([{ ...head, ...limit }], rows, [...(staged?.parts ?? [])]));
   const parts = Array.from(machines.values(), (machine) => machine.contents());
   const owner = {};
   records.history.pin(owner, from);
@@ -147,6 +150,7 @@ export function intakeOf(contents: Contents, machines: Machines, done: () => voi
       leases.lastLeaseId = numbers.lastLeaseId;
       leasesLeft = numbers.leases;
       contents.compacted = numbers.compacted;
+      contents.bytesMax = numbers.bytesMax ?? Number.POSITIVE_INFINITY;
       contents.staged = numbers.staged && { ...numbers.staged, parts: [] };
       records.history.oldest = numbers.from;
     }

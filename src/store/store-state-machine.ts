@@ -23,6 +23,7 @@ import { doForLeases, isForLeases, readLocks, readTickets, timesLeft } from './l
 import type { LeaseTable } from './lease-table.js';
 import { Pages, reserveStoreMemory } from './memory.js';
 import { publishPromise, publishTerm } from './published.js';
+import { exceeds, leaseBytes } from './quota.js';
 import { addEntry, readChanges, readPage } from './range-read.js';
 import { firstRevision, type Records } from './records.js';
 import { adoptImport, stagePart } from './staged-import.js';
@@ -82,6 +83,25 @@ export class StoreStateMachine extends StateMachine {
 
   get size(): number {
     return this.#contents.records.size;
+  }
+
+  get keysMax(): number {
+    return this.#keysMax;
+  }
+
+  /** Bytes that count against the limit of the store. Only those of the keys are exact. */
+  get byteLength(): number {
+    const { records, leases, staged } = this.#contents;
+    let byteLength = records.byteLength + leaseBytes * leases.size + (staged?.byteLength ?? 0);
+    for (const { measuredBytes } of this.#machines.values()) byteLength += measuredBytes;
+    return byteLength;
+  }
+
+  /** Bytes of the commands of custom machines since their states were measured. */
+  get unmeasuredBytes(): number {
+    let byteLength = 0;
+    for (const { unmeasuredBytes } of this.#machines.values()) byteLength += unmeasuredBytes;
+    return byteLength;
   }
 
   get revision(): number {
@@ -151,6 +171,10 @@ export class StoreStateMachine extends StateMachine {
     return this.leases.renewAll(this.nowMs, this.budget);
   }
 
+  protected leaderBegan(): void {
+    this.#contents.bytesMax = Number.POSITIVE_INFINITY;
+  }
+
   protected runBegan(lastMs: number): Work {
     this.#contents.staged = undefined;
     return this.leases.orphanAll(lastMs, this.budget);
@@ -186,6 +210,10 @@ export class StoreStateMachine extends StateMachine {
 
   protected do(command: BatchReader, index: number, answer: AnswerWriter): Work | undefined {
     const contents = this.#contents;
+    if (exceeds(command, contents)) {
+      answer.push(outcome.full);
+      return undefined;
+    }
     if (command.op !== op.set && !isForKeys(command)) return this.#doOther(command, index, answer);
     const problem = contents.problemWith(command);
     if (problem !== undefined) {
@@ -202,6 +230,11 @@ export class StoreStateMachine extends StateMachine {
   #doOther(command: BatchReader, index: number, answer: AnswerWriter): Work | undefined {
     const { time, budget } = this;
     const target = { contents: this.#contents, machines: this.#machines, time, budget };
+    if (command.op === op.limit) {
+      this.#contents.bytesMax = command.term(0);
+      answer.push(outcome.done);
+      return undefined;
+    }
     if (isForLeases(command)) return doForLeases(target, command, answer);
     if (command.op === op.deleteSpan) return this.#deleteSpan(command, answer);
     if (command.op === op.adopt) return adoptImport(target, command, answer);
@@ -227,6 +260,7 @@ export class StoreStateMachine extends StateMachine {
     let added = 0;
     while (batch.nextCommand()) {
       problem ??= contents.problemWith(batch, added);
+      if (exceeds(batch, contents)) problem ??= outcome.full;
       if (contents.isNew(batch)) added += 1;
       if (budget.spend()) yield;
     }

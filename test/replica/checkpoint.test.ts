@@ -121,12 +121,14 @@ test('an export begins again when the node installs a snapshot', async (t) => {
   t.is((await order.done).index, 2);
 });
 
-test('an export refuses a state that is larger than snapshotBytesMax', async (t) => {
-  const { checkpoint, order } = exporting(2 ** 16);
+test('an export goes on where the checkpoint beside it finds no room', async (t) => {
+  const { storage, checkpoint, order } = exporting(2 ** 16);
+  checkpoint.note(limits.checkpointBytes);
 
   while (checkpoint.step(1));
 
-  await t.throwsAsync(order.done, { code: 'RAFT_OVERLOADED' });
+  t.true((await order.done).byteLength > 100_000);
+  t.is(storage.log.snapshotIndex, 0);
 });
 
 test('pitfall 19: a snapshot has the index of what was applied, whatever is committed', (t) => {

@@ -1,0 +1,163 @@
+/**
+ * What a leader lets into its log. Commands that add no data come in as long as there is any room,
+ * so a full store can always be emptied.
+ *
+ *     the store is at its limit     the state machine refuses, by the limit in the log (`quota.ts`)
+ *     a disk or a memory is full    the leader refuses: there is no room for the command itself
+ *     a snapshot is making room     the client tries again
+ */
+
+import { isOneBatch } from '../machine/batch-check.js';
+import { BatchWriter } from '../machine/batch-writer.js';
+import { type ByteRange, copyOf, viewOf } from '../machine/bytes.js';
+import { BatchReader, batchField, batchHeaderBytes, op, roundUp } from '../machine/command.js';
+import type { RefusalReason } from '../machine/protocol.js';
+import { storeBytesDefault } from '../store/capacity.js';
+import { mayAdd } from '../store/quota.js';
+import type { Checkpoint } from './checkpoint.js';
+import type { ReplicaOptions } from './replica.js';
+import { type Room, type Shortage, shortage } from './room.js';
+
+/** Bytes that come in between two looks at the room. Looking for each batch would cost time. */
+const creditBytes = 2 ** 16;
+/** What a batch counts at least, so that a credit also stands for few rows of the log. */
+const batchBytesMin = 2 ** 8;
+/** The limit in the log moves in steps of this share, so that it is rarely written. */
+const limitSteps = 64;
+/** Ticks between two attempts to hand the leadership to a node with room. */
+const handoverTicks = 100;
+
+export class Admission {
+  readonly #options: ReplicaOptions;
+  readonly #room: Room;
+  readonly #checkpoint: Checkpoint;
+  readonly #reader = new BatchReader();
+  #creditBytes = 0;
+  #creditTick = 0;
+  /** The limit that holds at the end of the log, and the one that should. */
+  #logged: number = storeBytesDefault;
+  #wanted: number = storeBytesDefault;
+  #handoverTick = 0;
+
+  constructor(options: ReplicaOptions, room: Room, checkpoint: Checkpoint) {
+    this.#options = options;
+    this.#room = room;
+    this.#checkpoint = checkpoint;
+  }
+
+  /**
+   * What the log gets for the batch of a client, or why it gets nothing. `unstoredBytes` are
+   * gathered, and not in the log yet.
+   */
+  admit(batch: ByteRange, unstoredBytes: number): ByteRange | RefusalReason {
+    const byteLength = batch.end - batch.start;
+    const { ticks } = this.#options.raft;
+    this.#creditBytes -= Math.max(byteLength, batchBytesMin);
+    if (this.#creditBytes > 0 && this.#creditTick === ticks) return batch;
+    this.#creditBytes = 0;
+    this.#creditTick = ticks;
+    this.#room.look();
+    this.#chooseLimit();
+    const lack = this.#room.isAmple ? shortage.none : this.#lack();
+    const wanted = unstoredBytes + byteLength;
+    if (lack === shortage.none && this.#checkpoint.hasRoomFor(wanted + creditBytes, 'add')) {
+      // A full store must notice at once that leases or locks have ended.
+      this.#creditBytes = this.#room.usedRatio < 0.9 ? creditBytes : 0;
+      return batch;
+    }
+    if (lack === shortage.none && this.#checkpoint.hasRoomFor(wanted, 'add')) return batch;
+    return this.#sift(batch, lack);
+  }
+
+  /** A batch with a new limit, which must come before the admitted one; mostly `undefined`. */
+  takeLimit(): ByteRange | undefined {
+    if (this.#wanted === this.#logged) return undefined;
+    this.#logged = this.#wanted;
+    const bytes = Buffer.alloc(2 * batchHeaderBytes);
+    const writer = new BatchWriter();
+    writer.reset(bytes);
+    writer.add(op.limit, '', undefined, [this.#wanted]);
+    const end = writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
+    return { bytes, start: 0, end };
+  }
+
+  /** The log gets a `clock` command, which ends the limit. */
+  forgetLimit(): void {
+    this.#logged = storeBytesDefault;
+  }
+
+  /** The state machine counts keys and values. The leader takes all else off their limit. */
+  #chooseLimit(): void {
+    const { machine } = this.#options;
+    const { storeBytesMax } = this.#room;
+    const stepBytes = Math.ceil(storeBytesMax / limitSteps);
+    const otherBytes = machine.byteLength - machine.records.byteLength;
+    this.#wanted = Math.max(0, storeBytesMax - stepBytes * Math.floor(otherBytes / stepBytes));
+  }
+
+  /**
+   * What keeps the cluster from taking new data. It does without a minority whose disks are full,
+   * as without one that is down. But every node that runs must apply what is committed.
+   */
+  #lack(): Shortage {
+    const { raft, self, members } = this.#options;
+    const ids = [self.id, ...raft.heardPeers];
+    const lacks = ids.map((id) => this.#room.shortageOf(id));
+    const [own = shortage.none] = lacks;
+    if (lacks.includes(shortage.memory)) return shortage.memory;
+    const able = ids.filter((_, at) => lacks[at] === shortage.none);
+    if (able.length > members.length / 2) {
+      if (own === shortage.disk) this.#handOver(able);
+      return own === shortage.none ? own : shortage.relief;
+    }
+    if (lacks.includes(shortage.relief)) return shortage.relief;
+    if (!lacks.includes(shortage.disk)) return shortage.none;
+    return this.#room.hasJustRecovered ? shortage.relief : shortage.disk;
+  }
+
+  #handOver([successor = '']: readonly string[]): void {
+    const { raft } = this.#options;
+    if (raft.ticks < this.#handoverTick) return;
+    this.#handoverTick = raft.ticks + handoverTicks;
+    raft.transferLeadership(successor);
+  }
+
+  /** Lets those commands pass that add no data. */
+  #sift(original: ByteRange, lack: Shortage): ByteRange | RefusalReason {
+    // The sender could still change what is in the ring.
+    const bytes = Buffer.from(copyOf(original));
+    if (!isOneBatch(viewOf(bytes), 0, bytes.length)) return 'malformed';
+    const batch = { bytes, start: 0, end: bytes.length };
+    const reader = this.#reader;
+    reader.reset(batch);
+    reader.nextBatch();
+    let adding = 0;
+    let isAtomic = false;
+    while (reader.nextCommand()) {
+      isAtomic ||= reader.op === op.atomic;
+      if (mayAdd(reader)) adding += 1;
+    }
+    if (adding === 0) return batch;
+    if (lack === shortage.none || lack === shortage.relief) return 'log-full';
+    if (isAtomic || adding === reader.count)
+      return lack === shortage.disk ? 'disk-full' : 'memory-full';
+    reader.rewind();
+    return withoutAdditions(reader);
+  }
+}
+
+/** A copy of the batch at the reader, with `op.full` in the place of each command that may add. */
+function withoutAdditions(reader: BatchReader): ByteRange {
+  const bytes = Buffer.alloc(reader.batchEnd);
+  let from = reader.bytes.copy(bytes, 0, 0, batchHeaderBytes);
+  let at = from;
+  while (reader.nextCommand()) {
+    const next = roundUp(reader.termsEnd, 4);
+    if (mayAdd(reader)) at = bytes.writeBigUInt64LE(BigInt(op.full), at);
+    else at += reader.bytes.copy(bytes, at, from, next);
+    from = next;
+  }
+  const end = roundUp(at, 8);
+  bytes.writeUInt32LE(end, batchField.byteLength);
+  return { bytes, start: 0, end };
+}

@@ -1,0 +1,55 @@
+/**
+ * The limit on the bytes of a store, and which commands it concerns.
+ *
+ * The option `storeBytesMax` may differ at the next start, but a log must always replay alike. So
+ * the state machine never sees the option. The leader writes the limit into the log, where it holds
+ * until the next one, or until the `clock` command with which each leader begins.
+ */
+import { type BatchReader, commandFlag, op } from '../machine/command.js';
+import type { Contents } from './contents.js';
+import { valueBytesOf, versionHeadBytes } from './version.js';
+
+/**
+ * Nobody knows whether a command of a custom machine adds data or removes some. One that removes
+ * data only names it, and is short. So a full store still accepts commands of this length.
+ */
+const shortCommandBytes = 1_024;
+
+/** What a lease, or a place in the line of a lock, counts. It takes about so much in a snapshot. */
+export const leaseBytes = 128;
+
+/** Whether the command at the reader may make the store larger. A full store accepts all others. */
+export function mayAdd(command: BatchReader): boolean {
+  switch (command.op) {
+    case op.set:
+    case op.increment:
+    case op.lease:
+    case op.lock:
+    case op.stage:
+      return true;
+    case op.cas:
+      return !command.has(commandFlag.deletes);
+    case op.command:
+      return command.valueEnd - command.keyEnd > shortCommandBytes;
+    default:
+      return false;
+  }
+}
+
+/** Whether a command would take the keys and values above their limit, or further above it. */
+export function exceeds(command: BatchReader, { records, bytesMax }: Contents): boolean {
+  if (command.op === op.full) return true;
+  const { keyStart, keyEnd, valueEnd } = command;
+  const { byteLength } = records;
+  // The first part of an import asks for the room of all parts.
+  if (command.op === op.stage) {
+    return command.term(0) === 0 && byteLength + command.term(1) > bytesMax;
+  }
+  const wanted = byteLength + valueEnd - keyStart;
+  if (wanted + leaseBytes <= bytesMax || !mayAdd(command)) return false;
+  if (command.op !== op.set && command.op !== op.cas && command.op !== op.increment) return true;
+  const version = records.newest(records.find(command, keyStart, keyEnd));
+  if (version === 0) return wanted + versionHeadBytes > bytesMax;
+  const growth = valueEnd - keyEnd - valueBytesOf(records.memory, version);
+  return growth > 0 && byteLength + growth > bytesMax;
+}
