@@ -21,6 +21,7 @@ import { CommandAnswer, entriesOf, entryThere, setResultOf } from './answers.js'
 import { step } from './atomic.js';
 import type { BatchTerms } from './batch.js';
 import { CalendarWatch } from './calendar.js';
+import { clientName } from './client-name.js';
 import { ClientReads, refuseRevision } from './client-reads.js';
 import { checkValue, codecs } from './codec.js';
 import { coreOf } from './core.js';
@@ -58,6 +59,8 @@ interface ImportStep {
 }
 
 export class Client extends ClientReads {
+  /** Its name in faults, as in `cluster.isolate(client.id)`. Handles of one client share it. */
+  readonly id: string;
   readonly #leave: () => Promise<void>;
   readonly #tickets: Tickets;
   readonly #holdings: Holdings;
@@ -80,13 +83,14 @@ export class Client extends ClientReads {
       hasSessions: true,
     };
     super(core, isHandle ? origin : { clock: origin.clock ?? systemClock, ...limits });
+    this.id = isHandle ? origin.id : clientName(origin.room.id, origin.nodes);
     const { clock } = this.common;
     const tickets = isHandle ? origin.#tickets : new Tickets(core, clock);
     this.#tickets = tickets;
     this.#holdings = new Holdings({ core, tickets, clock, closing: this.closing.signal });
     this.#calendar = isHandle
       ? origin.#calendar
-      : origin.calendar && new CalendarWatch(core, clock, origin.calendar);
+      : origin.calendar && new CalendarWatch(core, clock.steady ?? clock, origin.calendar);
     this.#leave = async () => {
       this.closing.abort(stopped('rejected'));
       await Promise.all([this.#holdings.close(), isHandle || this.#calendar?.close()]);

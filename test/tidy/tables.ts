@@ -56,7 +56,8 @@ export const importTable: ImportTable = {
   index: ['open-store', 'cluster', 'client', 'machine', 'network', 'disposal', 'errors', 'waiting'],
   // The laboratory imports the database, never the reverse.
   'lab/faults': ['storage (types)', 'client', 'network', 'lab/check', ...leaves],
-  'lab/check': [...leaves],
+  'lab/text': [],
+  'lab/check': ['lab/text', ...leaves],
   'lab/sim': [
     'raft',
     'storage',
@@ -82,6 +83,7 @@ export const importTable: ImportTable = {
     'network',
     'replica',
     'lab/sim',
+    'lab/text',
     'lab/faults (types)',
     ...leaves,
   ],
@@ -142,6 +144,7 @@ export const packageTable: PackageTable = {
   yaml: ['src/lab/chistributed/configuration.ts'],
   zeromq: ['src/lab/chistributed/broker/', 'test/lab/chistributed/broker/'],
   'node:assert': ['test/'],
+  'node:buffer': ['src/lab/text/'],
   'node:child_process': ['src/cli/browser.ts', 'src/cli/report/pdf.ts', 'benchmarks/', 'test/'],
   // For names that nobody can guess.
   'node:crypto': ['src/storage/process-mark.ts', 'src/lab/live/', 'test/'],
@@ -182,6 +185,7 @@ export const packageTable: PackageTable = {
     'src/cluster/backup.ts',
     'src/cluster/import.ts',
     'src/cluster/options.ts',
+    'src/cluster/stored-nodes.ts',
     'src/replica/tape-file.ts',
     'src/storage/',
     'benchmarks/',
