@@ -134,7 +134,7 @@ for (const [what, lose] of Object.entries(losses)) {
     const { exitCode, stdout, stderr } = await balsaHere(['log', 'verify', dataDir]);
 
     t.is(exitCode, 1);
-    t.regex(stderr, /^balsa: RAFT_STORAGE_(?:LOST|CORRUPT): [^\n]*/n2\b[^\n]*\n$/);
+    t.regex(stderr, /^balsa: RAFT_STORAGE_(?:LOST|CORRUPT): [^\n]*\/n2\b[^\n]*\n$/);
     t.regex(stdout, /n3: n3, term/);
   });
 }
