@@ -136,8 +136,8 @@ export const clients: readonly Exhibit[] = [
     edits: [
       {
         file: 'machine/state-machine.js',
-        find: 'if (first !== undefined)\n            return first;',
-        replace: '',
+        find: 'return session.recall(batch.firstSerial);',
+        replace: 'return undefined;',
       },
     ],
   },
@@ -164,10 +164,9 @@ export const clients: readonly Exhibit[] = [
     edits: [
       {
         file: 'machine/state-machine.js',
-        find: 'const answer = this.#answerTo(reader, index);',
+        find: 'time.advance(batch.timeMs);',
         replace:
-          'this.#sessions.isAsked = answered !== undefined; ' +
-          'const answer = this.#answerTo(reader, index);',
+          'this.#sessions.isAsked = answered !== undefined; ' + 'time.advance(batch.timeMs);',
       },
       {
         file: 'machine/session.js',
@@ -184,14 +183,8 @@ export const clients: readonly Exhibit[] = [
     edits: [
       {
         file: 'machine/state-machine.js',
-        find: 'const answer = this.#answerTo(reader, index);',
-        replace:
-          'this.isAsked = answered !== undefined; const answer = this.#answerTo(reader, index);',
-      },
-      {
-        file: 'machine/state-machine.js',
-        find: 'if (batch.count > 0)',
-        replace: 'if (this.isAsked)',
+        find: 'if (session && count > 0)',
+        replace: 'if (session && answered)',
       },
     ],
   },
@@ -253,11 +246,11 @@ export const clients: readonly Exhibit[] = [
     edits: [
       {
         file: 'replica/applier.js',
-        find: 'const { commitIndex } = raft;\n        if (this',
+        find: 'while (this.#lastApplied < raft.commitIndex && bytesLeft > 0) {',
         replace:
           "const isLeader = raft.role === 'leader';\n" +
           '        const commitIndex = isLeader ? storage.log.lastIndex : raft.commitIndex;\n' +
-          '        if (this',
+          'while (this.#lastApplied < commitIndex && bytesLeft > 0) {',
       },
       {
         file: 'replica/applier.js',

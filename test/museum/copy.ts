@@ -9,8 +9,8 @@ const museum = new URL('../../museum/', import.meta.url);
 
 /** What the simulator needs, and nothing that starts a thread. */
 const rooms = [
-  ...['actor', 'client', 'machine', 'network', 'raft', 'replica', 'storage', 'store'],
-  ...['lab/check', 'lab/faults', 'lab/film', 'lab/sim', 'legacy'],
+  ...['actor', 'client', 'clock', 'machine', 'network', 'raft', 'replica', 'storage', 'store'],
+  ...['lab/check', 'lab/faults', 'lab/film', 'lab/sim', 'lab/text', 'legacy'],
 ];
 
 /**

@@ -211,8 +211,8 @@ export const disks: readonly Exhibit[] = [
     edits: [
       {
         file: 'storage/file.js',
-        find: 'writer.finish();\n            this.#logBounds({ continues });',
-        replace: 'writer.finish();',
+        find: 'this.#attempt(writingSnapshot, () => this.#logBounds({ continues }));',
+        replace: '',
       },
     ],
   },

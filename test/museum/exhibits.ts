@@ -2,6 +2,7 @@
 import { clients } from './clients.js';
 import { disks } from './disks.js';
 import { elections } from './elections.js';
+import { everyday } from './everyday.js';
 import type { Exhibit } from './exhibit.js';
 import { logs } from './logs.js';
 import { outcomes } from './outcomes.js';
@@ -16,4 +17,5 @@ export const exhibits: readonly Exhibit[] = [
   ...clients,
   ...store,
   ...outcomes,
+  ...everyday,
 ];

@@ -277,9 +277,9 @@ export const logs: readonly Exhibit[] = [
     seen: 'sofa-jraft #1246; openraft 1d5cc706',
     edits: [
       {
-        file: 'replica/replica.js',
-        find: '#store() {\n        this.#propose();\n        this.#pump();\n',
-        replace: '#store() {\n        this.#propose();\n',
+        file: 'replica/proposer.js',
+        find: 'pump();',
+        replace: '',
       },
     ],
   },

@@ -2,6 +2,7 @@ import test from 'ava';
 import { Piscina } from 'piscina';
 import { times } from '../soak.js';
 import { editedFiles } from './copy.js';
+import { everyday } from './everyday.js';
 import { exhibits } from './exhibits.js';
 import { hunt, runPinned } from './hunt.js';
 import { outcomes } from './outcomes.js';
@@ -63,7 +64,7 @@ for (const id of quick) {
 }
 
 for (const exhibit of pinned.filter(
-  (one, place) => place < times(1, pinned.length) || outcomes.includes(one),
+  (one, place) => place < times(1, pinned.length) || [...outcomes, ...everyday].includes(one),
 )) {
   test.serial(
     `the scenario of ${exhibit.id} breaks something, and nothing without it`,

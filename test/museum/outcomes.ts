@@ -84,13 +84,13 @@ export const outcomes: readonly Exhibit[] = [
   {
     id: 'lock-settled-as-done',
     pitfall: 51,
-    title: '`settle()` of a lock that has failed tells of its lease or its key, and says done',
+    title: '`settle()` of a lock that has failed tells of its place in the line, and says done',
     seen: release,
     edits: [
       {
-        file: 'client/lock.js',
-        find: "throw failureOf(error, 'rejected');",
-        replace: 'throw error;',
+        file: 'client/holdings.js',
+        find: "this one.\n                throw failureOf(error, 'rejected');",
+        replace: '\nthrow error;',
       },
     ],
   },
@@ -115,8 +115,8 @@ export const outcomes: readonly Exhibit[] = [
     edits: [
       {
         file: 'machine/state-machine.js',
-        find: 'if (batch.count > 0)',
-        replace: 'if (batch.count > 0 && batch.op !== op.claim)',
+        find: 'if (session && count > 0)',
+        replace: 'if (session && count > 0 && batch.op !== op.claim)',
       },
     ],
   },
@@ -151,13 +151,13 @@ export const outcomes: readonly Exhibit[] = [
   {
     id: 'waiter-stays-in-line',
     pitfall: 52,
-    title: 'a wait for a lock that has failed leaves its key behind',
+    title: 'a wait for a lock that has failed keeps its place in the line',
     seen: 'etcd-io/etcd #9715',
     edits: [
       {
-        file: 'client/lock.js',
-        find: 'lease.close().catch(() => undefined);\n        throw error;',
-        replace: 'throw error;',
+        file: 'client/holdings.js',
+        find: 'holding.release().catch(() => undefined);',
+        replace: ';',
       },
     ],
   },

@@ -74,4 +74,10 @@ export const pitfalls: readonly Pitfall[] = [
   { title: 'a write that is called done is not, or the other way round' },
   { title: 'a call takes over the outcome of another request' },
   { title: 'a wait that has ended leaves something behind' },
+  { title: 'a key outlives its deadline' },
+  { title: 'a jump of the calendar is taken for time that has passed' },
+  { title: 'locks and data meet' },
+  { title: 'a lock is not fair' },
+  { title: 'a reader sees a part of a change of many keys' },
+  { title: 'a turn grows with the data' },
 ];

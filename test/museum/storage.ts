@@ -168,8 +168,8 @@ export const storage: readonly Exhibit[] = [
     edits: [
       {
         file: 'replica/applier.js',
-        find: 'const { commitIndex } = raft;\n        if (this',
-        replace: 'const commitIndex = storage.log.lastIndex;\n        if (this',
+        find: 'while (this.#lastApplied < raft.commitIndex && bytesLeft > 0) {',
+        replace: 'while (this.#lastApplied < storage.log.lastIndex && bytesLeft > 0) {',
       },
       {
         file: 'replica/applier.js',

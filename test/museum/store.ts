@@ -1,22 +1,5 @@
 /** What the store promises beyond single keys: watches, leases, transactions, reads of memory. */
-import type { Scenario } from '../../src/lab/sim/scenario.js';
 import type { Exhibit } from './exhibit.js';
-import { base } from './plan.js';
-
-/** The clocks of the followers are a minute ahead when one of them has to lead. */
-const clocksApart: Scenario = {
-  ...base,
-  isObserved: true,
-  faults: [
-    { at: 600, until: 601, fault: { kind: 'clock-jump', nodes: 'followers', byMs: 60_000 } },
-    { at: 700, until: 1_500, fault: { kind: 'crash', nodes: 'leader' } },
-  ],
-  operations: [
-    { process: 0, at: 500, op: 'set', key: 'k1', value: 1, ttlMs: 10_000 },
-    { process: 1, at: 1_200, op: 'set', key: 'k2', value: 2 },
-    { process: 1, at: 1_300, op: 'get', key: 'k1' },
-  ],
-};
 
 export const store: readonly Exhibit[] = [
   {
@@ -37,14 +20,13 @@ export const store: readonly Exhibit[] = [
   {
     id: 'lease-by-own-clock',
     pitfall: 46,
-    title: 'a new leader ends keys by its own clock, and gives them no new time',
+    title: 'each leader ends keys by a clock of its own',
     seen: 'etcd-io/etcd #2660; Redis keys after a failover',
-    scenario: clocksApart,
     edits: [
       {
-        file: 'store/store-state-machine.js',
-        find: 'this.leases.renewAll(this.nowMs);',
-        replace: '',
+        file: 'replica/lease-keeper.js',
+        find: 'return this.#options.startedAtMs + ticks',
+        replace: 'return ticks',
       },
     ],
   },
@@ -72,9 +54,9 @@ export const store: readonly Exhibit[] = [
     edits: [
       {
         file: 'store/store-state-machine.js',
-        find: 'results.push([contents.do(batch, this.nowMs), contents.result]);',
+        find: 'results.push([code, contents.result]);',
         replace:
-          '{ results.push([contents.do(batch, this.nowMs), contents.result]); ' +
+          '{ results.push([code, contents.result]); ' +
           'if (results.length < batch.count - 1) contents.records.revision += 1; }',
       },
     ],

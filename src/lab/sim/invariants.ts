@@ -6,6 +6,7 @@
  */
 import type { Message } from '../../raft/index.js';
 import { decodeMessage, messageCode } from '../../replica/wire.js';
+import type { Records } from '../../store/records.js';
 import type { SimFrame } from './inbox.js';
 import { Ledger, type Report } from './ledger.js';
 import type { SimNode } from './node.js';
@@ -18,7 +19,9 @@ interface LastTurn {
   lastApplied: number;
   frames: number;
   /** Its keys. A snapshot replaces them. */
-  records: object | undefined;
+  records: Records | undefined;
+  /** How many changes these keys have had. */
+  changes: number;
   /** The oldest revision of these keys when they were first seen. */
   restoredFrom: number;
   /** The newest term that it was seen to lead. */
@@ -34,9 +37,12 @@ export class Invariants {
   restoredFrom = 0;
   readonly #nodes: readonly SimNode[];
   readonly #report: Report;
+  readonly #stepsMax: number;
   readonly #lastTurns = new Map<SimNode, LastTurn>();
 
-  constructor(nodes: readonly SimNode[], report: Report) {
+  /** `stepsMax`: the keys that one turn may change. */
+  constructor(nodes: readonly SimNode[], report: Report, stepsMax: number = Infinity) {
+    this.#stepsMax = stepsMax;
     this.#nodes = nodes;
     this.#report = report;
     this.ledger = new Ledger(report);
@@ -55,8 +61,7 @@ export class Invariants {
     this.#rises(node, 'last applied', last.lastApplied, lastApplied);
     if (currentTerm > last.currentTerm) last.matches.clear();
     last.currentTerm = currentTerm;
-    if (machine.records !== last.records) last.restoredFrom = machine.records.history.oldest;
-    last.records = machine.records;
+    this.#followRecords(node, machine.records, last);
     if (raft.role === 'leader') {
       this.restoredFrom = Math.max(this.restoredFrom, last.restoredFrom);
       this.ledger.lead(node.id, currentTerm, storage.log);
@@ -96,6 +101,17 @@ export class Invariants {
     if (!isPromise) return;
     const message = decodeMessage(frame, node.id, nameOf(frame.destination));
     if (message !== undefined) this.#promised(node, message);
+  }
+
+  #followRecords(node: SimNode, records: Records, last: LastTurn): void {
+    const { oldest, end } = records.history;
+    if (records !== last.records) last.restoredFrom = oldest;
+    else if (end - last.changes > this.#stepsMax) {
+      const text = `${node.id} changes ${end - last.changes} keys, and may change ${this.#stepsMax}`;
+      this.#report('no turn grows with the data', text);
+    }
+    last.records = records;
+    last.changes = end;
   }
 
   /** A leader has voted for itself, and must not vote for another after a crash. */
@@ -183,6 +199,7 @@ export class Invariants {
       lastApplied: 0,
       frames: 0,
       records: undefined,
+      changes: 0,
       restoredFrom: 0,
       ledTerm: 0,
       matches: new Map(),

@@ -95,9 +95,8 @@ export class Stage {
     this.clients = clients.map((self, place) => {
       return new SimClient(this, self, { isMain: place === 0 && options.hasCalendar === true });
     });
-    this.invariants = new Invariants(this.nodes, (invariant, text) => {
-      this.report(invariant, text);
-    });
+    const report: Report = (invariant, text) => this.report(invariant, text);
+    this.invariants = new Invariants(this.nodes, report, options.options.applyStepsMax);
   }
 
   /** The first invariant that broke. Nothing is done any more once one has. */

@@ -53,6 +53,13 @@ export async function deadlines(program: Program): Promise<void> {
       const entries = await program.attempt('entries', listOf(store.entries({ prefix })));
       if (!isRaftError(entries)) judge.found(entries, calledMs);
     }),
+    // What has ended while the store was closed is gone for the first read, without a write.
+    program.repeat(plan.pauseMs / 4, async (store) => {
+      const { atMs = 0, untilMs = 0 } = program.stage.host.downtimes.at(-1) ?? {};
+      if (atMs === 0 || program.nowMs > untilMs + plan.pauseMs / 2) return;
+      const entries = await program.attempt('entries', listOf(store.entries({ prefix })));
+      if (!isRaftError(entries)) judge.found(entries, untilMs);
+    }),
   ]);
 
   await program.rest;
@@ -69,8 +76,8 @@ class DeadlineJudge {
   /** Acknowledged writes of the main thread. It could have told the nodes of a jump as well. */
   readonly probes: { readonly calledMs: number; readonly doneMs: number }[] = [];
   readonly #program: Program;
-  /** By the mark of their value. */
-  readonly #writes = new Map<number, Write>();
+  /** By the mark of their value. 0 is a counter that was created again after its end. */
+  readonly #writes = new Map<number, Write>([[0, { calledMs: 0, ttlMs: hourMs, doneMs: never }]]);
   /** The write that each key has, as the watch tells it. */
   readonly #watched = new Map<string, Write | undefined>();
 
@@ -87,9 +94,20 @@ class DeadlineJudge {
     const write = { calledMs: program.nowMs, ttlMs, doneMs: never };
     this.#writes.set(markOf(value), write);
     const key = `${prefix}${prng.int(1, 3 * plan.count)}`;
-    const call = store.set(key, value, ttlMs === never ? {} : { ttlMs });
-    const result = await program.attempt(`set ${key} for ${ttlMs} ms`, call);
-    if (!isRaftError(result)) write.doneMs = Math.min(write.doneMs, program.nowMs);
+    const terms = ttlMs === never ? {} : { ttlMs };
+    if (prng.chance(0.1)) return await this.#count(store, markOf(value), terms);
+    const call = store.set(key, value, terms);
+    if (!isRaftError(await program.attempt(`set ${key} for ${ttlMs} ms`, call))) this.#done(value);
+  }
+
+  /** Only the increment that creates a key gives it a deadline. */
+  async #count(store: Client, mark: number, terms: { readonly ttlMs?: number }): Promise<void> {
+    const program = this.#program;
+    const key = `${prefix}sum ${mark}`;
+    const what = `increment ${key}`;
+    if (isRaftError(await program.attempt(what, store.increment(key, mark, terms)))) return;
+    this.#done(mark);
+    await program.attempt(what, store.increment(key, 0, { ttlMs: hourMs }));
   }
 
   changed({ changes }: RevisionChanges): void {
