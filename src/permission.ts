@@ -9,8 +9,9 @@ const flags: Readonly<Record<string, string>> = {
 /** The message of an error. If the permission model has refused something, it names the flag. */
 export function messageWithFlag(error: unknown): string {
   const { code, message = String(error), permission, resource } = Object(error);
-  const flag = code === 'ERR_ACCESS_DENIED' ? flags[permission] : undefined;
-  if (flag === undefined) return message;
-  const value = resource && flag !== '--allow-worker' ? `=${resource}` : '';
-  return `the permission model refuses this; start Node.js with ${flag}${value}`;
+  if (code !== 'ERR_ACCESS_DENIED') return message;
+  const flag = flags[permission];
+  if (flag === undefined) return `${message} No flag allows it; start Node.js without --permission`;
+  const what = resource && flag !== '--allow-worker' ? resource : 'this';
+  return `the permission model refuses ${what}; start Node.js with ${flag}`;
 }

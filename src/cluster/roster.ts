@@ -53,7 +53,8 @@ export class Roster {
     let usedBytes = 0;
     for (const node of this.nodes) {
       const { log, snapshots = [] } = node.memory ?? {};
-      for (const memory of [node.storeMemory, log, ...snapshots]) usedBytes += memory?.byteLength ?? 0;
+      const memories = [node.storeMemory, log, ...snapshots];
+      for (const memory of memories) usedBytes += memory?.byteLength ?? 0;
       node.memory = undefined;
       node.storeMemory = new SharedArrayBuffer(0);
     }

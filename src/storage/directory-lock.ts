@@ -16,6 +16,7 @@ import * as fs from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { isMainThread } from 'node:worker_threads';
 import { nextTurn } from '../clock.js';
 import { RaftError } from '../errors.js';
 import { atExit } from '../exit.js';
@@ -64,7 +65,10 @@ export async function lockDirectory(directory: string): Promise<Disposable> {
 
 /** Another container or machine cannot find out that the process of a file has ended. */
 function untilExit(lock: Disposable): Disposable {
+  let isHeld = true;
   const unlock = (): void => {
+    if (!isHeld) return;
+    isHeld = false;
     exit[Symbol.dispose]();
     lock[Symbol.dispose]();
   };
@@ -169,8 +173,39 @@ function showSign(directory: string): Sign {
   const socket = isLocal(directory) ? listen(directory, name.slice(0, socketNameMax)) : undefined;
   if (socket !== undefined) return socket;
   const path = join(directory, name);
-  fs.writeFileSync(path, '', { flag: 'wx', mode: 0o600 });
-  return { name, [Symbol.dispose]: () => removeSign(path) };
+  const bound = isMainThread ? undefined : bindToThread(directory, name);
+  const hide = (): void => {
+    bound?.[Symbol.dispose]();
+    removeSign(path);
+  };
+  try {
+    const draft = bound ? join(directory, markedName('holder.part')) : path;
+    fs.writeFileSync(draft, '', { flag: 'wx', mode: 0o600 });
+    if (bound) fs.renameSync(draft, path);
+  } catch (error) {
+    bound?.[Symbol.dispose]();
+    throw error;
+  }
+  return { name, [Symbol.dispose]: hide };
+}
+
+/**
+ * Has a name removed when this thread ends. No JavaScript runs in a worker that is terminated, or
+ * whose process exits. But Node.js closes its sockets, and removes whatever file has their name by
+ * then. `undefined` where there can be no socket.
+ */
+function bindToThread(directory: string, name: string): Disposable | undefined {
+  if (process.platform !== 'linux' || name.length > socketNameMax) return undefined;
+  const server = createServer().on('error', () => {});
+  const folder = fs.openSync(directory, 'r');
+  const unbind = (): void => {
+    server.close();
+    fs.closeSync(folder);
+  };
+  server.unref().listen({ path: addressOf(folder, name), exclusive: true });
+  if (server.listening) return { [Symbol.dispose]: unbind };
+  unbind();
+  return undefined;
 }
 
 /**

@@ -1,0 +1,29 @@
+/** A process that exits in order leaves no lock, also where nobody could tell that it is stale. */
+import test from 'ava';
+import { createCluster } from '../../src/index.js';
+import { directoryOf } from '../directory.js';
+import { filesIn } from '../package/project.js';
+import { runProgram } from './program.js';
+
+for (const way of ['calls process.exit', 'throws', 'runs out of work', 'exits beside its thread']) {
+  test.serial(`a program that ${way} leaves its write and no lock behind`, async (t) => {
+    const dataDir = directoryOf(t);
+
+    const printed = await runProgram('exits', [dataDir, way]).catch(({ stdout }) => stdout.trim());
+
+    t.is(printed, '1');
+    t.notRegex(filesIn(dataDir).join(), /holder/);
+    await using cluster = await createCluster({ dataDir, threads: 0 });
+    t.is(await cluster.get('starts'), 1);
+  });
+}
+
+test.serial('all clusters share one listener for the exit, which goes with them', async (t) => {
+  const before = process.listenerCount('exit');
+  const open = () => createCluster({ dataDir: directoryOf(t), threads: 0 });
+
+  const clusters = [await open(), await open()];
+  t.is(process.listenerCount('exit'), before + 1);
+  for (const cluster of clusters) await cluster.close();
+  t.is(process.listenerCount('exit'), before);
+});

@@ -1,0 +1,95 @@
+/** Calls, time limits, failover and close under the fake timers of a test, and after them. */
+import test from 'ava';
+import { FakeTime } from '../../src/clock/fake-time.js';
+import { createCluster } from '../../src/index.js';
+import { directoryOf } from '../directory.js';
+import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../etcd/members.js';
+import { runProgram } from './program.js';
+
+const etcd = etcdOfFile(quickEtcd);
+
+for (const whose of ['node:test', 'Sinon']) {
+  for (const when of ['before the import', 'after the first write']) {
+    const fakes = `fakes of ${whose} that come ${when}`;
+
+    for (const threads of [0, 3]) {
+      test.serial(`a cluster on ${threads} threads works under ${fakes}`, async (t) => {
+        const options = JSON.stringify({ threads, dataDir: directoryOf(t) });
+
+        t.is(await runProgram('under-fakes', [whose, when, options]), 'done');
+      });
+    }
+
+    withEtcd(`a store on etcd works under ${fakes}`, async (t) => {
+      t.is(await runProgram('under-fakes', [whose, when, urlOf(await etcd())]), 'done');
+    });
+  }
+}
+
+/** Looks like the clock of `shouldAdvanceTime`. Only `advance` moves it. */
+class AdvancingClock implements Disposable {
+  readonly attachedInterval = {};
+  readonly #timers = new Set<{ dueMs: number; callback: () => void }>();
+  #nowMs = 0;
+
+  constructor() {
+    Reflect.set(setTimeout, 'clock', this);
+  }
+
+  hrtime(): [number, number] {
+    return [0, this.#nowMs * 1e6];
+  }
+
+  setTimeout(callback: () => void, delayMs: number): unknown {
+    const timer = { dueMs: this.#nowMs + delayMs, callback };
+    this.#timers.add(timer);
+    return timer;
+  }
+
+  clearTimeout(timer: never): void {
+    this.#timers.delete(timer);
+  }
+
+  advance(ms: number): void {
+    const endMs = this.#nowMs + ms;
+    for (;;) {
+      const [next] = [...this.#timers].sort((a, b) => a.dueMs - b.dueMs);
+      if (next === undefined || next.dueMs > endMs) break;
+      this.#timers.delete(next);
+      this.#nowMs = next.dueMs;
+      next.callback();
+    }
+    this.#nowMs = endMs;
+  }
+
+  [Symbol.dispose](): void {
+    Reflect.deleteProperty(setTimeout, 'clock');
+  }
+}
+
+test.serial(
+  'with threads: 0, the time that a test skips ends a ttlMs, and not early',
+  async (t) => {
+    using clock = new AdvancingClock();
+    await using cluster = await createCluster({ threads: 0 });
+    await cluster.set('session', 'ann', { ttlMs: 600_000 });
+
+    clock.advance(500_000);
+    t.is(await cluster.get('session'), 'ann');
+    clock.advance(101_000);
+    t.is(await cluster.get('session'), undefined);
+  },
+);
+
+test.serial('a fake clock that only catches up with the real one skips nothing', (t) => {
+  using clock = new AdvancingClock();
+  const time = new FakeTime();
+  let skippedMs = time.takeSkippedMs(0);
+
+  for (let realMs = 1; realMs <= 1_000; realMs += 1) {
+    if (realMs % 20 === 0) clock.advance(20);
+    skippedMs += time.takeSkippedMs(realMs);
+  }
+
+  t.is(skippedMs, 0);
+});

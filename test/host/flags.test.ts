@@ -1,0 +1,37 @@
+/** Under flags of Node.js that take something away, a cluster works or says what to do. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { directoryOf } from '../directory.js';
+import { runProgram } from './program.js';
+
+const isStable = process.allowedNodeEnvironmentFlags.has('--permission');
+const permission = [isStable ? '--permission' : '--experimental-permission', '--allow-fs-read=*'];
+
+const working: readonly (readonly string[])[] = [
+  ['--frozen-intrinsics', '--disallow-code-generation-from-strings', '--disable-proto=throw'],
+  [...permission, '--allow-worker'],
+];
+
+for (const flags of working) {
+  test.serial(`a cluster works under ${flags.join(' ')}`, async (t) => {
+    t.is(await runProgram('one-write', [], { flags }), '1');
+  });
+}
+
+test.serial('without the permission for threads, the error names the flag', async (t) => {
+  const printed = await runProgram('one-write', [], { flags: permission });
+
+  t.regex(printed, /^RAFT_WORKER_FAILED .* --allow-worker$/);
+  t.is(await runProgram('one-write', ['{ "threads": 0 }'], { flags: permission }), '1');
+});
+
+test.serial('the permission model refuses a dataDir at once, and none is made', async (t) => {
+  const dataDir = join(directoryOf(t), 'data');
+  const flags = [...permission, '--allow-worker', '--allow-fs-write=*'];
+
+  const printed = await runProgram('one-write', [JSON.stringify({ dataDir })], { flags });
+
+  t.regex(printed, /^RAFT_STORAGE_FAILED .* refuses fsync.* without --permission/);
+  t.false(existsSync(dataDir));
+});

@@ -1,0 +1,95 @@
+/** What a program preloads runs in no node, unless a custom machine needs it. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import test from 'ava';
+import { Preloads } from '../../src/actor/preloads.js';
+import { emptyProject } from '../package/project.js';
+import { type Launch, runProgram } from './program.js';
+
+const machineOf = (answer: string): string => `export const createStateMachine = () => ({
+  apply: () => ${answer}, query: () => 0, snapshot: () => new Uint8Array(1), restore() {} });`;
+const index = JSON.stringify(new URL('../../src/index.js', import.meta.url));
+
+const files = {
+  'count.cjs': "require('node:fs').appendFileSync(__dirname + '/runs', '.');",
+  'count.js': "import './count.cjs';",
+  'greeting.cjs': "globalThis.greeting = { text: 'hi' };",
+  'plain.js': machineOf("'plain'"),
+  'needy.js': `const { text } = globalThis.greeting; ${machineOf('text')}`,
+  'set-up.js': `import './count.cjs'; import { createCluster } from ${index};
+    const stateMachine = new URL('missing.js', import.meta.url);
+    await createCluster({ size: 1, stateMachine }).catch(() => {});`,
+};
+
+const runsIn = (cwd: string): number => readFileSync(join(cwd, 'runs')).length;
+const withMachine = (cwd: string, name: string): string[] => [
+  JSON.stringify({ stateMachine: pathToFileURL(join(cwd, name)) }),
+];
+
+const launches: readonly (readonly [string, Launch, number])[] = [
+  ['--require', { flags: ['--max-old-space-size=900', '-r', './count.cjs'] }, 3],
+  ['--import', { flags: ['--import=./count.js'] }, 1],
+  ['NODE_OPTIONS', { env: { NODE_OPTIONS: '--title=app --require "./count.cjs"' } }, 3],
+];
+
+for (const [how, launch, threads] of launches) {
+  test.serial(`a preload of ${how} runs in no node`, async (t) => {
+    const cwd = emptyProject(t, files);
+
+    t.is(await runProgram('one-write', [JSON.stringify({ threads })], { ...launch, cwd }), '1');
+    t.is(runsIn(cwd), 1);
+  });
+}
+
+test.serial('a preload that a custom machine does not need runs in no node', async (t) => {
+  const cwd = emptyProject(t, files);
+  const flags = ['-r', './count.cjs'];
+
+  t.is(await runProgram('one-write', withMachine(cwd, 'plain.js'), { flags, cwd }), 'plain');
+  t.is(runsIn(cwd), 1);
+});
+
+test.serial(
+  'the nodes get the one preload without which their machine does not load',
+  async (t) => {
+    const cwd = emptyProject(t, files);
+    const flags = ['-r', './greeting.cjs', '-r', './count.cjs'];
+
+    t.is(await runProgram('one-write', withMachine(cwd, 'needy.js'), { flags, cwd }), 'hi');
+    t.is(runsIn(cwd), 1);
+  },
+);
+
+test.serial('a preload that creates a cluster with a missing machine is tried once', async (t) => {
+  const cwd = emptyProject(t, files);
+
+  t.is(await runProgram('one-write', [], { flags: ['--import', './set-up.js'], cwd }), '1');
+  t.is(runsIn(cwd), 2);
+});
+
+test('a thread without preloads keeps its permissions and conditions', (t) => {
+  const execArgv = ['--permission', '--allow-fs-read=/a', '-C', 'dev', '-r', 'apm', '--expose-gc'];
+
+  const { execArgv: kept, env } = new Preloads(execArgv, '--allow-fs-write "/b \\"c\\""').only([]);
+
+  t.deepEqual(kept, [
+    ...['--allow-fs-write', '/b "c"'],
+    ...['--permission', '--allow-fs-read', '/a', '-C', 'dev'],
+  ]);
+  t.false('NODE_OPTIONS' in Object(env));
+});
+
+test('loaders are known by their package, and every thread needs that of Yarn', (t) => {
+  const loaders = ['ts-node/register', '/app/node_modules/tsx/dist/cjs/index.cjs', '/app/.pnp.cjs'];
+  const others = ['tsx-metrics', '/app/node_modules/tsx/dist/preflight.cjs', '/tsx/register.js'];
+  const execArgv = [...loaders, ...others].flatMap((name) => ['-r', name]);
+
+  const preloads = new Preloads(execArgv, '');
+
+  t.deepEqual(
+    preloads.loaders.map(({ specifier }) => specifier),
+    loaders,
+  );
+  t.deepEqual(preloads.essential, [{ flag: '--require', specifier: '/app/.pnp.cjs' }]);
+});
