@@ -18,6 +18,7 @@ const table: OptionTable<DiskFaults> = {
   seed: optional(whole({ min: 0, max: 2 ** 32 - 1 })),
   errorChance: chance,
   fullChance: chance,
+  freeBytes: optional(whole({ min: 0 })),
   flipChance: chance,
   misdirectChance: chance,
   silentMax: optional(whole({ min: 0 })),

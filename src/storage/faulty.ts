@@ -9,8 +9,13 @@ export interface DiskFaults {
   readonly seed?: number;
   /** A read, a write or a sync throws `EIO`. A part of the write may have been done. */
   readonly errorChance?: number;
-  /** A write throws `ENOSPC`, and so does every later one. */
+  /** A write throws `ENOSPC`, and so does every later one, even within a file. */
   readonly fullChance?: number;
+  /**
+   * The disk has so many bytes free from now on, >= 0. A write that makes a file longer uses them,
+   * or throws `ENOSPC`. A removed file gives its bytes back. Default: those of the real disk.
+   */
+  readonly freeBytes?: number;
   /** The disk accepts a write, but silently flips one bit of it. */
   readonly flipChance?: number;
   /** A write silently goes to another place of its file. */
@@ -33,6 +38,7 @@ export class FaultyFileSystem implements FileSystem {
   #faults: DiskFaults = {};
   #prng = new Prng(0);
   #isFull = false;
+  #freeBytes = Number.POSITIVE_INFINITY;
   #silent = 0;
   #spoiled = 0;
 
@@ -47,6 +53,7 @@ export class FaultyFileSystem implements FileSystem {
     this.#faults = faults;
     this.#prng = new Prng(faults.seed ?? 0);
     this.#isFull = false;
+    this.#freeBytes = faults.freeBytes ?? Number.POSITIVE_INFINITY;
     this.#silent = 0;
   }
 
@@ -57,7 +64,10 @@ export class FaultyFileSystem implements FileSystem {
 
   open(path: string, mode: 'existing' | 'create'): OpenFile {
     this.#mayFail('open', path);
-    if (mode === 'create') this.#mayBeFull('open', path);
+    if (mode === 'create') {
+      this.#mayBeFull('open', path);
+      this.#freeBytes += this.#bytesOf(path);
+    }
     return this.#wrap(this.#inner.open(path, mode));
   }
 
@@ -72,6 +82,7 @@ export class FaultyFileSystem implements FileSystem {
 
   remove(path: string): void {
     this.#mayFail('unlink', path);
+    this.#freeBytes += this.#bytesOf(path);
     this.#inner.remove(path);
   }
 
@@ -87,6 +98,24 @@ export class FaultyFileSystem implements FileSystem {
     this.#mayStall();
     this.#mayFail('fsync', path);
     this.#inner.syncDirectory(path);
+  }
+
+  freeBytes(directory: string): number {
+    const real = this.#inner.freeBytes?.(directory) ?? Number.POSITIVE_INFINITY;
+    return Math.min(real, this.#freeBytes);
+  }
+
+  /** The length of a file, if the free bytes are counted. */
+  #bytesOf(path: string): number {
+    if (this.#faults.freeBytes === undefined || !this.#inner.exists(path)) return 0;
+    using file = this.#inner.open(path, 'existing');
+    return file.size();
+  }
+
+  #grow(file: OpenFile, end: number): void {
+    const more = Math.max(0, end - file.size());
+    if (more > this.#freeBytes) throw noSpace('write', file.path);
+    this.#freeBytes -= more;
   }
 
   #wrap(file: OpenFile): OpenFile {
@@ -113,6 +142,7 @@ export class FaultyFileSystem implements FileSystem {
     const isSpared = this.#silent >= (this.#faults.silentMax ?? Number.POSITIVE_INFINITY);
     this.#mayStall();
     this.#mayBeFull('write', file.path);
+    if (this.#faults.freeBytes !== undefined) this.#grow(file, at + bytes.byteLength);
     if (this.#prng.chance(errorChance)) {
       file.write(bytes.subarray(0, this.#prng.int(0, bytes.byteLength)), at);
       throw failure('EIO', 'input/output error', 'write', file.path);
@@ -161,8 +191,12 @@ export class FaultyFileSystem implements FileSystem {
   #mayBeFull(call: string, path: string): void {
     const { fullChance = 0 } = this.#faults;
     this.#isFull ||= this.#prng.chance(fullChance);
-    if (this.#isFull) throw failure('ENOSPC', 'no space left on device', call, path);
+    if (this.#isFull) throw noSpace(call, path);
   }
+}
+
+function noSpace(call: string, path: string): Error {
+  return failure('ENOSPC', 'no space left on device', call, path);
 }
 
 function failure(code: string, text: string, call: string, path: string): Error {
