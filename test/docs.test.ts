@@ -3,7 +3,8 @@
  *
  * All examples of a page use one `cluster`, one after the other. They need not import balsa. What
  * `console.log` prints has to be what the comment behind it says; `, then` is between lines. An
- * example whose first line names a file is that file: others can load it, but it is not run.
+ * example whose first line names a file is that file: others can load it, and `recipes.test.ts`
+ * runs it.
  */
 import { execFile } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -40,7 +41,9 @@ async function moduleOf(text: string): Promise<string> {
     ${text.replace(imports, '')}
   }};`;
   const { code } = await transform(source, { loader: 'ts', target: 'node20.19' });
-  return code.replaceAll('"balsa"', `"${new URL('../src/index.js', import.meta.url)}"`);
+  return code
+    .replaceAll('"balsa"', `"${new URL('../src/index.js', import.meta.url)}"`)
+    .replaceAll('"balsa/chaos"', `"${new URL('../src/lab/index.js', import.meta.url)}"`);
 }
 
 async function runAll(t: ExecutionContext, name: string): Promise<void> {
@@ -73,7 +76,7 @@ async function runAll(t: ExecutionContext, name: string): Promise<void> {
   }
 }
 
-for (const name of ['README.md', 'docs/guide.md', 'docs/errors.md']) {
+for (const name of ['README.md', 'docs/guide.md', 'docs/errors.md', 'docs/laboratory.md']) {
   test.serial(`the examples of ${name} do what they say`, runAll, name);
 }
 

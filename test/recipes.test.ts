@@ -1,0 +1,130 @@
+/** The recipes of the guide, as it prints them: its files in a project, and jobs that throw. */
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import test, { type ExecutionContext } from 'ava';
+import { createCluster, type Store } from '../src/index.js';
+import { directoryOf } from './directory.js';
+import { times } from './soak.js';
+
+const root = fileURLToPath(new URL('../../', import.meta.url));
+const guide = readFileSync(join(root, 'docs/guide.md'), 'utf8');
+const files = Array.from(guide.matchAll(/^```js\n(\/\/ ([\w.-]+\.mjs)\n.*?)^```$/gms));
+
+/** The files must not find an etcd, or the test runner that runs this test. */
+const env = { PORT: '0', TMPDIR: process.env['TMPDIR'] };
+
+/** A project that has the files of the guide, and the packages that they import. */
+function projectOf(t: ExecutionContext): string {
+  const project = directoryOf(t);
+  for (const [, text = '', name = ''] of files) writeFileSync(join(project, name), text);
+  writeFileSync(join(project, 'package.json'), '{}');
+  mkdirSync(join(project, 'node_modules'));
+  symlinkSync(root, join(project, 'node_modules/balsa'));
+  for (const name of ['ava', 'piscina']) {
+    symlinkSync(join(root, 'node_modules', name), join(project, 'node_modules', name));
+  }
+  return project;
+}
+
+async function node(cwd: string, ...words: string[]): Promise<string> {
+  const run = promisify(execFile)(process.execPath, words, { cwd, env, timeout: 100_000 });
+  return (await run).stdout;
+}
+
+function functionOf(
+  name: string,
+): (store: Store, job: (value: unknown) => unknown) => Promise<void> {
+  const [text] = new RegExp(`^async function ${name}\\(.*?^}`, 'ms').exec(guide) ?? [];
+  return new Function(`return ${text}`)();
+}
+
+async function serve(t: ExecutionContext, cwd: string) {
+  const server = spawn(process.execPath, ['server.mjs'], { cwd, env });
+  t.teardown(() => void server.kill('SIGKILL'));
+  const exit = once(server, 'exit');
+  const first = await createInterface(server.stdout)[Symbol.asyncIterator]().next();
+  const port = /^port (\d+)$/.exec(first.value)?.[1];
+  if (port === undefined) throw new Error(`the server printed ${first.value}`);
+  return {
+    visit: (cookie = '') => fetch(`http://127.0.0.1:${port}/`, { headers: { cookie } }),
+    stop: async () => (server.kill('SIGTERM') ? (await exit)[0] : undefined),
+  };
+}
+
+test('every file of the guide is run here', (t) => {
+  t.deepEqual(files.map(([, , name]) => name).sort(), [
+    'app.mjs',
+    'bank.test.mjs',
+    'cost.mjs',
+    'main.mjs',
+    'server.mjs',
+    'visit.mjs',
+  ]);
+});
+
+test.serial('the HTTP server keeps a session over a restart, and ends at SIGTERM', async (t) => {
+  const project = projectOf(t);
+  const first = await serve(t, project);
+  const response = await first.visit();
+  t.is(await response.text(), '1 visits, 1 hits of this page\n');
+  t.is(await first.stop(), 0);
+
+  const second = await serve(t, project);
+  const again = await second.visit(response.headers.get('set-cookie') ?? '');
+
+  t.is(await again.text(), '2 visits, 2 hits of this page\n');
+  t.is(await second.stop(), 0);
+});
+
+test.serial('the pool counts every visit, and ends with the error of a job', async (t) => {
+  const project = projectOf(t);
+  t.is(await node(project, 'main.mjs'), 'hits/ 2\nhits/about 1\n');
+
+  writeFileSync(join(project, 'visit.mjs'), "export default () => { throw new Error('no way'); };");
+
+  await t.throwsAsync(node(project, 'main.mjs'), { code: 1, message: /no way/ });
+});
+
+test.serial('the test suite passes under ava', async (t) => {
+  const ava = join(root, 'node_modules/.bin/ava');
+
+  t.regex(await node(projectOf(t), ava, 'bank.test.mjs'), /1 test passed/);
+});
+
+test.serial('the programs that open a store and measure its cost run to their end', async (t) => {
+  const project = projectOf(t);
+  t.is(await node(project, 'app.mjs'), '');
+
+  // This one rests for ten seconds.
+  if (times(0, 1) === 1) t.regex(await node(project, 'cost.mjs'), /^start: .*\nmemory: .*\nidle: /);
+});
+
+const fail = (): never => {
+  throw new Error('the mail server is down');
+};
+
+test.serial('a job of the queue that throws is taken by the next worker', async (t) => {
+  await using cluster = await createCluster();
+  await cluster.set('job/1', 'send a mail');
+  const workOnAll = functionOf('workOnAll');
+  const done: unknown[] = [];
+
+  await t.throwsAsync(workOnAll(cluster, fail), { message: /mail server/ });
+  await workOnAll(cluster, (job) => done.push(job));
+
+  t.deepEqual([done, await cluster.count()], [['send a mail'], 0]);
+});
+
+test.serial('a job that runs alone and throws lets the next thread take over', async (t) => {
+  await using cluster = await createCluster();
+  const runAlone = functionOf('runAlone');
+
+  await t.throwsAsync(runAlone(cluster, fail), { message: /mail server/ });
+
+  await runAlone(cluster, () => t.pass());
+});
