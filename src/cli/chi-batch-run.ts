@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import { Piscina } from 'piscina';
 import { builtFile, poolOptions } from '../built-file.js';
 import { systemClock } from '../clock.js';
@@ -221,11 +222,19 @@ function departureText({ line, expected, found }: Departure): string {
   const quoted = (text: string): string => `'${text}'`;
   const wanted = expected.length === 0 ? 'the end' : expected.map(quoted).join(' or ');
   const seen = found === undefined ? 'the end' : quoted(found);
-  const bare = (text: string): string => text.replace(/\s/g, '');
-  const isAlike = found !== undefined && expected.some((text) => bare(text) === bare(found));
-  const lookalike = lookalikeIn(expected.join(' '));
-  const cause = isAlike ? 'only the white space differs' : lookalike && `that has ${lookalike}`;
+  const cause = found && causeOf(expected, found);
   return `line ${line} is ${seen}; expected ${wanted}${cause ? ` (${cause})` : ''}`;
+}
+
+/** Why lines differ that look alike. */
+function causeOf(expected: readonly string[], found: string): string | undefined {
+  const isAlike = (bare: (text: string) => string): boolean =>
+    expected.map(bare).includes(bare(found));
+  if (isAlike((text) => text.replace(/\s/g, ''))) return 'only the white space differs';
+  if (isAlike((text) => text.normalize())) return 'accents are stored in another form of Unicode';
+  if (isAlike(stripVTControlCharacters)) return 'only codes for colours differ';
+  const lookalike = lookalikeIn(expected.join(' '));
+  return lookalike && `that has ${lookalike}`;
 }
 
 function overTime(limitMs: number): string {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { storyOf } from '../../src/cli/verdict.js';
 import { readHistory } from '../../src/lab/check/history.js';
+import { directoryOf } from '../directory.js';
 import { balsa, start } from './balsa.js';
 import { balsaHere } from './in-process.js';
 
@@ -123,4 +124,15 @@ test.serial('a run in which no fault of --nemesis has happened does not pass', a
 
   t.is(exitCode, 3);
   t.regex(stderr, /no fault has happened/);
+});
+
+test.serial('a recording that lacks the tape of a node does not pass', async (t) => {
+  const folder = directoryOf(t);
+  await balsa(['chaos', '--seconds', '0.1', '--nemesis', 'none', '--record', folder]);
+  await rm(join(folder, 'n2.1.tape'));
+
+  const { exitCode, stderr } = await balsa(['sim', 'playback', folder]);
+
+  t.is(exitCode, 2);
+  t.regex(stderr, /n2 has sent messages, but has no tape/);
 });

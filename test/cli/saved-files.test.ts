@@ -80,3 +80,27 @@ test('an expectation with a misspelt name is refused', async (t) => {
     t.regex(ended.stderr, /expected the name basic\.expected/);
   }
 });
+
+test('a difference that nobody can see is named', async (t) => {
+  const script = 'start -n a\nset -n a -k k -v é --wait\n';
+  const answer = 'SET id=1 OK: k = é';
+  const expectations = [`${answer} `, answer.normalize('NFD'), `\x1b[32m${answer}\x1b[0m`];
+  const files = expectations.flatMap((text, at) => [
+    [`${at}.chi`, script],
+    [`${at}.expected`, text],
+  ]);
+
+  const { stdout } = await batch(folderWith(t, Object.fromEntries(files)));
+
+  t.regex(stdout, /white space differs.*\n.*form of Unicode.*\n.*codes for colours/);
+});
+
+test('options of balsa migrate are read as they were saved, or refused with the line', async (t) => {
+  const saved = savings['UTF-16']?.('{\n"threads": 0,\n}') ?? '';
+  const file = join(folderWith(t, { 'options.json': saved }), 'options.json');
+
+  const ended = await balsaHere(['migrate', '--from', file, '--to', 'x', '--to-options', file]);
+
+  t.is(ended.exitCode, 2);
+  t.regex(ended.stderr, /line 2 is not valid JSON: it has a comma after the last item/);
+});

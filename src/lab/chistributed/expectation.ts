@@ -66,10 +66,10 @@ export class Expectation {
   }
 }
 
-/** Editors add and remove line ends at the end of a file, so these do not count. */
+/** Editors add and remove empty lines at the end of a file, so these do not count. */
 function linesIn(text: string): string[] {
   const lines = text.split('\n');
-  while (lines.at(-1) === '') lines.pop();
+  while (lines.at(-1)?.trim() === '') lines.pop();
   return lines;
 }
 
