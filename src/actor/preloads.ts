@@ -5,7 +5,6 @@
  * A thread inherits them all. One that listens on a port would fail there, and one that creates a
  * cluster would do so without end.
  */
-import { createRequire } from 'node:module';
 import { isAbsolute, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { WorkerOptions } from 'node:worker_threads';
@@ -142,6 +141,8 @@ function forThread(preload: Preload): Preload {
   if (flag !== '--import' || !isPartOf('tsx', specifier)) return preload;
   try {
     const isFile = specifier.startsWith('file:') || isAbsolute(specifier);
+    // Bundlers warn of an import of `createRequire` that they cannot follow.
+    const { createRequire } = process.getBuiltinModule('node:module');
     const root = createRequire(isFile ? specifier : `${firstDirectory}/`).resolve('tsx/esm/api');
     const [esm, cjs] = ['index.mjs', '../../cjs/api/index.mjs'].map((path) =>
       JSON.stringify(new URL(path, pathToFileURL(root))),
