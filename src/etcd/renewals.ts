@@ -1,6 +1,6 @@
 /**
- * Renews the leases of a store. Those with the same time are renewed together, on one stream: a
- * stream for each of some thousand waiters would take all the time of the thread.
+ * Renews the leases of a store. Those with the same time are renewed in groups, each on one
+ * stream. A stream for each of some thousand waiters would take all the time of the thread.
  */
 import type { LeaseId } from '../client/store.js';
 import type { CheckedCall } from '../client/verb-options.js';
@@ -12,7 +12,11 @@ import type { Given, Received } from './messages.js';
 const renewalShare = 1 / 3;
 /** The least time for a renewal. The event loop may have been busy until the lease had ended. */
 const renewalTimeoutMs = 1_000;
-const groupMax = 250;
+/**
+ * grpc-js sends one message of a stream in each turn of the event loop, and turns may be long. So a
+ * group has one lease for each second of their time, up to this many.
+ */
+const groupMax = 16;
 
 export interface Renewable {
   readonly id: LeaseId;
@@ -47,7 +51,8 @@ export class Renewals {
   /** Renews a lease until the result is disposed of. */
   add(lease: Renewable): Disposable {
     const open = this.#open.get(lease.ttlMs);
-    const group = open && open.leases.size < groupMax ? open : this.#newGroup(lease.ttlMs);
+    const sizeMax = Math.min(groupMax, lease.ttlMs / 1_000);
+    const group = open && open.leases.size < sizeMax ? open : this.#newGroup(lease.ttlMs);
     group.leases.add(lease);
     return {
       [Symbol.dispose]: () => {

@@ -145,7 +145,7 @@ withEtcd('a single waiter at the end of a long line does not read it', async (t)
 });
 
 withEtcd(
-  'many leases are renewed on one stream, and one that has ended is lost alone',
+  'leases are renewed in groups, and one that has ended is lost alone',
   async (t) => {
     const relay = await Relay.before(t, (await etcd()).addresses);
     const store = await open(t, {}, relay.url);
@@ -158,6 +158,6 @@ withEtcd(
     await once(ended.signal, 'abort');
 
     t.false(others.some(({ signal }) => signal.aborted));
-    t.true(relay.methods.filter((method) => method === 'LeaseKeepAlive').length < 10);
+    t.true(relay.methods.filter((method) => method === 'LeaseKeepAlive').length < 25);
   },
 );

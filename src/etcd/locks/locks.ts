@@ -6,12 +6,12 @@
  */
 import { Ending } from '../../client/ending.js';
 import { keyBytes, keyText } from '../../client/key-range.js';
-import { leaseEnded } from '../../client/refusal.js';
+import { leaseEnded, notFree } from '../../client/refusal.js';
 import type { Lease, Lock, LockInfo } from '../../client/store.js';
 import type { CheckedBreak, CheckedCall, CheckedLease } from '../../client/verb-options.js';
 import { failureOf } from '../../client/write-outcome.js';
 import { sleep } from '../../clock.js';
-import { RaftError } from '../../errors.js';
+import type { RaftError } from '../../errors.js';
 import { checkOption, text } from '../../options.js';
 import type { Connection } from '../connection.js';
 import { answerIn } from '../failure.js';
@@ -36,8 +36,8 @@ export interface LockTerms {
 
 const lockName = text('the name of a lock');
 const longestEnd = `/${'f'.repeat(16)}`;
-/** Callers that get their lease and their key at the same time. */
-const enteringMax = 32;
+/** Callers that get their lease and their key at the same time. More would delay the renewals. */
+const enteringMax = 8;
 /** Most locks are released before this time, and need no watch of their own key. */
 const unwatchedMs = 50;
 
@@ -216,10 +216,4 @@ class HeldLock implements Lock {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.release();
   }
-}
-
-function notFree(name: string, timeoutMs: number): RaftError {
-  return new RaftError('RAFT_TIMEOUT', `lock '${name}' was not free within ${timeoutMs} ms`, {
-    details: { outcome: 'rejected', timeoutMs },
-  });
 }
