@@ -21,6 +21,7 @@ import { type Outcome, outcome } from './outcome.js';
 
 const headerBytes = 24;
 const outcomeBytes = 8;
+const keptBytesMax = 2 ** 21;
 const noValue = 0xffff_ffff;
 
 /** Bytes before each answer that its sender may use for a header of its own. */
@@ -57,6 +58,11 @@ export class AnswerWriter {
   }
 
   begin(): void {
+    // One long answer should not hold its memory for ever.
+    if (this.#bytes.length > keptBytesMax && this.#at < keptBytesMax / 4) {
+      this.#bytes = Buffer.alloc(keptBytesMax);
+      this.#view = viewOf(this.#bytes);
+    }
     this.#at = answerStart + headerBytes;
     this.#count = 0;
     this.#isPlain = true;

@@ -40,6 +40,8 @@ export interface SessionLimits {
 
 /** Bytes of all answers that are kept for repeats. */
 const answerBytesMax = 2 ** 26;
+/** Answers in one row of a snapshot. */
+const rowAnswersMax = 512;
 const sessions = whole({ min: 1, default: 10_000 });
 const serials = whole({ min: 1, default: 8_192 });
 const evictedNames = whole({ min: 1, default: 2 ** 23 });
@@ -52,7 +54,7 @@ export interface BatchSerials {
   readonly lowestSerial: number;
 }
 
-/** A session in a snapshot. */
+/** A session in a snapshot. One with many answers has several rows, which follow each other. */
 export interface SessionRow {
   readonly clientId: number;
   /** Empty for a session without a name. */
@@ -61,6 +63,17 @@ export interface SessionRow {
   readonly floor: number;
   readonly highest: number;
   readonly answers: readonly (readonly [firstSerial: number, answer: Uint8Array])[];
+}
+
+/** The sessions of one moment. Their rows are made while they are read. */
+export interface SessionImage extends Iterable<SessionRow> {
+  readonly rowCount: number;
+}
+
+/** A session of one moment. Nothing in it changes later. */
+interface SessionCopy extends Omit<SessionRow, 'answers'> {
+  readonly serials: readonly number[];
+  readonly answers: readonly Uint8Array[];
 }
 
 export class Session {
@@ -82,10 +95,11 @@ export class Session {
     this.usedAtMs = usedAtMs;
   }
 
-  /** A copy as plain data. Nothing in it changes later. */
-  get row(): SessionRow {
+  /** Two flat lists are copied much faster than a list of pairs. */
+  get copy(): SessionCopy {
     const { clientId, name, usedAtMs, floor, highest } = this;
-    return { clientId, name, usedAtMs, floor, highest, answers: [...this.#answers] };
+    const [serials, answers] = [[...this.#answers.keys()], [...this.#answers.values()]];
+    return { clientId, name, usedAtMs, floor, highest, serials, answers };
   }
 
   /** The highest number that has named a batch. */
@@ -275,19 +289,41 @@ export class SessionTable {
   }
 
   /** All sessions of this moment, from least to most recently used; those with a name come last. */
-  get rows(): SessionRow[] {
+  get image(): SessionImage {
     const all = [...this.#unnamed.sessions.values(), ...this.#named.sessions.values()];
-    return all.map(({ row }) => row);
+    const copies = all.map(({ copy }) => copy);
+    return {
+      rowCount: copies.reduce((sum, copy) => sum + rowCountOf(copy), 0),
+      *[Symbol.iterator]() {
+        for (const copy of copies) yield* rowsOf(copy);
+      },
+    };
   }
 
-  /** Adds a session of a snapshot as the most recently used one. */
+  /** Adds a row of a snapshot. Its session becomes the most recently used one. */
   restore(row: SessionRow): void {
-    const session = Object.assign(new Session(row), { floor: row.floor, highest: row.highest });
-    for (const [firstSerial, answer] of row.answers) session.keep(firstSerial, answer);
-    this.#groupOf(row.name).add(session, row.usedAtMs);
+    const group = this.#groupOf(row.name);
+    const { floor, highest, usedAtMs } = row;
+    const session =
+      group.sessions.get(row.clientId) ??
+      group.add(Object.assign(new Session(row), { floor, highest }), usedAtMs);
+    for (const [firstSerial, answer] of row.answers) group.keep(session, firstSerial, answer);
   }
 
   #groupOf(name: string): Group {
     return name === '' ? this.#unnamed : this.#named;
+  }
+}
+
+function rowCountOf({ answers }: SessionCopy): number {
+  return Math.max(1, Math.ceil(answers.length / rowAnswersMax));
+}
+
+function* rowsOf(copy: SessionCopy): Generator<SessionRow> {
+  const { serials, answers, ...head } = copy;
+  for (let row = 0; row < rowCountOf(copy); row += 1) {
+    const from = row * rowAnswersMax;
+    const part = answers.slice(from, from + rowAnswersMax);
+    yield { ...head, answers: part.map((answer, at) => [serials[from + at] ?? 0, answer]) };
   }
 }

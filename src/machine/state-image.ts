@@ -32,8 +32,7 @@ export interface StateIntake {
 }
 
 /**
- * Bytes of a piece: a few ms of work, even if the records are small. With a million records of 100
- * bytes, writing a piece took at most 1.8 ms and reading it 3.0 ms (EPYC, at 660aaab).
+ * Bytes of a piece: a few ms of work, even if the records are small.
  */
 export const pieceBytes: number = 2 ** 18;
 
@@ -54,9 +53,11 @@ export function bytesOf(image: StateImage): Uint8Array {
  * Values as pieces of an image, each with its length (u32) before it, and padded to 4 bytes.
  * `PieceCursor.value` reads them.
  */
-export function* valuePieces(values: Iterable<Value>): Generator<Uint8Array, undefined> {
+export function* valuePieces(
+  ...lists: readonly Iterable<Value>[]
+): Generator<Uint8Array, undefined> {
   const piece = new PieceBuffer(valuesBytes);
-  for (const value of values) {
+  for (const value of inTurn(lists)) {
     const byteLength = valueByteLength(value);
     const end = lengthBytes + roundUp(byteLength, 4);
     if (!piece.fits(end)) {
@@ -68,6 +69,10 @@ export function* valuePieces(values: Iterable<Value>): Generator<Uint8Array, und
     piece.at += end;
   }
   yield piece.take();
+}
+
+function* inTurn(lists: readonly Iterable<Value>[]): Generator<Value> {
+  for (const list of lists) yield* list;
 }
 
 /** Memory in which one piece after the other is written. */

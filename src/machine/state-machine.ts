@@ -45,6 +45,7 @@ const readBytesMax = 2 ** 28;
 /** The beginning of an image. */
 interface Header extends TimeRow {
   readonly version: number;
+  /** Rows of sessions. */
   readonly sessions: number;
   /** Shards of evicted names. Absent in version 6. */
   readonly shards?: number;
@@ -169,12 +170,12 @@ export abstract class StateMachine {
    */
   snapshot(bytesMax: number = Number.POSITIVE_INFINITY): StateImage {
     const contents = this.contents(bytesMax);
-    const { lastClientId, rows } = this.#sessions;
+    const { lastClientId, image: rows } = this.#sessions;
     const time = { ...this.time.row, term: this.#term };
     const { images } = this.#sessions.evicted;
-    const counts = { sessions: rows.length, shards: images.length };
+    const counts = { sessions: rows.rowCount, shards: images.length };
     const header: Header = { version, ...counts, lastClientId, ...time };
-    const before = valuePieces([header, ...rows, ...images]);
+    const before = valuePieces([header], rows, images);
     return {
       next: () => before.next().value ?? contents.next(),
       close: () => {
@@ -245,12 +246,14 @@ export abstract class StateMachine {
     const { time } = this;
     const digest = new Digest();
     for (const ms of [time.nowMs, time.sessionMs, time.calendarMs]) digest.number(Math.floor(ms));
-    digestSessions(this.#sessions, digest);
+    const sessions = digestSessions(this.#sessions, digest);
     const contents = this.digestContents();
     try {
       for (; this.time === time; yield) {
         const step = contents.next();
-        if (step.done) return `${step.value}-${digest}`;
+        if (!step.done) continue;
+        yield* sessions;
+        return `${step.value}-${digest}`;
       }
       return undefined;
     } finally {

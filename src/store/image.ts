@@ -18,7 +18,6 @@ import {
   valuePieces,
 } from '../machine/state-image.js';
 import type { ContentsIntake } from '../machine/state-machine.js';
-import type { Value } from '../machine/value.js';
 import type { Contents } from './contents.js';
 import type { LeaseRow } from './lease-table.js';
 import { addEntry } from './range-read.js';
@@ -64,7 +63,7 @@ export function imageOf(contents: Contents, machines: Machines, bytesMax: number
     ? { ...numbers, staged: { ...staged, parts: staged.parts.length } }
     : numbers;
   const limit = Number.isFinite(contents.bytesMax) && { bytesMax: contents.bytesMax };
-  const values = valuePieces(inTurn([{ ...head, ...limit }], rows, [...(staged?.parts ?? [])]));
+  const values = valuePieces([{ ...head, ...limit }], rows, [...(staged?.parts ?? [])]);
   const parts = Array.from(machines.values(), (machine) => machine.contents());
   const owner = {};
   records.history.pin(owner, from);
@@ -88,10 +87,6 @@ export function imageOf(contents: Contents, machines: Machines, bytesMax: number
       entries.return(undefined);
     },
   };
-}
-
-function* inTurn(...lists: readonly (readonly Value[])[]): Generator<Value> {
-  for (const list of lists) yield* list;
 }
 
 /** The entries after the revision `from`, and then the changes up to `to`. */

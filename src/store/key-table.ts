@@ -1,10 +1,10 @@
 /**
  * The hash table that finds keys, in the memory of the store, so that readers can use it, too.
  *
- * It has 64 parts, each for a range of the hashes. A part grows by itself, so no write has to move
- * all keys at once. It uses open addressing with linear probing. A slot is a pair of words: hash
- * and address of the key. A removal leaves no mark; it moves later keys back (Knuth, TAOCP 6.4,
- * algorithm R).
+ * It has 64 parts, each for a range of the hashes. A part grows and shrinks by itself, so no write
+ * has to move all keys at once. It uses open addressing with linear probing. A slot is a pair of
+ * words: hash and address of the key. A removal leaves no mark; it moves later keys back (Knuth,
+ * TAOCP 6.4, algorithm R).
  *
  *     part    | sequence | slots, an address | log2 of their number | keys |
  *     key     | newest version | key bytes | published version | key, padded with zeros to 8 |
@@ -26,6 +26,8 @@ const parts = 2 ** partBits;
 const partShift = 32 - partBits;
 const wordsOfPart = 4;
 const slotBitsMin = 2;
+/** A part with so few slots does not shrink. */
+const slotBitsKept = 8;
 const slotBitsMax = 32 - partBits;
 
 /** The first word of the part for a hash, in the table at `root`. */
@@ -89,7 +91,7 @@ export class KeyTable {
     const count = (words[part + 3] ?? 0) + 1;
     words[part + 3] = count;
     const bits = words[part + 2] ?? 0;
-    if (count * 4 > (1 << bits) * 3 && bits < slotBitsMax) this.#grow(part, bits + 1);
+    if (count * 4 > (1 << bits) * 3 && bits < slotBitsMax) this.#resize(part, bits + 1);
   }
 
   remove(hash: number, key: Address): void {
@@ -109,11 +111,13 @@ export class KeyTable {
       hole = at;
     }
     words[slots + 2 * hole + 1] = 0;
-    words[part + 3] = (words[part + 3] ?? 0) - 1;
+    const count = (words[part + 3] ?? 0) - 1;
+    words[part + 3] = count;
     Atomics.add(words, part, 1);
+    if (bits > slotBitsKept && count * 16 < mask) this.#resize(part, bits - 2);
   }
 
-  #grow(part: number, bits: number): void {
+  #resize(part: number, bits: number): void {
     const target = this.#emptySlots(bits);
     const { words } = this.#pages;
     const old = words[part + 1] ?? 0;

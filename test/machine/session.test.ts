@@ -47,7 +47,7 @@ test('only one answer is kept for a client that has no other call under way', (t
     session.keep(serial, answer);
   }
 
-  t.deepEqual(session.row.answers, [[10_000, answer]]);
+  t.like(session.copy, { serials: [10_000], answers: [answer] });
   t.is(session.byteLength, answer.length);
 });
 
@@ -60,7 +60,8 @@ function tableOf(sessions: number, limits: SessionLimits): SessionTable {
   return table;
 }
 
-const idsOf = (table: SessionTable): number[] => table.rows.map(({ clientId }) => clientId);
+const idsOf = (table: SessionTable): number[] =>
+  Array.from(table.image, ({ clientId }) => clientId);
 
 test('the least recently used session goes first, in the order of the log', (t) => {
   const table = tableOf(3, { sessionsMax: 3 });

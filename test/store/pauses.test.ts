@@ -103,6 +103,37 @@ test('the memory of deleted keys is freed a piece in each turn', (t) => {
   t.is(machine.records.next(machine.records.all), 0);
 });
 
+test('a store that was emptied uses few pages, however large it was', (t) => {
+  const machine = new StoreStateMachine();
+  const many = Array.from({ length: 100_000 }, (_, at) => set(`${at}`, 1));
+  apply(machine, 1, { commands: many }, { commands: [deleteAll] });
+
+  apply(machine, 2, { commands: [{ kind: 'compact', key: '', terms: [machine.revision] }] });
+
+  t.true(machine.records.memory.count < 32, `${machine.records.memory.count} pages`);
+});
+
+test('a session with many answers is saved in short pieces, and comes back whole', (t) => {
+  const machine = new StoreStateMachine();
+  apply(machine, 1, { commands: [{ kind: 'register', key: 'import', terms: [] }] });
+  const writes = keys.map((_, at) => ({
+    clientId: 1,
+    firstSerial: at + 1,
+    commands: [set('k', at)],
+  }));
+  const answers = apply(machine, 2, ...writes);
+  const image = machine.snapshot();
+  for (let piece = image.next(); piece; piece = image.next()) {
+    if (Buffer.from(piece).includes('import')) t.true(piece.length < 2 ** 15);
+  }
+
+  const copy = new StoreStateMachine();
+  restore(copy, snapshotOf(machine));
+
+  t.is(copy.digest(), machine.digest());
+  t.deepEqual(apply(copy, 3, ...writes), answers);
+});
+
 test('answers and state do not depend on where the work pauses', (t) => {
   const steps = fc.integer({ min: 1, max: 6 });
   const property = fc.property(logs, steps, fc.nat(40), (log, steps, runAt) => {
