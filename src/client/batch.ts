@@ -30,10 +30,6 @@ export interface BatchTerms {
   readonly signal: AbortSignal | undefined;
   /** For a read only. */
   readonly consistency: Consistency;
-  /**
-   * It waits for changes, however long that takes. While a node has it, nobody waits for the node.
-   */
-  readonly isWatch?: boolean;
   /** The number that the caller gave a write of a named session. */
   readonly serial?: number | undefined;
 }

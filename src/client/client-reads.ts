@@ -13,6 +13,7 @@ import type { BatchTerms } from './batch.js';
 import type { ClientCore } from './core.js';
 import { stopped } from './failure.js';
 import type { Gathering } from './gathering.js';
+import type { Hold } from './holds.js';
 import { anyKey, keyBytes, keyText, spanOf, watchedSpanOf } from './key-range.js';
 import type { Page, PageQuery } from './operation.js';
 import { isOneEntry } from './pages.js';
@@ -21,7 +22,7 @@ import type * as api from './store.js';
 import type { Key, KeyRange } from './store.js';
 import type { CheckedCall, ReadCall, WriteCall } from './verb-options.js';
 import { type EngineTerms, StoreVerbs } from './verbs.js';
-import { ClientWatch } from './watch.js';
+import { WatchIterator } from './watch.js';
 
 /** What `look` returns if the memory of the leader cannot be read now. */
 const unreadable = Symbol('unreadable');
@@ -92,23 +93,13 @@ export abstract class ClientReads extends StoreVerbs {
     target: Key | KeyRange,
     options?: api.WatchOptions,
   ): AsyncIterableIterator<api.RevisionChanges<T>> {
-    // Changes that begin after this call have a later revision.
-    const now = this.core.reader?.newestRevision ?? this.core.requests.newestRevision;
-    const changes = new ClientWatch(() => {
-      const { since = now, node, signal } = checkOption(this.common.options.watch, '', options);
+    const changes = new WatchIterator((iterator) => {
+      const { since, node, signal } = checkOption(this.common.options.watch, '', options);
       const span = watchedSpanOf(target, this.common);
       const signals = signal ? [this.closing.signal, signal] : [this.closing.signal];
-      const { watches, questions } = this.core;
-      const route = this.core.routes.to(node);
-      const ends = `${span.start.length} ${binary(span.start)}${binary(span.end)}`;
-      const keys = `${route.pin} ${span.end === undefined} ${ends}`;
-      const ask = (revision: number): Promise<CommandAnswer> =>
-        shared(questions, `${revision} ${keys}`, () =>
-          watches.addBy({ ...this.terms(watches), route }, op.changes, (writer) =>
-            writer.addSpan(op.changes, span, [revision, revision]),
-          ),
-        );
-      return { since, codec: this.common.codec, ask, signals };
+      const { pin } = this.core.routes.to(node);
+      if (this.isClosed) throw stopped('rejected');
+      return this.core.watches.open({ span, since, pin, signals }, iterator);
     });
     return changes as AsyncIterableIterator<api.RevisionChanges<T>>;
   }
@@ -128,9 +119,15 @@ export abstract class ClientReads extends StoreVerbs {
     return this.core.reads.addWhole(this.termsOf(call, true), () => true);
   }
 
+  protected override hold(revision: number): Hold {
+    return this.core.watches.holds.take(revision);
+  }
+
   protected override async readPage(query: PageQuery, call: ReadCall): Promise<Page> {
     const known = this.#lookAt(query, call);
     if (known !== undefined) return known;
+    // A count may take many parts. Whoever reads entries has a hold already.
+    using _hold = query.what === 'count' ? this.hold(query.revision) : undefined;
     const { codec } = this.common;
     const isCount = query.what === 'count';
     const flags =
@@ -244,23 +241,4 @@ async function valueAt(answer: Promise<unknown>, revision: number): Promise<unkn
   const value = await answer;
   if (value instanceof CommandAnswer) refuseRevision(value, revision);
   return value;
-}
-
-function binary(bytes: Uint8Array = new Uint8Array(0)): string {
-  return Buffer.from(bytes).toString('latin1');
-}
-
-/** Whoever asks the same while there is no answer yet gets that answer, too. */
-function shared<T>(
-  questions: Map<string, Promise<T>>,
-  question: string,
-  ask: () => Promise<T>,
-): Promise<T> {
-  const known = questions.get(question);
-  if (known !== undefined) return known;
-  const answer = ask();
-  const forget = (): unknown => questions.delete(question);
-  questions.set(question, answer);
-  answer.then(forget, forget);
-  return answer;
 }

@@ -131,10 +131,10 @@ export class Client extends ClientReads {
 
   /** Rejects all pending calls, and every later call, but keeps the actor. */
   stop(): void {
-    const { writes, reads, watches, requests, isStopped } = this.core;
+    const { writes, reads, requests, isStopped } = this.core;
     if (isStopped) return;
     this.core.isStopped = true;
-    for (const gathering of [writes, reads, watches]) gathering.reject(stopped('rejected'));
+    for (const gathering of [writes, reads]) gathering.reject(stopped('rejected'));
     requests.close();
     this.#tickets.stop();
     this.core.reader?.close();

@@ -1,19 +1,17 @@
 /** What all handles of one client share: its requests, and its view of the nodes' memory. */
+import { nextTick } from '../clock.js';
 import { ownerName } from '../machine/protocol.js';
 import { StoreReader } from '../store/reader.js';
-import type { CommandAnswer } from './answers.js';
 import { Gathering } from './gathering.js';
 import { type ClientSetup, Requests } from './requests.js';
 import { Routes } from './routes.js';
+import { ClientWatches } from './watches.js';
 
 export interface ClientCore {
   readonly requests: Requests;
   readonly writes: Gathering;
   readonly reads: Gathering;
-  /** Reads that wait for changes. */
-  readonly watches: Gathering;
-  /** What watches wait for. Many may wait for the same. */
-  readonly questions: Map<string, Promise<CommandAnswer>>;
+  readonly watches: ClientWatches;
   /** Reads keys without a message. Absent where the memory of the nodes is out of reach. */
   readonly reader: StoreReader | undefined;
   readonly routes: Routes;
@@ -29,22 +27,24 @@ export interface ClientCore {
 }
 
 export function coreOf(setup: ClientSetup): ClientCore {
-  const { whenTickEnds = process.nextTick, stores, machines = [], room } = setup;
+  const { whenTickEnds = nextTick, stores, machines = [], room } = setup;
   const requests = new Requests(setup);
   const timeoutMs = requests.limits.requestTimeoutMs;
   const routes = new Routes(requests);
   const route = routes.usual;
   const terms = { route, timeoutMs, signal: undefined, consistency: 'linearizable' } as const;
-  const watch = { ...terms, isRead: true, isWatch: true, consistency: 'stale' } as const;
+  const readTerms = { ...terms, isRead: true };
+  const reader = stores && new StoreReader(stores);
+  const watches = new ClientWatches({ setup, requests, reader, readTerms });
+  requests.background = watches;
   const gathering = (own: Gathering['terms']): Gathering =>
     new Gathering(requests, whenTickEnds, own);
   return {
     requests,
     writes: gathering({ ...terms, isRead: false }),
-    reads: gathering({ ...terms, isRead: true }),
-    watches: gathering({ ...watch, timeoutMs: Number.POSITIVE_INFINITY }),
-    questions: new Map(),
-    reader: stores && new StoreReader(stores),
+    reads: gathering(readTerms),
+    watches,
+    reader,
     routes,
     machines,
     owner: ownerName(setup.run ?? '', room.id, room.space.incarnation(room.id)),

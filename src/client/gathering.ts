@@ -138,7 +138,7 @@ export class Gathering {
     const batch = this.#batch;
     this.#batch = undefined;
     if (batch === undefined) return;
-    if (batch.terms.isWatch !== true) this.#requests.pendingCalls -= batch.codes.length;
+    this.#requests.pendingCalls -= batch.codes.length;
     for (const reject of batch.rejects) reject(failureOf(reason, batch.failedOutcome));
   }
 
@@ -197,7 +197,7 @@ export class Gathering {
     if (code !== op.set) batch.isOfSets = false;
     batch.resolves.push(lastResolve);
     batch.rejects.push(lastReject);
-    if (batch.terms.isWatch !== true) this.#requests.pendingCalls += 1;
+    this.#requests.pendingCalls += 1;
     return promise;
   }
 }
@@ -206,6 +206,11 @@ export class Gathering {
 function traced<T>(promise: Promise<T>, operation: string, key?: string): Promise<T> {
   const context = key === undefined ? { operation } : { operation, key };
   return calls.tracePromise(() => promise, context);
+}
+
+/** Tells subscribers that changes for watches have arrived. */
+export function traceReport(): void {
+  if (calls.hasSubscribers) void traced(Promise.resolve(), 'changes', '');
 }
 
 /** The session and the request id are stamped when the batch is sent. */
@@ -220,7 +225,5 @@ function areEqual(a: BatchTerms, b: BatchTerms): boolean {
   // A write with a number of its own travels alone.
   if (a.serial !== undefined || b.serial !== undefined) return false;
   const isSameWay = a.route === b.route && a.consistency === b.consistency;
-  return (
-    isSameWay && a.timeoutMs === b.timeoutMs && a.signal === b.signal && a.isWatch === b.isWatch
-  );
+  return isSameWay && a.timeoutMs === b.timeoutMs && a.signal === b.signal;
 }

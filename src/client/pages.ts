@@ -1,9 +1,18 @@
 /** Reads a range at one revision, page by page. */
+import type { Hold } from './holds.js';
 import { anyKey, keyBytes, spanOfKey } from './key-range.js';
 import type { KeySpan, Page, PageQuery } from './operation.js';
 import type { CheckedRange, ReadCall } from './verb-options.js';
 
 export type ReadPage = (query: PageQuery, call: ReadCall) => Promise<Page>;
+
+/** What a reader of several pages needs of its store. */
+export interface Holder {
+  /** Keeps the history that a reader needs. An engine that cannot do so returns nothing. */
+  readonly hold: (revision: number) => Hold | undefined;
+  /** Aborted when the store is closed. */
+  readonly closing: AbortSignal;
+}
 
 /** Asks for the entry of one key; revision 0 stands for the present. */
 export function oneEntry(key: KeySpan, revision: number): PageQuery {
@@ -19,25 +28,31 @@ export function isOneEntry({ start, end, limit, what }: PageQuery): boolean {
 /** Entries of one page. An engine may return fewer. */
 const pageMax = 1_000;
 
-/** The pages of a span. Each is read when it is asked for. */
+/** The pages of a span. Each is read when it is asked for, and the history waits for the last. */
 export async function* pagesOf(
   readPage: ReadPage,
   span: KeySpan,
   call: CheckedRange,
   what: 'entries' | 'keys',
+  holder?: Holder,
 ): AsyncGenerator<Page> {
   const isReverse = call.reverse;
   let { revision, limit: left } = call;
   let rest = span;
+  using hold = holder?.hold(revision);
   for (;;) {
     const limit = Math.min(left, pageMax);
     const page = await readPage({ ...rest, limit, isReverse, revision, what }, call);
-    yield page;
     left -= page.entries.length;
     const last = page.entries.at(-1);
-    if (!page.hasMore || last === undefined || left <= 0) return;
+    const isLast = !page.hasMore || last === undefined || left <= 0;
+    revision = page.revision;
+    // Whoever names the revision may want to watch from it on, after the last entry.
+    if (isLast && call.revision === 0) hold?.[Symbol.dispose]();
+    else hold?.keep(revision, [holder?.closing ?? [], call.signal ?? []].flat());
+    yield page;
+    if (isLast) return;
     const { start, end } = spanOfKey(keyBytes(last.key, anyKey));
     rest = isReverse ? { start: span.start, end: start } : { start: end ?? start, end: span.end };
-    revision = page.revision;
   }
 }

@@ -1,5 +1,6 @@
 /** How a thread gets a client of a cluster: by a port, which is plain data. */
 import { type GuestPort, openGuest } from '../actor/guest.js';
+import { calendarMs } from '../clock.js';
 import { RaftError } from '../errors.js';
 import type { Option } from '../options.js';
 import { Client } from './client.js';
@@ -19,13 +20,14 @@ export interface ClientPort extends Pick<ClientSetup, 'stores' | 'machines' | 'r
 
 /** Opens the client of a port in this thread; `connect` says how it ends. */
 export async function openClient(clientPort: ClientPort): Promise<Client> {
-  const { guest: port, nodes, failures, options, stores, machines, run, tickMs } = clientPort;
+  const { guest: port, nodes, failures, options, machines, run, tickMs } = clientPort;
   const ids = nodes.map(({ id }) => id);
   let client: Client | undefined;
   const guest = await openGuest(port, (context) => {
+    const stores = (context.data ?? clientPort.stores?.slice()) as SharedArrayBuffer[] | undefined;
     const opened = new Client({
       room: context,
-      clock: context.space.clock,
+      clock: context.space.clock.forLimits,
       nodes,
       ...(failures ? { failures: new FailureBoard(failures, ids) } : {}),
       options: options ?? {},
@@ -33,6 +35,7 @@ export async function openClient(clientPort: ClientPort): Promise<Client> {
       machines,
       run,
       tickMs,
+      calendar: calendarMs,
       leave: () => guest.close(),
     });
     client = opened;
@@ -43,7 +46,11 @@ export async function openClient(clientPort: ClientPort): Promise<Client> {
       },
       peerDown: () => opened.peerDown(),
       // The other side may end the guest: calls settle all the same.
-      close: () => opened.stop(),
+      close: () => {
+        opened.stop();
+        // The program may keep the client, and the client keeps this list.
+        stores?.splice(0);
+      },
     };
   });
   if (client === undefined)

@@ -74,6 +74,8 @@ export interface ClientSetup {
 export interface ClientCounters {
   /** Calls that are not settled. */
   readonly pendingCalls: number;
+  /** Watches, scans and transactions that have not ended. */
+  readonly readers: number;
   /** Batches sent, each attempt counted. */
   readonly attempts: number;
   /** Attempts that still need an answer. */
@@ -86,9 +88,20 @@ export interface ClientCounters {
   readonly silences: number;
 }
 
+/** What a client does beside its calls: watches, and holds of the history. */
+export interface Background {
+  /** Watches, scans and transactions that have not ended. */
+  readonly size: number;
+  /** Handles a `watch` or a `hold`. */
+  receive(slot: number, frame: Frame): void;
+  /** A node may have died or come back, or another one may lead. */
+  review(): void;
+  /** No call is pending. True if the program still waits for changes that have happened. */
+  pursue(nowMs: number): boolean;
+  close(): void;
+}
+
 const passMs = 5;
-/** A watch that has heard nothing for so long asks again: its answer may have been lost. */
-const askAgainMs = 5_000;
 /** An attempt is given up after this long, or after a third of the call's time. */
 const attemptMs = 500;
 
@@ -105,6 +118,7 @@ export class Requests implements Keeper {
   onLockNews: ((body: ByteRange) => void) | undefined;
   /** Called when a node has named a new leader, or a new term of the same leader. */
   onLeaderChange: (() => void) | undefined;
+  background: Background | undefined;
   readonly #room: ClientRoom;
   readonly #failures: FailureBoard | undefined;
   readonly #prng: Prng;
@@ -120,8 +134,6 @@ export class Requests implements Keeper {
    */
   #doomed: { readonly batch: Batch; readonly reason: unknown }[] = [];
   #timer: Timer | undefined;
-  /** Set while nothing but watches is pending. */
-  #askAgain: Timer | undefined;
   #isClosed = false;
 
   constructor({ room, nodes, options, clock = systemClock, failures }: ClientSetup) {
@@ -146,7 +158,8 @@ export class Requests implements Keeper {
   get counters(): ClientCounters {
     const { counts, awaited } = this.#sender;
     const { pendingCalls } = this;
-    return { ...this.#counts, ...counts, awaited: awaited.size, pendingCalls };
+    const readers = this.background?.size ?? 0;
+    return { ...this.#counts, ...counts, awaited: awaited.size, pendingCalls, readers };
   }
 
   /** Adds a route to one node, or to the leader. */
@@ -170,7 +183,7 @@ export class Requests implements Keeper {
       return;
     }
     if (signal) batch.abortListener = onAbort(signal, () => this.fail(batch, signal.reason));
-    this.#watch();
+    this.passSoon();
     const lost = this.#failures?.lostMajority();
     if (lost && needsMajority(batch, lost, this.routing)) {
       this.#doomed.push({ batch, reason: majorityLost(batch, lost) });
@@ -202,7 +215,7 @@ export class Requests implements Keeper {
     for (const batch of [...this.#unsettled]) this.fail(batch, stopped(batch.failedOutcome));
     this.#timer?.[Symbol.dispose]();
     this.#timer = undefined;
-    this.#askAgain?.[Symbol.dispose]();
+    this.background?.close();
     this.#room.space.setWaiting(this.#room.id, false);
   }
 
@@ -215,6 +228,10 @@ export class Requests implements Keeper {
     }
     if (frame.kind === clientFrame.lockNews) {
       this.onLockNews?.(frame);
+      return;
+    }
+    if (frame.kind === clientFrame.watch || frame.kind === clientFrame.hold) {
+      this.background?.receive(slot, frame);
       return;
     }
     const batch = this.#sender.awaited.get(frame.correlationId);
@@ -333,8 +350,8 @@ export class Requests implements Keeper {
   }
 
   /** While calls are pending, the nodes are told that somebody waits. */
-  #watch(): void {
-    if (this.#timer !== undefined) return;
+  passSoon(): void {
+    if (this.#timer !== undefined || this.#isClosed) return;
     this.#timer = this.clock.setTimer(passMs, this.#pass);
     this.#room.space.setWaiting(this.#room.id, true);
   }
@@ -355,21 +372,15 @@ export class Requests implements Keeper {
         this.#inspect(batch, nowMs);
       }
     }
-    const isAwaited = this.pendingCalls > 0;
-    if (isAwaited || [...this.#unsettled].some(this.#isRestless)) {
+    this.background?.review();
+    if (this.pendingCalls > 0 || this.background?.pursue(nowMs)) {
       this.#sender.pumpAll();
-      this.#watch();
+      this.passSoon();
       return;
     }
     this.#room.space.setWaiting(this.#room.id, false);
-    // Only watches and registrations are left, and no caller waits for the latter.
-    for (const batch of [...this.#unsettled]) if (!batch.terms.isWatch) this.fail(batch, undefined);
-    if (this.#unsettled.size === 0) return;
-    const again = (): void => {
-      this.#askAgain = undefined;
-      if (this.#timer === undefined) this.#pass();
-    };
-    this.#askAgain ??= this.clock.setTimer(askAgainMs, again, { keepsAlive: false });
+    // Only registrations are left, and no caller waits for them.
+    for (const batch of [...this.#unsettled]) this.fail(batch, undefined);
   };
 
   #inspect(batch: Batch, nowMs: number): void {
@@ -379,33 +390,18 @@ export class Requests implements Keeper {
       this.#lost(batch);
     } else if (this.#isSilent(batch, nowMs)) {
       this.#counts.silences += 1;
-      // Silence is normal for a watch.
-      if (!this.#isCalm(batch)) this.routing.suspect(batch.slot, nowMs);
+      this.routing.suspect(batch.slot, nowMs);
       this.#repeat(batch, 'silent');
     }
   }
 
-  /**
-   * A watch that no node has, or whose request or answer may be lost on its way. Only the leader is
-   * known to hear of all changes: any other node may be cut off, and nobody would notice.
-   */
-  readonly #isRestless = ({ terms, state, isDetoured, nodeId }: Batch): boolean => {
-    const isRightNode = terms.route.pin !== undefined || nodeId === this.routing.leaderId;
-    return terms.isWatch === true && (state !== 'sent' || !isRightNode || isDetoured);
-  };
-
-  #isCalm(batch: Batch): boolean {
-    return batch.terms.isWatch === true && !this.#isRestless(batch);
-  }
-
-  #isSilent(batch: Batch, nowMs: number): boolean {
-    const { state, sentAtMs, terms } = batch;
-    const patienceMs = this.#isCalm(batch) ? askAgainMs : Math.min(attemptMs, terms.timeoutMs / 3);
-    return state === 'sent' && nowMs - sentAtMs >= patienceMs;
+  #isSilent({ state, sentAtMs, terms }: Batch, nowMs: number): boolean {
+    return state === 'sent' && nowMs - sentAtMs >= Math.min(attemptMs, terms.timeoutMs / 3);
   }
 
   #findDeaths(): void {
     for (const batch of this.#unsettled) if (this.#hasDied(batch)) this.#lost(batch);
+    this.background?.review();
   }
 
   #hasDied(batch: Batch): boolean {
@@ -425,7 +421,7 @@ export class Requests implements Keeper {
     batch.state = 'queued';
     outbox.repeats.push(batch);
     this.#sender.routes.add(batch.terms.route);
-    this.#watch();
+    this.passSoon();
   }
 
   /** Every batch that gets no answer ends here, so that no reason can claim its own outcome. */
@@ -444,7 +440,7 @@ export class Requests implements Keeper {
     batch.state = 'settled';
     this.#unsettled.delete(batch);
     this.#sender.forgetAttempts(batch);
-    if (!batch.terms.isWatch) this.pendingCalls -= batch.codes.length;
+    this.pendingCalls -= batch.codes.length;
     if (batch.registers) this.#sender.registered(batch.terms.route, batch.registers);
     batch.abortListener?.[Symbol.dispose]();
     this.pool.give(batch.memory);

@@ -49,6 +49,11 @@ export class Routing {
     return this.#places[this.#leader]?.id;
   }
 
+  /** The place of the probable leader. */
+  get leaderSlot(): number {
+    return this.#leader;
+  }
+
   /** Whether a leader was ever known. */
   get hasHadLeader(): boolean {
     return this.#leaderTerm > 0;

@@ -209,8 +209,6 @@ export class Sender {
   #write(batch: Batch, link: ClientLink, requestId: number): boolean {
     const { memory, session, firstSerial, byteLength } = batch;
     const { isRead } = batch.terms;
-    // A node that is asked again answers once.
-    if (batch.terms.isWatch) batch.firstSerial ||= requestId;
     const stamp = session
       ? { clientId: session.clientId, firstSerial, lowestSerial: session.lowestSerial }
       : { ...sessionless, firstSerial: batch.firstSerial };

@@ -11,15 +11,16 @@
 import { isRaftError } from '../errors.js';
 import { anyList, checkOption, invalidOption } from '../options.js';
 import { type Codec, checkValue } from './codec.js';
+import type { Hold } from './holds.js';
 import { keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { StoreOperation } from './operation.js';
-import { oneEntry, type ReadPage } from './pages.js';
+import { type Holder, oneEntry, type ReadPage } from './pages.js';
 import type { Key, SetOptions, Transaction, Value } from './store.js';
 import { type Sight, sightOf, type Turn } from './turns.js';
 import type { CheckedCall, VerbOptions } from './verb-options.js';
 
 /** What a run needs of its store. */
-export interface RunTerms {
+export interface RunTerms extends Pick<Holder, 'hold'> {
   readonly codec: Codec;
   readonly keyBytesMax: number;
   readonly options: VerbOptions;
@@ -43,7 +44,9 @@ export class TransactionRun implements Transaction {
   isProven = true;
   /** The history that the run needs is forgotten. */
   isOutdated = false;
-  isOver = false;
+  #isOver = false;
+  /** Keeps the history for the later reads of the run. */
+  #hold: Hold | undefined;
   readonly #terms: RunTerms;
   readonly #call: CheckedCall;
   readonly #turn: Turn;
@@ -88,8 +91,14 @@ export class TransactionRun implements Transaction {
     this.writes.set(keyText(bytes), { kind: 'delete', span: spanOfKey(bytes) });
   }
 
+  /** The code has ended, and may make no further call. */
+  end(): void {
+    this.#isOver = true;
+    this.#hold?.[Symbol.dispose]();
+  }
+
   #keyOf(key: Key): Uint8Array {
-    if (this.isOver) {
+    if (this.#isOver) {
       throw invalidOption('tx', 'is used after its transaction', 'only calls that the code awaits');
     }
     return keyBytes(key, this.#terms);
@@ -103,6 +112,7 @@ export class TransactionRun implements Transaction {
   async #look(name: string, key: Uint8Array): Promise<Sight> {
     const read = this.reads.get(name);
     if (read) return read;
+    this.#hold ??= this.#terms.hold(0);
     const told = await this.#turn.take(name);
     const known = this.#known.sights.get(name);
     if (known && known.seenAt >= (told?.seenAt ?? 0) && this.#agrees(known)) return known;

@@ -93,7 +93,7 @@ class Runs<T> {
       const [result] = await Promise.allSettled([
         this.#engine.nesting.run(() => this.#code(run), this.#ending.reached),
       ]);
-      run.isOver = true;
+      run.end();
       this.#ending.signal.throwIfAborted();
       // An error may come from old values. So what was read is checked, but nothing is written.
       if (result.status === 'rejected') run.writes.clear();
@@ -116,7 +116,7 @@ class Runs<T> {
   }
 
   end(): void {
-    if (this.#run) this.#run.isOver = true;
+    this.#run?.end();
     this.#ending[Symbol.dispose]();
     this.#turn.end();
   }

@@ -11,6 +11,7 @@ import type { Clock } from '../clock.js';
 import { anyList, checkOption, type Option } from '../options.js';
 import { type AtomicTerms, AtomicWrite } from './atomic.js';
 import type { Codec } from './codec.js';
+import type { Hold } from './holds.js';
 import { fieldsOfRange, keyBytes, keyText, spanOfKey, spanOfRange } from './key-range.js';
 import { Nesting } from './nesting.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from './operation.js';
@@ -77,6 +78,7 @@ export abstract class StoreVerbs implements api.Store {
       ...this.common,
       closing: this.closing.signal,
       readPage: (query, call) => this.readPage(query, call),
+      hold: (revision) => this.hold(revision),
       commit: (operations, call) => this.commit(operations, call),
     };
   }
@@ -114,6 +116,11 @@ export abstract class StoreVerbs implements api.Store {
     operations: readonly StoreOperation[],
     call: CheckedCall & Partial<WriteCall>,
   ): Promise<CommitResult>;
+
+  /** Keeps the history of a revision for a reader, if the engine can; 0 stands for the present. */
+  protected hold(_revision: number): Hold | undefined {
+    return undefined;
+  }
 
   async entry<T = Value>(
     key: Key,
@@ -215,7 +222,7 @@ export abstract class StoreVerbs implements api.Store {
     what: 'entries' | 'keys',
   ): AsyncGenerator<Page> {
     const { span, call } = this.#rangeRead(range, options);
-    return pagesOf(this.#engine.readPage, span, call, what);
+    return pagesOf(this.#engine.readPage, span, call, what, this.#engine);
   }
 
   #rangeRead(range: api.ReadRange = {}, options: api.RangeOptions = {}) {

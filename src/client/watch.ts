@@ -1,164 +1,190 @@
 /**
- * A watch asks the leader for the changes after a revision. The leader answers when there are any.
- * Nothing else is sent, so a watch that nobody reads costs nobody anything.
+ * One watch, as the program sees it: its changes wait in a backlog until `next` takes them.
  *
- *     next() ──> changes after r? ─────── waits ───────> changes up to s ──> next() ──> after s? …
+ *     watch() ──> table of the client ──> reports ──> backlog ──> next()
+ *
+ * It ends by `return`, by a signal, by an error, or when the program has dropped its iterator.
  */
-import { EntryReader } from '../machine/entry.js';
-import { outcome } from '../machine/outcome.js';
-import { type CommandAnswer, entryAt } from './answers.js';
+import type { KeyString } from '../machine/watch-message.js';
+import type { Backlog } from './backlog.js';
 import type { Codec } from './codec.js';
 import { onAbort } from './ending.js';
-import { compacted } from './refusal.js';
-import type { Change, RevisionChanges } from './store.js';
+import type { RevisionChanges } from './store.js';
 
-export interface WatchTerms {
-  /** Changes after this revision come. */
-  readonly since: number;
-  readonly codec: Codec;
-  /** Asks for the changes after a revision. */
-  readonly ask: (since: number) => Promise<CommandAnswer>;
-  /** Ends the watch with their reason. */
-  readonly signals: readonly AbortSignal[];
-}
+type Result = IteratorResult<RevisionChanges, undefined>;
 
 /** One call of `next`. */
 interface Call {
-  readonly resolve: (result: IteratorResult<RevisionChanges, undefined>) => void;
+  readonly resolve: (result: Result) => void;
   readonly reject: (reason: unknown) => void;
 }
 
-/**
- * The changes of one watch. It is no async generator, because a hundred watches may wait for the
- * same change, and a generator needs several turns of the microtask queue for each.
- */
-export class ClientWatch implements AsyncIterableIterator<RevisionChanges, undefined> {
-  readonly #begin: () => WatchTerms;
-  #terms: WatchTerms | undefined;
+/** The table that a watch is in. */
+export interface WatchOwner {
+  /** A call of `next` has begun to wait, or no call waits any longer. */
+  countWaiting(change: 1 | -1): void;
+  /** The watch wants no further changes. */
+  remove(watch: ClientWatch): void;
+  /** The watch has ended, and its backlog is empty. */
+  forget(watch: ClientWatch): void;
+}
+
+export interface WatchParts {
+  readonly id: number;
+  readonly since: number;
+  readonly start: KeyString;
+  readonly end: KeyString | undefined;
+  readonly codec: Codec;
+  readonly backlog: Backlog;
+  readonly owner: WatchOwner;
+}
+
+export class ClientWatch implements Disposable {
+  readonly id: number;
+  readonly start: KeyString;
+  readonly end: KeyString | undefined;
+  readonly backlog: Backlog;
+  /** It has got all changes up to this revision. Its table may know a later one. */
+  seen: number;
+  readonly #codec: Codec;
+  readonly #owner: WatchOwner;
   #listeners: readonly Disposable[] = [];
-  /** In their order. All but the first wait for it. */
+  /** In their order. There are none while the backlog has a revision. */
   readonly #calls: Call[] = [];
-  /** What has come, and was not asked for yet. */
-  #ready: readonly RevisionChanges[] = [];
-  #given = 0;
-  #seen = 0;
-  #isAsking = false;
   #isOver = false;
+  #isDropped = false;
   /** Why the watch has ended, if nobody has been told yet. */
   #untold: { readonly reason: unknown } | undefined;
 
-  /** `begin` throws if the caller's arguments are wrong. The first `next` passes this on. */
-  constructor(begin: () => WatchTerms) {
-    this.#begin = begin;
+  constructor({ id, since, start, end, codec, backlog, owner }: WatchParts) {
+    this.id = id;
+    this.start = start;
+    this.end = end;
+    this.backlog = backlog;
+    this.seen = since;
+    this.#codec = codec;
+    this.#owner = owner;
+  }
+
+  /** The signals end the watch with their reason. None of them may be aborted yet. */
+  listen(signals: readonly AbortSignal[]): void {
+    this.#listeners = signals.map((signal) => onAbort(signal, () => this.abort(signal.reason)));
+  }
+
+  next(): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      const call = { resolve, reject };
+      if (this.backlog.hasRevision || this.#isOver) this.#answer(call);
+      else if (this.#calls.push(call) === 1) this.#owner.countWaiting(1);
+    });
+  }
+
+  /** Answers the calls that wait, as far as that is possible now. */
+  serve(): void {
+    while (this.#calls.length > 0 && (this.backlog.hasRevision || this.#isOver)) {
+      const call = this.#calls.shift() as Call;
+      if (this.#calls.length === 0) this.#owner.countWaiting(-1);
+      this.#answer(call);
+    }
+    if (this.#isDropped && this.#calls.length === 0) this.close();
+  }
+
+  /** No further changes come. The program gets those that have come, and then the error. */
+  fail(reason: unknown): void {
+    if (this.#isOver) return;
+    this.#untold = { reason };
+    this.#stop();
+    this.serve();
+  }
+
+  /** Ends at once, with an error. */
+  abort(reason: unknown): void {
+    this.#untold = { reason };
+    this.#clear();
+  }
+
+  /** Ends at once, without an error. */
+  close(): void {
+    this.#untold = undefined;
+    this.#clear();
+  }
+
+  /** The program has dropped the iterator. It may still wait for calls that it has made. */
+  [Symbol.dispose](): void {
+    this.#isDropped = true;
+    this.serve();
+  }
+
+  #clear(): void {
+    this.#isDropped = false;
+    this.backlog.clear();
+    this.#stop();
+    this.serve();
+  }
+
+  #stop(): void {
+    if (!this.#isOver) this.#owner.remove(this);
+    this.#isOver = true;
+    this.backlog.dropPart();
+    if (this.backlog.hasRevision) return;
+    for (const listener of this.#listeners) listener[Symbol.dispose]();
+    this.#listeners = [];
+    this.#owner.forget(this);
+  }
+
+  #answer({ resolve, reject }: Call): void {
+    if (this.backlog.hasRevision) {
+      try {
+        resolve({ done: false, value: this.backlog.take(this.#codec) });
+        if (this.#isOver) this.#stop();
+      } catch (error) {
+        reject(error);
+        this.close();
+      }
+      return;
+    }
+    if (this.#untold === undefined) resolve({ done: true, value: undefined });
+    else reject(this.#untold.reason);
+    this.#untold = undefined;
+  }
+}
+
+/**
+ * What the program holds. The client has no reference to it, so the garbage collector can tell when
+ * it was dropped. It is no async generator, because a hundred watches may wait for the same change,
+ * and a generator needs several turns of the microtask queue for each.
+ */
+export class WatchIterator implements AsyncIterableIterator<RevisionChanges, undefined> {
+  readonly #watch: ClientWatch | undefined;
+  /** Why there is no watch, until `next` has said so. */
+  #untold: { readonly reason: unknown } | undefined;
+
+  /** `open` throws if the caller's arguments are wrong. The first `next` passes this on. */
+  constructor(open: (iterator: object) => ClientWatch) {
+    try {
+      this.#watch = open(this);
+    } catch (reason) {
+      this.#untold = { reason };
+    }
   }
 
   [Symbol.asyncIterator](): this {
     return this;
   }
 
-  next(): Promise<IteratorResult<RevisionChanges, undefined>> {
-    return new Promise((resolve, reject) => {
-      this.#calls.push({ resolve, reject });
-      if (this.#calls.length === 1) this.#serve();
-    });
+  next(): Promise<Result> {
+    if (this.#watch !== undefined) return this.#watch.next();
+    return this.#untold === undefined ? this.return() : this.#refuse(this.#untold.reason);
   }
 
-  async return(): Promise<IteratorResult<RevisionChanges, undefined>> {
-    this.#end();
+  async return(): Promise<Result> {
+    this.#untold = undefined;
+    this.#watch?.close();
     return { done: true, value: undefined };
   }
 
-  #serve(): void {
-    for (let [call] = this.#calls; call !== undefined; [call] = this.#calls) {
-      const changes = this.#ready[this.#given];
-      if (changes === undefined && !this.#isOver) {
-        this.#ask();
-        return;
-      }
-      this.#calls.shift();
-      this.#given += 1;
-      if (!this.#isOver && changes !== undefined) call.resolve({ done: false, value: changes });
-      else if (this.#untold === undefined) call.resolve({ done: true, value: undefined });
-      else call.reject(this.#untold.reason);
-      if (this.#isOver) this.#untold = undefined;
-    }
+  #refuse(reason: unknown): Promise<Result> {
+    this.#untold = undefined;
+    return Promise.reject(reason);
   }
-
-  #ask(): void {
-    if (this.#isAsking) return;
-    this.#isAsking = true;
-    try {
-      this.#terms ??= this.#open();
-      this.#terms.ask(this.#seen).then(this.#answered, this.#failed);
-    } catch (error) {
-      this.#failed(error);
-    }
-  }
-
-  #open(): WatchTerms {
-    const terms = this.#begin();
-    for (const signal of terms.signals) signal.throwIfAborted();
-    this.#seen = terms.since;
-    this.#listeners = terms.signals.map((signal) =>
-      onAbort(signal, () => this.#failed(signal.reason)),
-    );
-    return terms;
-  }
-
-  readonly #failed = (reason: unknown): void => this.#end({ reason });
-
-  readonly #answered = (answer: CommandAnswer): void => {
-    this.#isAsking = false;
-    if (this.#isOver || this.#terms === undefined) return;
-    try {
-      this.#take(answer, this.#terms.codec);
-    } catch (error) {
-      this.#failed(error);
-      return;
-    }
-    this.#serve();
-  };
-
-  #take({ outcome: code, bytes, revision }: CommandAnswer, codec: Codec): void {
-    if (code === outcome.compacted) throw compacted(this.#seen, bytes.readDoubleLE());
-    // If not, another watch had asked in the same request, and only that one has changes.
-    const hasChanges = code === outcome.ok;
-    this.#ready = hasChanges ? revisionsOf(bytes, codec) : [];
-    this.#given = 0;
-    this.#seen = hasChanges ? bytes.readDoubleLE() : Math.max(this.#seen, revision);
-  }
-
-  #end(failure?: { readonly reason: unknown }): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    this.#untold = failure;
-    for (const listener of this.#listeners) listener[Symbol.dispose]();
-    this.#serve();
-  }
-}
-
-const reader = new EntryReader();
-
-/** The changes of an answer by their revision; see `range-read.ts`. */
-function revisionsOf(bytes: Buffer, codec: Codec): RevisionChanges[] {
-  const revisions: RevisionChanges[] = [];
-  reader.reset({ bytes, start: 8, end: bytes.length });
-  let changes: Change[] = [];
-  let revision = 0;
-  while (reader.next()) {
-    if (reader.revision !== revision && changes.length > 0) {
-      revisions.push({ revision, changes });
-      changes = [];
-    }
-    revision = reader.revision;
-    changes.push(changeAt(reader, codec));
-  }
-  if (changes.length > 0) revisions.push({ revision, changes });
-  return revisions;
-}
-
-function changeAt(reader: EntryReader, codec: Codec): Change {
-  const { key, value, version, createRevision, revision, leaseId } = entryAt(reader, codec);
-  if (reader.valueBytes < 0) return { type: 'delete', key, value: undefined, revision };
-  return { type: 'set', key, value, version, createRevision, revision, leaseId };
 }

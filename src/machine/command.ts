@@ -80,11 +80,6 @@ export const op = {
   /** Reads a page of a span. Terms: the most entries, the revision. */
   page: 17,
   /**
-   * Reads the changes of a span. Terms: the revision after which they begin, and again. The node
-   * counts the first one up while the question waits.
-   */
-  changes: 18,
-  /**
    * A part of an import, which the key names. Terms: its offset, the bytes of all parts, the most
    * bytes of both states, and the ms after which the import is given up.
    */

@@ -11,6 +11,10 @@
  *     refusal         node -> client   u32 reason, u32 leader actor or `noActor`
  *     leader-hint     node -> client   u32 leader actor or `noActor`, u32 reserved, f64 term
  *     lock-news       node -> client   what has happened to its locks; nobody has asked for it
+ *     watch           both ways        a frame of a channel (ordered-channel.ts, watch-message.ts);
+ *                                      the correlation id names the channel
+ *     hold            client -> node   f64 serial, f64 lower bound, f64 revision …
+ *                     node -> client   empty: the node has restarted, and asks for the holds
  */
 
 /** Kinds below 64 are messages between nodes. */
@@ -23,6 +27,8 @@ export const clientFrame = {
   refusal: 69,
   leaderHint: 70,
   lockNews: 71,
+  watch: 80,
+  hold: 81,
 } as const;
 
 /** Bytes before the get batch in a `read`. */
@@ -31,6 +37,8 @@ export const readHeaderBytes = 8;
 export const partHeaderBytes = 8;
 export const refusalBytes = 8;
 export const leaderHintBytes = 16;
+/** Bytes before the revisions in a `hold`. */
+export const holdHeaderBytes = 16;
 
 /** The place of an actor id that is not known. */
 export const noActor = 0xffff;

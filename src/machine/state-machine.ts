@@ -148,17 +148,15 @@ export abstract class StateMachine {
 
   /**
    * Answers one batch of reads from the state at `index`. The answer is valid until the next call.
-   * `undefined`: there is nothing to say yet, because all reads wait for changes. Throws
-   * `RAFT_VALUE_TOO_LARGE` if the answer is too long.
+   * Throws `RAFT_VALUE_TOO_LARGE` if the answer is too long.
    */
-  query(request: ByteRange, index: number): ByteRange | undefined {
+  query(request: ByteRange, index: number): ByteRange {
     const reader = this.#questions;
     reader.reset(request);
     if (!reader.nextBatch()) throw new RaftError('RAFT_BROKEN_INVARIANT', 'an empty request');
     this.#reads.begin();
-    let hasAnswer = reader.count === 0;
-    while (reader.nextCommand()) hasAnswer = this.read(reader, this.#reads) || hasAnswer;
-    return hasAnswer ? this.#reads.finish(index, this.revision) : undefined;
+    while (reader.nextCommand()) this.read(reader, this.#reads);
+    return this.#reads.finish(index, this.revision);
   }
 
   /**
@@ -286,8 +284,8 @@ export abstract class StateMachine {
   protected abstract doTogether(batch: BatchReader, answer: AnswerWriter): Work;
   /** A batch is done, and is about to be answered. Lets readers see it, or returns that work. */
   protected abstract publish(): Work | undefined;
-  /** Adds the answer to the read at the reader; false if it waits for changes. */
-  protected abstract read(question: BatchReader, answer: AnswerWriter): boolean;
+  /** Adds the answer to the read at the reader. */
+  protected abstract read(question: BatchReader, answer: AnswerWriter): void;
   /** The state without the sessions and the time. */
   protected abstract contents(bytesMax: number): StateImage;
   protected abstract intake(): ContentsIntake;

@@ -17,32 +17,20 @@ export interface ReadAnswerOptions {
   readonly entryBytesMax: number;
 }
 
-/**
- * Reads from the state and sends the values, or refuses the request. False: the request waits for
- * changes, and there are none yet.
- */
+/** Reads from the state and sends the values, or refuses the request. */
 export function answerRead(
   machine: StateMachine,
   request: ReadRequest,
   { index, entryBytesMax }: ReadAnswerOptions,
   replies: Replies,
-): boolean {
+): void {
   const answer = query(machine, request.batch, index);
-  if (answer === undefined) return false;
-  if (typeof answer === 'string') {
-    replies.refuse(request, answer);
-    return true;
-  }
-  replies.sendParts(request, answer, entryBytesMax);
-  return true;
+  if (typeof answer === 'string') replies.refuse(request, answer);
+  else replies.sendParts(request, answer, entryBytesMax);
 }
 
 /** The answer, or why there is none. A bad request of a client must not end a replica. */
-function query(
-  machine: StateMachine,
-  batch: ByteRange,
-  index: number,
-): ByteRange | RefusalReason | undefined {
+function query(machine: StateMachine, batch: ByteRange, index: number): ByteRange | RefusalReason {
   try {
     return machine.query(batch, index);
   } catch (error) {

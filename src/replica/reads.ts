@@ -3,11 +3,9 @@
  * dissertation §6.4).
  *
  *     asked ──> the leader is confirmed ──> that much is applied ──> answered
- *        └────────── lease, stale ──────────────┘            └> watches wait for changes
+ *        └────────── lease, stale ──────────────┘
  */
 import type { Frame } from '../actor/mailbox.js';
-import type { ActorId } from '../actor/space.js';
-import { batchField, batchHeaderBytes } from '../machine/command.js';
 import { consistencyCode, readHeaderBytes } from '../machine/protocol.js';
 import { answerRead, type ReadRequest } from './read-answer.js';
 import type { ReplicaParts } from './replica.js';
@@ -16,8 +14,6 @@ import type { Origin, Replies } from './replies.js';
 interface Read extends ReadRequest {
   /** One of `consistencyCode`. */
   readonly consistency: number;
-  /** By what its client knows a watch; 0 for other reads. */
-  readonly watch: number;
 }
 
 export class Reads {
@@ -31,8 +27,6 @@ export class Reads {
   >();
   /** Each may be answered once its index is applied. */
   #confirmed: { readonly index: number; readonly read: Read }[] = [];
-  /** Watches that wait for changes, and up to where each has been served. */
-  #watching: { readonly index: number; readonly read: Read }[] = [];
   /** Read frames answered. */
   served = 0;
 
@@ -47,10 +41,8 @@ export class Reads {
     return count;
   }
 
-  /** Whether no read and no watch waits here. */
   get isEmpty(): boolean {
-    const reads = this.#asked.length + this.#unconfirmed.size + this.#confirmed.length;
-    return reads + this.#watching.length === 0;
+    return this.#asked.length + this.#unconfirmed.size + this.#confirmed.length === 0;
   }
 
   receive({ bytes, start, end }: Frame, origin: Origin): void {
@@ -61,12 +53,7 @@ export class Reads {
     }
     const copy = Buffer.from(bytes.subarray(from, end));
     const batch = { bytes: copy, start: 0, end: copy.length };
-    const watch = copy.length < batchHeaderBytes ? 0 : copy.readDoubleLE(batchField.firstSerial);
-    // The client asks again: it may have missed the answer.
-    const isOther = ({ read }: { readonly read: Read }): boolean =>
-      read.actor !== origin.actor || read.watch !== watch;
-    if (watch !== 0) this.#watching = this.#watching.filter(isOther);
-    this.#asked.push({ ...origin, consistency: bytes.readUInt32LE(start), batch, watch });
+    this.#asked.push({ ...origin, consistency: bytes.readUInt32LE(start), batch });
   }
 
   /** Asks the core about all reads of a drain that need it. */
@@ -105,35 +92,20 @@ export class Reads {
 
   /** Answers the reads whose index has been applied. */
   serve(lastApplied: number): void {
-    if (this.isEmpty) return;
-    const isDue = ({ index }: { readonly index: number }): boolean => index <= lastApplied;
-    if (this.#confirmed.length > 0) {
-      const due = this.#confirmed.filter(isDue);
-      this.#confirmed = this.#confirmed.filter((one) => !isDue(one));
-      this.#answer(due, lastApplied);
-    }
-    if (this.#watching.some(isDue)) this.#answer(this.#watching.splice(0), lastApplied);
-  }
-
-  /** The client is gone. */
-  forget(actor: ActorId): void {
-    this.#watching = this.#watching.filter(({ read }) => read.actor !== actor);
-  }
-
-  #answer(due: readonly { readonly read: Read }[], lastApplied: number): void {
+    if (this.#confirmed.length === 0) return;
+    const due = this.#confirmed.filter(({ index }) => index <= lastApplied);
+    this.#confirmed = this.#confirmed.filter(({ index }) => index > lastApplied);
     const { machine, limits } = this.#parts;
     const options = { index: lastApplied, entryBytesMax: limits.entryBytesMax };
-    for (const { read } of due) {
-      if (answerRead(machine, read, options, this.#replies)) this.served += 1;
-      else this.#watching.push({ index: lastApplied + 1, read });
-    }
+    for (const { read } of due) answerRead(machine, read, options, this.#replies);
+    this.served += due.length;
   }
 
   /** The node is about to stop. */
   close(): void {
     const reads = [
       ...this.#asked,
-      ...[...this.#confirmed, ...this.#watching].map(({ read }) => read),
+      ...this.#confirmed.map(({ read }) => read),
       ...[...this.#unconfirmed.keys()].flatMap((readId) => this.#take(readId)),
     ];
     this.#replies.refuseAll(reads, 'stopping');

@@ -36,6 +36,7 @@ import { type Origin, originOf, Replies } from './replies.js';
 import { Room, type RoomOptions } from './room.js';
 import type { SnapshotOrder } from './snapshot-order.js';
 import { areSmall, Wakes } from './wakes.js';
+import { Watches } from './watches.js';
 import { decodeMessage, encodeMessage, type MessageSource } from './wire.js';
 
 /** Bytes of one part of a snapshot, or the longest entry if that is less. */
@@ -97,6 +98,7 @@ export class Replica {
   readonly #requests = new FirstCopies();
   readonly #replies: Replies;
   readonly #reads: Reads;
+  readonly watches: Watches;
   readonly #wakes: Wakes;
   readonly #checkpoint: Checkpoint;
   readonly #room: Room;
@@ -144,6 +146,7 @@ export class Replica {
     const { forwardsMax } = limits;
     this.#forwards = new Forwards({ exchange, replies: this.#replies, forwardsMax });
     this.#reads = new Reads(options, this.#replies);
+    this.watches = new Watches(options, this.#replies);
     this.#wakes = new Wakes(exchange, members.length);
     this.#checkpoint = new Checkpoint(options);
     this.#room = new Room(options, this.#checkpoint);
@@ -198,7 +201,7 @@ export class Replica {
     this.#clients.delete(actor);
     this.#replies.forget(actor);
     this.#requests.forget(actor);
-    this.#reads.forget(actor);
+    this.watches.forget(actor);
     this.#leases.clientLeft(actor);
   }
 
@@ -223,7 +226,8 @@ export class Replica {
 
   /** Does what is due after `tick` and the last drain. True if there is more to do at once. */
   flush(): boolean {
-    const isUrgent = this.#isLeader || this.#passed !== undefined || !this.#reads.isEmpty;
+    const isRead = !this.#reads.isEmpty || this.watches.isServing;
+    const isUrgent = this.#isLeader || this.#passed !== undefined || isRead;
     if (this.#passed !== undefined) this.#keepTime(this.#passed);
     const { machine } = this.#options;
     if (this.#hasCaughtUp && !machine.isBusy) this.#proposer.keepLeases();
@@ -234,9 +238,10 @@ export class Replica {
     const hasMore = this.#applier.apply(this.#isTrickling && !isUrgent);
     this.#isTrickling = false;
     const hasRest = !machine.isBusy && this.#useState();
+    const hasChanges = this.watches.serve(machine.isBusy);
     this.#pump();
     if (this.#replies.size > 0) this.#replies.flush();
-    return hasMore || hasRest || this.#raft.hasReady();
+    return hasMore || hasRest || hasChanges || this.#raft.hasReady();
   }
 
   /** Queues an export. The caller must make sure that `flush` runs soon. */
@@ -393,6 +398,8 @@ export class Replica {
       else this.#forward(frame, origin);
     } else if (frame.kind === clientFrame.read) {
       this.#reads.receive(frame, origin);
+    } else if (frame.kind === clientFrame.watch || frame.kind === clientFrame.hold) {
+      this.watches.receive(frame);
     }
   }
 

@@ -3,8 +3,8 @@
  *
  *     numbers │ leases │ import │ machines │ entries after `from` │ changes up to now │ end
  *
- * The last changes are in it as changes, so that a node that starts with this snapshot can serve
- * watches that are a little behind.
+ * The history is in it as changes, as far as there is room. So a node that starts with this
+ * snapshot can serve the watches and scans that are under way.
  */
 import { numbersAsBytes } from '../machine/answer.js';
 import { EntryReader, entryBytes, wasDeleted, writeEntry } from '../machine/entry.js';
@@ -26,8 +26,6 @@ import type { StagedImport } from './staged-import.js';
 
 export type Machines = ReadonlyMap<string, MachineHost>;
 
-/** Bytes of changes that are in a snapshot. */
-const changesBytes = 2 ** 20;
 /** The part of the room that changes may fill. Else a small state with a history may not fit. */
 const changesShare = 1 / 4;
 
@@ -55,8 +53,8 @@ export function imageOf(contents: Contents, machines: Machines, bytesMax: number
   const { revision } = records;
   const { rows, lastLeaseId } = leases;
   const names = [...machines.keys()];
-  const room = Math.min(changesBytes, changesShare * bytesMax);
-  const from = Math.max(compacted, records.history.before(room));
+  const room = Math.min(changesShare * bytesMax, bytesMax / 2 - records.byteLength / 2);
+  const from = Math.max(compacted, records.history.snapshotStart(room));
   const numbers = { revision, from, compacted, lastLeaseId, leases: rows.length, machines: names };
   const { staged } = contents;
   const head: Numbers = staged

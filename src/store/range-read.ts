@@ -1,6 +1,6 @@
 /**
- * Long answers in parts: the entries of a span, and its changes. A part takes a few ms at most, so
- * that the node can go on with its work in between.
+ * Long answers in parts: the entries of a span. A part takes a few ms at most, so that
+ * the node can go on with its work in between.
  */
 import { type AnswerWriter, numbersAsBytes } from '../machine/answer.js';
 import { type BatchReader, commandFlag } from '../machine/command.js';
@@ -8,7 +8,7 @@ import { entryBytes, isLeftOut, wasDeleted, writeEntry } from '../machine/entry.
 import { outcome } from '../machine/outcome.js';
 import { PieceBuffer, pieceBytes } from '../machine/state-image.js';
 import type { Address } from './memory.js';
-import { firstRevision, type Records } from './records.js';
+import type { Records } from './records.js';
 import {
   createRevisionOf,
   leaseOf,
@@ -18,7 +18,7 @@ import {
   versionOf,
 } from './version.js';
 
-/** Keys or changes that one part looks at. */
+/** Keys that one part looks at. */
 const looksMax = 20_000;
 
 /** Where an answer is put together. */
@@ -69,7 +69,6 @@ export function readPage(question: BatchReader, records: Records, answer: Answer
   const hasValues = !question.has(commandFlag.isKeysOnly);
   const stretch = records.stretchOf(question);
   const page = emptyPiece();
-  if (revision < records.revision) records.history.note(revision);
   let found = 0;
   let last = 0;
   for (let looks = 0; looks < looksMax && found < limit && page.at < pieceBytes; looks += 1) {
@@ -85,7 +84,6 @@ export function readPage(question: BatchReader, records: Records, answer: Answer
     found += 1;
     if (!isCount) addEntry(page, records, key, version, hasValues);
   }
-  records.history.note(revision);
   if (isCount) {
     page.reserve(8);
     page.view.setFloat64(page.at, found, true);
@@ -93,65 +91,4 @@ export function readPage(question: BatchReader, records: Records, answer: Answer
   }
   addEntry(page, records, last, 0);
   answer.push(outcome.done, page.bytes, 0, page.at);
-}
-
-/**
- * Answers `op.changes` with the revision up to which it has looked, and with the changes of the
- * span. A revision is never divided. False if there is no change yet. Then the question remembers
- * how far it has looked, and now and then an answer without changes says so.
- */
-export function readChanges(
-  question: BatchReader,
-  records: Records,
-  answer: AnswerWriter,
-): boolean {
-  const { history } = records;
-  const since = Math.max(firstRevision, question.term(0));
-  const found = emptyPiece();
-  found.at = 8;
-  let revision = since;
-  let looks = 0;
-  for (let change = history.after(since); change < history.end; change += 1) {
-    const isNew = history.revisionOf(change) !== revision;
-    if (isNew && (looks >= looksMax || found.at >= pieceBytes)) break;
-    revision = history.revisionOf(change);
-    looks += 1;
-    const key = history.keyOf(change);
-    if (isInSpan(question, records, key)) addEntry(found, records, key, history.versionOf(change));
-  }
-  const isNews = (question.term(1) || since) < history.news;
-  if (found.at === 8 && revision >= records.revision && !isNews) {
-    question.view.setFloat64(question.valueEnd, Math.max(since, records.revision), true);
-    answer.push(outcome.done);
-    return false;
-  }
-  found.view.setFloat64(0, revision, true);
-  answer.push(outcome.ok, found.bytes, 0, found.at);
-  return true;
-}
-
-function isInSpan(span: BatchReader, records: Records, key: Address): boolean {
-  const { bytes, keyStart, keyEnd, valueEnd } = span;
-  const start = records.keyStart(key);
-  const end = start + records.keyBytes(key);
-  const own = records.memory.bytes;
-  if (compareBytes(own, start, end, bytes, keyStart, keyEnd) < 0) return false;
-  return span.has(commandFlag.isOpen) || compareBytes(own, start, end, bytes, keyEnd, valueEnd) < 0;
-}
-
-/** As `Buffer.compare`, but quicker: most keys differ in one of their first bytes. */
-function compareBytes(
-  a: Buffer,
-  aStart: number,
-  aEnd: number,
-  b: Buffer,
-  bStart: number,
-  bEnd: number,
-): number {
-  const length = Math.min(aEnd - aStart, bEnd - bStart);
-  for (let at = 0; at < length; at += 1) {
-    const difference = (a[aStart + at] ?? 0) - (b[bStart + at] ?? 0);
-    if (difference !== 0) return difference;
-  }
-  return aEnd - aStart - (bEnd - bStart);
 }

@@ -313,7 +313,8 @@ export class Records {
     else words[2 * key] = version;
     // A snapshot begins with versions that are older than its history.
     const { history } = this;
-    if (revision > history.oldest) history.add(revision, key, version, before, valueBytes);
+    const counted = (words[2 * key + 1] ?? 0) + Math.max(0, valueBytes, bytesBefore);
+    if (revision > history.oldest) history.add(revision, key, version, before, valueBytes, counted);
     else publishVersion(this.memory, key, version);
   }
 

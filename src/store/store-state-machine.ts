@@ -18,13 +18,14 @@ import type { Work } from '../machine/work.js';
 import { checkOption, whole } from '../options.js';
 import { Contents, isForKeys } from './contents.js';
 import { digestOf } from './digest.js';
+import { type HistoryLimits, historyLimitsOf } from './history.js';
 import { imageOf, intakeOf } from './image.js';
 import { doForLeases, isForLeases, readLocks, readTickets, timesLeft } from './lease-commands.js';
 import type { LeaseTable } from './lease-table.js';
 import { Pages, reserveStoreMemory } from './memory.js';
 import { publishPromise, publishTerm } from './published.js';
 import { exceeds, leaseBytes } from './quota.js';
-import { addEntry, readChanges, readPage } from './range-read.js';
+import { addEntry, readPage } from './range-read.js';
 import { firstRevision, type Records } from './records.js';
 import { adoptImport, stagePart } from './staged-import.js';
 import { valueBytesOf, valueStartOf } from './version.js';
@@ -39,13 +40,9 @@ const publishedPerStep = 16;
 const forgottenMin = 64;
 
 /** Limits that every member of a cluster must have alike, for ever. */
-export interface StoreOptions extends SessionLimits {
+export interface StoreOptions extends SessionLimits, Partial<HistoryLimits> {
   /** The most keys, 1 to 8,388,608 (the default). A `set` of one more ends as `full`. */
   readonly keysMax?: number;
-  /** Bytes of changes that are always remembered. */
-  readonly historyBytes?: number;
-  /** Bytes of changes that are remembered for readers that lag. */
-  readonly historyBytesMax?: number;
 }
 
 /** What belongs to one life of a node. */
@@ -78,6 +75,7 @@ export class StoreStateMachine extends StateMachine {
     // Readers may still look at what an earlier life of the node has left.
     publishTerm(this.#memory, undefined);
     this.#contents = this.#newContents();
+    this.#contents.records.history.limits = historyLimitsOf(options);
     this.#contents.records.publishAll();
   }
 
@@ -294,26 +292,24 @@ export class StoreStateMachine extends StateMachine {
       answer.push(code === outcome.ok ? outcome.done : code, result);
   }
 
-  protected read(question: BatchReader, answer: AnswerWriter): boolean {
+  protected read(question: BatchReader, answer: AnswerWriter): void {
     const { records } = this.#contents;
     if (question.op === op.query) {
       const machine = this.#machines.get(question.key());
       if (machine === undefined) answer.push(outcome.refused);
       else machine.read(question, answer);
-      return true;
+      return;
     }
     if (question.op === op.locks || question.op === op.tickets) {
       if (question.op === op.locks) readLocks(this.leases, answer);
       else readTickets(this.leases, question, answer);
-      return true;
+      return;
     }
     const problem = this.#problemWithRevision(question);
     if (problem !== undefined) this.#explain(problem, question, answer);
-    else if (question.op === op.changes) return readChanges(question, records, answer);
     else if (question.op === op.page) readPage(question, records, answer);
     else if (question.op === op.get) this.#get(question, answer);
     else answer.push(outcome.refused);
-    return true;
   }
 
   protected contents(bytesMax: number): StateImage {
@@ -328,6 +324,7 @@ export class StoreStateMachine extends StateMachine {
       const old = this.#contents;
       this.#coming = undefined;
       this.#contents = coming;
+      coming.records.history.takeOver(old.records.history);
       coming.records.publishAll();
       old.records.clear();
     });
@@ -356,13 +353,12 @@ export class StoreStateMachine extends StateMachine {
   /** Whether a read names a revision that is forgotten, or does not exist yet. */
   #problemWithRevision(question: BatchReader): Outcome | undefined {
     const { records, compacted } = this.#contents;
-    const isWatch = question.op === op.changes;
     const revision = question.term(question.op === op.page ? 1 : 0);
-    if (revision === 0 && !isWatch) return undefined;
+    if (revision === 0) return undefined;
     // Nothing happened before the first revision.
     if (Math.max(revision, firstRevision) < Math.max(compacted, records.history.oldest))
       return outcome.compacted;
-    return revision > records.revision && !isWatch ? outcome.future : undefined;
+    return revision > records.revision ? outcome.future : undefined;
   }
 
   /** Adds a problem to the answer, with what its caller wants to know about it. */

@@ -266,6 +266,7 @@ export class FakeNode {
   }
 
   arrive(frame: Frame): void {
+    if (frame.kind === clientFrame.hold) return;
     const { cluster } = this.#around;
     const request = this.#requestOf(frame);
     cluster.requests.push(request);

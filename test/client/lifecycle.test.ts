@@ -1,7 +1,5 @@
 import { getEventListeners } from 'node:events';
 import test from 'ava';
-import { batchField } from '../../src/machine/command.js';
-import { readHeaderBytes } from '../../src/machine/protocol.js';
 import { FakeCluster, serialsOf } from './fake-cluster.js';
 import { messageOf, watch } from './watch.js';
 
@@ -270,29 +268,4 @@ test('thousands of batches of one call wait in little memory', async (t) => {
 
   t.true(grown < 8 * 2 ** 20, `${grown} bytes`);
   t.true(calls.every(({ summary }) => summary === 'done'));
-});
-
-test('a watch whose answer was lost asks again, and says that it is the same one', async (t) => {
-  await using cluster = new FakeCluster();
-  const first = watch(cluster.client.set('k', 1));
-  await cluster.settle();
-  t.is(first.summary, 'done');
-  cluster.node('n1').hint('n1', 1);
-  await cluster.settle();
-  cluster.fate = () => 'lose-answer';
-  const next = watch(cluster.client.watch('k', { since: 1 }).next());
-  await cluster.settle();
-  cluster.fate = () => 'answer';
-
-  await cluster.advance(4_000);
-  t.is(next.summary, 'pending');
-  await cluster.advance(2_000);
-
-  t.is(next.summary, 'done');
-  const asked = cluster.requests.filter(({ kind }) => kind === 'read');
-  t.is(new Set(asked.map(({ requestId }) => requestId)).size, 2);
-  const serials = asked.map(({ body }) =>
-    body.readDoubleLE(readHeaderBytes + batchField.firstSerial),
-  );
-  t.is(new Set(serials).size, 1);
 });

@@ -208,19 +208,3 @@ test('a stale read is answered where no leader is known', async (t) => {
 
   t.is(read.value, 3);
 });
-
-test('a watch that began before a leader was known goes on with the leader, and stays there', async (t) => {
-  await using cluster = new FakeCluster();
-  const change = cluster.client.watch('k', { since: 1 }).next();
-  await cluster.settle();
-
-  cluster.node('n2').hint('n2', 1);
-  await cluster.advance(4_000);
-
-  t.deepEqual(
-    cluster.requests.map(({ node }) => node),
-    ['n1', 'n2'],
-  );
-  await cluster.client.close();
-  await t.throwsAsync(change, { code: 'RAFT_STOPPED' });
-});

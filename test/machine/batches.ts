@@ -20,7 +20,7 @@ export type Command =
   | { readonly kind: 'cas'; readonly key: string; readonly expected: Value; readonly value: Value }
   | SpanCommand;
 
-type SpanKind = 'deleteSpan' | 'page' | 'changes';
+type SpanKind = 'deleteSpan' | 'page';
 
 export interface SpanCommand {
   readonly kind: SpanKind;
@@ -143,7 +143,7 @@ function readAnswer(answer: ByteRange, commands: readonly Command[]): Answer[] {
   return answers;
 }
 
-const reads: ReadonlySet<string> = new Set(['get', 'query', 'page', 'changes']);
+const reads: ReadonlySet<string> = new Set(['get', 'query', 'page']);
 const withNumbers: ReadonlySet<string | undefined> = new Set(['lease', 'deleteSpan', 'compact']);
 
 function resultOf(kind: Command['kind'] | undefined, outcome: string, bytes: Buffer): unknown {
@@ -152,6 +152,6 @@ function resultOf(kind: Command['kind'] | undefined, outcome: string, bytes: Buf
     return [...new Float64Array(Uint8Array.from(bytes).buffer)];
   }
   if (kind === 'lock') return [...readNews({ bytes, start: 0, end: bytes.length })][0];
-  if (kind === 'page' || kind === 'changes') return bytes;
+  if (kind === 'page') return bytes;
   return decodeValue(bytes, 0, bytes.length);
 }

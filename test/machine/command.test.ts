@@ -96,7 +96,7 @@ function readCommand(reader: BatchReader): Command {
         : decodeValue(bytes, valueEnd, termsEnd),
     };
   }
-  if (kind === 'deleteSpan' || kind === 'page' || kind === 'changes') {
+  if (kind === 'deleteSpan' || kind === 'page') {
     const end = reader.has(commandFlag.isOpen)
       ? undefined
       : bytes.toString('utf8', keyEnd, valueEnd);

@@ -339,6 +339,8 @@ export class Fleet {
       case clientFrame.partOfReply:
         this.#collect(correlationId, bytes.subarray(start, end));
         return;
+      case clientFrame.hold:
+        return;
       default:
         throw new Error(`a client got a frame of kind ${frame.kind}`);
     }

@@ -36,22 +36,48 @@ test('a pinned revision can be read until it is let go, whatever is written mean
   t.true(texts.memory.count * 2 ** 16 < 10 * mebi, `${texts.memory.count} pages`);
 });
 
-test('who reads the past a part at a time has 64 MiB of changes for the next part', (t) => {
+test('a hold keeps its revision up to the limit, and its end frees the history', (t) => {
   const texts = new TextRecords();
   const { history } = texts.records;
+  history.limits = { historyBytes: mebi, historyBytesMax: 8 * mebi };
   texts.set('k', 'old');
   const { revision } = texts.records;
+  history.held = revision;
   texts.set('k', 'new');
 
-  for (let part = 0; part < 3; part += 1) {
-    history.note(revision);
-    write(texts, 60 * mebi);
-    t.true(history.oldest <= revision);
-    t.is(texts.get('k', revision), 'old');
-  }
-  write(texts, 10 * mebi);
+  write(texts, 7 * mebi);
+  t.is(texts.get('k', revision), 'old');
+  write(texts, 2 * mebi);
+  t.true(history.oldest > revision);
+  t.true(history.byteLength > 7 * mebi && history.byteLength < 8.1 * mebi);
 
-  t.true(history.oldest > revision, 'it did not come back');
+  t.false(history.hasMore);
+  history.held = Number.POSITIVE_INFINITY;
+  t.true(history.hasMore);
+  texts.records.forget(0);
+  t.true(history.byteLength <= mebi);
+});
+
+test('a hold keeps one revision that is larger than the limit', (t) => {
+  const history = new History(1);
+  history.limits = { historyBytes: 0, historyBytesMax: 1_000 };
+  history.held = 1;
+  history.add(2, 0, 0, 0, 36);
+  for (let change = 0; change < 5_000; change += 1) history.add(3, change, 0, 0, 36);
+  history.add(4, 0, 0, 0, 36);
+
+  t.deepEqual(history.forget(0), [0, 0]);
+  t.is(history.keyOf(4_001), 4_000);
+});
+
+test('a delete counts the value that the history keeps for it', (t) => {
+  const texts = new TextRecords();
+  texts.set('k', 'v'.repeat(mebi));
+  texts.compact();
+
+  texts.delete('k');
+
+  t.true(texts.records.history.byteLength > mebi);
 });
 
 test('a compaction forgets all changes up to its revision, and none after it', (t) => {

@@ -2,13 +2,12 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
-import { entriesOf } from '../../src/client/answers.js';
-import { codecs } from '../../src/client/codec.js';
 import { Prng } from '../../src/prng.js';
 import { LeaseTable } from '../../src/store/lease-table.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { type Answer, apply, applyEach, ask, type Command, get, set } from '../machine/batches.js';
 import { restore, snapshotOf } from '../machine/images.js';
+import { changesAfter } from '../replica/watcher.js';
 
 const forMs = (key: string, ttlMs: number): Command => set(key, 1, [-1, 0, ttlMs]);
 const lease = (ttlMs: number, owner = ''): Command => {
@@ -32,9 +31,7 @@ test('the keys of a lease go together, in one revision, in the order of their by
   t.deepEqual(pass(machine, 3, 1100), ['stays']);
 
   t.is(machine.revision, revision + 1);
-  const span = { key: '', end: undefined, terms: [revision] };
-  const [changes] = ask(machine, 3, { kind: 'changes', ...span });
-  const gone = entriesOf(changes?.result as Buffer, codecs.balsa, 8);
+  const gone = changesAfter(machine, revision).changes;
   t.deepEqual(
     gone.map(({ key }) => key),
     ['a', 'b', 'é'],

@@ -2,12 +2,11 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
-import { entriesOf } from '../../src/client/answers.js';
-import { codecs } from '../../src/client/codec.js';
 import { bytesOf, type StateImage } from '../../src/machine/state-image.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { type Answer, applyEach, ask, type Batch, payloadOf } from '../machine/batches.js';
 import { restore, snapshotOf } from '../machine/images.js';
+import { changesAfter } from '../replica/watcher.js';
 import { times } from '../soak.js';
 import { asWritten, type Entry, keys, logs } from './logs.js';
 import { keysIn, type Row, StoreModel } from './model.js';
@@ -88,14 +87,13 @@ function readsAsModel(machine: StoreStateMachine, model: StoreModel, question: Q
   const expected = problem ?? [value === undefined ? 'absent' : 'ok', value];
   assert.deepEqual([one?.outcome, one?.result], expected);
 
-  const [news] = ask(machine, 1, { ...question, kind: 'changes', terms: [revision] });
+  const news = changesAfter(machine, revision, question);
   const isOld = Math.max(1, revision) < model.oldest;
   const changes = model.changes.filter((row) => {
     return row.revision > revision && keysIn(new Map([[row.key, row]]), question).length > 0;
   });
-  if (isOld) assert.deepEqual([news?.outcome, news?.result], ['compacted', [model.oldest]]);
-  else if (changes.length === 0) assert.equal(news, undefined, 'the watch waits');
-  else assert.deepEqual(entriesOf(news?.result as Buffer, codecs.balsa, 8), changes);
+  if (isOld) assert.equal(news.missed, model.oldest);
+  else assert.deepEqual(news, { changes, missed: undefined });
 }
 
 test('every revision since the last compaction can be read: keys, pages and changes', (t) => {

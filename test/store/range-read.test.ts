@@ -4,7 +4,7 @@ import { entriesOf } from '../../src/client/answers.js';
 import { codecs } from '../../src/client/codec.js';
 import { commandFlag } from '../../src/machine/command.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { apply, ask, type Command, set } from '../machine/batches.js';
+import { apply, ask, set } from '../machine/batches.js';
 import { readSpan } from './spans.js';
 
 const everything = { key: '', end: undefined };
@@ -69,45 +69,4 @@ test('a page has 256 KiB and a value more at most', (t) => {
   t.is(page?.outcome, 'done');
   // The last entry says only where the next page begins.
   t.is(entriesOf(page?.result as Buffer, codecs.balsa).length, 3 + 1);
-});
-
-test('a watch gets long histories in parts, but never a part of a revision', (t) => {
-  const machine = new StoreStateMachine();
-  const together = range(400).map((at) => set(nameOf(at), 'v'.repeat(1000)));
-  const alone: Command[] = range(400).map((at) => set('alone', `${at}`.repeat(300)));
-  apply(machine, 1, { commands: [{ kind: 'atomic', key: '' }, ...together] }, { commands: alone });
-
-  const revisions: number[][] = [];
-  for (let since = 1; since < machine.revision; ) {
-    const [part] = ask(machine, 1, { ...everything, kind: 'changes', terms: [since] });
-    const bytes = part?.result as Buffer;
-    revisions.push(entriesOf(bytes, codecs.balsa, 8).map(({ revision }) => revision));
-    since = bytes.readDoubleLE();
-  }
-
-  t.deepEqual(revisions[0], range(400).fill(2));
-  t.deepEqual(
-    revisions.slice(1).flat(),
-    range(400).map((at) => at + 3),
-  );
-  t.true(revisions.length > 2);
-});
-
-test('a watch that waits hears how far it has looked, once in 256 KiB of changes', (t) => {
-  const machine = new StoreStateMachine();
-  const news: unknown[] = [];
-
-  for (let index = 1, since = 1; index <= 30; index += 1) {
-    apply(machine, index, { commands: [set('other', new Uint8Array(100_000))] });
-    const question = { kind: 'changes', key: 'a', end: 'b', terms: [since] } as const;
-    const [part] = ask(machine, index, question) ?? [];
-    if (part?.outcome !== 'ok') continue;
-    since = (part.result as Buffer).readDoubleLE();
-    news.push([index, since]);
-  }
-
-  t.deepEqual(
-    news,
-    [3, 6, 8, 11, 14, 16, 19, 21, 24, 27, 29].map((index) => [index, index + 1]),
-  );
 });

@@ -4,17 +4,9 @@ import test from 'ava';
 import { isRaftError } from '../../src/errors.js';
 import { batchField } from '../../src/machine/command.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import {
-  apply,
-  ask,
-  type Batch,
-  del,
-  payloadOf,
-  register,
-  type SpanCommand,
-  set,
-} from '../machine/batches.js';
+import { apply, ask, type Batch, del, payloadOf, register, set } from '../machine/batches.js';
 import { restore, snapshotOf } from '../machine/images.js';
+import { changesAfter } from '../replica/watcher.js';
 
 function outcomes(machine: StoreStateMachine, index: number, ...batches: Batch[]): string[] {
   return apply(machine, index, ...batches).map(({ outcome }) => outcome);
@@ -151,8 +143,8 @@ test('the order in which keys came does not count, what stands at which key does
   t.not(digestOf(set('a', 1), set('b', 1)), digestOf());
 });
 
-test('a snapshot has the state, and at most the last MiB of changes (C93)', (t) => {
-  const machine = new StoreStateMachine();
+test('a snapshot has the state, and no more changes than the history keeps (C93)', (t) => {
+  const machine = new StoreStateMachine({ historyBytes: 2 ** 20 });
   for (let index = 1; index <= 300; index += 1) {
     const commands = Array.from({ length: 100 }, () => set('key', 'v'.repeat(100)));
     apply(machine, index, { commands });
@@ -186,25 +178,20 @@ test('keys that come and go between the pieces of a snapshot are not in it twice
   t.true(Buffer.concat(pieces).equals(expected));
 });
 
-test('a restored store has the last MiB of changes, and knows that it has no more', (t) => {
-  const machine = new StoreStateMachine();
+test('a restored store has the history, and knows where that ends', (t) => {
+  const machine = new StoreStateMachine({ historyBytes: 2 ** 20 });
   const commands = Array.from({ length: 3000 }, (_, at) =>
     set(`key${at % 7}`, `${at}`.repeat(250)),
   );
   apply(machine, 1, { commands });
   const heir = restored(machine);
-  const since = (revision: number): SpanCommand => {
-    return { kind: 'changes', key: '', end: undefined, terms: [revision] };
-  };
 
-  const [refused] = ask(heir, 1, since(2));
-  const oldest = Number(refused?.result);
+  const oldest = Number(changesAfter(heir, 2).missed);
 
-  t.is(refused?.outcome, 'compacted');
   t.true(oldest > 1500 && oldest < 2500, `${oldest}`);
-  t.like(ask(heir, 1, since(oldest - 1)), [{ outcome: 'compacted' }]);
+  t.is(changesAfter(heir, oldest - 1).missed, oldest);
   for (const revision of [oldest, oldest + 1, machine.revision - 1]) {
-    t.deepEqual(ask(heir, 1, since(revision)), ask(machine, 1, since(revision)));
+    t.deepEqual(changesAfter(heir, revision), changesAfter(machine, revision));
     const read = { kind: 'get', key: 'key3', terms: [revision] } as const;
     t.deepEqual(ask(heir, 1, read), ask(machine, 1, read));
   }

@@ -1,0 +1,99 @@
+/** A client of the watches of one node, without threads and without the rest of a replica. */
+import type { Frame } from '../../src/actor/mailbox.js';
+import { entryAt } from '../../src/client/answers.js';
+import { codecs } from '../../src/client/codec.js';
+import type { StoreEntry } from '../../src/client/store.js';
+import { OrderedChannel } from '../../src/machine/ordered-channel.js';
+import { clientFrame } from '../../src/machine/protocol.js';
+import {
+  encodeRequest,
+  type ReportHead,
+  readRecords,
+  readReportHead,
+  type WatchRequest,
+} from '../../src/machine/watch-message.js';
+import { Watches } from '../../src/replica/watches.js';
+import type { StoreStateMachine } from '../../src/store/store-state-machine.js';
+
+export interface Heard {
+  readonly changes: StoreEntry[];
+  /** The newest revision that the watch has missed. */
+  missed: number | undefined;
+}
+
+const entryBytesMax = 2 ** 20;
+
+export class Watcher {
+  readonly watches: Watches;
+  /** By the id of the watch. */
+  readonly heard: Map<number, Heard> = new Map();
+  readonly reports: (ReportHead & { readonly byteLength: number })[] = [];
+  readonly #channel: OrderedChannel;
+  readonly #inbox: Buffer[] = [];
+
+  constructor(machine: StoreStateMachine) {
+    this.watches = new Watches(
+      { machine, limits: { entryBytesMax } },
+      { send: (_origin, _lane, _kind, body) => void this.#inbox.push(Buffer.from(body)) },
+    );
+    const send = (bytes: Buffer): boolean => {
+      this.watches.receive(frameOf(clientFrame.watch, bytes));
+      return true;
+    };
+    this.#channel = new OrderedChannel({ send, partBytesMax: entryBytesMax, topic: 0 });
+  }
+
+  ask(request: Partial<WatchRequest>): void {
+    const nothing = { isServing: true, wantsReport: false, covered: 0, closed: [], opened: [] };
+    this.#channel.post(encodeRequest({ ...nothing, ...request }), { wantsAnswer: true });
+    this.#channel.flush();
+  }
+
+  /** Gives the node turns, and confirms its reports, until it has nothing more to say. */
+  settle(): void {
+    while (this.watches.serve(false) || this.#inbox.length > 0) {
+      for (const bytes of this.#inbox.splice(0)) {
+        const report = this.#channel.receive({ bytes, start: 0, end: bytes.length });
+        if (report !== undefined) this.#read(report);
+      }
+      this.#channel.flush();
+    }
+  }
+
+  heardBy(id: number): Heard {
+    const heard = this.heard.get(id) ?? { changes: [], missed: undefined };
+    this.heard.set(id, heard);
+    return heard;
+  }
+
+  #read(report: Buffer): void {
+    this.reports.push({ ...readReportHead(report), byteLength: report.length });
+    readRecords(report, {
+      changed: (id, entry) => void this.heardBy(id).changes.push(entryAt(entry, codecs.balsa)),
+      missed: (id, revision) => {
+        this.heardBy(id).missed = revision;
+      },
+    });
+  }
+}
+
+/** A frame of the actor 9. */
+export function frameOf(kind: number, bytes: Buffer): Frame {
+  const way = { source: 9, sourceIncarnation: 1, destination: 1, lane: 'bulk' } as const;
+  return { ...way, kind, correlationId: 1, bytes, start: 0, end: bytes.length };
+}
+
+/** What a new watch of a span hears. */
+export function changesAfter(
+  machine: StoreStateMachine,
+  since: number,
+  { key, end }: { readonly key: string; readonly end?: string | undefined } = { key: '' },
+): Heard {
+  const bytesOf = (text: string): string => Buffer.from(text).toString('latin1');
+  const watcher = new Watcher(machine);
+  const span = { start: bytesOf(key), end: end === undefined ? undefined : bytesOf(end) };
+  watcher.ask({ opened: [{ id: 1, since, ...span }] });
+  watcher.settle();
+  watcher.watches.forget(9);
+  return watcher.heardBy(1);
+}
