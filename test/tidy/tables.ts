@@ -127,7 +127,7 @@ export const importTable: ImportTable = {
 export const packageTable: PackageTable = {
   '@grpc/grpc-js': ['src/etcd/', 'test/etcd/'],
   ava: ['test/'],
-  balsa: ['examples/'],
+  balsa: ['examples/', 'test/host/test-runners.test.ts'],
   'cli-progress': ['src/cli/'],
   comlink: ['src/actor/control.ts', 'src/actor/comlink-node-adapter.d.ts'],
   commander: ['src/cli/'],
@@ -193,6 +193,7 @@ export const packageTable: PackageTable = {
   ],
   'node:perf_hooks': ['src/replica/turn-watch.ts'],
   'node:readline': ['src/cli/', 'test/'],
+  'node:test': ['test/host/fixtures/fakes.ts'],
   'node:timers': [
     'src/clock/real-timers.ts',
     'src/lab/chistributed/run-script.ts',
@@ -228,6 +229,7 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   'node:worker_threads': [
+    'src/storage/directory-lock.ts',
     'src/etcd/transport/',
     'src/actor/',
     'src/client/',
