@@ -2,7 +2,7 @@
  * Changes that have arrived, and that the program has not read yet. They stay in the bytes of their
  * report, which all watches of a client share, and are decoded when they are read.
  */
-import { EntryReader } from '../machine/entry.js';
+import type { EntryReader } from '../machine/entry.js';
 import { entryAt } from './answers.js';
 import type { Codec } from './codec.js';
 import type { Change, RevisionChanges } from './store.js';
@@ -21,9 +21,10 @@ export interface ReportedChange {
   readonly revision: number;
 }
 
-/** The memory of all backlogs of a client. */
+/** What all backlogs of a client share. */
 export interface BacklogMemory {
   byteLength: number;
+  readonly reader: EntryReader;
 }
 
 /** Bytes of the objects around a report, and of the place of a change in a backlog. */
@@ -31,8 +32,8 @@ const reportBytes = 64;
 const placeBytes = 8;
 /** A backlog closes the gap at its front when that has so many places, and half of all. */
 const emptyMin = 1_024;
-
-const reader = new EntryReader();
+const keptBytesMax = 2 ** 12;
+const nothing = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 export class Backlog {
   /** The memory that it keeps from being freed. Other backlogs may keep the same. */
@@ -89,13 +90,16 @@ export class Backlog {
   take(codec: Codec): RevisionChanges {
     const revision = this.firstRevision;
     const changes: Change[] = [];
+    const { reader } = this.#memory;
     while (this.#changes[this.#first]?.revision === revision) {
       const change = this.#changes[this.#first] as ReportedChange;
       this.#changes[this.#first] = undefined;
       this.#first += 1;
       this.#count(change, this.#changes[this.#first], -1);
-      changes.push(decodeChange(change, codec));
+      changes.push(decodeChange(change, reader, codec));
     }
+    // The reader would keep the last report alive.
+    if (reader.bytes.length > keptBytesMax) reader.reset(nothing);
     const { length } = this.#changes;
     if (this.#first === length || this.#first >= Math.max(emptyMin, length / 2)) this.#closeGap();
     return { revision, changes };
@@ -119,7 +123,11 @@ export class Backlog {
   }
 }
 
-function decodeChange({ report: { bytes }, at }: ReportedChange, codec: Codec): Change {
+function decodeChange(
+  { report: { bytes }, at }: ReportedChange,
+  reader: EntryReader,
+  codec: Codec,
+): Change {
   reader.reset({ bytes, start: at, end: bytes.length });
   reader.next();
   const { key, value, version, createRevision, revision, leaseId } = entryAt(reader, codec);

@@ -41,6 +41,9 @@ export interface LastWord {
   readonly reason: RefusalReason | 'silent' | 'died' | 'full';
 }
 
+const noBytes = Buffer.alloc(0);
+const noCalls: never[] = [];
+
 export class Batch {
   readonly terms: BatchTerms;
   readonly deadlineMs: number;
@@ -55,8 +58,8 @@ export class Batch {
   abortListener: Disposable | undefined;
 
   /** One function for each call; `codes` says what was called (`op` of command.ts). */
-  readonly resolves: Resolve[] = [];
-  readonly rejects: Reject[] = [];
+  resolves: Resolve[] = [];
+  rejects: Reject[] = [];
   readonly codes: number[] = [];
   /** Whether one call made all commands. */
   isWhole = false;
@@ -110,6 +113,18 @@ export class Batch {
     if (this.terms.isRead) return 'rejected';
     // An earlier call may have done the write of this name, even in another process.
     return this.terms.serial === undefined ? this.doubts.outcome : 'unknown';
+  }
+
+  /** A settled batch may live on: in an error, or in a queue behind one that is in doubt. */
+  dropBytes(): void {
+    this.memory = noBytes;
+    this.fragments = undefined;
+  }
+
+  /** The functions of a call keep its result alive. */
+  dropCalls(): void {
+    this.resolves = noCalls;
+    this.rejects = noCalls;
   }
 
   /** A node has said that the current attempt had no effect. */
@@ -326,6 +341,10 @@ export class BatchPool {
     if (memory.length !== pooledBytes) return;
     this.#lent = Math.max(0, this.#lent - 1);
     if (this.#free.length < freeMax) this.#free.push(memory);
+  }
+
+  clear(): void {
+    this.#free.length = 0;
   }
 
   /**

@@ -8,7 +8,7 @@
  */
 import { tracingChannel } from 'node:diagnostics_channel';
 import { BatchWriter } from '../machine/batch-writer.js';
-import { op, opName } from '../machine/command.js';
+import { batchHeaderBytes, op, opName } from '../machine/command.js';
 import { commandsMaxOf } from '../machine/machine.js';
 import { consistencyCode, readHeaderBytes } from '../machine/protocol.js';
 import type { Value } from '../machine/value.js';
@@ -21,8 +21,9 @@ import type { Key } from './store.js';
 import { failureOf } from './write-outcome.js';
 
 // The executor runs within `new Promise`. One executor for all saves a closure for each call.
-let lastResolve: Resolve;
-let lastReject: Reject;
+const ignore = (): void => {};
+let lastResolve: Resolve = ignore;
+let lastReject: Reject = ignore;
 const keepSettlers = (resolve: Resolve, reject: Reject): void => {
   lastResolve = resolve;
   lastReject = reject;
@@ -129,6 +130,8 @@ export class Gathering {
     batch.commands = this.#writer.count;
     batch.byteLength = this.#writer.finish(unstamped);
     if (batch.terms.isRead) writeReadHeader(batch);
+    // The writer would keep the memory of a long batch alive.
+    if (batch.memory.length >= this.#bodyBytesMax) this.#writer.reset(idle);
     pool.fit(batch);
     this.#requests.submit(batch);
   };
@@ -197,6 +200,9 @@ export class Gathering {
     if (code !== op.set) batch.isOfSets = false;
     batch.resolves.push(lastResolve);
     batch.rejects.push(lastReject);
+    // They would keep the result of the last call alive.
+    lastResolve = ignore;
+    lastReject = ignore;
     this.#requests.pendingCalls += 1;
     return promise;
   }
@@ -212,6 +218,8 @@ function traced<T>(promise: Promise<T>, operation: string, key?: string): Promis
 export function traceReport(): void {
   if (calls.hasSubscribers) void traced(Promise.resolve(), 'changes', '');
 }
+
+const idle = Buffer.alloc(batchHeaderBytes);
 
 /** The session and the request id are stamped when the batch is sent. */
 const unstamped = { clientId: 0, firstSerial: 0, lowestSerial: 0 };

@@ -125,7 +125,7 @@ export class Requests implements Keeper {
   readonly #sender: Sender;
   readonly #unsettled = new Set<Batch>();
   readonly #claims: ClaimSender;
-  readonly #reader = new AnswerReader();
+  #reader = new AnswerReader();
   readonly #codec: Codec;
   readonly #counts = { refusals: 0, silences: 0 };
   /**
@@ -216,6 +216,9 @@ export class Requests implements Keeper {
     this.#timer?.[Symbol.dispose]();
     this.#timer = undefined;
     this.background?.close();
+    // The program may keep a closed client, which must not keep rings or buffers.
+    this.#reader = new AnswerReader();
+    this.pool.clear();
     this.#room.space.setWaiting(this.#room.id, false);
   }
 
@@ -247,8 +250,8 @@ export class Requests implements Keeper {
     }
   };
 
-  #answered(batch: Batch, answer: ByteRange): void {
-    const reader = this.#reader;
+  /** A reader keeps its last answer alive, so a long answer gets one of its own. */
+  #answered(batch: Batch, answer: ByteRange, reader: AnswerReader = this.#reader): void {
     reader.reset(answer);
     this.newestRevision = Math.max(this.newestRevision, reader.revision);
     batch.outbox.accepted();
@@ -262,6 +265,7 @@ export class Requests implements Keeper {
       return;
     }
     this.#retire(batch);
+    batch.dropCalls();
   }
 
   #answeredInPart(batch: Batch, { bytes, start, end, correlationId }: Frame): void {
@@ -280,7 +284,11 @@ export class Requests implements Keeper {
     // A long answer may take longer than the time after which a node counts as silent.
     batch.sentAtMs = this.clock.nowMs();
     if (!batch.fragments.add(bytes.subarray(partStart, end), offset)) return;
-    this.#answered(batch, { bytes: batch.fragments.bytes, start: 0, end: total });
+    this.#answered(
+      batch,
+      { bytes: batch.fragments.bytes, start: 0, end: total },
+      new AnswerReader(),
+    );
   }
 
   /**
@@ -434,6 +442,7 @@ export class Requests implements Keeper {
       const settle: Settle = () => settleCall(this.#claims, batch, at);
       reject(batch.terms.isRead ? reason : failureOf(reason, outcome, settle));
     }
+    batch.dropCalls();
   }
 
   #retire(batch: Batch): void {
@@ -444,6 +453,7 @@ export class Requests implements Keeper {
     if (batch.registers) this.#sender.registered(batch.terms.route, batch.registers);
     batch.abortListener?.[Symbol.dispose]();
     this.pool.give(batch.memory);
+    batch.dropBytes();
   }
 }
 

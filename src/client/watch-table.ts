@@ -45,6 +45,9 @@ export class WatchTable implements WatchOwner, LinkOwner {
   #serving: WatchLink | undefined;
   /** All watches but the new ones have got their changes up to this revision. */
   #covered = 0;
+  /** Links with a higher id were opened since the watches were last up to date. */
+  #lastTrustedId = 0;
+  #lastLinkId = 0;
   /** Watches that no report has covered yet, and a revision that all of them have seen. */
   readonly #new = new Set<ClientWatch>();
   #newFloor = none;
@@ -118,7 +121,9 @@ export class WatchTable implements WatchOwner, LinkOwner {
     const link = this.#links.get(slot);
     if (link?.id !== frame.correlationId) return;
     const bytes = link.receive(frame);
-    if (link.hasWork) this.#flushSoon(link);
+    if (link !== this.#serving) link.flush();
+    // The leader may have been silent until now.
+    if (link.hasWork || !link.isServing) this.#flushSoon();
     if (bytes === undefined) return;
     const head = readReportHead(bytes);
     if (head.isReset) this.#replace(link);
@@ -177,12 +182,17 @@ export class WatchTable implements WatchOwner, LinkOwner {
       if (!watch.backlog.hasPart) this.#unfinished.delete(watch);
       watch.serve();
     }
-    if (head.lastId >= link.lastStandbyId && head.covered >= this.#covered) this.#cover(head);
+    if (head.lastId >= link.lastStandbyId) this.#cover(head);
     if (head.isMilestone) this.#letGo();
     this.#parts.onReport(head, change !== undefined);
   }
 
-  #cover({ covered, lastId }: ReportHead): void {
+  #cover({ covered, lastId, isAtEnd }: ReportHead): void {
+    if (isAtEnd && this.#lastTrustedId < this.#lastLinkId) {
+      this.#lastTrustedId = this.#lastLinkId;
+      this.#flushSoon();
+    }
+    if (covered < this.#covered) return;
     this.#covered = covered;
     if (this.#new.size === 0) return;
     this.#newFloor = none;
@@ -199,12 +209,18 @@ export class WatchTable implements WatchOwner, LinkOwner {
     this.#setTimer();
   }
 
-  /** Only the leader is known to hear of all changes. Any other node may be cut off. */
+  /**
+   * Only the leader is known to hear of all changes: any other node may be cut off. But a node that
+   * has just learnt of the watches cannot say what they have missed before, so another one is first.
+   */
   #choose(): void {
     const old = this.#serving;
     const leader = this.#links.get(this.#parts.routing.leaderSlot);
-    const candidates = [leader, old, ...this.#links.values()];
-    const link = candidates.find((one) => one?.isSilent === false) ?? old ?? candidates[2];
+    const all = [leader, old, ...this.#links.values()].filter((one) => one !== undefined);
+    const answering = all.filter(({ isSilent }) => !isSilent);
+    const hasOld = this.#watches.size > this.#new.size;
+    const trusted = hasOld ? answering.find(({ id }) => id <= this.#lastTrustedId) : undefined;
+    const link = trusted ?? answering[0] ?? old ?? all[0];
     if (link === old || link === undefined) return;
     if (old !== undefined) {
       this.#drop(old);
@@ -216,7 +232,8 @@ export class WatchTable implements WatchOwner, LinkOwner {
   }
 
   #open(slot: number): WatchLink {
-    const link = new WatchLink(this.#parts, this, { id: this.#parts.nextLinkId(), slot });
+    this.#lastLinkId = this.#parts.nextLinkId();
+    const link = new WatchLink(this.#parts, this, { id: this.#lastLinkId, slot });
     for (const watch of this.#watches.values()) link.open(watch);
     // The node must hear of it even if the watches end first, or it would keep the link before it.
     link.tellFloor();
@@ -240,8 +257,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
   }
 
   /** A confirmation waits for the end of the tick, so that the program can read in between. */
-  #flushSoon(standby?: WatchLink): void {
-    if (standby !== this.#serving) standby?.flush();
+  #flushSoon(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
     this.#parts.whenTickEnds(() => {

@@ -3,6 +3,7 @@ import type { Frame } from '../actor/mailbox.js';
 import { nextTick } from '../clock.js';
 import type { KeySpan } from '../machine/batch-writer.js';
 import { bufferOf } from '../machine/bytes.js';
+import { EntryReader } from '../machine/entry.js';
 import { topicOf } from '../machine/ordered-channel.js';
 import { clientFrame } from '../machine/protocol.js';
 import type { ReportHead } from '../machine/watch-message.js';
@@ -49,7 +50,7 @@ export class ClientWatches implements Background {
   readonly #tables = new Map<number | undefined, WatchTable>();
   /** Those that are in a table, and those that have ended with changes left to read. */
   readonly #watches = new Set<ClientWatch>();
-  readonly #memory: BacklogMemory = { byteLength: 0 };
+  readonly #memory: BacklogMemory = { byteLength: 0, reader: new EntryReader() };
   readonly #collector: FinalizationRegistry<Disposable> | undefined;
   #lagBytesMax = 0;
   #lastId = 0;
@@ -174,7 +175,8 @@ export class ClientWatches implements Background {
     lagging.sort((a, b) => b.backlog.byteLength - a.backlog.byteLength);
     for (const watch of lagging) {
       if (this.#memory.byteLength <= this.#lagBytesMax * 0.875 + arrivalBytesMax) return;
-      watch.abort(compacted(watch.backlog.firstRevision, oldest));
+      const { firstRevision } = watch.backlog;
+      watch.abort(compacted(firstRevision - 1, Math.max(oldest, firstRevision)));
     }
   }
 

@@ -42,6 +42,8 @@ export interface WatchRequest {
 export interface ReportHead {
   /** The watches have come so far that the client should let go of the history behind them. */
   readonly isMilestone: boolean;
+  /** The node has no later changes. */
+  readonly isAtEnd: boolean;
   /** The node has got another state, and has forgotten the watches. */
   readonly isReset: boolean;
   /**
@@ -138,7 +140,8 @@ function addNumber(report: PieceBuffer, number: number): void {
 }
 
 export function writeReportHead({ view }: PieceBuffer, head: ReportHead): void {
-  view.setUint32(0, Number(head.isMilestone) + 2 * Number(head.isReset), true);
+  const flags = Number(head.isMilestone) + 2 * Number(head.isReset) + 4 * Number(head.isAtEnd);
+  view.setUint32(0, flags, true);
   view.setFloat64(8, head.lastId, true);
   view.setFloat64(16, head.covered, true);
   view.setFloat64(24, head.oldest, true);
@@ -150,6 +153,7 @@ export function readReportHead(bytes: Buffer): ReportHead {
   return {
     isMilestone: (flags & 1) !== 0,
     isReset: (flags & 2) !== 0,
+    isAtEnd: (flags & 4) !== 0,
     lastId: bytes.readDoubleLE(8),
     covered: bytes.readDoubleLE(16),
     oldest: bytes.readDoubleLE(24),

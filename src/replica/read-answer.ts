@@ -17,16 +17,20 @@ export interface ReadAnswerOptions {
   readonly entryBytesMax: number;
 }
 
-/** Reads from the state and sends the values, or refuses the request. */
+/** Reads from the state and sends the values, or refuses the request. Returns the bytes sent. */
 export function answerRead(
   machine: StateMachine,
   request: ReadRequest,
   { index, entryBytesMax }: ReadAnswerOptions,
   replies: Replies,
-): void {
+): number {
   const answer = query(machine, request.batch, index);
-  if (typeof answer === 'string') replies.refuse(request, answer);
-  else replies.sendParts(request, answer, entryBytesMax);
+  if (typeof answer === 'string') {
+    replies.refuse(request, answer);
+    return 0;
+  }
+  replies.sendParts(request, answer, entryBytesMax);
+  return answer.end - answer.start;
 }
 
 /** The answer, or why there is none. A bad request of a client must not end a replica. */

@@ -7,6 +7,7 @@
  */
 import type { Frame } from '../actor/mailbox.js';
 import { consistencyCode, readHeaderBytes } from '../machine/protocol.js';
+import { looksMax, pageLooks } from '../store/range-read.js';
 import { answerRead, type ReadRequest } from './read-answer.js';
 import type { ReplicaParts } from './replica.js';
 import type { Origin, Replies } from './replies.js';
@@ -15,6 +16,9 @@ interface Read extends ReadRequest {
   /** One of `consistencyCode`. */
   readonly consistency: number;
 }
+
+/** Bytes of answers after which further reads wait for the next turn. */
+const answerBytesMax = 2 ** 22;
 
 export class Reads {
   readonly #parts: ReplicaParts;
@@ -26,7 +30,7 @@ export class Reads {
     { readonly reads: readonly Read[]; readonly sinceTick: number }
   >();
   /** Each may be answered once its index is applied. */
-  #confirmed: { readonly index: number; readonly read: Read }[] = [];
+  readonly #confirmed: { readonly index: number; readonly read: Read }[] = [];
   /** Read frames answered. */
   served = 0;
 
@@ -90,15 +94,23 @@ export class Reads {
     }
   }
 
-  /** Answers the reads whose index has been applied. */
-  serve(lastApplied: number): void {
-    if (this.#confirmed.length === 0) return;
-    const due = this.#confirmed.filter(({ index }) => index <= lastApplied);
-    this.#confirmed = this.#confirmed.filter(({ index }) => index > lastApplied);
+  /** Answers reads whose index has been applied, as many as fit into a turn. True if more are due. */
+  serve(lastApplied: number): boolean {
+    if (this.#confirmed.length === 0) return false;
     const { machine, limits } = this.#parts;
     const options = { index: lastApplied, entryBytesMax: limits.entryBytesMax };
-    for (const { read } of due) answerRead(machine, read, options, this.#replies);
-    this.served += due.length;
+    const lastLook = pageLooks() + looksMax;
+    let bytesLeft = answerBytesMax;
+    const due = this.#confirmed.splice(0);
+    for (const one of due) {
+      if (one.index > lastApplied || bytesLeft <= 0 || pageLooks() >= lastLook) {
+        this.#confirmed.push(one);
+      } else {
+        bytesLeft -= answerRead(machine, one.read, options, this.#replies);
+        this.served += 1;
+      }
+    }
+    return this.#confirmed.some(({ index }) => index <= lastApplied);
   }
 
   /** The node is about to stop. */

@@ -16,6 +16,7 @@ import { PieceBuffer, pieceBytes } from '../machine/state-image.js';
 import {
   addIds,
   addMissed,
+  type ReportHead,
   reportHeadBytes,
   type WatchRequest,
   type WatchRow,
@@ -144,12 +145,12 @@ export class WatchFeed {
     // The client must hear when its last revision is whole.
     this.#isReportWanted = !isAtEnd;
     if (isMilestone) this.#milestone = { lastId: this.#admittedId, covered, offset };
-    this.#post(history, { isMilestone, isReset: false, covered });
+    this.#post(history, { isMilestone, isAtEnd, isReset: false, covered });
   }
 
   /** Tells the client that it has to name its watches again. */
   reset(history: History): void {
-    this.#post(history, { isMilestone: false, isReset: true, covered: 0 });
+    this.#post(history, { isMilestone: false, isAtEnd: false, isReset: true, covered: 0 });
   }
 
   #open({ id, since, start, end }: WatchRow, history: History): void {
@@ -182,12 +183,20 @@ export class WatchFeed {
     return this.#report;
   }
 
-  #post(history: History, news: { isMilestone: boolean; isReset: boolean; covered: number }): void {
+  #post(history: History, news: Omit<ReportHead, 'lastId' | 'oldest' | 'lagBytesMax'>): void {
     const report = this.#openReport();
     const { available: oldest, lagBytesMax } = history;
-    const { isMilestone, isReset, covered } = news;
+    const { isMilestone, isAtEnd, isReset, covered } = news;
     const lastId = this.#admittedId;
-    writeReportHead(report, { isMilestone, isReset, covered, lastId, oldest, lagBytesMax });
+    writeReportHead(report, {
+      isMilestone,
+      isAtEnd,
+      isReset,
+      covered,
+      lastId,
+      oldest,
+      lagBytesMax,
+    });
     const wantsAnswer = this.channel.unconfirmedBytes + report.at > confirmBytes;
     this.channel.post(report.take(), { wantsAnswer });
     this.#report = undefined;

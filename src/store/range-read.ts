@@ -18,8 +18,17 @@ import {
   versionOf,
 } from './version.js';
 
-/** Keys that one part looks at. */
-const looksMax = 20_000;
+/** Keys that one batch of reads looks at. Its pages share them. */
+export const looksMax = 20_000;
+/** Bytes of entries in all pages of one batch, and a value more for each page. */
+const batchBytesMax = 4 * pieceBytes;
+
+let looksSoFar = 0;
+
+/** How many keys all pages of this thread have looked at. */
+export function pageLooks(): number {
+  return looksSoFar;
+}
 
 /** Where an answer is put together. */
 let piece = new PieceBuffer(2 ** 12);
@@ -71,7 +80,9 @@ export function readPage(question: BatchReader, records: Records, answer: Answer
   const page = emptyPiece();
   let found = 0;
   let last = 0;
-  for (let looks = 0; looks < looksMax && found < limit && page.at < pieceBytes; looks += 1) {
+  const lastLook = looksSoFar + looksMax / question.count;
+  const bytesMax = Math.min(pieceBytes, batchBytesMax / question.count);
+  for (; looksSoFar < lastLook && found < limit && page.at < bytesMax; looksSoFar += 1) {
     const key = isReverse ? records.previous(stretch) : records.next(stretch);
     if (key === 0) {
       if (isCount) answer.push(outcome.ok, numbersAsBytes(found));
