@@ -27,6 +27,9 @@ const limitSteps = 64;
 /** Ticks between two attempts to hand the leadership to a node with room. */
 const handoverTicks = 100;
 
+/** The end of the log is for these. One of them can empty the store, and it needs a session. */
+const lastResorts: readonly number[] = [op.deleteSpan, op.register];
+
 export class Admission {
   readonly #options: ReplicaOptions;
   readonly #room: Room;
@@ -66,7 +69,7 @@ export class Admission {
       return batch;
     }
     if (lack === shortage.none && this.#checkpoint.hasRoomFor(wanted, 'add')) return batch;
-    return this.#sift(batch, lack);
+    return this.#sift(batch, lack, unstoredBytes);
   }
 
   /** A batch with a new limit, which must come before the admitted one; mostly `undefined`. */
@@ -123,7 +126,7 @@ export class Admission {
   }
 
   /** Lets those commands pass that add no data. */
-  #sift(original: ByteRange, lack: Shortage): ByteRange | RefusalReason {
+  #sift(original: ByteRange, lack: Shortage, unstoredBytes: number): ByteRange | RefusalReason {
     // The sender could still change what is in the ring.
     const bytes = Buffer.from(copyOf(original));
     if (!isOneBatch(viewOf(bytes), 0, bytes.length)) return 'malformed';
@@ -133,16 +136,19 @@ export class Admission {
     reader.nextBatch();
     let adding = 0;
     let isAtomic = false;
+    let isLastResort = false;
     while (reader.nextCommand()) {
       isAtomic ||= reader.op === op.atomic;
+      isLastResort ||= lastResorts.includes(reader.op);
       if (mayAdd(reader)) adding += 1;
     }
-    if (adding === 0) return batch;
-    if (lack === shortage.none || lack === shortage.relief) return 'log-full';
-    if (isAtomic || adding === reader.count)
-      return lack === shortage.disk ? 'disk-full' : 'memory-full';
+    const isFull = lack === shortage.disk || lack === shortage.memory;
+    const refusal = !isFull ? 'log-full' : lack === shortage.disk ? 'disk-full' : 'memory-full';
+    if (adding > 0 && (!isFull || isAtomic || adding === reader.count)) return refusal;
     reader.rewind();
-    return withoutAdditions(reader);
+    const sifted = adding === 0 ? batch : withoutAdditions(reader);
+    const hasRoom = isLastResort || this.#checkpoint.hasRoomFor(unstoredBytes + sifted.end, 'free');
+    return hasRoom ? sifted : refusal;
   }
 }
 

@@ -14,12 +14,14 @@ import type { SnapshotOrder } from './snapshot-order.js';
 
 /**
  * Room that is kept free in the log: in entries of the largest size, in rows, and as a share of the
- * reserve on the disk. Commands that add data leave room for those that remove it. A proposal
- * leaves more room than a follower that stores it: equal logs may take different room, and what was
- * proposed must fit everywhere. The no-op of a new leader must always fit.
+ * reserve on the disk. Commands that add data leave room for those that free it, and those for the
+ * delete of a range. A proposal leaves more room than a follower that stores it: equal logs may
+ * take different room, and what was proposed must fit everywhere. The no-op of a new leader must
+ * always fit.
  */
 const reserves = {
   add: { entryBytes: 8, entries: 2048, disk: 1 },
+  free: { entryBytes: 7, entries: 1792, disk: 0.5 },
   propose: { entryBytes: 6, entries: 1536, disk: 0.25 },
   store: { entryBytes: 3, entries: 1024, disk: 0.125 },
 } as const;
@@ -50,6 +52,8 @@ const snapshotHeadBytes = 2 ** 14;
 const pauseTicks = { failure: 50, relief: 10, measure: 100 } as const;
 /** A snapshot is not worth writing for less room on the disk than this. */
 const reliefBytesMin = 2 ** 16;
+/** A state that has lost most of its bytes, and at least so many, is saved at once. */
+const shrunkBytesMin = 2 ** 23;
 
 export class Checkpoint {
   /** While this is true, the state is saved whenever that frees some of the disk. */
@@ -69,6 +73,8 @@ export class Checkpoint {
   /** Entries that were applied since the last attempt began. */
   #entriesSinceTry = 0;
   #mustMeasure = false;
+  /** The largest that the state has been since the last checkpoint began. */
+  #peakBytes = 0;
 
   constructor(parts: ReplicaParts) {
     this.#parts = parts;
@@ -122,6 +128,7 @@ export class Checkpoint {
 
   /** Whether a checkpoint is freeing some of the disk, or is about to. */
   get isRelieving(): boolean {
+    if (this.#parts.storage.disk?.isFreeing) return true;
     return this.#saving?.sink !== undefined || (!this.#hasFailed && this.#wouldRelieve());
   }
 
@@ -131,6 +138,7 @@ export class Checkpoint {
    */
   measure(storeBytesMax: number): boolean {
     const { machine } = this.#parts;
+    this.#peakBytes = Math.max(this.#peakBytes, this.snapshotBytes);
     const bytesLeft = storeBytesMax - machine.byteLength;
     this.#mustMeasure = machine.unmeasuredBytes > Math.max(0, bytesLeft / 2);
     return this.#mustMeasure;
@@ -252,7 +260,13 @@ export class Checkpoint {
       if (!mayWork || !this.#hasWaited(pauseTicks.failure)) return false;
     }
     if (this.#isLogLong() || (this.#mustMeasure && this.#mayMeasure())) return this.#fitsOnDisk();
-    return this.isShortOfDisk && this.#hasWaited(pauseTicks.relief) && this.#wouldRelieve();
+    const { disk } = this.#parts.storage;
+    if (disk === undefined || !this.#hasWaited(pauseTicks.relief)) return false;
+    const { snapshotBytes } = this;
+    const hasShrunk = this.#peakBytes > 4 * snapshotBytes + shrunkBytesMin;
+    // What a snapshot would free must not take most of the room that is left beside it.
+    const isWasting = disk.isScarce && disk.replacedBytes > disk.freeBytes;
+    return (this.isShortOfDisk || hasShrunk || isWasting) && this.#wouldRelieve();
   }
 
   /** A large state is measured less often: each MiB waits for a tick. */
@@ -266,14 +280,15 @@ export class Checkpoint {
 
   #fitsOnDisk(): boolean {
     const { disk } = this.#parts.storage;
-    return disk?.isScarce !== true || disk.makeRoom(this.snapshotBytes);
+    return disk?.isScarce !== true || (!disk.isFreeing && disk.makeRoom(this.snapshotBytes));
   }
 
   /** Whether a snapshot has room, and is shorter than the files that it replaces. */
   #wouldRelieve(): boolean {
     const { disk } = this.#parts.storage;
     if (disk === undefined || this.#entriesSince === 0) return false;
-    const gainMin = Math.max(reliefBytesMin, this.snapshotBytes / 16);
+    const share = this.isShortOfDisk ? 1 / 16 : 1;
+    const gainMin = Math.max(reliefBytesMin, share * this.snapshotBytes);
     return disk.replacedBytes - this.snapshotBytes >= gainMin && this.#fitsOnDisk();
   }
 
@@ -306,6 +321,7 @@ export class Checkpoint {
     if (sink !== undefined) {
       this.#entriesSinceTry = 0;
       this.#mustMeasure = false;
+      this.#peakBytes = 0;
     }
     const orders = this.#orders.filter(({ options }) => options.minIndex <= index);
     this.#orders = this.#orders.filter((order) => !orders.includes(order));

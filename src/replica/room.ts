@@ -129,10 +129,12 @@ export class Room {
     const { snapshotBytes, savedBytes } = this.#checkpoint;
     disk.isScarce = disk.isExhausted || disk.freeBytes < snapshotBytes + diskComfortBytes;
     const { replacedBytes } = disk;
-    const needed = replacedBytes + snapshotBytes + diskMarginBytes;
-    const ratio = needed / Math.max(1, replacedBytes + savedBytes + disk.freeBytes);
-    const isOut = ratio >= 1 || disk.isExhausted || !disk.reserveLog(disk.reserveBytes);
-    return isOut ? 1 : ratio;
+    const roomBytes = savedBytes + disk.freeBytes;
+    const isOut = roomBytes <= snapshotBytes + diskMarginBytes || disk.isExhausted;
+    if (isOut || !disk.reserveLog(disk.reserveBytes)) return 1;
+    // What the files hold beyond the state will be freed.
+    const needed = Math.min(replacedBytes, snapshotBytes) + snapshotBytes + diskMarginBytes;
+    return needed / (replacedBytes + roomBytes);
   }
 
   #diskShortage(ratio: number): Shortage {

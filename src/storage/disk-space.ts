@@ -2,27 +2,31 @@
  * How a storage lives with the room on its disk.
  *
  * Segments are written in full before they are used, so their room belongs to the node, whoever
- * fills the disk later. The end of the log is kept for deletes. The spare segment can be given up
- * for the snapshot after them, and that snapshot frees the rest.
+ * fills the disk later. The end of the log is kept for deletes. The spare segment and a file of
+ * ballast can be given up for the snapshot after them, and that snapshot frees the rest.
  */
 import { join } from 'node:path';
 import type { FileStorageOptions } from './file.js';
 import type { FileSystem } from './file-system.js';
+import { dataFormat } from './format.js';
+import { readIdentity } from './identity.js';
 import { recoverState } from './recovery.js';
 import { listSnapshots, partName, snapshotPath } from './snapshot-files.js';
-import type { SegmentWish, SpareOptions } from './spare-segment.js';
+import { type SegmentWish, type SpareOptions, segmentBytesMin } from './spare-segment.js';
 import type { DiskRoom } from './storage.js';
 import { attempt } from './storage-error.js';
-import type { Wal } from './wal.js';
-import { preparedName } from './wal-segment.js';
+import { voteRoomBytes, type Wal } from './wal.js';
+import { isOutOfRoom, preparedName } from './wal-segment.js';
 
-/** The files that are being made. No start reads them. */
-export const draftNames: readonly string[] = [preparedName, partName];
+const ballastName = 'ballast';
+/** The files that no start reads. */
+export const draftNames: readonly string[] = [preparedName, partName, ballastName];
 
 const mebi = 2 ** 20;
 /** A log begins with a short segment, and each one is twice as long as the one before. */
-const segmentBytes = { least: 2 ** 17, first: 2 * mebi, most: 16 * mebi } as const;
-/** Room for some 2,000 deletes that come one at a time. */
+const segmentBytes = { least: segmentBytesMin, first: 2 * mebi, most: 16 * mebi } as const;
+const ballastBytes = mebi;
+/** Room for some 800 deletes that come one at a time, and then for deletes of ranges. */
 const reserveBytesMax = 2 ** 18;
 /** A disk with more free bytes than this is asked for them once a second, others every 10 ms. */
 const plentyBytes = 2 ** 32;
@@ -46,15 +50,18 @@ export class DiskSpace implements DiskRoom {
   readonly #options: FileStorageOptions;
   readonly #owner: DiskOwner;
   #isScarce = false;
+  #hasBallast: boolean;
   #freeBytes = 0;
   #askAtMs = Number.NEGATIVE_INFINITY;
   #exhaustedCalls = 0;
+  #removals = 0;
   #freeBytesAtRefusal = 0;
 
   constructor(fs: FileSystem, options: FileStorageOptions, owner: DiskOwner) {
     this.#fs = fs;
     this.#options = options;
     this.#owner = owner;
+    this.#hasBallast = fs.exists(this.#ballastPath);
     const { entryBytesMax = mebi, segmentBytes: fixed } = options;
     // Any entry fits, together with the head of its segment.
     const entryRoom = 2 ** Math.ceil(Math.log2(entryBytesMax + 512));
@@ -81,6 +88,10 @@ export class DiskSpace implements DiskRoom {
 
   get isExhausted(): boolean {
     return this.#exhaustedCalls > 0;
+  }
+
+  get isFreeing(): boolean {
+    return this.#removals > 0;
   }
 
   get isScarce(): boolean {
@@ -112,8 +123,13 @@ export class DiskSpace implements DiskRoom {
     if (missing <= 0 && !this.isExhausted) return true;
     return this.#owner.useLog(({ spare, roomBytes }) => {
       // The record of the snapshot, and a vote, must still fit into the log.
-      const mayGo = spare.byteLength > missing && roomBytes >= this.reserveBytes / 16;
-      if (mayGo) spare.giveUp();
+      const ofSpare =
+        roomBytes >= Math.min(voteRoomBytes, this.reserveBytes) ? spare.byteLength : 0;
+      const ofBallast = this.#hasBallast ? ballastBytes : 0;
+      if (missing >= ofSpare + ofBallast) return false;
+      if (this.#hasBallast) this.#fs.remove(this.#ballastPath);
+      this.#hasBallast = false;
+      if (missing >= ofBallast) spare.giveUp();
       return byteLength <= this.#ask();
     });
   }
@@ -125,6 +141,16 @@ export class DiskSpace implements DiskRoom {
     this.#askAtMs = Number.NEGATIVE_INFINITY;
   }
 
+  /** Files were removed. A file system with a queue does that later. */
+  noteRemoval(): void {
+    const { whenDone = (done) => done() } = this.#options;
+    this.#removals += 1;
+    whenDone(() => {
+      this.#removals -= 1;
+      this.#askAtMs = Number.NEGATIVE_INFINITY;
+    });
+  }
+
   /** Call it with the `maintain` of the storage. True if a segment may have become useless. */
   maintain(): boolean {
     if (this.isExhausted && this.#ask() > this.#freeBytesAtRefusal + mebi) {
@@ -132,11 +158,31 @@ export class DiskSpace implements DiskRoom {
       this.#owner.useLog(({ spare }) => spare.endPause());
     }
     if (this.isExhausted) this.#exhaustedCalls -= 1;
-    if (!this.#isScarce || this.segments.lengthOfNext === undefined) return false;
+    if (this.segments.lengthOfNext === undefined) return false;
+    if (!this.#hasBallast) this.#owner.useLog(() => this.#addBallast());
+    if (!this.#isScarce) return false;
     // A segment for one long entry must stay, or it would be made again and again.
     const entryBytes = (this.#options.entryBytesMax ?? mebi) + 2 * this.reserveBytes;
     const bytesMax = Math.max(segmentBytes.first, entryBytes);
     return this.#owner.useLog((wal) => wal.shorten({ bytesMax, roomBytes: this.reserveBytes }));
+  }
+
+  get #ballastPath(): string {
+    return join(this.#options.directory, ballastName);
+  }
+
+  /** A store that is all in its first segment has nothing to give back, and needs none. */
+  #addBallast(): void {
+    if (this.isExhausted || this.replacedBytes === 0 || this.freeBytes < 4 * ballastBytes) return;
+    try {
+      using file = this.#fs.open(this.#ballastPath, 'create');
+      file.write(Buffer.alloc(ballastBytes), 0);
+      this.#hasBallast = true;
+    } catch (error) {
+      if (!isOutOfRoom(error)) throw error;
+      if (this.#fs.exists(this.#ballastPath)) this.#fs.remove(this.#ballastPath);
+      this.noteRefusal();
+    }
   }
 
   #lengthOfNext({ bytesBefore, bytesMin }: SegmentWish): number {
@@ -153,15 +199,20 @@ export class DiskSpace implements DiskRoom {
 }
 
 /**
- * Removes what a start does not need, as far as it needs the room: it may have to write its
- * identity. Throws `RAFT_STORAGE_FAILED`, and `RAFT_STORAGE_CORRUPT`.
+ * Removes what a start does not need, as far as it needs the room: data of an earlier format gets a
+ * new identity, and may have filled its log to the end. Throws `RAFT_STORAGE_FAILED`, and
+ * `RAFT_STORAGE_CORRUPT`.
  */
 export function makeRoomToOpen(fs: FileSystem, { directory }: FileStorageOptions): void {
   const hasRoom = (): boolean => (fs.freeBytes?.(directory) ?? mebi) >= mebi;
   const remove = (path: string): unknown => fs.exists(path) && fs.remove(path);
   attempt('opening it', directory, () => {
-    remove(join(directory, partName));
-    if (!hasRoom()) remove(join(directory, preparedName));
+    for (const name of fs.exists(directory) ? fs.list(directory) : []) {
+      const isEarlyDraft = draftNames.some((draft) => name.startsWith(`${draft}~`));
+      if (name === partName || isEarlyDraft) remove(join(directory, name));
+    }
+    if (hasRoom() || readIdentity(fs, directory)?.format === dataFormat) return;
+    remove(join(directory, preparedName));
     if (hasRoom() || listSnapshots(fs, directory).length < 2) return;
     const sound = recoverState(fs, directory)?.snapshot.index ?? 0;
     for (const name of listSnapshots(fs, directory)) {

@@ -254,8 +254,10 @@ class FileStorage implements Storage {
     const continues = this.log.termAt(index) === term;
     saveSnapshot(this.#memory, { index, term, bytes: new Uint8Array() });
     this.#attempt(writingSnapshot, () => this.#logBounds({ continues }));
+    // Whoever has deleted most of a store wants its room back.
+    const hasShrunk = this.#snapshotBytes > 4 * byteLength + 8 * mebi;
     this.#snapshotBytes = byteLength;
-    this.#fallbackIndex = continues ? before : index;
+    this.#fallbackIndex = continues && !hasShrunk && !this.disk.isScarce ? before : index;
     this.#hasGarbage = true;
   }
 
@@ -295,7 +297,8 @@ class FileStorage implements Storage {
       this.#lookIfDue();
       const isInterval = this.#options.syncPolicy === 'interval';
       if (this.disk.maintain()) this.#hasGarbage = true;
-      const needsRoom = this.#hasGarbage && this.disk.isScarce;
+      const hasNoFallback = this.#fallbackIndex === this.log.snapshotIndex;
+      const needsRoom = this.#hasGarbage && hasNoFallback && this.log.snapshotIndex > 0;
       if (needsRoom || (isInterval && this.#isSyncDue())) this.#syncNow();
       return this.#wal.maintain() || (isInterval && !this.#wal.isDurable);
     });
@@ -413,12 +416,14 @@ class FileStorage implements Storage {
     if (isScarce) this.#fallbackIndex = snapshotIndex;
     this.#wal.removeBefore(Math.min(firstIndex, this.#fallbackIndex + 1));
     const known = listSnapshots(this.#fs, directory);
-    const kept = known.filter(({ index }) => index <= snapshotIndex).slice(0, isScarce ? 1 : 2);
+    const hasFallback = this.#fallbackIndex < snapshotIndex;
+    const older = hasFallback ? known.find(({ index }) => index < snapshotIndex) : undefined;
     for (const name of known) {
-      if (kept.includes(name)) continue;
+      if (name.index === snapshotIndex || name === older) continue;
       this.snapshots.release();
       this.#fs.remove(snapshotPath(directory, name));
     }
+    if (isScarce) this.disk.noteRemoval();
   }
 
   /** Uses the disk. Any error there ends this storage. */

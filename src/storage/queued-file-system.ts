@@ -5,8 +5,9 @@
  * in a queue. So a crash leaves the same files as if each call had waited. After an error, the
  * calls in the queue are not carried out, and later calls throw.
  *
- * Drafts are the exception. No start reads them, so they are made and written at once, unless a
- * call in the queue concerns their name. A full disk then fails the draft, and not the queue.
+ * Drafts are the exception. No start reads them, so they are made and written at once. A full disk
+ * then fails the draft, and not the queue. While a call in the queue concerns the name of a new
+ * draft, it has that name with `~` and a number.
  */
 import { closeSync, fsync, openSync, promises, read } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -58,33 +59,26 @@ export class QueuedFileSystem implements FileSystem {
   #endStall: (() => void) | undefined;
 
   readonly #draftNames: readonly string[];
-  /** How many calls in the queue concern each path. */
+  /** How many calls in the queue concern the path of each draft. */
   readonly #pending = new Map<string, number>();
+  #earlyDrafts = 0;
 
   constructor(draftNames: readonly string[] = []) {
     this.#draftNames = draftNames;
   }
 
   open(path: string, mode: 'existing' | 'create'): OpenFile {
-    return new QueuedFile(this, path, mode);
-  }
-
-  isDraft(path: string): boolean {
-    return this.#draftNames.includes(basename(path));
-  }
-
-  /** Whether this is a draft that can be changed at once. */
-  isFreeDraft(path: string): boolean {
-    return this.isDraft(path) && this.#failure === undefined && !this.#pending.has(path);
+    const isDraft = mode === 'create' && this.#isDraft(path) && this.#failure === undefined;
+    return new QueuedFile(this, path, isDraft ? this.#createDraft(path) : mode);
   }
 
   freeBytes(directory: string): number {
     return freeBytesOf(directory);
   }
 
-  /** This looks at the disk now. It ignores changes that are still in the queue. */
+  /** This looks at the disk now, and ignores the queue. But a draft in the queue may exist. */
   exists(path: string): boolean {
-    return nodeFileSystem.exists(path);
+    return this.#pending.has(path) || nodeFileSystem.exists(path);
   }
 
   list(directory: string): string[] {
@@ -92,14 +86,15 @@ export class QueuedFileSystem implements FileSystem {
   }
 
   rename(from: string, to: string): void {
-    this.runOn(from, () => nodeFileSystem.rename(from, to));
+    this.#runOn(from, () => nodeFileSystem.rename(from, to));
   }
 
   remove(path: string): void {
     // A caller that lists the directory before this is done may remove the file twice.
     const remove = (): unknown => nodeFileSystem.exists(path) && nodeFileSystem.remove(path);
-    if (this.isFreeDraft(path)) remove();
-    else this.runOn(path, remove);
+    const isFree = this.#isDraft(path) && !this.#pending.has(path) && this.#failure === undefined;
+    if (isFree) remove();
+    else this.#runOn(path, remove);
   }
 
   /** The directory exists at once. Only its syncs wait in the queue. */
@@ -171,17 +166,6 @@ export class QueuedFileSystem implements FileSystem {
     this.#add({ run: action });
   }
 
-  /** As `run`, for a call that concerns this path. */
-  runOn(path: string, action: () => void): void {
-    this.#pending.set(path, (this.#pending.get(path) ?? 0) + 1);
-    this.run(() => {
-      const left = (this.#pending.get(path) ?? 0) - 1;
-      if (left > 0) this.#pending.set(path, left);
-      else this.#pending.delete(path);
-      action();
-    });
-  }
-
   /** Does something that ends later; everything else waits for it. */
   runInPool(begin: (done: WhenDone) => void): void {
     this.run(() => {
@@ -194,6 +178,30 @@ export class QueuedFileSystem implements FileSystem {
       });
       // The permission model refuses a sync by calling back at once.
       if (!isDone) this.#isBusy = true;
+    });
+  }
+
+  #isDraft(path: string): boolean {
+    return this.#draftNames.includes(basename(path));
+  }
+
+  #createDraft(path: string): OpenFile {
+    if (!this.#pending.has(path)) return nodeFileSystem.open(path, 'create');
+    this.#earlyDrafts += 1;
+    const early = `${path}~${this.#earlyDrafts}`;
+    const file = nodeFileSystem.open(early, 'create');
+    this.#runOn(path, () => nodeFileSystem.rename(early, path));
+    return file;
+  }
+
+  /** As `run`, for a call that changes what a path names. */
+  #runOn(path: string, action: () => void): void {
+    if (this.#isDraft(path)) this.#pending.set(path, (this.#pending.get(path) ?? 0) + 1);
+    this.run(() => {
+      const left = (this.#pending.get(path) ?? 0) - 1;
+      if (left > 0) this.#pending.set(path, left);
+      else this.#pending.delete(path);
+      action();
     });
   }
 
@@ -226,16 +234,17 @@ class QueuedFile implements OpenFile {
   readonly #isDraft: boolean;
   #file: OpenFile | undefined;
 
-  constructor(disk: QueuedFileSystem, path: string, mode: 'existing' | 'create') {
+  /** `source` is how to open the file, or a draft that is open. */
+  constructor(disk: QueuedFileSystem, path: string, source: 'existing' | 'create' | OpenFile) {
     this.path = path;
     this.#disk = disk;
+    this.#isDraft = typeof source !== 'string';
     const open = (): void => {
-      this.#file = nodeFileSystem.open(path, mode);
+      this.#file = typeof source === 'string' ? nodeFileSystem.open(path, source) : source;
     };
     // An existing file is complete, so it can be read at once.
-    this.#isDraft = mode === 'create' && disk.isDraft(path);
-    if (mode === 'existing' ? disk.exists(path) : disk.isFreeDraft(path)) open();
-    else disk.runOn(path, open);
+    if (this.#isDraft || (source === 'existing' && nodeFileSystem.exists(path))) open();
+    else disk.run(open);
   }
 
   size(): number {
@@ -247,15 +256,9 @@ class QueuedFile implements OpenFile {
   }
 
   write(bytes: Uint8Array, at: number): void {
-    if (this.#isDraft && this.#disk.isFreeDraft(this.path)) {
-      this.#file?.write(bytes, at);
-      return;
-    }
-    const kept = this.#disk.isIdle ? bytes : new Uint8Array(bytes);
-    const write = (): void => this.#file?.write(kept, at);
-    // No later write of a draft may pass this one.
-    if (this.#isDraft) this.#disk.runOn(this.path, write);
-    else this.#disk.run(write);
+    const kept = this.#isDraft || this.#disk.isIdle ? bytes : new Uint8Array(bytes);
+    if (this.#isDraft) this.#file?.write(kept, at);
+    else this.#disk.run(() => this.#file?.write(kept, at));
   }
 
   sync(): void {

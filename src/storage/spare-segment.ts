@@ -24,6 +24,9 @@ export interface SpareOptions extends SegmentOptions {
   readonly onRefusal?: () => void;
 }
 
+/** The length of a segment that `lengthOfNext` chooses is a multiple of this. */
+export const segmentBytesMin: number = 2 ** 17;
+
 /** Calls of `step` before another attempt to make a segment that found no room. */
 const callsBetweenTries = 100;
 
@@ -40,6 +43,17 @@ export class SpareSegment implements Disposable {
   /** The length that it has, or will have. 0 if none is being made. */
   get byteLength(): number {
     return this.#maker?.segmentBytes ?? 0;
+  }
+
+  /** Takes over the file of an earlier life. Else somebody could take its room first. */
+  inherit(name: SegmentName): void {
+    const { fs, directory, lengthOfNext } = this.#options;
+    const path = join(directory, preparedName);
+    if (lengthOfNext === undefined || !fs.exists(path)) return;
+    using file = fs.open(path, 'existing');
+    const segmentBytes = file.size();
+    if (segmentBytes === 0 || segmentBytes % segmentBytesMin !== 0) return;
+    this.#maker = new SegmentMaker({ ...this.#options, segmentBytes }, name, 'existing');
   }
 
   /** Makes a part of it. True when it is ready. */

@@ -61,6 +61,8 @@ export interface DiskRoom {
   readonly reserveBytes: number;
   /** Whether the disk has lately refused a write for lack of room. */
   readonly isExhausted: boolean;
+  /** Whether files are being removed, whose room is not free yet. */
+  readonly isFreeing: boolean;
   /** While this is true, the storage keeps only what it needs, in short segments. */
   isScarce: boolean;
   /** Whether the log can take so many bytes even if somebody else fills the disk now. */

@@ -120,13 +120,18 @@ export class SegmentMaker implements Disposable {
   #made = 0;
   #isWhole = false;
 
-  constructor({ fs, directory, segmentBytes, version }: SegmentOptions, name: SegmentName) {
+  /** `existing` writes over the file that an earlier life has left, and so keeps its room. */
+  constructor(
+    { fs, directory, segmentBytes, version }: SegmentOptions,
+    name: SegmentName,
+    mode: 'create' | 'existing' = 'create',
+  ) {
     this.#version = version ?? dataFormat;
     this.#fs = fs;
     this.#directory = directory;
     this.#segmentBytes = segmentBytes;
     this.#name = name;
-    this.#file = fs.open(join(directory, preparedName), 'create');
+    this.#file = fs.open(join(directory, preparedName), mode);
   }
 
   get segmentBytes(): number {

@@ -38,6 +38,8 @@ const stagingBytes = 2 ** 20;
 const reserveBytes = 2 * recordBytes(0);
 /** A segment needs less than this beside its records: header, head and reserve. */
 const beginningBytes = 512;
+/** Room for the votes and bounds of some dozen starts. */
+export const voteRoomBytes: number = 2 ** 14;
 
 export class Wal implements Disposable {
   readonly spare: SpareSegment;
@@ -108,6 +110,7 @@ export class Wal implements Disposable {
       wal.sync();
       file.sync();
       fs.syncDirectory(directory);
+      wal.spare.inherit(wal.#wish(0).name);
       return wal;
     });
   }
@@ -178,7 +181,15 @@ export class Wal implements Disposable {
 
   /** Whether records of so many bytes have their place in files that exist. It may make one. */
   reserve(byteLength: number): boolean {
-    return byteLength <= this.roomBytes || this.spare.complete(this.#wish(byteLength));
+    if (byteLength <= this.roomBytes) return true;
+    const wish = this.#wish(byteLength);
+    // A spare segment that is too short is replaced. That may fail, and a vote must still fit.
+    const isShort = this.spare.byteLength > 0 && this.spare.byteLength < wish.bytesMin;
+    const isAtEnd = this.roomBytes < voteRoomBytes && this.#options.lengthOfNext !== undefined;
+    if (!isShort || !isAtEnd) return this.spare.complete(wish);
+    if (!this.spare.complete(this.#wish(0))) return false;
+    this.#roll(0);
+    return this.spare.complete(this.#wish(byteLength));
   }
 
   /**

@@ -56,5 +56,5 @@ test('snapshots do not pile up while nobody syncs the log', (t) => {
   for (const index of [1, 2, 3, 4, 5]) storage.beginSnapshot({ index, term: 1 }).finish();
 
   const indexes = listSnapshots(nodeFileSystem, directory).map(({ index }) => index);
-  t.deepEqual(indexes, [5, 4, 3]);
+  t.deepEqual(indexes, [5, 4]);
 });
