@@ -71,7 +71,8 @@ Examples:
 Exit codes:
   0    no promise was broken
   1    a promise was broken; the report says which
-  2    the command line is wrong, or a file cannot be written`,
+  2    the command line is wrong, or a file cannot be written
+  3    no promise was broken, but a check is undecided`,
   run,
 });
 
@@ -101,7 +102,8 @@ async function run(
   const path = process.env['PATH'] ?? '';
   const printed = await attempt(terminal, '', () => writePdf(page, { pdf, path }, terminal));
   const isWell = chapters.every((chapter) => chapter.isWell);
-  return worstOf([isWell ? exitCode.ok : exitCode.failed, printed]);
+  const open = chapters.some(({ isOpen }) => isOpen) ? [exitCode.unknown] : [];
+  return worstOf([isWell ? exitCode.ok : exitCode.failed, printed, ...open]);
 }
 
 /** `paper.html` has its PDF in `paper.pdf`. */

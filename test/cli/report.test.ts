@@ -131,3 +131,10 @@ soak('a quick report has every chapter, and no promise is broken', async (t) => 
   t.is(page.match(/<section class="chapter"/g)?.length, 7);
   t.notRegex(page, /NaN|undefined|Infinity|\[object/);
 });
+
+test('a report with an undecided check does not say that all is well', (t) => {
+  const chapter = { title: 'Faults', figure: '', sentence: '', body: markup``, isWell: true };
+  const front = { version: '1', atMs: 0, command: '', origin: '' };
+
+  t.regex(documentOf([{ ...chapter, isOpen: true }], front), /A check is undecided. See: Faults/);
+});

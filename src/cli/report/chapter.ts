@@ -37,6 +37,8 @@ export interface Chapter {
   readonly sentence: string;
   /** False if a promise was broken. */
   readonly isWell: boolean;
+  /** Whether a check came to no verdict. Default: false. */
+  readonly isOpen?: boolean;
   readonly body: Markup;
   /** What only some readers want to see: it comes after all chapters. */
   readonly appendix?: { readonly title: string; readonly body: Markup };

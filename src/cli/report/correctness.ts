@@ -92,6 +92,7 @@ export async function correctness(laboratory: Laboratory): Promise<Chapter> {
     figure: `${good} of ${runs.length}`,
     sentence: `runs with faults gave no wrong answer, in ${amount}.`,
     isWell: runs.every(({ verdict }) => verdict !== 'bad'),
+    isOpen: runs.some(({ verdict }) => verdict === 'open'),
     body: markup`${prose(
       'Clients read and write on a live cluster while faults come and go. Every call and its ' +
         'answer are recorded. Then a checker looks for an order of all operations that explains ' +

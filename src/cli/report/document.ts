@@ -84,6 +84,10 @@ function entry({ id, title }: { readonly id: string; readonly title: string }): 
 
 function overall(chapters: readonly Chapter[]): Markup {
   const broken = chapters.filter(({ isWell }) => !isWell).map(({ title }) => title);
+  const open = chapters.filter(({ isOpen }) => isOpen).map(({ title }) => title);
+  if (broken.length === 0 && open.length > 0) {
+    return verdictMarkup('open', `A check is undecided. See: ${open.join(', ')}.`);
+  }
   if (broken.length === 0) return verdictMarkup('good', 'No promise was broken.');
   return verdictMarkup('bad', `A promise was broken. See: ${broken.join(', ')}.`);
 }

@@ -54,6 +54,7 @@ export async function museum(laboratory: Laboratory): Promise<Chapter> {
       ? 'bugs of other projects are found when they are brought back.'
       : `bugs are found when they are brought back. But seed ${swarm.failure?.seed} breaks balsa.`,
     isWell,
+    isOpen: swarm.undecided > 0,
     body: markup`${prose(
       'A test that never fails proves little. So balsa has a museum: bugs that other projects ' +
         'have had are put into a copy of balsa, one at a time. Then the simulator runs cluster ' +
