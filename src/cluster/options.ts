@@ -18,6 +18,7 @@ import {
 } from '../options.js';
 import type { SyncPolicy } from '../storage/index.js';
 import { storeBytesDefault } from '../store/capacity.js';
+import { defaultHistoryLimits as history } from '../store/history.js';
 import { withinAddressSpace } from './reservation.js';
 
 export type { SyncPolicy };
@@ -105,12 +106,12 @@ export interface ClusterOptions {
   readonly snapshotBytesMax?: number;
   /**
    * Bytes of recent changes that each node always remembers, for watches and reads of the past.
-   * 0 to 256 MiB, default 1 MiB.
+   * 0 to 256 MiB, default 4 MiB.
    */
   readonly historyBytes?: number;
   /**
    * Bytes of changes that each node remembers at most for a watch or a scan that lags. A reader
-   * that lags further gets `RAFT_COMPACTED`. From `historyBytes` to 512 MiB, default 64 MiB.
+   * that lags further gets `RAFT_COMPACTED`. From `historyBytes` to 512 MiB, default 256 MiB.
    */
   readonly historyBytesMax?: number;
   /**
@@ -261,9 +262,9 @@ const table: OptionTable<CheckedOptions> = {
   snapshotBytesMax: whole({ min: 4_096, max: 2 ** 31, default: storeBytesDefault }),
   storeBytesMax: ({ snapshotBytesMax }) =>
     whole({ min: 4_096, max: 2 ** 31, default: snapshotBytesMax }),
-  historyBytes: whole({ min: 0, max: 256 * mebibyte, default: mebibyte }),
+  historyBytes: whole({ min: 0, max: 256 * mebibyte, default: history.historyBytes }),
   historyBytesMax: ({ historyBytes: min }) =>
-    whole({ min, max: 512 * mebibyte, default: Math.max(min, 64 * mebibyte) }),
+    whole({ min, max: 512 * mebibyte, default: Math.max(min, history.historyBytesMax) }),
   dataDir: (above) => optional(directories(nodesOf(above))),
   restoreFrom: optional(text('the path of a file that balsa exported')),
   syncPolicy: { ...oneOf<SyncPolicy>(['always', 'interval', 'none']), default: 'always' },

@@ -77,8 +77,7 @@ function loweredTo(
     checkpointBytes:
       given.checkpointBytes ?? Math.min(options.checkpointBytes, Math.floor(logBytesMax / 4)),
     historyBytesMax:
-      given.historyBytesMax ??
-      Math.min(options.historyBytesMax, Math.max(historyBytes, Math.floor(bytes / 2))),
+      given.historyBytesMax ?? Math.min(options.historyBytesMax, Math.max(historyBytes, bytes)),
   };
 }
 

@@ -85,7 +85,11 @@ export function bootReplica(record: ReplicaRecord, life: Life): BootedReplica {
     onLeadership,
     onDurable,
   });
-  for (const client of life.clients) replica.attachClient(...client);
+  for (const [actor, incarnation] of life.clients) {
+    replica.attachClient(actor, incarnation);
+    const isClient = members.every((member) => member.actor !== actor);
+    if (isClient && life.incarnation > 1) replica.watches.askForHolds(actor);
+  }
   return { raft, machine, replica, startedAtMs };
 }
 
