@@ -36,7 +36,7 @@ import {
 import { PageReader } from './page-reader.js';
 import { compareAndSwap } from './swap.js';
 import { TtlLeases } from './ttl-leases.js';
-import { oldestRevision, Watch } from './watch.js';
+import { failing, oldestRevision, Watch } from './watch.js';
 import { Writer, type Written } from './writer.js';
 
 /** etcd accepts so many checks, and so many writes, in one transaction. */
@@ -195,10 +195,11 @@ export class EtcdStore extends StoreVerbs {
       const watch = new Watch(this.#connection, span, call, {
         changeOf: (event) => changeOf(event, reading),
         filter: this.#space.hidesLocksIn(span) ? new WatchFilter() : undefined,
+        closing: this.closing.signal,
       });
       return watch as AsyncIterableIterator<api.RevisionChanges<T>>;
     } catch (error) {
-      return refused(error);
+      return failing(error);
     }
   }
 
@@ -306,11 +307,6 @@ export class EtcdStore extends StoreVerbs {
 }
 
 refuseClusterVerbs(EtcdStore.prototype);
-
-/** The first read throws the error. */
-async function* refused(error: unknown): AsyncGenerator<never> {
-  yield await Promise.reject(error);
-}
 
 function checkOf(key: Uint8Array, revision: number | undefined): StoreOperation[] {
   return revision === undefined ? [] : [{ kind: 'check', key, revision }];

@@ -30,6 +30,8 @@ export interface WatchView {
   readonly changeOf: (event: Event) => Change | undefined;
   /** Absent if the changes of lock keys stay in. */
   readonly filter?: WatchFilter | undefined;
+  /** Aborted when the store is closed. */
+  readonly closing?: AbortSignal;
 }
 
 /** A stream that catches up gets so many revisions at once. The rest is a new start for etcd. */
@@ -47,7 +49,10 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   readonly #ending = new AbortController();
   readonly #held: Disposable[] = [];
   readonly #starting: Disposable;
-  readonly #changes: AsyncGenerator<RevisionChanges>;
+  readonly #incoming = this.#responses();
+  #changes: AsyncGenerator<RevisionChanges>;
+  /** Calls of `next` that have not settled. */
+  #reads = 0;
   /** All changes before this revision have come. */
   #next: number;
   /** Whether its streams start one revision early. */
@@ -72,24 +77,28 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     if (since && since > timeline.revision && since <= timeline.lostRevision) {
       throw restored(timeline.revision);
     }
-    const endsWith = (one: AbortSignal): Disposable => onAbort(one, () => this.#end(one.reason));
+    const endsWith = (one: AbortSignal): Disposable => onAbort(one, () => this.#abort(one.reason));
     this.#starting = timeline.starts.begin();
     this.#held.push(this.#starting, connection.restores.watch(), endsWith(timeline.ending.signal));
-    if (signal) this.#held.push(endsWith(signal));
+    for (const one of [signal, view.closing]) if (one) this.#held.push(endsWith(one));
     if (since === undefined) this.#atCall = revisionNow(connection);
-    const responses = this.#responses();
     // The first read opens the watch. Nobody may be there yet to hear that it failed.
-    const first = responses.next();
+    const first = this.#incoming.next();
     first.catch(() => this.#release());
-    this.#changes = this.#read(responses, first);
+    this.#changes = this.#read(first);
   }
 
   [Symbol.asyncIterator](): this {
     return this;
   }
 
-  next(): Promise<IteratorResult<RevisionChanges>> {
-    return this.#changes.next();
+  async next(): Promise<IteratorResult<RevisionChanges>> {
+    this.#reads += 1;
+    try {
+      return await this.#changes.next();
+    } finally {
+      this.#reads -= 1;
+    }
   }
 
   async return(): Promise<IteratorResult<RevisionChanges>> {
@@ -98,8 +107,16 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     return await this.#changes.return(undefined);
   }
 
+  /** What was not read is dropped, because the program may keep the watch and never read again. */
+  #abort(reason: unknown): void {
+    this.#end(reason);
+    if (this.#reads === 0) this.#changes = failing(reason);
+  }
+
   #end(reason: unknown): void {
     this.#ending.abort(reason);
+    // It holds the responses that were read ahead.
+    this.#incoming.return(undefined as never).catch(() => undefined);
     this.#release();
   }
 
@@ -107,12 +124,10 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     for (const held of this.#held.splice(0)) held[Symbol.dispose]();
   }
 
-  async *#read(
-    responses: AsyncGenerator<Response, never>,
-    first: Promise<IteratorResult<Response, never>>,
-  ): AsyncGenerator<RevisionChanges> {
+  async *#read(first: Promise<IteratorResult<Response, never>>): AsyncGenerator<RevisionChanges> {
     try {
-      for (let { value } = await first; ; { value } = await responses.next()) {
+      for (let { value } = await first; ; { value } = await this.#incoming.next()) {
+        this.#ending.signal.throwIfAborted();
         const events = value.events.filter(({ kv }) => (kv?.modRevision ?? 0) >= this.#next);
         yield* this.#revisionsOf(events, await this.#view.filter?.locksIn(events, this.#readRange));
       }
@@ -202,6 +217,11 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     const put = events.findLast(({ type }) => type === 0)?.kv;
     if (put) this.#connection.restores.remember(this.#timeline, put);
   }
+}
+
+/** A watch whose first read throws the error. */
+export async function* failing(error: unknown): AsyncGenerator<never> {
+  yield await Promise.reject(error);
 }
 
 /** The revision of etcd at this moment, or 0 if the answer is too late to tell that. */

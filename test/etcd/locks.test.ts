@@ -144,20 +144,15 @@ withEtcd('a single waiter at the end of a long line does not read it', async (t)
   t.true(relay.answerBytes < 10_000, `${relay.answerBytes} bytes`);
 });
 
-withEtcd(
-  'leases are renewed in groups, and one that has ended is lost alone',
-  async (t) => {
-    const relay = await Relay.before(t, (await etcd()).addresses);
-    const store = await open(t, {}, relay.url);
-    const leases = await Promise.all(
-      Array.from({ length: 50 }, () => store.lease({ ttlMs: 6_000 })),
-    );
-    const [ended, ...others] = leases as [Lease, ...Lease[]];
+withEtcd('leases are renewed in groups, and one that has ended is lost alone', async (t) => {
+  const relay = await Relay.before(t, (await etcd()).addresses);
+  const store = await open(t, {}, relay.url);
+  const leases = await Promise.all(Array.from({ length: 50 }, () => store.lease({ ttlMs: 6_000 })));
+  const [ended, ...others] = leases as [Lease, ...Lease[]];
 
-    await ask(await etcd(), 'lease/revoke', { ID: BigInt(`0x${ended.id}`).toString() });
-    await once(ended.signal, 'abort');
+  await ask(await etcd(), 'lease/revoke', { ID: BigInt(`0x${ended.id}`).toString() });
+  await once(ended.signal, 'abort');
 
-    t.false(others.some(({ signal }) => signal.aborted));
-    t.true(relay.methods.filter((method) => method === 'LeaseKeepAlive').length < 25);
-  },
-);
+  t.false(others.some(({ signal }) => signal.aborted));
+  t.true(relay.methods.filter((method) => method === 'LeaseKeepAlive').length < 25);
+});

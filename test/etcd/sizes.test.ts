@@ -1,4 +1,5 @@
 /** A store on etcd with bursts, large values, a full etcd, and many things that have ended. */
+import { setImmediate } from 'node:timers/promises';
 import { queryObjects } from 'node:v8';
 import type { RevisionChanges } from '../../src/client/store.js';
 import { EtcdLease } from '../../src/etcd/lease.js';
@@ -93,4 +94,19 @@ withEtcd('a store keeps nothing of watches, locks and leases that have ended', a
     const count = queryObjects(kind, { format: 'count' });
     t.true(count < 10, `${count} of ${kind.name}`);
   }
+});
+
+withEtcd('close frees what a watch has not read, although the program keeps it', async (t) => {
+  const store = await openEtcdStore(urlOf(await etcd()), { ...patient, prefix: 'unread/' });
+  const [unread, read] = [store.watch({}), store.watch({})];
+  await store.set('key', 1);
+  await Promise.all([unread.next(), read.next()]);
+  await store.set('end', 1);
+  await read.next();
+
+  await store.close();
+
+  await t.throwsAsync(read.next(), { code: 'RAFT_STOPPED' });
+  while (queryObjects(WatchStream, { format: 'count' }) > 0) await setImmediate();
+  await t.throwsAsync(unread.next(), { code: 'RAFT_STOPPED' });
 });
