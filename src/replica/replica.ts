@@ -330,9 +330,9 @@ export class Replica {
     if (this.#isLeader && !this.#isReadable) this.#letRead();
     const isSaving = this.#checkpoint.step(lastApplied);
     const isEarly = this.#hasCaughtUp && !this.#isReadable;
-    if (!isEarly) this.#reads.serve(lastApplied);
+    const hasReads = !isEarly && this.#reads.serve(lastApplied);
     this.#lockNews.send();
-    return isSaving || (isEarly && !hadCaughtUp);
+    return isSaving || hasReads || (isEarly && !hadCaughtUp);
   }
 
   /**

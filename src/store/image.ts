@@ -26,6 +26,8 @@ import type { StagedImport } from './staged-import.js';
 
 export type Machines = ReadonlyMap<string, MachineHost>;
 
+/** Bytes of changes that even the snapshot of a full store has room for. */
+const changesBytesMin = 2 ** 20;
 /** The part of the room that changes may fill. Else a small state with a history may not fit. */
 const changesShare = 1 / 4;
 
@@ -53,7 +55,8 @@ export function imageOf(contents: Contents, machines: Machines, bytesMax: number
   const { revision } = records;
   const { rows, lastLeaseId } = leases;
   const names = [...machines.keys()];
-  const room = Math.min(changesShare * bytesMax, bytesMax / 2 - records.byteLength / 2);
+  const unused = Math.min(bytesMax, contents.bytesMax) - records.byteLength;
+  const room = Math.min(changesShare * bytesMax, Math.max(changesBytesMin, unused / 2));
   const from = Math.max(compacted, records.history.snapshotStart(room));
   const numbers = { revision, from, compacted, lastLeaseId, leases: rows.length, machines: names };
   const { staged } = contents;
