@@ -34,7 +34,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const route = routes.usual;
   const terms = { route, timeoutMs, signal: undefined, consistency: 'linearizable' } as const;
   const readTerms = { ...terms, isRead: true };
-  const reader = stores && new StoreReader(stores);
+  const reader = stores && new StoreReader(stores, requests.clock.steady ?? requests.clock);
   const watches = new ClientWatches({ setup, requests, reader, readTerms });
   requests.background = watches;
   const gathering = (own: Gathering['terms']): Gathering =>

@@ -23,6 +23,9 @@ export const firstDeadlineId: number = 2 ** 32;
 /** Bytes of such an id. */
 export const deadlineBytes = 8;
 
+/** A key that is still there so long after its deadline is not read any more. */
+export const overdueMs = 500;
+
 /** The lease of all keys that end at this time of the store. */
 export function leaseOfDeadline(endsAtMs: number): number {
   return Math.min(firstDeadlineId + Math.ceil(endsAtMs), Number.MAX_SAFE_INTEGER);

@@ -63,6 +63,11 @@ export class StoreTime {
     return { nowMs, run, ...shifts, unprovenMs: this.#unprovenMs, calendarMs: this.#calendarMs };
   }
 
+  /** `nowMs` minus the clock of the leaders. */
+  get shiftMs(): number {
+    return this.#shiftMs;
+  }
+
   get sessionMs(): number {
     return this.nowMs - this.#unprovenMs;
   }

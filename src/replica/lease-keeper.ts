@@ -10,6 +10,7 @@ import type { ActorId } from '../actor/space.js';
 import { BatchWriter } from '../machine/batch-writer.js';
 import type { ByteRange } from '../machine/bytes.js';
 import { op } from '../machine/command.js';
+import { overdueMs } from '../machine/entry.js';
 import { ownerOf } from '../machine/protocol.js';
 import type { StoreStateMachine } from '../store/store-state-machine.js';
 
@@ -36,6 +37,8 @@ export class LeaseKeeper {
   readonly #writer = new BatchWriter();
   /** The newest end for which a batch was proposed. */
   #calledMs = Number.NEGATIVE_INFINITY;
+  /** Reads wait until the store has this time. */
+  #awaitedMs = Number.NEGATIVE_INFINITY;
   /** Whether a thread may have ended since the owners were looked at. */
   #mayBeOrphaned = true;
   #ownersAdded = 0;
@@ -65,6 +68,11 @@ export class LeaseKeeper {
     return machine.time.run !== run && (machine.leases.size > 0 || machine.nextEndMs < Infinity);
   }
 
+  /** This leader has proposed an end long after its time, such as after a freeze. Reads wait. */
+  get isLate(): boolean {
+    return this.#options.machine.nowMs < this.#awaitedMs;
+  }
+
   /** What has to come before all other batches of a leader. */
   clockBatch(ticks: number): ByteRange {
     const { run, calendarOffsetMs = 0 } = this.#options;
@@ -85,6 +93,7 @@ export class LeaseKeeper {
   look(): void {
     this.#mayBeOrphaned = true;
     this.#ended.clear();
+    this.#awaitedMs = Number.NEGATIVE_INFINITY;
     this.#calledMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -109,6 +118,7 @@ export class LeaseKeeper {
     const nowMs = nextEndMs === Infinity ? 0 : time.at(this.timeMs(ticks));
     const isOver = nextEndMs > this.#calledMs && nextEndMs <= nowMs;
     if (isOver) this.#calledMs = nowMs;
+    if (isOver && nextEndMs + overdueMs < nowMs && !this.isLate) this.#awaitedMs = nowMs;
     const orphans = this.#mustLook(ticks) ? this.#orphans(ticks) : undefined;
     return isOver || orphans?.length ? this.#batchOf(op.leave, orphans ?? []) : undefined;
   }

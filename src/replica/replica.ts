@@ -19,21 +19,20 @@ import type { Work } from '../machine/work.js';
 import type { NodeId, OutboundMessage, Raft, Ready, TickOptions } from '../raft/index.js';
 import { isResponse } from '../raft/message.js';
 import type { Storage } from '../storage/storage.js';
-import type { StoreStateMachine } from '../store/store-state-machine.js';
 import { Admission } from './admission.js';
 import { Applier } from './applier.js';
-import type { Exchange } from './channel.js';
 import { Checkpoint } from './checkpoint.js';
 import { FirstCopies } from './first-copies.js';
 import { Forwards } from './forwards.js';
 import type { Gauges } from './gauges.js';
-import { LeaseKeeper, type LeaseKeeperOptions } from './lease-keeper.js';
+import { LeaseKeeper } from './lease-keeper.js';
 import { LockNews } from './lock-news.js';
+import type { Member, ReplicaLimits, ReplicaOptions, ReplicaParts } from './parts.js';
 import { Proposals } from './proposals.js';
 import { Proposer } from './proposer.js';
 import { Reads } from './reads.js';
 import { type Origin, originOf, Replies } from './replies.js';
-import { Room, type RoomOptions } from './room.js';
+import { Room } from './room.js';
 import type { SnapshotOrder } from './snapshot-order.js';
 import { areSmall, Wakes } from './wakes.js';
 import { Watches } from './watches.js';
@@ -42,48 +41,7 @@ import { decodeMessage, encodeMessage, type MessageSource } from './wire.js';
 /** Bytes of one part of a snapshot, or the longest entry if that is less. */
 const snapshotPartBytes = 2 ** 20;
 
-/** A node of the configuration and the actor that plays it. */
-export interface Member {
-  readonly id: NodeId;
-  readonly actor: ActorId;
-}
-
-export interface ReplicaLimits {
-  /** The largest payload of an entry, in bytes: what one drain may gather. */
-  readonly entryBytesMax: number;
-  /** Bytes of entries that one flush applies before it lets others have their turn. */
-  readonly applyBytesMax: number;
-  /** Keys that one flush may change, even within an entry (`machine/work.ts`). Default 4,096. */
-  readonly applyStepsMax?: number;
-  /** Log bytes after which the state is saved and the log may be trimmed. */
-  readonly checkpointBytes: number;
-  /** Bytes above which the store takes no new data. Default: 1.75 GiB. */
-  readonly storeBytesMax?: number;
-  /** Client batches that may be on their way to the leader through this node. */
-  readonly forwardsMax: number;
-  /** Ticks after which a forwarded request or a read that got no word is given up. */
-  readonly patienceTicks: number;
-}
-
-/** What a replica is made of. */
-export interface ReplicaParts {
-  readonly raft: Raft;
-  readonly storage: Storage;
-  readonly machine: StoreStateMachine;
-  readonly limits: ReplicaLimits;
-}
-
-export interface ReplicaOptions extends ReplicaParts {
-  readonly self: Member;
-  readonly members: readonly Member[];
-  readonly exchange: Exchange;
-  readonly room?: RoomOptions;
-  readonly clock: Omit<LeaseKeeperOptions, 'machine'>;
-  /** Called when role, leader or term changed. */
-  readonly onLeadership: (leadership: NonNullable<Ready['leadership']>) => void;
-  /** Called when durability came later than the call that asked for it: flush again. */
-  readonly onDurable: () => void;
-}
+export type { Member, ReplicaLimits, ReplicaOptions, ReplicaParts };
 
 export class Replica {
   readonly #options: ReplicaOptions;
@@ -330,7 +288,7 @@ export class Replica {
     if (this.#isLeader && !this.#isReadable) this.#letRead();
     const isSaving = this.#checkpoint.step(lastApplied);
     const isEarly = this.#hasCaughtUp && !this.#isReadable;
-    const hasReads = !isEarly && this.#reads.serve(lastApplied);
+    const hasReads = !isEarly && !this.#leases.isLate && this.#reads.serve(lastApplied);
     this.#lockNews.send();
     return isSaving || hasReads || (isEarly && !hadCaughtUp);
   }

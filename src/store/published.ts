@@ -8,6 +8,7 @@
  *     word 6   the newest term in which this node may have voted
  *     word 7   nothing: an exchange there separates the writes before it from those after it
  *     f64 at 16 bytes: the newest revision of all lives of the node, whole
+ *     f64 at 64 bytes: the time of the store minus the clock of the nodes
  *
  * Words have the last 32 bits of a number. Two of them are compared by their distance, which is
  * small. An exchange, unlike a store, also keeps later writes from being seen earlier.
@@ -22,6 +23,7 @@ const termWord = 3;
 const promiseWord = 6;
 const fenceWord = 7;
 const revisionFloat = 2;
+const shiftFloat = 8;
 
 export function publishTable({ words }: MemoryView, root: Address): void {
   Atomics.exchange(words, tableWord, root);
@@ -75,6 +77,14 @@ export function publishPromise({ words }: MemoryView, term: number): void {
 /** A term as a word that is never 0. The next term always has another one. */
 function wordOfTerm(term: number): number {
   return ((term % 0xffff_ffff) + 1) | 0;
+}
+
+export function publishShift({ floats }: MemoryView, shiftMs: number): void {
+  floats[shiftFloat] = shiftMs;
+}
+
+export function shiftOf({ floats }: MemoryView): number {
+  return floats[shiftFloat] ?? 0;
 }
 
 export function tableOf({ words }: MemoryView): Address {

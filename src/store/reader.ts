@@ -12,7 +12,10 @@
  *   majority still has the leader's term, no other leader can have been elected before the copy.
  *
  * Until then nothing that was read counts, not even a length.
+ *
+ * Only a majority can delete a key at its deadline. If that is overdue, the reader gives no answer.
  */
+import { deadlineOf, firstDeadlineId, overdueMs } from '../machine/entry.js';
 import { type ByteSource, findKey, hashOf, partOf } from './key-table.js';
 import { type Address, MemoryView } from './memory.js';
 import {
@@ -21,6 +24,7 @@ import {
   promiseWordOf,
   publishedVersion,
   readableRevision,
+  shiftOf,
   tableOf,
   termWordOf,
 } from './published.js';
@@ -57,8 +61,11 @@ export class StoreReader {
   readonly #fence = new Int32Array(new SharedArrayBuffer(4));
   #leader: MemoryView | undefined;
 
-  /** `memories` are those of all nodes that vote. */
-  constructor(memories: readonly SharedArrayBuffer[]) {
+  readonly #clock: { nowMs(): number } | undefined;
+
+  /** `memories` are those of all nodes that vote, and `clock` is the one that they share. */
+  constructor(memories: readonly SharedArrayBuffer[], clock?: { nowMs(): number }) {
+    this.#clock = clock;
     this.#nodes = memories.map((memory) => new MemoryView(memory));
   }
 
@@ -106,7 +113,7 @@ export class StoreReader {
         ((oldestWordOf(leader) - revision) | 0) <= 0
       ) {
         this.revision = revision;
-        return length;
+        return length >= 0 && this.#isOverdue(leader) ? isUnreadable : length;
       }
     }
     return isUnreadable;
@@ -126,6 +133,12 @@ export class StoreReader {
     if (length > 64) leader.bytes.copy(this.bytes, 0, start, start + length);
     else for (let at = 0; at < length; at += 1) this.bytes[at] = leader.bytes[start + at] ?? 0;
     return length;
+  }
+
+  #isOverdue(leader: MemoryView): boolean {
+    const { leaseId } = this.head;
+    if (leaseId < firstDeadlineId || this.#clock === undefined) return false;
+    return this.#clock.nowMs() + shiftOf(leader) > deadlineOf(leaseId) + overdueMs;
   }
 
   /** Whether any node has a newer state. */

@@ -23,7 +23,7 @@ import { imageOf, intakeOf } from './image.js';
 import { doForLeases, isForLeases, readLocks, readTickets, timesLeft } from './lease-commands.js';
 import type { LeaseTable } from './lease-table.js';
 import { Pages, reserveStoreMemory } from './memory.js';
-import { publishPromise, publishTerm } from './published.js';
+import { publishPromise, publishShift, publishTerm } from './published.js';
 import { exceeds, leaseBytes } from './quota.js';
 import { addEntry, readPage } from './range-read.js';
 import { firstRevision, type Records } from './records.js';
@@ -123,6 +123,7 @@ export class StoreStateMachine extends StateMachine {
    * of that term. `undefined`: they may not.
    */
   set readableTerm(term: number | undefined) {
+    publishShift(this.#memory, this.time.shiftMs);
     publishTerm(this.#memory, term);
   }
 
@@ -174,6 +175,7 @@ export class StoreStateMachine extends StateMachine {
   }
 
   protected runBegan(lastMs: number): Work {
+    publishShift(this.#memory, this.time.shiftMs);
     this.#contents.staged = undefined;
     return this.leases.orphanAll(lastMs, this.budget);
   }

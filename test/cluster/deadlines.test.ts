@@ -1,7 +1,7 @@
 /** `ttlMs` on a live cluster, while leaders change, the process restarts and the calendar jumps. */
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { systemClock } from '../../src/clock.js';
+import { sleep, systemClock } from '../../src/clock.js';
 import { createCluster } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
 
@@ -83,4 +83,15 @@ test.serial('the time of a custom machine follows the calendar, but never back',
 
   t.deepEqual(hoursAhead, [0, 5, 5, 7]);
   t.is(await cluster.get('token'), 1);
+});
+
+test.serial('a key whose deadline has long passed is not read from a dead cluster', async (t) => {
+  await using cluster = await createCluster(patient);
+  await cluster.set('token', 2, { ttlMs: 2_000 });
+  await cluster.crash(cluster.nodes, { restart: false });
+
+  // No node runs, so no event tells of the deadline.
+  await sleep(systemClock, 2_600);
+
+  t.throws(() => cluster.peek('token'), { code: 'RAFT_TRY_GET' });
 });

@@ -50,6 +50,15 @@ test('a key keeps its deadline when its leader fails', (t) => {
   t.true(rounds >= ttlMs - 5 && rounds < ttlMs + 15, `${rounds}`);
 });
 
+test('a leader that has stood still deletes what is overdue before it answers a read', (t) => {
+  const fleet = new Fleet();
+  const { id } = fleet.elect();
+  fleet.answer(fleet.write(id, (batch) => batch.set('k', 1, [-1, 0, ttlMs])));
+  fleet.node(id).replica.tick(5_000);
+
+  t.like(fleet.answer(fleet.get(id, ['k'], 'stale')), { values: [undefined] });
+});
+
 /** Stops all nodes, lets time pass, and starts them as another run. */
 function reopen(fleet: Fleet, closedMs: number): FleetNode {
   for (const node of fleet.nodes) fleet.crash(node.id);

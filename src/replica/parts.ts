@@ -1,0 +1,50 @@
+/** What a replica is made of, and its limits. */
+import type { ActorId } from '../actor/space.js';
+import type { NodeId, Raft, Ready } from '../raft/index.js';
+import type { Storage } from '../storage/storage.js';
+import type { StoreStateMachine } from '../store/store-state-machine.js';
+import type { Exchange } from './channel.js';
+import type { LeaseKeeperOptions } from './lease-keeper.js';
+import type { RoomOptions } from './room.js';
+
+/** A node of the configuration and the actor that plays it. */
+export interface Member {
+  readonly id: NodeId;
+  readonly actor: ActorId;
+}
+
+export interface ReplicaLimits {
+  /** The largest payload of an entry, in bytes: what one drain may gather. */
+  readonly entryBytesMax: number;
+  /** Bytes of entries that one flush applies before it lets others have their turn. */
+  readonly applyBytesMax: number;
+  /** Keys that one flush may change, even within an entry (`machine/work.ts`). Default 4,096. */
+  readonly applyStepsMax?: number;
+  /** Log bytes after which the state is saved and the log may be trimmed. */
+  readonly checkpointBytes: number;
+  /** Bytes above which the store takes no new data. Default: 1.75 GiB. */
+  readonly storeBytesMax?: number;
+  /** Client batches that may be on their way to the leader through this node. */
+  readonly forwardsMax: number;
+  /** Ticks after which a forwarded request or a read that got no word is given up. */
+  readonly patienceTicks: number;
+}
+
+export interface ReplicaParts {
+  readonly raft: Raft;
+  readonly storage: Storage;
+  readonly machine: StoreStateMachine;
+  readonly limits: ReplicaLimits;
+}
+
+export interface ReplicaOptions extends ReplicaParts {
+  readonly self: Member;
+  readonly members: readonly Member[];
+  readonly exchange: Exchange;
+  readonly room?: RoomOptions;
+  readonly clock: Omit<LeaseKeeperOptions, 'machine'>;
+  /** Called when role, leader or term changed. */
+  readonly onLeadership: (leadership: NonNullable<Ready['leadership']>) => void;
+  /** Called when durability came later than the call that asked for it: flush again. */
+  readonly onDurable: () => void;
+}
