@@ -78,6 +78,8 @@ export class Replica {
   #isTrickling = false;
   #leaderId: NodeId | undefined;
   #isLeader = false;
+  /** The tick until which a follower lets reads wait for the first entry of a new leader. */
+  #patientUntil = 0;
   /** Whether this leader has applied an entry of its term, and so all that came before. */
   #hasCaughtUp = false;
   /** Whether other threads may read the store of this leader. */
@@ -288,7 +290,10 @@ export class Replica {
     if (this.#isLeader && !this.#isReadable) this.#letRead();
     const isSaving = this.#checkpoint.step(lastApplied);
     const isEarly = this.#hasCaughtUp && !this.#isReadable;
-    const hasReads = !isEarly && !this.#leases.isLate && this.#reads.serve(lastApplied);
+    // A follower cannot know whether the leader has room to end what was due, so it waits briefly.
+    const mayWait = !this.#isLeader && this.#raft.ticks < this.#patientUntil;
+    const isHeld = isEarly || this.#leases.isLate || (mayWait && this.#leases.isBehind);
+    const hasReads = !isHeld && this.#reads.serve(lastApplied);
     this.#lockNews.send();
     return isSaving || hasReads || (isEarly && !hadCaughtUp);
   }
@@ -441,6 +446,7 @@ export class Replica {
     this.#proposer.reset();
     if (leaderId !== this.#leaderId) {
       this.#leaderId = leaderId;
+      this.#patientUntil = this.#raft.ticks + this.#options.limits.patienceTicks;
       this.#forwards.giveUpOthers(this.#leaderActor);
       for (const client of this.#clients) this.#hint(client);
     }

@@ -69,21 +69,27 @@ function reopen(fleet: Fleet, closedMs: number): FleetNode {
   return fleet.leader as FleetNode;
 }
 
-test('the first read of a run finds no key whose time was over while it was closed', (t) => {
-  const fleet = new Fleet();
-  const { id } = fleet.elect();
-  fleet.answer(
-    fleet.write(id, (batch) => {
-      batch.set('over', 1, [-1, 0, 1_000]);
-      batch.set('stays', 2, [-1, 0, 3_000]);
-    }),
-  );
+for (const role of ['leader', 'follower']) {
+  test(`the first read of a run at a ${role} finds no key that ended while it was closed`, (t) => {
+    const fleet = new Fleet();
+    const { id } = fleet.elect();
+    fleet.answer(
+      fleet.write(id, (batch) => {
+        batch.set('over', 1, [-1, 0, 1_000]);
+        batch.set('stays', 2, [-1, 0, 3_000]);
+      }),
+    );
 
-  const leader = reopen(fleet, 2_000);
+    const leader = reopen(fleet, 2_000);
 
-  t.like(fleet.answer(fleet.get(leader.id, ['over', 'stays'])), { values: [undefined, 2] });
-  t.true(roundsUntilEmpty(fleet) > 900);
-});
+    const asked = fleet.nodes.find(
+      (node) => (node === leader) === (role === 'leader'),
+    ) as FleetNode;
+    fleet.until(() => asked.raft.leaderId !== undefined);
+    t.like(fleet.answer(fleet.get(asked.id, ['over', 'stays'])), { values: [undefined, 2] });
+    t.true(roundsUntilEmpty(fleet) > 900);
+  });
+}
 
 test('the lease of a thread lasts as long as the thread, and ends with it', (t) => {
   const fleet = new Fleet();
