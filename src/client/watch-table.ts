@@ -211,7 +211,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
 
   /**
    * Only the leader is known to hear of all changes: any other node may be cut off. But a node that
-   * has just learnt of the watches cannot say what they have missed before, so another one is first.
+   * has just learnt of the watches cannot say what they have missed, so another one is first.
    */
   #choose(): void {
     const old = this.#serving;

@@ -94,7 +94,7 @@ export class Reads {
     }
   }
 
-  /** Answers reads whose index has been applied, as many as fit into a turn. True if more are due. */
+  /** Answers reads whose index is applied, as many as fit into a turn. True if more are due. */
   serve(lastApplied: number): boolean {
     if (this.#confirmed.length === 0) return false;
     const { machine, limits } = this.#parts;

@@ -149,8 +149,9 @@ test('a watch that began before a leader was known goes on with the leader', asy
 });
 
 test('a watch at a node goes on when that node gets a snapshot of the leader', async (t) => {
-  const log = { entryBytesMax: 128 * kibi, logBytesMax: 2 * mebi, checkpointBytes: 256 * kibi };
-  using cluster = new Simulated({}, log);
+  const log = { entryBytesMax: 136 * kibi, logBytesMax: 2 * mebi, checkpointBytes: 256 * kibi };
+  // A quarter of a snapshot is for the history, and the watch needs all that is written here.
+  using cluster = new Simulated({}, { ...log, keptAnswerBytes: 16 * mebi });
   await cluster.run(cluster.writer.set('k', 0));
   const node = cluster.leaderId === 'n1' ? 'n2' : 'n1';
   const life = cluster.nodes.find(({ id }) => id === node)?.life;
