@@ -114,8 +114,8 @@ export class Cluster
    *
    * The file gets its name once it is complete and durable, and replaces an older file of that
    * name. Resolves to the last entry that it contains. Rejects with `RAFT_STORAGE_FAILED` if it
-   * cannot be written. No partial file remains. Rejects with `RAFT_OVERLOADED` if the state is
-   * larger than `snapshotBytesMax`. Can also reject with `RAFT_INVALID_OPTION`, or as a read does.
+   * cannot be written. No partial file remains. Can also reject with `RAFT_INVALID_OPTION`, or as
+   * a read does.
    */
   exportSnapshot(path: string, options: BackupOptions = {}): Promise<ExportedSnapshot> {
     const waitForLeader = (limit: WaitOptions): Promise<NodeId> => this.waitForLeader(limit);
@@ -131,7 +131,7 @@ export class Cluster
    *
    * Rejects for a bad file as `restoreFrom` does, and with `RAFT_STORAGE_FAILED` if it cannot be
    * read. Rejects with `RAFT_OVERLOADED` if another import begins, or if the state and the file
-   * together exceed `snapshotBytesMax`. Can also reject as a write does.
+   * together exceed `storeBytesMax`. Can also reject as a write does.
    *
    * @deprecated Use `createCluster({ restoreFrom })`, which needs no room for two states.
    */

@@ -173,31 +173,6 @@ test.serial('without a quorum a request fails within its time limit, and says so
 });
 
 test.serial(
-  'a state too large to be saved fills the log, which refuses writes and goes on serving reads',
-  async (t) => {
-    await using cluster = await createCluster({
-      ...quick,
-      entryBytesMax: 64 * 1024,
-      logBytesMax: 2 ** 21,
-      checkpointBytes: 64 * 1024,
-      snapshotBytesMax: 4096,
-    });
-    const value = new Uint8Array(8000);
-    let refused: RaftError | undefined;
-    // A leader that is lost meanwhile makes a write late, or its outcome unknown.
-    for (let at = 0; refused?.details.outcome !== 'rejected'; at += 1) {
-      refused = await cluster.set(`k${at % 10}`, value, { timeoutMs: 500 }).then(
-        () => undefined,
-        (error: RaftError) => (error.code === 'RAFT_TIMEOUT' ? undefined : error),
-      );
-    }
-
-    t.is(refused.code, 'RAFT_LOG_FULL');
-    t.deepEqual(await cluster.get('k0'), value);
-  },
-);
-
-test.serial(
   'one call more than may be under way is refused at once, the others are done',
   async (t) => {
     await using cluster = await createCluster({ ...quick, outstandingMax: 10 });
