@@ -30,6 +30,8 @@ const ticksMax = 16;
 /** How often, and for how long, a thread blocks before it returns to its event loop. */
 const staysMax = 16;
 const stayMs = 1;
+/** So often the loop runs at once for a timer of a fake clock. */
+const runsAtSkipMax = 1_000;
 
 export class Loop {
   readonly space: Space;
@@ -219,5 +221,11 @@ export class Loop {
       if (this.#dueMs(lodging) <= nowMs) lodging.isReady = true;
     }
     if (!this.#isScheduled) this.#run();
+    if (!this.space.clock.canSkip) return;
+    // While a test skips time, the event loop does not run. So the work cannot wait for it.
+    for (let runs = 0; this.#isScheduled && runs < runsAtSkipMax; runs += 1) {
+      this.#cancelLook?.();
+      this.#look();
+    }
   };
 }

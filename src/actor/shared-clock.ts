@@ -76,6 +76,11 @@ export class SharedClock implements Clock {
     this.#fakeTime = new FakeTime();
   }
 
+  /** Whether a test can skip time on this clock now. */
+  get canSkip(): boolean {
+    return this.#fakeTime?.isActive ?? false;
+  }
+
   nowMs(): number {
     return this.#shownAt(systemClock.nowMs());
   }

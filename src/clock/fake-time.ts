@@ -37,6 +37,11 @@ export class FakeTime {
   /** Real time that the fake clock has yet to catch up with. That is no skip. */
   #behindMs = 0;
 
+  /** Whether such a clock is installed now. */
+  get isActive(): boolean {
+    return advancingClock() !== undefined;
+  }
+
   /** How much time was skipped since the last call. `realMs` is the real time. */
   takeSkippedMs(realMs: number): number {
     const clock = advancingClock();

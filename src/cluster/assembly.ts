@@ -323,7 +323,6 @@ export class Assembly implements AsyncDisposable {
       guest,
       nodes: nodes.map(({ id, actor }) => ({ id, actor })),
       failures: this.#failureMemory,
-      stores: nodes.map(({ storeMemory }) => storeMemory),
       machines: Object.keys(this.options.machines),
       run: this.options.newClusterId,
       tickMs: this.options.tickMs,

@@ -76,8 +76,11 @@ test.serial(
 
     clock.advance(500_000);
     t.is(await cluster.get('session'), 'ann');
+    // The loop of the nodes now waits for a real tick, which does not come during the skip.
+    const asking = cluster.inspect('n1');
     clock.advance(101_000);
     t.is(await cluster.get('session'), undefined);
+    await asking;
   },
 );
 
