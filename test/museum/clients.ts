@@ -57,13 +57,8 @@ export const clients: readonly Exhibit[] = [
     edits: [
       {
         file: 'replica/reads.js',
-        find: 'const due = this.#confirmed.filter(isDue)',
-        replace: 'const due = this.#confirmed',
-      },
-      {
-        file: 'replica/reads.js',
-        find: 'this.#confirmed.filter((one) => !isDue(one))',
-        replace: '[]',
+        find: 'one.index > lastApplied || ',
+        replace: '',
       },
     ],
   },

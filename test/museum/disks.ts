@@ -193,7 +193,9 @@ export const disks: readonly Exhibit[] = [
     edits: [
       {
         file: 'storage/file.js',
-        find: 'this.#fallbackIndex = continues ? before : index;',
+        find:
+          'this.#fallbackIndex = continues ' +
+          '&& !hasShrunk && !this.disk.isScarce ? before : index;',
         replace:
           'this.#fallbackIndex = index;\n' +
           '        for (const name of listSnapshots(this.#fs, this.#options.directory))\n' +

@@ -1,4 +1,4 @@
-/** What ordinary programs break: long readers, locks beside data, deadlines, a store at its limit. */
+/** What ordinary programs break: long readers, locks beside data, deadlines, a full store. */
 import type { FaultSpec, PlannedFault } from '../../src/lab/faults/fault.js';
 import type { PlannedProgram, Scenario } from '../../src/lab/sim/scenario.js';
 import type { Exhibit } from './exhibit.js';
@@ -30,7 +30,57 @@ const threadExits = [600, 1_100, 1_600, 2_100].map((at) => {
   return during(at, at + 10, { kind: 'thread-exit', client: 1 });
 });
 
+/** A table of three pages, on nodes that keep no history of their own accord. */
+const scanned: Scenario = {
+  ...running('table'),
+  options: {
+    ...base.options,
+    store: { historyBytes: 0 },
+    entryBytesMax: 2 ** 17,
+    logBytesMax: 2 ** 23,
+    checkpointBytes: 2 ** 21,
+    bulkBytes: 2 ** 20,
+  },
+  programs: [{ kind: 'table', count: 16, valueBytes: 48_000, pauseMs: 500 }],
+};
+
+const filled: Scenario = {
+  ...running('filling'),
+  options: { ...base.options, storeBytesMax: 2 ** 14, keptAnswerBytes: 2 ** 17 },
+  programs: [{ kind: 'filling', count: 20, valueBytes: 500, pauseMs: 400 }],
+};
+
 export const everyday: readonly Exhibit[] = [
+  {
+    id: 'history-not-held',
+    pitfall: 59,
+    title: 'a scan that keeps reading loses its revision in a burst of writes',
+    seen: release,
+    scenario: scanned,
+    edits: [
+      {
+        file: 'replica/history-holds.js',
+        find: 'history.held = Math.min(lowerBound, this.#oldestRevision);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    id: 'full-store-refuses-all',
+    pitfall: 60,
+    title: 'a full store refuses deletes, too',
+    seen: release,
+    scenario: filled,
+    edits: [
+      {
+        file: 'store/store-state-machine.js',
+        find: 'if (command.op === op.deleteSpan)\n',
+        replace:
+          'if (command.op === op.deleteSpan && this.records.byteLength > 15_000) ' +
+          'return void answer.push(outcome.full); if (command.op === op.deleteSpan)\n',
+      },
+    ],
+  },
   {
     id: 'downtime-not-counted',
     pitfall: 53,

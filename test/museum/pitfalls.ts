@@ -80,4 +80,6 @@ export const pitfalls: readonly Pitfall[] = [
   { title: 'a lock is not fair' },
   { title: 'a reader sees a part of a change of many keys' },
   { title: 'a turn grows with the data' },
+  { title: 'history that a reader needs is forgotten' },
+  { title: 'what is full cannot be emptied' },
 ];

@@ -64,8 +64,10 @@ export const storage: readonly Exhibit[] = [
     edits: [
       {
         file: 'machine/state-machine.js',
-        find: 'const { lastClientId, rows } = this.#sessions;',
-        replace: 'const { lastClientId } = this.#sessions; const rows = [];',
+        find: 'const { lastClientId, image: rows } = this.#sessions;',
+        replace:
+          'const { lastClientId } = this.#sessions; ' +
+          'const rows = Object.assign([], { rowCount: 0 });',
       },
     ],
   },

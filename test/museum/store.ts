@@ -9,11 +9,9 @@ export const store: readonly Exhibit[] = [
     seen: 'etcd3 for Node.js, when a connection breaks; every barrier that watches after its read',
     edits: [
       {
-        file: 'client/client-reads.js',
-        find: 'writer.addSpan(op.changes, span, [revision, revision])',
-        replace:
-          'writer.addSpan(op.changes, span, ' +
-          '[Math.max(revision, this.core.requests.newestRevision), 0])',
+        file: 'replica/watch-feed.js',
+        find: 'const next = history.after(Math.max(since, available));',
+        replace: 'const next = history.end;',
       },
     ],
   },

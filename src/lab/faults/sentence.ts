@@ -182,6 +182,7 @@ function diskText(faults: DiskFaults, either: Either): string {
   const { fullChance = 0, errorChance = 0, flipChance, misdirectChance, stallChance } = faults;
   const is = either('is', 'are');
   if (fullChance > 0) return fullChance < 1 ? `${is} nearly full` : `${is} full`;
+  if (faults.freeBytes !== undefined) return `${is} ${faults.freeBytes > 0 ? 'nearly ' : ''}full`;
   if (errorChance > 0) return `${either('fails', 'fail')}${errorChance < 1 ? ' at times' : ''}`;
   if (flipChance) return either('changes what it writes', 'change what they write');
   if (misdirectChance) return `${either('writes', 'write')} to wrong places`;

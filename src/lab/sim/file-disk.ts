@@ -22,6 +22,8 @@ export interface FileDiskOptions {
   readonly sizes: DiskSizes;
   /** Bytes of a segment's file. */
   readonly segmentBytes: number;
+  /** The size of the disk. Default: it has no end. */
+  readonly freeBytes?: number;
   readonly watch: StorageWatch;
   readonly prng: Prng;
   readonly report: Report;
@@ -151,7 +153,11 @@ export class FileDisk implements Disk {
 
   #mount(): FaultyFileSystem {
     this.#disk.onChange = () => this.#changed();
-    return new FaultyFileSystem(this.#disk, (ms) => {
+    const { freeBytes } = this.#options;
+    // The faults of the outer one come and go.
+    const sized = new FaultyFileSystem(this.#disk, () => {});
+    if (freeBytes !== undefined) sized.faults = { freeBytes };
+    return new FaultyFileSystem(freeBytes === undefined ? this.#disk : sized, (ms) => {
       this.#stalledMs += ms;
     });
   }

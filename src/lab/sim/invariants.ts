@@ -107,7 +107,7 @@ export class Invariants {
     const { oldest, end } = records.history;
     if (records !== last.records) last.restoredFrom = oldest;
     else if (end - last.changes > this.#stepsMax) {
-      const text = `${node.id} changes ${end - last.changes} keys, and may change ${this.#stepsMax}`;
+      const text = `${node.id} changes ${end - last.changes} keys, at most ${this.#stepsMax}`;
       this.#report('no turn grows with the data', text);
     }
     last.records = records;

@@ -9,14 +9,19 @@ export function leftovers(
 ): string | undefined {
   const tables: (readonly [name: string, rows: number])[] = [];
   for (const { id, store } of clients) {
-    const { pendingCalls } = store.counters;
-    tables.push([`calls of ${id}`, pendingCalls]);
+    const { pendingCalls, awaited, readers } = store.counters;
+    tables.push(
+      [`calls of ${id}`, pendingCalls],
+      [`requests of ${id}`, awaited],
+      [`readers of ${id}`, readers],
+    );
   }
   for (const { id, life } of nodes) {
     if (life === undefined) continue;
     const { replica, machine } = life;
     tables.push(
       [`requests at ${id}`, replica.gauges.pending],
+      [`watches and holds at ${id}`, replica.watches.size],
       [`leases and locks at ${id}`, machine.leases.size],
     );
   }

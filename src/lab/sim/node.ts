@@ -49,7 +49,7 @@ export class SimNode {
   /** `clockRate` says how fast its clock runs, 1 being right. */
   constructor(stage: Stage, self: End, disk: Disk, clockRate: number) {
     this.#stage = stage;
-    this.#record = recordOf(self, stage.ends.nodes, stage.setup);
+    this.#record = { ...recordOf(self, stage.ends.nodes, stage.setup), shortages: stage.shortages };
     this.#prng = stage.prng.fork(self.id).fork('wake');
     this.id = self.id;
     this.actor = self.actor;

@@ -9,12 +9,15 @@ import type { FaultSpec, PlannedFault } from '../faults/fault.js';
 import type { PlannedProgram, Scenario, ScenarioOptions } from './scenario.js';
 
 type Kind = PlannedProgram['kind'];
-type Sizes = Omit<PlannedProgram, 'kind'>;
+type Load = Omit<PlannedProgram, 'kind'>;
+type Size = 'small' | 'large' | 'full';
+
+const sizes: readonly Size[] = ['small', 'small', 'small', 'small', 'small', 'large', 'full'];
 
 const [kibibyte, mebibyte] = [2 ** 10, 2 ** 20];
 const dayMs = 86_400_000;
 
-const small: Readonly<Partial<Record<Kind, (prng: Prng) => Sizes>>> = {
+const small: Readonly<Partial<Record<Kind, (prng: Prng) => Load>>> = {
   feed: (prng) => ({ count: prng.pick([4, 30]), valueBytes: prng.pick([0, 900]), pauseMs: 400 }),
   deadlines: (prng) => ({ count: prng.pick([3, 20, 60]), valueBytes: 0, pauseMs: 400 }),
   payments: (prng) => ({ count: prng.pick([3, 20]), valueBytes: 0, pauseMs: 200 }),
@@ -27,6 +30,7 @@ const small: Readonly<Partial<Record<Kind, (prng: Prng) => Sizes>>> = {
 /** A page of a scan has 256 KiB, whatever the options are. */
 const large: readonly PlannedProgram[] = [
   { kind: 'feed', count: 10, valueBytes: 120 * kibibyte, pauseMs: 1_000 },
+  { kind: 'table', count: 16, valueBytes: 48 * kibibyte, pauseMs: 1_000 },
 ];
 
 const largeOptions = {
@@ -37,43 +41,60 @@ const largeOptions = {
   requestTimeoutMs: 3_000,
 } as const satisfies Partial<ScenarioOptions>;
 
+/** What a node needs of its disk before it takes any data. */
+const diskBytesMin = 3.25 * mebibyte;
+/** These change the length of files in a way that a disk with a size does not count. */
+const uncounted = ['power-loss', 'rot', 'disk'];
+
 /** Large values cost time, so their runs are short. */
 const largeMsMax = 2_500;
 
 /** Replaces the calls of a scenario by programs. */
 export function drawPrograms(prng: Prng, plain: Scenario): Scenario {
   const { isObserved: _observed, ...scenario } = plain;
-  const isLarge = prng.chance(0.15);
+  const size = prng.pick(sizes);
+  const isLarge = size === 'large';
   const safetyMs = isLarge ? Math.min(largeMsMax, plain.safetyMs) : plain.safetyMs;
-  const programs = isLarge ? [prng.pick(large)] : drawSmall(prng.fork('small'));
+  const options = drawLimits(prng.fork('limits'), plain.options, size);
   // All threads of a process have one monotonic clock. Only the calendar can be wrong.
-  const kept = plain.faults.filter(({ at, fault }) => at < safetyMs && fault.kind !== 'clock-jump');
+  const unfit = ['clock-jump', ...(options.disk?.freeBytes ? uncounted : [])];
+  const kept = plain.faults.filter(({ at, fault }) => at < safetyMs && !unfit.includes(fault.kind));
   const faults = [
     // Ordinary use has to work without any fault of the network, too.
     ...(prng.chance(0.3) ? [] : kept),
-    ...drawHostFaults(prng.fork('host'), safetyMs),
+    ...drawHostFaults(prng.fork('host'), safetyMs, options),
   ];
   return {
     ...scenario,
-    options: drawLimits(prng.fork('limits'), plain.options, isLarge),
+    options,
     clockRates: plain.clockRates.map(() => 1),
     faults: faults.sort((one, other) => one.at - other.at),
     clients: Math.max(2, plain.clients),
     operations: [],
-    programs,
+    programs: drawKinds(prng.fork('kinds'), size),
     safetyMs,
   };
 }
 
-function drawSmall(prng: Prng): PlannedProgram[] {
+function drawKinds(prng: Prng, size: Size): PlannedProgram[] {
+  if (size === 'large') return [prng.pick(large)];
+  if (size === 'full') {
+    return [{ kind: 'filling', count: 20, valueBytes: prng.pick([200, 2_000]), pauseMs: 200 }];
+  }
   const kinds = prng.shuffle(Object.entries(small)).slice(0, prng.int(1, 3));
   return kinds.map(([kind, draw]) => ({ kind: kind as Kind, ...draw(prng.fork(kind)) }));
 }
 
-function drawLimits(prng: Prng, options: ScenarioOptions, isLarge: boolean): ScenarioOptions {
+function drawLimits(prng: Prng, options: ScenarioOptions, size: Size): ScenarioOptions {
   const store = { historyBytes: prng.pick([0, 4 * kibibyte, 64 * kibibyte]) };
   const scaled = { ...options, store, applyStepsMax: prng.pick([1, 3, 10, 4_096]) };
-  if (!isLarge) return { ...scaled, keptAnswerBytes: 128 * kibibyte };
+  const roomy = { ...scaled, keptAnswerBytes: 128 * kibibyte };
+  if (size === 'small') return roomy;
+  if (size === 'full') {
+    const bytes = prng.pick([16, 64]) * kibibyte;
+    if (options.disk === undefined || prng.chance(0.3)) return { ...roomy, storeBytesMax: bytes };
+    return { ...roomy, disk: { ...options.disk, freeBytes: diskBytesMin + 4 * bytes } };
+  }
   const disk = options.disk && { disk: { segmentBytes: mebibyte } };
   return { ...scaled, ...largeOptions, ...disk };
 }
@@ -88,8 +109,14 @@ const hostFamilies: readonly ((prng: Prng) => FaultSpec)[] = [
   () => ({ kind: 'transfer', to: 'random follower' }),
 ];
 
-function drawHostFaults(prng: Prng, safetyMs: number): PlannedFault[] {
-  return hostFamilies.flatMap((family, place) => {
+/** Another program fills the disk for a while. */
+function drawFullDisk(prng: Prng): FaultSpec {
+  const faults = { freeBytes: prng.pick([0, 0, 100 * kibibyte]) };
+  return { kind: 'disk', nodes: prng.pick(['all', 'all', 'leader', 'minority']), faults };
+}
+
+function drawHostFaults(prng: Prng, safetyMs: number, { disk }: ScenarioOptions): PlannedFault[] {
+  return [...hostFamilies, ...(disk ? [drawFullDisk] : [])].flatMap((family, place) => {
     const stream = prng.fork(place);
     return Array.from({ length: stream.chance(0.5) ? stream.int(1, 4) : 0 }, () => {
       const at = stream.int(0, safetyMs);

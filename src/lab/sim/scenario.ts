@@ -5,6 +5,7 @@
 
 import type { Consistency } from '../../machine/protocol.js';
 import type { ReplicaRecord } from '../../replica/boot.js';
+import { snapshotBytesFor } from '../../store/capacity.js';
 import type { StoreOptions } from '../../store/store-state-machine.js';
 import type { OperationName } from '../check/event.js';
 import type { EarlyEnd } from '../faults/early-end.js';
@@ -60,6 +61,8 @@ export interface ScenarioOptions {
   readonly inflightEntriesMax: number;
   /** Limits of the store that are scaled down. Default: those of a real cluster. */
   readonly store?: StoreOptions;
+  /** Default: that of a real cluster. */
+  readonly storeBytesMax?: number;
   /** Keys that one turn may change. Default: as in a real cluster. */
   readonly applyStepsMax?: number;
   readonly sessionsMax: number;
@@ -75,7 +78,11 @@ export interface ScenarioOptions {
   /** Time that a sync takes; absent: none, and a crash forgets nothing. */
   readonly syncMs?: { readonly minMs: number; readonly maxMs: number };
   /** A write-ahead log on a disk that may fail. Absent: memory. */
-  readonly disk?: { readonly segmentBytes: number };
+  readonly disk?: {
+    readonly segmentBytes: number;
+    /** The size of the disk. Default: it has no end. */
+    readonly freeBytes?: number;
+  };
 }
 
 /**
@@ -114,7 +121,8 @@ export interface PlannedProgram {
     | 'sweeps'
     | 'polls'
     | 'locks'
-    | 'queue';
+    | 'queue'
+    | 'filling';
   /** The most calls of a burst, keys of a group, or waiters of a lock. */
   readonly count: number;
   readonly valueBytes: number;
@@ -160,6 +168,7 @@ export function recordOf(
       entryBytesMax: options.entryBytesMax,
       applyBytesMax: 4 * options.entryBytesMax,
       ...(options.applyStepsMax && { applyStepsMax: options.applyStepsMax }),
+      ...(options.storeBytesMax && { storeBytesMax: options.storeBytesMax }),
       checkpointBytes: options.checkpointBytes,
       forwardsMax: options.forwardsMax,
       patienceTicks: 2 * options.electionTicksMax,
@@ -168,11 +177,14 @@ export function recordOf(
 }
 
 export function diskSizesOf(options: ScenarioOptions): DiskSizes {
-  const { logBytesMax, entryBytesMax, keptAnswerBytes = 0 } = options;
+  const { logBytesMax, entryBytesMax, keptAnswerBytes = 0, storeBytesMax, disk } = options;
+  const usualBytes = disk?.freeBytes ?? Math.max(snapshotBytesMin, logBytesMax / 4);
   return {
     logBytesMax,
     entryBytesMax,
     entriesMax: Math.max(entriesMin, logBytesMax / 128),
-    snapshotBytesMax: Math.max(snapshotBytesMin, logBytesMax / 4) + keptAnswerBytes,
+    snapshotBytesMax: storeBytesMax
+      ? snapshotBytesFor(storeBytesMax, { sessionBytes: keptAnswerBytes })
+      : usualBytes + keptAnswerBytes,
   };
 }

@@ -67,6 +67,8 @@ export class Stage {
   /** How often each rare event happened that some runs should have. */
   readonly reached: Map<string, number> = new Map();
   readonly setup: StageOptions;
+  /** Here each node tells the others which room it lacks. */
+  readonly shortages: SharedArrayBuffer;
   readonly ends: { readonly nodes: readonly End[]; readonly clients: readonly End[] };
   #deliveries = 0;
   #violation: Violation | undefined;
@@ -77,6 +79,7 @@ export class Stage {
 
   constructor(options: StageOptions) {
     this.setup = options;
+    this.shortages = new SharedArrayBuffer(4 * options.nodes.length);
     this.time = options.time ?? new VirtualTime();
     this.host = new ProcessHost(this.time, options.seed);
     this.prng = new Prng(options.seed).fork('run');

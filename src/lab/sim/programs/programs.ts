@@ -3,6 +3,7 @@ import type { PlannedProgram } from '../scenario.js';
 import type { Stage } from '../stage.js';
 import { deadlines } from './deadlines.js';
 import { feed } from './feed.js';
+import { filling } from './filling.js';
 import { locks } from './locks.js';
 import { payments } from './payments.js';
 import { polls } from './polls.js';
@@ -20,6 +21,7 @@ const byKind: Readonly<Record<PlannedProgram['kind'], (program: Program) => Prom
   polls,
   locks,
   queue,
+  filling,
 };
 
 export class Programs {

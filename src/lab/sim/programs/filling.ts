@@ -1,0 +1,96 @@
+/**
+ * A program that fills its store or its disk, goes on with small writes as a server does before
+ * anybody notices, and then deletes. The limit must be the stated one, and deletes must work.
+ */
+import type { Client } from '../../../client/client.js';
+import { isRaftError } from '../../../errors.js';
+import { isRejected, listOf, type Program, patient } from './program.js';
+
+const range = { prefix: 'file/' } as const;
+/** What a key counts beside its value, at most. */
+const keyBytes = 64;
+/** Small writes at rest, after the store is full. */
+const hitsCount = 40;
+const refuses = 'a full store refuses additions';
+const empties = 'a full store can be emptied';
+
+export async function filling(program: Program): Promise<void> {
+  const { prng, plan } = program;
+  const files = new Files(program);
+
+  await Promise.all([
+    program.repeat(plan.pauseMs, async (store) => {
+      const length = prng.int(1, plan.count);
+      const results = await Promise.all(Array.from({ length }, () => files.add(store)));
+      if (!results.some(isFull) || prng.chance(0.5)) return;
+      program.stage.reach('store full');
+      const some = prng.chance(0.5) ? range : { prefix: `file/${prng.int(1, 9)}` };
+      const deleted = await program.attempt('delete', store.delete(some));
+      if (isFull(deleted)) program.report(empties, `${deleted}`);
+    }),
+    program.repeat(plan.pauseMs, (store) => program.attempt('hit', store.increment('hits'))),
+  ]);
+
+  await program.rest;
+  const { store } = program.anyThread();
+  await files.fill(store);
+  for (let left = hitsCount; left > 0; left -= 1) {
+    await program.attempt('hit', store.increment('hits'));
+  }
+  const { revision } = await program.demand(empties, 'delete', () => store.delete(range, patient));
+  await program.demand(empties, 'compact', () => store.compact(revision, patient));
+  // A disk has room again when the next snapshot is done.
+  const isOpen = async (): Promise<boolean> => !isRaftError(await files.add(store, patient));
+  if (!(await program.until(isOpen))) program.report(empties, 'it is empty, and refuses a set');
+}
+
+class Files {
+  readonly #program: Program;
+  readonly #rejected = new Set<string>();
+  #count = 0;
+
+  constructor(program: Program) {
+    this.#program = program;
+  }
+
+  /** Resolves to the result of the write, or to its error. */
+  async add(store: Client, options = {}): Promise<unknown> {
+    const program = this.#program;
+    this.#count += 1;
+    const key = `file/${this.#count}`;
+    const result = await program.attempt(`set ${key}`, store.set(key, program.value(), options));
+    if (isRaftError(result) && isRejected(result)) this.#rejected.add(key);
+    return result;
+  }
+
+  /** Adds files until the store refuses one, and judges how many it has then. */
+  async fill(store: Client): Promise<void> {
+    const program = this.#program;
+    const { valueBytes, count } = program.plan;
+    const { storeBytesMax, disk } = program.stage.setup.options;
+    for (
+      let left = (storeBytesMax ?? disk?.freeBytes ?? 0) / valueBytes;
+      left > -2 * count;
+      left -= count
+    ) {
+      const burst = Array.from({ length: count }, () => this.add(store, patient));
+      const results = await Promise.all(burst);
+      if (results.some(isFull)) break;
+      const error = results.find((result) => isRaftError(result));
+      if (isRaftError(error, 'RAFT_SESSION_EXPIRED')) left += count;
+      else if (error !== undefined) program.report(refuses, `it says ${error}`);
+    }
+    const keys = await program.demand(empties, 'keys', () => listOf(store.keys(range, patient)));
+    const ghost = keys.find((key) => this.#rejected.has(key));
+    if (ghost !== undefined) program.report(refuses, `${ghost} was rejected, and is there`);
+    if (storeBytesMax === undefined) return;
+    const isAbove = keys.length * valueBytes > storeBytesMax;
+    if (!isAbove && (keys.length + 3) * (valueBytes + keyBytes) >= storeBytesMax) return;
+    const text = `it has ${keys.length} values of ${valueBytes} bytes; limit ${storeBytesMax}`;
+    program.report('the limit of a store is the stated one', text);
+  }
+}
+
+function isFull(result: unknown): boolean {
+  return isRaftError(result, 'RAFT_OVERLOADED') && result.details['resource'] !== undefined;
+}
