@@ -149,14 +149,10 @@ for (const fate of [{ refuse: 'no-leader' }, 'lose'] as const) {
   });
 }
 
-for (const lostAt of [1, 2]) {
-  test(`a lock whose write ${lostAt} gets no answer is not taken, and is free`, async (t) => {
+for (const fate of ['lose-answer', 'lose'] as const) {
+  test(`a lock whose write has the fate ${fate} is not taken, and is free`, async (t) => {
     await using cluster = await ready();
-    let count = 0;
-    cluster.fate = ({ kind }) => {
-      if (kind === 'write') count += 1;
-      return count >= lostAt ? 'lose-answer' : 'answer';
-    };
+    allWrites(cluster, fate);
 
     const call = await ended(cluster, cluster.client.lock('report', { timeoutMs: 100 }));
     fates(cluster);
