@@ -148,7 +148,7 @@ export function timesLeft(
   });
   const { leased } = records;
   for (let id = leased.leaseFrom(firstDeadlineId); id < Infinity; id = leased.leaseFrom(id + 1)) {
-    times.push([id.toString(16), deadlineOf(id) - nowMs]);
+    times.push([id.toString(16), Math.floor(deadlineOf(id) - nowMs)]);
   }
   return times;
 }

@@ -119,6 +119,7 @@ test.serial('a file that is damaged, foreign or newer founds nothing', async (t)
   {
     await using cluster = await createCluster({ ...small, size: 1 });
     await fill(cluster, 'k');
+    await cluster.set('far above the least limit', 'x'.repeat(20_000));
     await cluster.exportSnapshot(file);
   }
   const sound = readFileSync(file);

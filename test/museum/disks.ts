@@ -197,7 +197,7 @@ export const disks: readonly Exhibit[] = [
           'this.#fallbackIndex = continues ' +
           '&& !hasShrunk && !this.disk.isScarce ? before : index;',
         replace:
-          'this.#fallbackIndex = index;\n' +
+          'this.#fallbackIndex = before;\n' +
           '        for (const name of listSnapshots(this.#fs, this.#options.directory))\n' +
           '            if (name.index < index)\n' +
           '                this.#fs.remove(snapshotPath(this.#options.directory, name));\n' +
