@@ -24,7 +24,12 @@ for (const kind of ['memory', 'disk'] as const) {
   test.serial(`in ${kind}, many logs of writes by many clients fit into one`, async (t) => {
     const dataDir = directoryOf(t);
     const durability = kind === 'disk' ? { dataDir } : {};
-    await using cluster = await createCluster({ ...small, ...durability, sessionsMax: 4, historyBytes: 2 ** 20 });
+    await using cluster = await createCluster({
+      ...small,
+      ...durability,
+      sessionsMax: 4,
+      historyBytes: 2 ** 20,
+    });
     await cluster.waitForLeader();
 
     // 16 visits are 10 MiB.
