@@ -34,7 +34,7 @@ for (const [name, options] of Object.entries(directories)) {
     for (const [file, bytes] of bytesIn(dataDir)) {
       if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 3, file);
       else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 3, file);
-      else t.regex(file, /\.snapshot$/);
+      else t.regex(file, /\.snapshot$|\bballast$/);
     }
   });
 }
