@@ -2,6 +2,7 @@
  * How a client of this process reads. It looks into the memory of the leader, and sends a message
  * only if that is not possible.
  */
+import type { BatchWriter } from '../machine/batch-writer.js';
 import { commandFlag, op } from '../machine/command.js';
 import { outcome } from '../machine/outcome.js';
 import { isWellFormed, writeUtf8 } from '../machine/text.js';
@@ -138,10 +139,8 @@ export abstract class ClientReads extends StoreVerbs {
     let count = 0;
     for (;;) {
       const limit = isCount ? Number.MAX_SAFE_INTEGER : query.limit;
-      const answer = await this.core.reads.addBy<CommandAnswer>(
-        this.termsOf(call, true),
-        op.page,
-        (writer) => writer.addSpan(op.page, { start, end }, [limit, revision], flags),
+      const answer = await this.#askForPage(call, (writer) =>
+        writer.addSpan(op.page, { start, end }, [limit, revision], flags),
       );
       refuseRevision(answer, revision);
       revision ||= answer.revision;
@@ -158,6 +157,18 @@ export abstract class ClientReads extends StoreVerbs {
       if (query.isReverse) end = next.start;
       else start = next.end ?? start;
     }
+  }
+
+  /** A node that has caught up by a snapshot has less history. Then the leader is asked, too. */
+  async #askForPage(
+    call: ReadCall,
+    encode: (writer: BatchWriter) => boolean,
+  ): Promise<CommandAnswer> {
+    const ask = (node: ReadCall['node']): Promise<CommandAnswer> =>
+      this.core.reads.addBy(this.termsOf({ ...call, node }, true), op.page, encode);
+    const answer = await ask(call.node);
+    if (answer.outcome !== outcome.compacted || call.node !== undefined) return answer;
+    return await ask(this.core.requests.routing.leaderId).catch(() => answer);
   }
 
   /** What a call without options has. */

@@ -16,6 +16,9 @@ const channelHeaderBytes = 24;
 
 const flag = { hasPart: 1, isLast: 2, wantsAnswer: 4, wantsRepeat: 8 } as const;
 
+/** If so many frames come after a gap, the repeat is asked for again. */
+const framesAfterGapMax = 16;
+
 /** A longer part would keep other frames waiting. */
 const partBytesLimit = 2 ** 18;
 
@@ -46,8 +49,9 @@ export class OrderedChannel {
   readonly #parts: Buffer[] = [];
   /** The flags of a frame that must be sent even without a part. */
   #owed: number | undefined;
-  /** One gap causes one repeat, however many frames come after it. */
+  /** The gap for which a repeat was asked, and the frames that have come after it since. */
   #reportedGap = -1;
+  #framesAfterGap = 0;
 
   constructor(options: ChannelOptions) {
     this.#options = options;
@@ -99,9 +103,12 @@ export class OrderedChannel {
     if (flags & flag.wantsRepeat) this.#sent = this.#confirmed;
     if (flags & flag.wantsAnswer) this.#owe(0);
     // The request for a repeat may have been lost, too.
-    if ((flags & (flag.hasPart | flag.wantsRepeat)) === 0) this.#reportedGap = -1;
+    const isProbe = (flags & (flag.hasPart | flag.wantsRepeat)) === 0;
+    if (sequence > this.#received) this.#framesAfterGap += 1;
+    if (isProbe || this.#framesAfterGap > framesAfterGapMax) this.#reportedGap = -1;
     if (sequence > this.#received && this.#reportedGap !== this.#received) {
       this.#reportedGap = this.#received;
+      this.#framesAfterGap = 0;
       this.#owe(flag.wantsRepeat);
     }
     if (sequence !== this.#received || (flags & flag.hasPart) === 0) return undefined;

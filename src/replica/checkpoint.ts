@@ -67,6 +67,8 @@ export class Checkpoint {
   #orders: SnapshotOrder[] = [];
   /** Bytes that a follower has accepted in this turn. They are not stored yet. */
   #unstoredBytes = 0;
+  /** The same, as they will be on a disk. */
+  #unwrittenBytes = 0;
   /** When the last checkpoint ended, and whether it found no room. */
   #endedAtTick = Number.NEGATIVE_INFINITY;
   #hasFailed = false;
@@ -92,16 +94,24 @@ export class Checkpoint {
     const { storage, limits } = this.#parts;
     const { logBytes, logBytesMax, entries, entriesMax } = storage.usage;
     const reserve = reserves[purpose];
-    const bytesWanted = logBytes + byteLength + reserve.entryBytes * limits.entryBytesMax;
+    const unstoredBytes = this.#unstoredBytes + byteLength;
+    const bytesWanted = logBytes + unstoredBytes + reserve.entryBytes * limits.entryBytesMax;
     if (bytesWanted > logBytesMax || entries + reserve.entries > entriesMax) return false;
     if (purpose === 'add' && this.#isOutrun(logBytes)) return false;
     const { disk } = storage;
-    if (disk === undefined) return true;
-    const unstoredBytes = this.#unstoredBytes + byteLength;
-    if (!disk.reserveLog(unstoredBytes + reserve.disk * disk.reserveBytes)) return false;
+    const diskBytes = this.#unwrittenBytes + byteLength;
+    if (disk && !disk.reserveLog(diskBytes + reserve.disk * disk.reserveBytes)) return false;
+    if (purpose !== 'store') return true;
+    this.#unstoredBytes = unstoredBytes;
     // A record on the disk is longer than the header of its entry in a frame.
-    if (purpose === 'store') this.#unstoredBytes += byteLength + Math.min(byteLength, 2 ** 15);
+    this.#unwrittenBytes = diskBytes + Math.min(byteLength, 2 ** 15);
     return true;
+  }
+
+  /** All that was accepted is in the log now. */
+  noteStored(): void {
+    this.#unstoredBytes = 0;
+    this.#unwrittenBytes = 0;
   }
 
   /**
@@ -183,7 +193,6 @@ export class Checkpoint {
     // A snapshot on its way to a follower is kept while newer ones are taken. If each of them made
     // the transfer start again, a follower of a node with a short log might never catch up.
     storage.snapshots.keep(raft.transfer);
-    this.#unstoredBytes = 0;
     if (this.#saving === undefined && (this.#isDue() || this.#isOrdered(lastApplied))) {
       this.#begin(lastApplied, this.#isDue() ? 'checkpoint' : 'export');
     }

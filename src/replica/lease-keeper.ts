@@ -89,6 +89,15 @@ export class LeaseKeeper {
     this.#mayBeOrphaned = true;
   }
 
+  /** Whether this life of a client is known to have ended. */
+  hasLeft(actor: ActorId, incarnation: number): boolean {
+    const client = this.#clients.get(actor);
+    if (client === undefined) return false;
+    return (
+      client.incarnation > incarnation || (client.incarnation === incarnation && client.isOver)
+    );
+  }
+
   /** This node leads from now on, or a batch of this keeper was refused. */
   look(): void {
     this.#mayBeOrphaned = true;

@@ -195,6 +195,7 @@ export class Replica {
     this.#reads.ask(this.#raft.ticks);
     this.#pump();
     this.#proposals.release();
+    this.#checkpoint.noteStored();
     const hasMore = this.#applier.apply(this.#isTrickling && !isUrgent);
     this.#isTrickling = false;
     const hasRest = !machine.isBusy && this.#useState();
@@ -362,7 +363,8 @@ export class Replica {
     } else if (frame.kind === clientFrame.read) {
       this.#reads.receive(frame, origin);
     } else if (frame.kind === clientFrame.watch || frame.kind === clientFrame.hold) {
-      this.watches.receive(frame);
+      // What a client has sent before its end would be kept for ever.
+      if (!this.#leases.hasLeft(frame.source, frame.sourceIncarnation)) this.watches.receive(frame);
     }
   }
 

@@ -33,7 +33,7 @@ interface LastTurn {
 /** Has to be told of every turn of a node and of every frame that it sends. */
 export class Invariants {
   readonly ledger: Ledger;
-  /** The newest revision at which the history of a snapshot began, on a node that has led since. */
+  /** The newest revision at which the history of a snapshot began. Any node may serve a read. */
   restoredFrom = 0;
   readonly #nodes: readonly SimNode[];
   readonly #report: Report;
@@ -62,8 +62,8 @@ export class Invariants {
     if (currentTerm > last.currentTerm) last.matches.clear();
     last.currentTerm = currentTerm;
     this.#followRecords(node, machine.records, last);
+    this.restoredFrom = Math.max(this.restoredFrom, last.restoredFrom);
     if (raft.role === 'leader') {
-      this.restoredFrom = Math.max(this.restoredFrom, last.restoredFrom);
       this.ledger.lead(node.id, currentTerm, storage.log);
       this.#ownVoteIsStored(node, currentTerm);
       if (node.frames > last.frames) this.#matchesRise(node, last);
