@@ -205,7 +205,10 @@ export class History {
 
   /** A snapshot with room for `bytesMax` bytes of changes has those after this revision. */
   snapshotStart(bytesMax: number): number {
-    const wanted = Math.min(this.#held, this.before(this.limits.historyBytes));
+    // Every checkpoint writes these changes again, so it takes only a part of a long history.
+    const { historyBytes } = this.limits;
+    const usualBytes = Math.max(Math.min(historyBytes, 2 ** 20), historyBytes / 4);
+    const wanted = Math.min(this.#held, this.before(usualBytes));
     return Math.max(wanted, this.before(bytesMax));
   }
 

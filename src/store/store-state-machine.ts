@@ -210,7 +210,8 @@ export class StoreStateMachine extends StateMachine {
 
   protected do(command: BatchReader, index: number, answer: AnswerWriter): Work | undefined {
     const contents = this.#contents;
-    if (exceeds(command, contents)) {
+    const mayExceed = contents.bytesMax < Number.POSITIVE_INFINITY || command.op === op.full;
+    if (mayExceed && exceeds(command, contents)) {
       answer.push(outcome.full);
       return undefined;
     }
