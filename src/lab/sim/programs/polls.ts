@@ -5,7 +5,7 @@
 import type { Client } from '../../../client/client.js';
 import { isRaftError } from '../../../errors.js';
 import type { SimClient } from '../client.js';
-import type { Program } from './program.js';
+import { type Program, patient } from './program.js';
 
 type Poll = (store: Client, name: string, signal: AbortSignal) => Promise<unknown>;
 
@@ -52,5 +52,8 @@ export async function polls(program: Program): Promise<void> {
     await program.attempt('set', store.set('poll', count));
     await Promise.all(Array.from({ length: prng.int(1, plan.count) }, () => poll(store, thread)));
   });
+  await program.rest;
+  const { store } = program.anyThread();
+  await program.demand('a cluster at rest serves reads', 'count', () => store.count({}, patient));
   program.stage.reach('polls ended');
 }
