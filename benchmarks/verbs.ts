@@ -1,5 +1,6 @@
 /** What the verbs of the store cost beside `set`, and what a key costs. */
 import { Worker } from 'node:worker_threads';
+import { openGuest } from '../src/actor/guest.js';
 import { builtFile } from '../src/built-file.js';
 import { systemClock } from '../src/clock.js';
 import type { Cluster } from '../src/cluster/cluster.js';
@@ -195,7 +196,13 @@ async function ranges(cluster: Cluster, { keys, context }: Size): Promise<Figure
 
 /** Bytes of one node's store. */
 async function memoryOf(cluster: Cluster): Promise<number> {
-  const { stores = [] } = await cluster.port();
+  let stores: readonly SharedArrayBuffer[] = [];
+  // Each guest of a cluster is given the memories of the nodes.
+  const guest = await openGuest((await cluster.port()).guest, ({ data }) => {
+    stores = data as SharedArrayBuffer[];
+    return { turn: () => false };
+  });
+  await guest.close();
   return Math.max(...stores.map(({ byteLength }) => byteLength));
 }
 
