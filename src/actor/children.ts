@@ -96,7 +96,7 @@ export class Children {
     this.#isClosing = true;
     for (const child of this.all) this.#abandon(child);
     for (const child of this.all.reverse()) await child.thread?.stop();
-    // Whoever still holds a child must not keep its memory.
+    // The program may still hold a child, and that must not keep its memory.
     for (const child of this.all) child.spec = { ...child.spec, data: undefined };
   }
 

@@ -127,7 +127,7 @@ export abstract class ClientReads extends StoreVerbs {
   protected override async readPage(query: PageQuery, call: ReadCall): Promise<Page> {
     const known = this.#lookAt(query, call);
     if (known !== undefined) return known;
-    // A count may take many parts. Whoever reads entries has a hold already.
+    // A count may take many parts. A scan of entries has a hold already.
     using _hold = query.what === 'count' ? this.hold(query.revision) : undefined;
     const { codec } = this.common;
     const isCount = query.what === 'count';

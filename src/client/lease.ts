@@ -33,7 +33,7 @@ export class Holding {
 
   /** Ends it here, and then on the nodes. */
   close(): Promise<void> {
-    // Whoever relies on it hears of the end before others can rely on it.
+    // The holder hears of the end before the next holder begins.
     return this.#end(async () => void (await this.release()));
   }
 

@@ -47,7 +47,7 @@ export async function* pagesOf(
     const last = page.entries.at(-1);
     const isLast = !page.hasMore || last === undefined || left <= 0;
     revision = page.revision;
-    // Whoever names the revision may want to watch from it on, after the last entry.
+    // A caller that names the revision may want to watch from it after the last entry.
     if (isLast && call.revision === 0) hold?.[Symbol.dispose]();
     else hold?.keep(revision, [holder?.closing ?? [], call.signal ?? []].flat());
     yield page;

@@ -64,7 +64,7 @@ export class ClientWatches implements Background {
     const { room, whenTickEnds = nextTick } = setup;
     const { routing, clock, limits } = requests;
     this.#parts = parts;
-    // Whoever brings its own ticks wants a run that can be repeated.
+    // A caller with its own ticks wants a run that can be repeated.
     if (setup.whenTickEnds === undefined) this.#collector = new FinalizationRegistry(dispose);
     this.holds = new Holds({
       room,

@@ -95,7 +95,7 @@ export class NodeDirectories {
 
   /** The cluster does not start, because of this error. `close` takes back what was written. */
   refuse(error: unknown): void {
-    // Whoever has the lock may be founding a cluster in these directories.
+    // The holder of the lock may be founding a cluster in these directories.
     this.#isRefused = !isRaftError(error, 'RAFT_STORAGE_LOCKED');
   }
 

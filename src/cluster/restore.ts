@@ -40,7 +40,7 @@ export async function restoreCluster(
   // Only the nodes load the machines and know their own names.
   const own = Object.keys(machines).map((place) => [place, backup.words.machines[place] ?? '']);
   checkMachines(backup.words.machines, Object.fromEntries(own), restoreFrom);
-  // An export is longer than its store. One that is a little too large makes a full store.
+  // An export is longer than its store. If it is a little too large, the store opens full.
   const sessionBytes = Math.ceil(storeBytesMax / 4);
   if (backup.byteLength > snapshotBytesFor(storeBytesMax, { sessionBytes })) {
     const expected = `at least ${backup.byteLength}, the bytes of the state to restore`;
