@@ -150,7 +150,7 @@ test.serial('the answers that sessions keep never fill the log of a small store'
   }
 
   for (let at = 0; at < 500; at += 1) await cluster.set('key', value);
-  t.pass();
+  t.deepEqual(await cluster.get('key'), value);
 });
 
 test.serial('a custom machine fills the store, and a short command empties it', async (t) => {
