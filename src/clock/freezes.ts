@@ -10,7 +10,7 @@ const lookEveryMs = 100;
 /** A look that is later than this is taken for the end of a freeze. */
 const lateMsMax = 50;
 /** Reading the CPU time needs a system call, so a reading is used for this long. */
-const cpuReadingMs = 5;
+const cpuReadingMs = 20;
 
 const { cpuUsage } = mainProcess;
 

@@ -88,6 +88,9 @@ export class Session {
   byteLength = 0;
   /** By the first number of their batch, in the order in which the batches came. */
   readonly #answers = new Map<number, Uint8Array>();
+  /** The last one stands apart. Often it is the only one, and a Map that empties is rebuilt. */
+  #newest: Uint8Array | undefined;
+  #newestSerial = 0;
 
   constructor({ clientId, name, usedAtMs }: Pick<SessionRow, 'clientId' | 'name' | 'usedAtMs'>) {
     this.clientId = clientId;
@@ -99,24 +102,30 @@ export class Session {
   get copy(): SessionCopy {
     const { clientId, name, usedAtMs, floor, highest } = this;
     const [serials, answers] = [[...this.#answers.keys()], [...this.#answers.values()]];
+    if (this.#newest !== undefined) {
+      serials.push(this.#newestSerial);
+      answers.push(this.#newest);
+    }
     return { clientId, name, usedAtMs, floor, highest, serials, answers };
   }
 
   /** The highest number that has named a batch. */
   get lastSerial(): number {
-    let last = this.floor - 1;
+    let last = Math.max(this.floor - 1, this.#newestSerial);
     for (const serial of this.#answers.keys()) last = Math.max(last, serial);
     return last;
   }
 
   /** The first answer to a batch; `undefined` for a new one. */
   recall(firstSerial: number): Uint8Array | undefined {
-    return this.#answers.get(firstSerial);
+    return firstSerial === this.#newestSerial ? this.#newest : this.#answers.get(firstSerial);
   }
 
   /** Keeps an answer, which must never change. */
   keep(firstSerial: number, answer: Uint8Array): void {
-    this.#answers.set(firstSerial, answer);
+    if (this.#newest !== undefined) this.#answers.set(this.#newestSerial, this.#newest);
+    this.#newest = answer;
+    this.#newestSerial = firstSerial;
     this.byteLength += answer.length;
   }
 
@@ -129,6 +138,13 @@ export class Session {
     const slid = Math.min(firstSerial, this.highest - serialWindowMax + 1);
     this.floor = Math.max(this.floor, lowestSerial, slid);
     // The numbers are nearly in order. A late one is deleted together with those before it.
+    if (this.#answers.size > 0) this.#forgetBelowFloor();
+    if (this.#answers.size > 0 || this.#newestSerial >= this.floor) return;
+    this.byteLength = 0;
+    this.#newest = undefined;
+  }
+
+  #forgetBelowFloor(): void {
     for (const [serial, answer] of this.#answers) {
       if (serial >= this.floor) return;
       this.#answers.delete(serial);

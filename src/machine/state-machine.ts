@@ -67,6 +67,19 @@ export interface EntryPlace {
   readonly term: number;
 }
 
+/** The entry that is being applied, and how far its present batch has come. */
+interface OpenEntry extends EntryPlace {
+  readonly answered: ((answer: Uint8Array) => void) | undefined;
+  commands: number;
+  stage: 'next' | 'open' | 'commands' | 'answer';
+  session: Session | undefined;
+  /** The revision before the batch. */
+  revision: number;
+  answer: Uint8Array | undefined;
+  /** What has to end before the stage goes on. */
+  work: Work | undefined;
+}
+
 export abstract class StateMachine {
   /** How many changes the contents have had. */
   abstract readonly revision: number;
@@ -80,8 +93,8 @@ export abstract class StateMachine {
   /** The newest entry that was applied since the start or the last `restore`. */
   #lastApplied = 0;
   #term = 0;
-  /** The rest of an entry that has paused. */
-  #work: Work<number> | undefined;
+  /** An entry that has paused. */
+  #paused: OpenEntry | undefined;
 
   readonly #reader = new BatchReader();
   readonly #answer = new AnswerWriter();
@@ -106,7 +119,7 @@ export abstract class StateMachine {
    * Whether an entry is half applied. Until `resume` has ended it, nothing may be read or saved.
    */
   get isBusy(): boolean {
-    return this.#work !== undefined;
+    return this.#paused !== undefined;
   }
 
   /**
@@ -130,20 +143,29 @@ export abstract class StateMachine {
     this.prepare(payload);
     this.#lastApplied = index;
     this.#reader.reset(payload);
-    const work = this.#applyEntry({ index, term }, answered);
-    const step = work.next();
-    if (step.done) return step.value;
+    const entry: OpenEntry = {
+      index,
+      term,
+      answered,
+      commands: 0,
+      stage: 'next',
+      session: undefined,
+      revision: 0,
+      answer: undefined,
+      work: undefined,
+    };
+    if (this.#proceed(entry)) return entry.commands;
     this.#reader.detach();
-    this.#work = work;
+    this.#paused = entry;
     return 0;
   }
 
   /** Goes on with the entry that has paused. Returns what `apply` does. */
   resume(): number {
-    const step = this.#work?.next();
-    if (!step?.done) return 0;
-    this.#work = undefined;
-    return step.value;
+    const entry = this.#paused;
+    if (entry === undefined || !this.#proceed(entry)) return 0;
+    this.#paused = undefined;
+    return entry.commands;
   }
 
   /**
@@ -224,7 +246,7 @@ export abstract class StateMachine {
         contents.finish();
         this.#sessions = sessions;
         this.time = new StoreTime(header);
-        this.#work = undefined;
+        this.#paused = undefined;
         this.#term = header.term;
         this.#lastApplied = 0;
       },
@@ -291,38 +313,71 @@ export abstract class StateMachine {
   protected abstract intake(): ContentsIntake;
   protected abstract digestContents(): Work<string>;
 
-  *#applyEntry(
-    { index, term }: EntryPlace,
-    answered: ((answer: Uint8Array) => void) | undefined,
-  ): Work<number> {
+  /** False if the entry has to pause. This is no generator, which would slow down single writes. */
+  #proceed(entry: OpenEntry): boolean {
+    for (;;) {
+      if (entry.work !== undefined && !entry.work.next().done) return false;
+      entry.work = undefined;
+      if (entry.stage === 'next') {
+        if (!this.#reader.nextBatch()) break;
+        entry.work = this.#beginBatch(entry);
+      } else if (entry.stage === 'open') {
+        entry.work = this.#openBatch(entry);
+      } else if (entry.stage === 'commands') {
+        entry.work = this.#doNext(entry.index) ?? this.#endBatch(entry);
+      } else {
+        entry.stage = 'next';
+        entry.answered?.(entry.answer as Uint8Array);
+      }
+    }
+    this.#sessions.sweep(entry.index, this.time.sessionMs);
+    return true;
+  }
+
+  /** The time of the batch comes first, and ends what is due. */
+  #beginBatch(entry: OpenEntry): Work | undefined {
     const batch = this.#reader;
     const { time } = this;
-    let commands = 0;
-    while (batch.nextBatch()) {
-      commands += batch.count;
-      time.advance(batch.timeMs);
-      if (term > this.#term && time.run === undefined) yield* this.termBegan();
-      this.#term = term;
-      if (this.nextEndMs <= time.nowMs) yield* this.timePassed();
-      const { clientId, firstSerial, count } = batch;
-      const session =
-        clientId === 0 ? undefined : this.#sessions.open(clientId, batch, time.sessionMs);
-      let answer = clientId === 0 ? undefined : this.#earlierAnswer(session, index);
-      if (answer === undefined) {
-        const { revision } = this;
-        this.#answer.begin();
-        for (let work = this.#doNext(index); work; work = this.#doNext(index)) yield* work;
-        answer = copyOf(this.#answer.finish(index, revision));
-        // A batch without commands has no serial number.
-        if (session && count > 0) this.#sessions.keep(session, firstSerial, answer);
-        if (count === 1 && (batch.op === op.clock || batch.op === op.limit)) commands -= 1;
-      }
-      const publishing = this.publish();
-      if (publishing) yield* publishing;
-      answered?.(answer);
-    }
-    this.#sessions.sweep(index, time.sessionMs);
-    return commands;
+    entry.stage = 'open';
+    entry.commands += batch.count;
+    time.advance(batch.timeMs);
+    const isOldTerm = entry.term > this.#term && time.run === undefined;
+    this.#term = entry.term;
+    if (isOldTerm) return this.#beginOldTerm();
+    return this.nextEndMs <= time.nowMs ? this.timePassed() : undefined;
+  }
+
+  /** A term in a log of data format 2. */
+  *#beginOldTerm(): Work {
+    yield* this.termBegan();
+    if (this.nextEndMs <= this.nowMs) yield* this.timePassed();
+  }
+
+  /** A batch that its session knows gets its earlier answer, and skips its commands. */
+  #openBatch(entry: OpenEntry): Work | undefined {
+    const batch = this.#reader;
+    const { clientId } = batch;
+    const { sessionMs } = this.time;
+    entry.session = clientId === 0 ? undefined : this.#sessions.open(clientId, batch, sessionMs);
+    entry.answer = clientId === 0 ? undefined : this.#earlierAnswer(entry.session, entry.index);
+    entry.stage = entry.answer === undefined ? 'commands' : 'answer';
+    if (entry.answer !== undefined) return this.publish();
+    entry.revision = this.revision;
+    this.#answer.begin();
+    return undefined;
+  }
+
+  #endBatch(entry: OpenEntry): Work | undefined {
+    const batch = this.#reader;
+    const { firstSerial, count } = batch;
+    const { session } = entry;
+    const answer = copyOf(this.#answer.finish(entry.index, entry.revision));
+    // A batch without commands has no serial number.
+    if (session && count > 0) this.#sessions.keep(session, firstSerial, answer);
+    if (count === 1 && (batch.op === op.clock || batch.op === op.limit)) entry.commands -= 1;
+    entry.answer = answer;
+    entry.stage = 'answer';
+    return this.publish();
   }
 
   /** The answer to a batch that must not be applied; `undefined` for a new one. */

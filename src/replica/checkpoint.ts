@@ -309,11 +309,12 @@ export class Checkpoint {
   #isLogLong(): boolean {
     const { raft, storage, limits } = this.#parts;
     const room = this.#room;
+    const relieves = this.#bytesSince >= room.bytes / 8 || this.#entriesSince >= room.entries / 8;
+    if (!relieves && this.#bytesSince < limits.checkpointBytes) return false;
     const patience = Math.min(2 * storage.usage.snapshotBytes, room.bytes / 4);
     const isDue =
       this.#bytesSince >= Math.max(limits.checkpointBytes, patience) ||
       this.#entriesSince >= room.entries / 4;
-    const relieves = this.#bytesSince >= room.bytes / 8 || this.#entriesSince >= room.entries / 8;
     // While a snapshot is under way to a follower, a new one needs room beside it.
     return this.#isCrowded ? relieves : isDue && raft.transfer === undefined;
   }

@@ -29,6 +29,8 @@ export class Proposals {
   #used = 0;
   #origins: Origin[] = [];
   readonly #proposed = new Map<number, Proposed>();
+  /** The origins in `#proposed`. */
+  #expected = 0;
 
   constructor(entryBytesMax: number) {
     this.#payload = Buffer.alloc(entryBytesMax);
@@ -41,9 +43,7 @@ export class Proposals {
 
   /** Client batches that have not been answered yet. */
   get pending(): number {
-    let count = this.#origins.length;
-    for (const { origins } of this.#proposed.values()) count += origins.length;
-    return count;
+    return this.#origins.length + this.#expected;
   }
 
   /** Whether what was gathered should become an entry now. */
@@ -96,6 +96,7 @@ export class Proposals {
 
   expect(index: number, term: number, origins: readonly Origin[]): void {
     this.#proposed.set(index, { term, origins });
+    this.#expected += origins.length;
   }
 
   /**
@@ -109,6 +110,7 @@ export class Proposals {
     const proposed = this.#proposed.get(index);
     if (proposed === undefined) return {};
     this.#proposed.delete(index);
+    this.#expected -= proposed.origins.length;
     return proposed.term === term ? { waiting: proposed.origins } : { lost: proposed.origins };
   }
 
@@ -119,6 +121,7 @@ export class Proposals {
     this.#origins = [];
     this.#used = this.#start;
     this.#proposed.clear();
+    this.#expected = 0;
     return all;
   }
 }

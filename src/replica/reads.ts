@@ -41,6 +41,7 @@ export class Reads {
 
   get pending(): number {
     let count = this.#asked.length + this.#confirmed.length;
+    if (this.#unconfirmed.size === 0) return count;
     for (const { reads } of this.#unconfirmed.values()) count += reads.length;
     return count;
   }

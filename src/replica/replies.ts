@@ -75,6 +75,7 @@ export class Replies {
 
   /** Answers still waiting for room. */
   get size(): number {
+    if (this.#waiting.size === 0) return 0;
     let size = 0;
     for (const queue of this.#waiting.values()) size += queue.length;
     return size;

@@ -161,7 +161,7 @@ export const clients: readonly Exhibit[] = [
         file: 'machine/state-machine.js',
         find: 'time.advance(batch.timeMs);',
         replace:
-          'this.#sessions.isAsked = answered !== undefined; ' + 'time.advance(batch.timeMs);',
+          'this.#sessions.isAsked = entry.answered !== undefined; ' + 'time.advance(batch.timeMs);',
       },
       {
         file: 'machine/session.js',
@@ -179,7 +179,7 @@ export const clients: readonly Exhibit[] = [
       {
         file: 'machine/state-machine.js',
         find: 'if (session && count > 0)',
-        replace: 'if (session && answered)',
+        replace: 'if (session && entry.answered)',
       },
     ],
   },
