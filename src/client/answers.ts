@@ -7,7 +7,14 @@
 import { RaftError } from '../errors.js';
 import type { AnswerReader } from '../machine/answer.js';
 import type { ByteRange } from '../machine/bytes.js';
-import { BatchReader, op } from '../machine/command.js';
+import {
+  BatchReader,
+  batchAlignment,
+  batchField,
+  batchHeaderBytes,
+  op,
+  roundUp,
+} from '../machine/command.js';
 import { EntryReader, isLeftOut } from '../machine/entry.js';
 import { type Outcome, outcome, outcomeName } from '../machine/outcome.js';
 import { readHeaderBytes } from '../machine/protocol.js';
@@ -98,16 +105,18 @@ export function answerRegistration(batch: Batch, reader: AnswerReader): number {
   return reader.number(0);
 }
 
-/** Settles the calls of a read. A value that cannot be decoded fails its own call only. */
+/** Settles the reads that are answered. A value that cannot be decoded fails its own call only. */
 export function answerReads(batch: Batch, reader: AnswerReader, codec: Codec): void {
-  if (reader.count !== batch.commands) throw refusedForGood(batch, 'malformed');
+  const { count } = reader;
+  const isSound = count <= batch.commands && (count > 0 || batch.commands === 0);
+  if (!isSound) throw refusedForGood(batch, 'malformed');
   if (batch.isWhole) {
     const answers = reader.next() ? answersOf(reader) : [];
     const { index, revision } = reader;
     settle(batch, 0, answers[0], () => ({ index, revision, answers }) satisfies WholeRead);
     return;
   }
-  for (const at of batch.codes.keys()) {
+  for (let at = 0; at < count; at += 1) {
     reader.next();
     const { outcome: code } = reader;
     if (code === outcome.ok && batch.codes[at] === op.get) {
@@ -123,13 +132,34 @@ export function answerReads(batch: Batch, reader: AnswerReader, codec: Codec): v
   }
 }
 
-/** The key of a read, from the bytes that were sent. */
-function keyOfRead({ memory, byteLength }: Batch, at: number): Uint8Array {
+/** Takes the first reads out of a batch, so that the others can be sent again. */
+export function dropReads(batch: Batch, count: number): void {
+  const { memory } = batch;
+  const first = readHeaderBytes + batchHeaderBytes;
+  const from = roundUp(sentRead(batch, count - 1).termsEnd, 4);
+  const to = roundUp(sentRead(batch, batch.commands - 1).termsEnd, 4);
+  const end = first + memory.copy(memory, first, from, to);
+  batch.byteLength = roundUp(end, batchAlignment);
+  batch.commands -= count;
+  memory.fill(0, end, batch.byteLength);
+  memory.writeUInt32LE(batch.byteLength - readHeaderBytes, readHeaderBytes + batchField.byteLength);
+  memory.writeUInt32LE(batch.commands, readHeaderBytes + batchField.count);
+  for (const calls of [batch.codes, batch.resolves, batch.rejects]) calls.splice(0, count);
+  batch.fragments = undefined;
+}
+
+function keyOfRead(batch: Batch, at: number): Uint8Array {
+  const { keyStart, keyEnd } = sentRead(batch, at);
+  return batch.memory.subarray(keyStart, keyEnd);
+}
+
+/** A reader at one command of the bytes that were sent. */
+function sentRead({ memory, byteLength }: Batch, at: number): BatchReader {
   const sent = new BatchReader();
   sent.reset({ bytes: memory, start: readHeaderBytes, end: byteLength });
   sent.nextBatch();
   for (let place = 0; place <= at; place += 1) sent.nextCommand();
-  return memory.subarray(sent.keyStart, sent.keyEnd);
+  return sent;
 }
 
 /** All answers of a batch. The reader stands at the first one. */

@@ -77,16 +77,37 @@ export abstract class ClientReads extends StoreVerbs {
     const call = checkOption(this.common.options.read, '', options);
     const list = Array.from(checkOption(listOfKeys, 'keys', keys), (key) => this.key(key));
     if (list.length === 0) return [];
-    const numbers = call.revision === 0 ? undefined : [call.revision];
-    const { answers } = await this.core.reads.addWhole<WholeRead>(
-      this.termsOf(call, true),
-      (writer) => list.every((key) => writer.add(op.get, key, undefined, numbers)),
+    let read = await this.#askForValues(list, call, call.revision);
+    if (read.answers.length === list.length)
+      return this.#valuesOf(read, list, call.revision) as T[];
+    // The values are large. They come in parts, from a revision that all nodes keep meanwhile.
+    const { clock } = this.core.requests;
+    const deadlineMs = clock.nowMs() + call.timeoutMs;
+    using _hold = this.hold(call.revision);
+    const values: unknown[] = [];
+    for (let { revision } = call; values.length < list.length; revision ||= read.revision) {
+      const keys = list.slice(values.length);
+      const timeoutMs = Math.max(1, Math.ceil(deadlineMs - clock.nowMs()));
+      read = await this.#askForValues(keys, { ...call, timeoutMs }, revision);
+      for (const value of this.#valuesOf(read, keys, revision)) values.push(value);
+    }
+    return values as T[];
+  }
+
+  /** The answer may end before the last key. */
+  #askForValues(keys: readonly Key[], call: ReadCall, revision: number): Promise<WholeRead> {
+    const numbers = revision === 0 ? undefined : [revision];
+    return this.core.reads.addWhole(this.termsOf(call, true), (writer) =>
+      keys.every((key) => writer.add(op.get, key, undefined, numbers)),
     );
+  }
+
+  #valuesOf({ answers }: WholeRead, keys: readonly Key[], revision: number): unknown[] {
     return answers.map((answer, at) => {
-      refuseRevision(answer, call.revision);
+      refuseRevision(answer, revision);
       const { bytes } = answer;
       if (answer.outcome !== outcome.ok) return undefined;
-      return decode(this.common.codec, list[at] ?? '', { bytes, start: 0, end: bytes.length }) as T;
+      return decode(this.common.codec, keys[at] ?? '', { bytes, start: 0, end: bytes.length });
     });
   }
 

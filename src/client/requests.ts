@@ -21,7 +21,7 @@ import {
   refusalReason,
 } from '../machine/protocol.js';
 import { Prng } from '../prng.js';
-import { answerReads, answerRegistration, answerWrites } from './answers.js';
+import { answerReads, answerRegistration, answerWrites, dropReads } from './answers.js';
 import { type Batch, BatchPool, ClientRoute, Fragments, type LastWord } from './batch.js';
 import { type Codec, codecs } from './codec.js';
 import { onAbort } from './ending.js';
@@ -260,12 +260,28 @@ export class Requests implements Keeper {
       if (batch.registers.clientId === 0) this.#sender.failWaiting(batch.terms.route, namesFull());
     } else if (batch.terms.isRead) {
       answerReads(batch, reader, this.#codec);
+      if (!batch.isWhole && reader.count < batch.commands) {
+        this.#askForRest(batch, reader.count);
+        return;
+      }
     } else if (!answerWrites(batch, reader, this.#codec)) {
       this.#expired(batch);
       return;
     }
     this.#retire(batch);
     batch.dropCalls();
+  }
+
+  /** A node has answered only the first reads, because their values are large. */
+  #askForRest(batch: Batch, answered: number): void {
+    this.#sender.forgetAttempts(batch);
+    dropReads(batch, answered);
+    this.pendingCalls -= answered;
+    // A batch that already waits for its repeat stays where it is.
+    if (batch.state === 'queued') return;
+    batch.state = 'queued';
+    batch.outbox.repeats.push(batch);
+    this.#sender.routes.add(batch.terms.route);
   }
 
   #answeredInPart(batch: Batch, { bytes, start, end, correlationId }: Frame): void {

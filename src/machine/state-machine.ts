@@ -170,14 +170,17 @@ export abstract class StateMachine {
 
   /**
    * Answers one batch of reads from the state at `index`. The answer is valid until the next call.
-   * Throws `RAFT_VALUE_TOO_LARGE` if the answer is too long.
+   * It leaves out the reads that come after `bytesWanted` bytes. Throws `RAFT_VALUE_TOO_LARGE` if
+   * the answer is too long.
    */
-  query(request: ByteRange, index: number): ByteRange {
+  query(request: ByteRange, index: number, bytesWanted: number = readBytesMax): ByteRange {
     const reader = this.#questions;
     reader.reset(request);
     if (!reader.nextBatch()) throw new RaftError('RAFT_BROKEN_INVARIANT', 'an empty request');
     this.#reads.begin();
-    while (reader.nextCommand()) this.read(reader, this.#reads);
+    while (this.#reads.byteLength < bytesWanted && reader.nextCommand()) {
+      this.read(reader, this.#reads);
+    }
     return this.#reads.finish(index, this.revision);
   }
 

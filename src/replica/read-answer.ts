@@ -1,9 +1,15 @@
-/** Writes the answer to one batch of reads, in as many frames as it needs. */
+/**
+ * Writes the answer to one batch of reads, in as many frames as it needs. If the values are large,
+ * only the first reads are answered. The client asks again for the others.
+ */
 import { isRaftError } from '../errors.js';
 import type { ByteRange } from '../machine/bytes.js';
 import type { RefusalReason } from '../machine/protocol.js';
 import type { StateMachine } from '../machine/state-machine.js';
 import type { Origin, Replies } from './replies.js';
+
+/** An answer of this length takes a few ms. */
+const answerBytesWanted = 2 ** 21;
 
 /** A get batch and who asked for it. */
 export interface ReadRequest extends Origin {
@@ -24,7 +30,8 @@ export function answerRead(
   { index, entryBytesMax }: ReadAnswerOptions,
   replies: Replies,
 ): number {
-  const answer = query(machine, request.batch, index);
+  const bytesWanted = Math.min(answerBytesWanted, 2 * entryBytesMax);
+  const answer = query(() => machine.query(request.batch, index, bytesWanted));
   if (typeof answer === 'string') {
     replies.refuse(request, answer);
     return 0;
@@ -34,9 +41,9 @@ export function answerRead(
 }
 
 /** The answer, or why there is none. A bad request of a client must not end a replica. */
-function query(machine: StateMachine, batch: ByteRange, index: number): ByteRange | RefusalReason {
+function query(ask: () => ByteRange): ByteRange | RefusalReason {
   try {
-    return machine.query(batch, index);
+    return ask();
   } catch (error) {
     if (isRaftError(error, 'RAFT_BROKEN_INVARIANT')) return 'malformed';
     if (isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) return 'answer-too-large';

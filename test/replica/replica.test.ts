@@ -318,7 +318,7 @@ test('C63: a lease read is served at once while the lease holds, and waits when 
 test('an answer that is larger than a frame comes in pieces', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
-  const keys = Array.from({ length: 12 }, (_, at) => `k${at}`);
+  const keys = Array.from({ length: 4 }, (_, at) => `k${at}`);
   for (const key of keys) fleet.answer(fleet.set(leader.id, key, key.repeat(20_000)));
 
   const read = fleet.answer(fleet.get(leader.id, keys));
