@@ -16,7 +16,7 @@ import { numberAt } from '../machine/number.js';
 import { outcome } from '../machine/outcome.js';
 import { EncodedValue, type Value } from '../machine/value.js';
 import { checkOption, invalidOption, text, whole } from '../options.js';
-import type { LockRow } from '../store/lock-table.js';
+import type { LockPage } from '../store/lock-table.js';
 import { CommandAnswer, entriesOf, entryThere, setResultOf } from './answers.js';
 import { step } from './atomic.js';
 import type { BatchTerms } from './batch.js';
@@ -269,8 +269,15 @@ export class Client extends ClientReads {
 
   async locks(options?: api.CallOptions): Promise<api.LockInfo[]> {
     const terms = this.termsOf(checkOption(this.common.options.call, '', options), true);
-    const { bytes } = await this.core.reads.add<CommandAnswer>(terms, op.locks, '');
-    return (JSON.parse(bytes.toString()) as LockRow[])
+    const pages: LockPage[] = [];
+    for (let next = 0; next > 0 || pages.length === 0; ) {
+      const answer = this.core.reads.add<CommandAnswer>(terms, op.locks, '', undefined, [next]);
+      const page = JSON.parse((await answer).bytes.toString()) as LockPage;
+      pages.push(page);
+      next = page.next;
+    }
+    return pages
+      .flatMap(({ rows }) => rows)
       .map(([name, token, waiters]) => ({
         order: Buffer.from(name),
         lock: { name, token, waiters },

@@ -445,7 +445,7 @@ export interface Store extends AsyncDisposable {
    */
   lock(name: string, options?: LeaseOptions): Promise<Lock>;
 
-  /** Lists the locks that are held, in the order of their names. */
+  /** Lists the held locks by name. Above 2,000 locks, the list is not of one moment. */
   locks(options?: CallOptions): Promise<LockInfo[]>;
 
   /**

@@ -21,6 +21,9 @@ const againMs = 1_000;
 /** News may be lost. So a thread asks after this time while it waits, and while it only holds. */
 const askMs = { waiting: 1_000, holding: 5_000 } as const;
 
+/** Tickets in one question. It fits into the smallest entry. */
+const askedMax = 128;
+
 /** A place in the line of a lock. */
 interface Place {
   /** 0 until a node has confirmed it. */
@@ -140,13 +143,16 @@ export class Tickets {
 
   async #ask(): Promise<void> {
     if (this.#places.size === 0 || this.#core.isStopped || this.#isAsking) return;
-    const { reads, owner } = this.#core;
-    const terms = { ...reads.terms, consistency: 'stale' } as const;
     this.#isAsking = true;
     try {
-      const counts = [this.#places.size, this.#held];
-      const answer = await reads.add<CommandAnswer>(terms, op.tickets, owner, undefined, counts);
-      if (answer.outcome === outcome.ok) this.#compare(answer);
+      const tickets: number[] = [];
+      let differs = true;
+      for (const ticket of this.#places.keys()) {
+        if (tickets.push(ticket) < askedMax) continue;
+        differs = await this.#askAbout(tickets.splice(0));
+        if (!differs) break;
+      }
+      if (differs && tickets.length > 0) await this.#askAbout(tickets);
     } catch {
       // The next question follows.
     }
@@ -154,14 +160,25 @@ export class Tickets {
     this.#plan();
   }
 
+  /** False if the node counts as many tickets as this thread does. Then no other has changed. */
+  async #askAbout(tickets: readonly number[]): Promise<boolean> {
+    const { reads, owner } = this.#core;
+    const terms = { ...reads.terms, consistency: 'stale' } as const;
+    const numbers = [this.#places.size, this.#held, ...tickets];
+    const answer = await reads.add<CommandAnswer>(terms, op.tickets, owner, undefined, numbers);
+    if (answer.outcome === outcome.ok) this.#compare(tickets, answer);
+    return answer.outcome === outcome.ok;
+  }
+
   /** A ticket that a node lacks has ended, if that node has applied the revision of its token. */
-  #compare({ bytes, revision }: CommandAnswer): void {
+  #compare(tickets: readonly number[], { bytes, revision }: CommandAnswer): void {
     const known = new Set<number>();
     for (const news of readNews({ bytes, start: 0, end: bytes.length })) {
       known.add(news.ticket);
       this.#note(news);
     }
-    for (const [ticket, { token }] of this.#places) {
+    for (const ticket of tickets) {
+      const token = this.#places.get(ticket)?.token ?? 0;
       const hasEnded = token !== 0 && token <= revision && !known.has(ticket);
       if (hasEnded) this.#note({ ticket, token, state: ticketState.ended });
     }

@@ -6,7 +6,7 @@
 import { inspect } from 'node:util';
 import type { ChildState } from '../actor/child.js';
 import type { LeaseId } from '../client/store.js';
-import { systemClock } from '../clock.js';
+import { nextTurn, systemClock } from '../clock.js';
 import { isRaftError, RaftError } from '../errors.js';
 import {
   checkOption,
@@ -173,7 +173,15 @@ export abstract class ClusterView extends StoreAccess {
    * its whole time. Rejects with `RAFT_NODE_DOWN`.
    */
   async leases(node: NodeId, options: WaitOptions = {}): Promise<ReadonlyMap<LeaseId, number>> {
-    return new Map((await this.#call(node, 'leases', options)) as [LeaseId, number][]);
+    const leases = new Map<LeaseId, number>();
+    for (const piece of (await this.#call(node, 'leases', options)) as Float64Array[]) {
+      // Nodes may live in this thread.
+      if (leases.size > 0) await nextTurn();
+      for (let at = 0; at < piece.length; at += 2) {
+        leases.set((piece[at] ?? 0).toString(16), piece[at + 1] ?? 0);
+      }
+    }
+    return leases;
   }
 
   /**

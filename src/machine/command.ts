@@ -103,11 +103,11 @@ export const op = {
   breakLock: 25,
   /** Ends all leases and locks of the thread that the key names. */
   leave: 26,
-  /** Reads the locks that are held. */
+  /** Reads a page of the locks that are held. Terms: the shard at which it begins. */
   locks: 27,
   /**
-   * Reads the tickets for locks of the thread that the key names. Terms: how many it believes to
-   * have, and to hold. If both are right, the answer is empty.
+   * Reads tickets for locks of the thread that the key names. Terms: how many it believes to have,
+   * and to hold, and then the tickets. If both counts are right, the answer is empty.
    */
   tickets: 28,
   /** The leader's limit for the bytes of keys and values (`store/quota.ts`). Terms: the bytes. */

@@ -11,8 +11,8 @@ import type { ReplicaParts } from './replica.js';
 import type { Replies } from './replies.js';
 import { intakeFor } from './snapshot-intake.js';
 
-/** The keys of so many steps take 2 to 8 ms. */
-const stepsMax = 4_096;
+/** The keys of so many steps take 1 to 4 ms. */
+const stepsMax = 2_048;
 
 /** A snapshot that is coming in: it is stored, and becomes the state. */
 interface Coming {

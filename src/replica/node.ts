@@ -13,6 +13,7 @@ import { nextTurn, systemClock } from '../clock.js';
 import { type ErrorRecord, isRaftError, RaftError } from '../errors.js';
 import type { Machine } from '../machine/machine.js';
 import { MachineHost } from '../machine/machine-host.js';
+import type { Work } from '../machine/work.js';
 import type { Raft, Ready } from '../raft/index.js';
 import type { DiskFaults } from '../storage/faulty.js';
 import { nodeFileSystem } from '../storage/file-system.js';
@@ -78,8 +79,8 @@ export type ClusterHandlers = {
 /** What the cluster can call in a node. */
 export interface NodeControl {
   inspect(): Promise<{ lastApplied: number; digest: string; keys: number }>;
-  /** Each lease with the ms until it ends. */
-  leases(): [leaseId: string, leftMs: number][];
+  /** Pieces with pairs of numbers: a lease, and the ms until it ends. */
+  leases(): Promise<Float64Array[]>;
   /** The last entries of the log, at most so many. */
   logTail(entriesMax: number): LogTail;
   transferLeadership(to: string): ReturnType<Raft['transferLeadership']>;
@@ -232,8 +233,8 @@ class Node implements Behavior {
   };
 
   readonly control: NodeControl & Record<string, (...args: never[]) => unknown> = {
-    inspect: () => this.#inspect(),
-    leases: () => this.#booted.machine.timesLeft(),
+    inspect: () => this.#inPieces(this.#booted.replica.inspect()),
+    leases: () => this.#inPieces(this.#booted.machine.timesLeft()),
     logTail: (entriesMax: number) => tailOf(this.#opened.storage.log, entriesMax),
     turns: () => {
       this.#watch ??= new TurnWatch();
@@ -306,8 +307,7 @@ class Node implements Behavior {
   }
 
   /** A large state is read a piece at a time, between the turns. */
-  async #inspect(): ReturnType<NodeControl['inspect']> {
-    const work = this.#booted.replica.inspect();
+  async #inPieces<Result>(work: Work<Result>): Promise<Result> {
     for (let step = work.next(); ; step = work.next()) {
       if (step.done) return step.value;
       await nextTurn();

@@ -18,7 +18,7 @@ export interface ReplicaLimits {
   readonly entryBytesMax: number;
   /** Bytes of entries that one flush applies before it lets others have their turn. */
   readonly applyBytesMax: number;
-  /** Keys that one flush may change, even within an entry (`machine/work.ts`). Default 4,096. */
+  /** Keys that one flush may change, even within an entry (`machine/work.ts`). Default 2,048. */
   readonly applyStepsMax?: number;
   /** Log bytes after which the state is saved and the log may be trimmed. */
   readonly checkpointBytes: number;

@@ -153,7 +153,7 @@ export class Contents {
     const hasKeys = key !== 0;
     for (; key !== 0; key = records.leased.firstOf(leaseId)) {
       records.delete(key);
-      if (budget.spend()) yield;
+      if (budget.spend(2)) yield;
     }
     if (budget.spend()) yield;
     return hasKeys;

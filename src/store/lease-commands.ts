@@ -22,7 +22,9 @@ interface Target {
 }
 
 /** A lease or a ticket costs about as much as so many keys. */
-const leaseSteps = 4;
+const leaseSteps = 8;
+/** Locks in one page of their list, and leases in one piece of theirs. */
+const rowsWanted = 2_000;
 
 const leaseOps: ReadonlySet<number> = new Set([
   op.lease,
@@ -121,9 +123,13 @@ function* end({ contents, budget }: Target, rows: Iterable<LeaseRow>, answer: An
   answer.push(hasKeys ? outcome.ok : outcome.done);
 }
 
-/** Answers `op.locks` with a list of `LockRow` as JSON. */
-export function readLocks({ locks }: LeaseTable, answer: AnswerWriter): void {
-  answer.push(outcome.ok, Buffer.from(JSON.stringify(locks.rows)));
+/** Answers `op.locks` with a `LockPage` as JSON. */
+export function readLocks(
+  { locks }: LeaseTable,
+  question: BatchReader,
+  answer: AnswerWriter,
+): void {
+  answer.push(outcome.ok, Buffer.from(JSON.stringify(locks.page(question.term(0), rowsWanted))));
 }
 
 /** Answers `op.tickets`. */
@@ -134,23 +140,36 @@ export function readTickets(leases: LeaseTable, question: BatchReader, answer: A
     answer.push(outcome.done);
     return;
   }
-  const rows = [...leases.of(owner)].filter(isTicket);
-  answer.push(outcome.ok, writeNews(rows.map((row) => newsOf(leases, row))));
+  const news: TicketNews[] = [];
+  for (let at = 2; question.term(at) !== 0; at += 1) {
+    const row = leases.byTicket(owner, question.term(at));
+    if (row !== undefined && isTicket(row)) news.push(newsOf(leases, row));
+  }
+  answer.push(outcome.ok, writeNews(news));
 }
 
-/** Each lease and each deadline, with the ms until it ends. That of a living thread has all. */
-export function timesLeft(
+/**
+ * Pairs of numbers: each lease and each deadline, and the ms until it ends. That of a living thread
+ * has all its time. The store may change between the pieces.
+ */
+export function* timesLeft(
   { leases, records }: Contents,
-  nowMs: number,
-): [leaseId: string, leftMs: number][] {
-  const times = leases.rows.map(({ leaseId, ttlMs, endsAtMs }): [string, number] => {
-    return [leaseId.toString(16), Math.min(ttlMs, endsAtMs - nowMs)];
-  });
+  time: StoreTime,
+): Generator<Float64Array> {
+  const piece: number[] = [];
+  const isFull = (id: number, leftMs: number): boolean => piece.push(id, leftMs) >= 2 * rowsWanted;
+  for (const { leaseId, ttlMs, endsAtMs } of leases.rows) {
+    if (isFull(leaseId, Math.min(ttlMs, endsAtMs - time.nowMs))) {
+      yield Float64Array.from(piece.splice(0));
+    }
+  }
   const { leased } = records;
   for (let id = leased.leaseFrom(firstDeadlineId); id < Infinity; id = leased.leaseFrom(id + 1)) {
-    times.push([id.toString(16), Math.floor(deadlineOf(id) - nowMs)]);
+    if (isFull(id, Math.floor(deadlineOf(id) - time.nowMs))) {
+      yield Float64Array.from(piece.splice(0));
+    }
   }
-  return times;
+  yield Float64Array.from(piece);
 }
 
 function newsOf({ locks }: LeaseTable, row: TicketRow): TicketNews {

@@ -16,6 +16,12 @@ export interface TicketRow extends LeaseRow {
 /** A held lock: its name, the token of its holder, and the number of those who wait. */
 export type LockRow = readonly [name: string, token: number, waiters: number];
 
+export interface LockPage {
+  readonly rows: readonly LockRow[];
+  /** The shard with which the next page begins; 0 after the last page. */
+  readonly next: number;
+}
+
 interface Link {
   readonly leaseId: number;
   readonly token: number;
@@ -29,22 +35,33 @@ interface Line {
   length: number;
 }
 
+const shardCount = 256;
+
 export function isTicket(lease: LeaseRow): lease is TicketRow {
   return 'lock' in lease;
 }
 
 export class LockTable {
-  readonly #lines = new Map<string, Line>();
+  /** By the hash of their names, so that they can be listed a part at a time. */
+  readonly #shards: (Map<string, Line> | undefined)[] = Array.from({ length: shardCount });
   /** By the id of their lease. */
   readonly #links = new Map<number, Link>();
 
-  get rows(): LockRow[] {
-    return Array.from(this.#lines, ([name, { first, length }]) => [name, first.token, length - 1]);
+  /** The locks of this shard and of further ones, until there are `rowsWanted`. */
+  page(from: number, rowsWanted: number): LockPage {
+    const rows: LockRow[] = [];
+    let next = from;
+    for (; next < shardCount && rows.length < rowsWanted; next += 1) {
+      for (const [name, { first, length }] of this.#shards[next] ?? []) {
+        rows.push([name, first.token, length - 1]);
+      }
+    }
+    return { rows, next: next < shardCount ? next : 0 };
   }
 
   /** The lease that holds a lock; 0 if it is free. */
   holderOf(name: string): number {
-    return this.#lines.get(name)?.first.leaseId ?? 0;
+    return this.#shards[shardOf(name)]?.get(name)?.first.leaseId ?? 0;
   }
 
   isHolder({ lock, leaseId }: TicketRow): boolean {
@@ -52,11 +69,12 @@ export class LockTable {
   }
 
   join({ lock, leaseId, token }: TicketRow): void {
-    const line = this.#lines.get(lock);
+    const lines = this.#linesBeside(lock);
+    const line = lines.get(lock);
     const link: Link = { leaseId, token, before: line?.last, after: undefined };
     this.#links.set(leaseId, link);
     if (line === undefined) {
-      this.#lines.set(lock, { first: link, last: link, length: 1 });
+      lines.set(lock, { first: link, last: link, length: 1 });
       return;
     }
     line.last.after = link;
@@ -66,15 +84,32 @@ export class LockTable {
 
   /** Returns the lease that gets the lock by this, or 0. */
   leave({ lock, leaseId }: TicketRow): number {
-    const line = this.#lines.get(lock) as Line;
+    const lines = this.#linesBeside(lock);
+    const line = lines.get(lock) as Line;
     const { before, after } = this.#links.get(leaseId) as Link;
     this.#links.delete(leaseId);
     line.length -= 1;
-    if (line.length === 0) this.#lines.delete(lock);
+    if (line.length === 0) lines.delete(lock);
     if (before) before.after = after;
     else if (after) line.first = after;
     if (after) after.before = before;
     else if (before) line.last = before;
     return before === undefined ? (after?.leaseId ?? 0) : 0;
   }
+
+  #linesBeside(name: string): Map<string, Line> {
+    const shard = shardOf(name);
+    const lines = this.#shards[shard] ?? new Map<string, Line>();
+    this.#shards[shard] = lines;
+    return lines;
+  }
+}
+
+/** FNV-1a. It is the same on all nodes, so a list may go on at another leader. */
+function shardOf(name: string): number {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < name.length; at += 1) {
+    hash = Math.imul(hash ^ name.charCodeAt(at), 0x01000193);
+  }
+  return (hash ^ (hash >>> 16)) & (shardCount - 1);
 }

@@ -148,9 +148,16 @@ export class StoreStateMachine extends StateMachine {
     return entries;
   }
 
-  /** Each lease and each deadline, with the ms until it ends. */
-  timesLeft(): [leaseId: string, leftMs: number][] {
-    return timesLeft(this.#contents, this.nowMs);
+  /** The pieces of `timesLeft`. They begin anew if a snapshot replaces the state meanwhile. */
+  *timesLeft(): Work<Float64Array[]> {
+    const contents = this.#contents;
+    const pieces: Float64Array[] = [];
+    for (const piece of timesLeft(contents, this.time)) {
+      pieces.push(piece);
+      yield;
+      if (contents !== this.#contents) return yield* this.timesLeft();
+    }
+    return pieces;
   }
 
   /** Frees what the budget allows of the history that nobody needs. True if there is more. */
@@ -304,7 +311,7 @@ export class StoreStateMachine extends StateMachine {
       return;
     }
     if (question.op === op.locks || question.op === op.tickets) {
-      if (question.op === op.locks) readLocks(this.leases, answer);
+      if (question.op === op.locks) readLocks(this.leases, question, answer);
       else readTickets(this.leases, question, answer);
       return;
     }

@@ -1,7 +1,9 @@
 /** What a leader does for the leases of its store. */
 import test from 'ava';
+import type { BatchWriter } from '../../src/machine/batch-writer.js';
 import { op } from '../../src/machine/command.js';
-import { ownerName } from '../../src/machine/protocol.js';
+import { clientFrame, ownerName } from '../../src/machine/protocol.js';
+import { finish } from '../../src/machine/work.js';
 import { clientActor, Fleet, type FleetNode } from './fleet.js';
 
 /** A tick of the fleet is a ms. */
@@ -147,4 +149,36 @@ test('a thread of an earlier run cannot come back: its lease ends after its time
 
   t.like(fleet.answer(fleet.get(leader.id, ['k'])), { values: [1] });
   t.true(roundsUntilEmpty(fleet) < ttlMs);
+});
+
+test('a hold that arrives after the end of its client keeps nothing', (t) => {
+  const fleet = new Fleet();
+  const { id, replica } = fleet.elect();
+  const hold = (serial: number): void => {
+    fleet.send(id, clientFrame.hold, new Uint8Array(Float64Array.of(serial, 1).buffer));
+  };
+  hold(1);
+  fleet.round();
+  t.is(replica.watches.size, 1);
+
+  hold(2);
+  replica.detachClient(clientActor);
+  fleet.round();
+
+  t.is(replica.watches.size, 0);
+});
+
+test('many deadlines are listed in pieces', (t) => {
+  const fleet = new Fleet();
+  const { id, machine } = fleet.elect();
+  for (let first = 0; first < 4_500; first += 500) {
+    const fill = (batch: BatchWriter): void => {
+      for (let at = first; at < first + 500; at += 1) batch.set(`k${at}`, 1, [-1, 0, 9_000 + at]);
+    };
+    fleet.answer(fleet.write(id, fill));
+  }
+
+  const pairs = finish(machine.timesLeft()).map(({ length }) => length / 2);
+
+  t.deepEqual(pairs, [2_000, 2_000, 500]);
 });

@@ -55,7 +55,7 @@ test('the lines are those of a plain list, and each new holder is told once', (t
       } else restore(machine, snapshotOf(machine));
       const holders = ['a', 'b'].flatMap((one) => lineOf(one).slice(0, 1));
       const rows = holders.map(({ name, token }) => [name, token, lineOf(name).length - 1]);
-      t.deepEqual(machine.leases.locks.rows.sort(), rows);
+      t.deepEqual([...machine.leases.locks.page(0, Infinity).rows].sort(), rows);
       t.true(holders.every(({ token }) => told.has(token)));
       t.like(machine.leases.countsOf(owner), {
         tickets: places.filter((place) => place.owner === owner).length,
@@ -83,8 +83,8 @@ test('in a new run the old waiters are gone, and the old holder ends after its t
 
   apply(machine, 2, { commands: [clock('second', 60)] });
   apply(machine, 3, { commands: [clock('third', ttlMs - 1), lock('l', 'z', 1)] });
-  t.deepEqual(machine.leases.locks.rows, [['l', 2, 1]]);
+  t.deepEqual(machine.leases.locks.page(0, Infinity).rows, [['l', 2, 1]]);
 
   apply(machine, 4, { commands: [], timeMs: ttlMs });
-  t.deepEqual(machine.leases.locks.rows, [['l', 4, 0]]);
+  t.deepEqual(machine.leases.locks.page(0, Infinity).rows, [['l', 4, 0]]);
 });
