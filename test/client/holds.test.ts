@@ -112,3 +112,20 @@ test('a transaction that only reads runs once, whatever is written meanwhile', a
   t.deepEqual(await cluster.run(values), ['old', 'old']);
   t.is(cluster.reader.counters.readers, 0);
 });
+
+test('a scan that reaches a node without its revision goes on at the leader', async (t) => {
+  using cluster = await filled();
+  const scan = cluster.reader.entries({ prefix: 'job/' });
+  await cluster.run(scan.next());
+  await cluster.run(cluster.writer.delete({ prefix: 'job/' }));
+  await cluster.pass(100);
+  // A node that has caught up by a snapshot may have so little history.
+  for (const { id, life } of cluster.nodes) {
+    if (id !== cluster.leaderId) life?.machine.records.forget(life.machine.revision);
+  }
+  const between = { from: cluster.clients[0]?.id ?? '', to: cluster.leaderId };
+  const loss = cluster.link({ between, lossRate: 1 });
+  cluster.time.setTimer(800, () => loss.release());
+
+  t.is(await cluster.run(countOld(scan)), 1_099);
+});

@@ -163,3 +163,16 @@ test('a small state is saved where its history has no room', (t) => {
 
   t.is(storage.log.snapshotIndex, 100);
 });
+
+test('the frames of one turn share the room that is left in the log', (t) => {
+  const { entryBytesMax } = limits;
+  const storage = openMemoryStorage(createMemory({ logBytesMax: 16 * entryBytesMax }));
+  const checkpoint = new Checkpoint({ raft, storage, machine: new StoreStateMachine(), limits });
+  const accepted = (): number =>
+    Array.from({ length: 20 }).filter(() => checkpoint.hasRoomFor(entryBytesMax, 'store')).length;
+
+  t.is(accepted(), 13, 'three entries are the reserve');
+  t.is(accepted(), 0);
+  checkpoint.noteStored();
+  t.is(accepted(), 13);
+});
