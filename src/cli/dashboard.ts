@@ -3,6 +3,7 @@ import { setting } from '../../benchmarks/benchmark.js';
 import { createCluster } from '../cluster/cluster.js';
 import { clusterSeed, clusterSize } from '../cluster/options.js';
 import { portOption } from '../lab/live/dashboard.js';
+import { checkPort } from '../lab/live/server.js';
 import { flag, optional, text } from '../options.js';
 import type { CommandMaker } from './command.js';
 import { define } from './definition.js';
@@ -37,6 +38,8 @@ Examples:
   balsa dashboard --nodes 5 --port 4000
   balsa dashboard --data-dir data`,
   run: async ({ nodes: size, port, dataDir, seed, open }, terminal) => {
+    // A refused start must not found the directory.
+    await checkPort(port);
     await using cluster = await createCluster({
       ...(size === undefined ? {} : { size }),
       ...(dataDir === undefined ? {} : { dataDir }),

@@ -1,3 +1,8 @@
+import { once } from 'node:events';
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import test from 'ava';
 import { ask } from '../lab/live/request.js';
 import { balsa, lineWith, start } from './balsa.js';
@@ -31,4 +36,19 @@ test.serial('a port that cannot be used ends balsa dashboard with 2', async (t) 
     stderr,
     "balsa: RAFT_INVALID_OPTION: --port is '70000'; expected a whole number from 0 to 65,535\n",
   );
+});
+
+test.serial('a port that is in use leaves no data directory behind', async (t) => {
+  const parent = await mkdtemp(join(tmpdir(), 'balsa-port-'));
+  t.teardown(() => rm(parent, { recursive: true }));
+  const server = createServer().listen(0, '127.0.0.1');
+  t.teardown(() => server.close());
+  await once(server, 'listening');
+  const port = `${(server.address() as AddressInfo).port}`;
+
+  const ended = await balsa(['dashboard', '--port', port, '--data-dir', join(parent, 'data')]);
+
+  t.is(ended.exitCode, 2);
+  t.regex(ended.stderr, /port/);
+  t.deepEqual(await readdir(parent), []);
 });

@@ -35,10 +35,7 @@ export class PageServer implements AsyncDisposable {
   static async open(parts: ServerParts): Promise<PageServer> {
     const server = createServer({ requestTimeout: requestMsMax, headersTimeout: requestMsMax });
     server.maxConnections = connectionsMax;
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', (cause: NodeJS.ErrnoException) => reject(unusable(parts.port, cause)));
-      server.listen({ host, port: parts.port }, resolve);
-    });
+    await listen(server, parts.port);
     return new PageServer(parts, server);
   }
 
@@ -176,4 +173,18 @@ function unusable(port: number, cause: NodeJS.ErrnoException): RaftError {
   const why = cause.code === 'EADDRINUSE' ? 'is in use' : `cannot be used (${cause.code})`;
   const message = `port ${port} ${why}; expected a free port, or 0 for any`;
   return new RaftError('RAFT_INVALID_OPTION', message, { cause, details: { option: 'port' } });
+}
+
+/** Rejects as `PageServer.open` would, if the port cannot be used now. */
+export async function checkPort(port: number): Promise<void> {
+  const server = createServer();
+  await listen(server, port);
+  await new Promise((resolve) => server.close(resolve).closeAllConnections());
+}
+
+function listen(server: Server, port: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    server.once('error', (cause: NodeJS.ErrnoException) => reject(unusable(port, cause)));
+    server.listen({ host, port }, resolve);
+  });
 }
