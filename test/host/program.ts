@@ -8,6 +8,8 @@ export interface Launch {
   readonly flags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
+  /** A limit on the address space. */
+  readonly mebibytesMax?: number;
 }
 
 export function fixture(name: string): string {
@@ -18,9 +20,11 @@ export function fixture(name: string): string {
 export async function runProgram(
   name: string,
   args: readonly string[],
-  { flags = [], env = {}, cwd }: Launch = {},
+  { flags = [], env = {}, cwd, mebibytesMax }: Launch = {},
 ): Promise<string> {
   const words = ['--no-warnings', ...flags, fixture(name), ...args];
   const options = { cwd, env: { ...process.env, ...env }, timeout: 90_000 };
-  return (await promisify(execFile)(process.execPath, words, options)).stdout.trim();
+  const limit = mebibytesMax && ['sh', '-c', `ulimit -v ${1024 * mebibytesMax} && exec "$@"`, '-'];
+  const [command = '', ...rest] = [...(limit || []), process.execPath, ...words];
+  return (await promisify(execFile)(command, rest, options)).stdout.trim();
 }

@@ -22,6 +22,7 @@ import type { Raft, Ready } from '../../src/raft/index.js';
 import { bootReplica } from '../../src/replica/boot.js';
 import type { Member, Replica } from '../../src/replica/replica.js';
 import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
+import { reserveStoreMemory } from '../../src/store/memory.js';
 import type { StoreStateMachine } from '../../src/store/store-state-machine.js';
 
 /** One node of the fleet. */
@@ -54,6 +55,8 @@ export interface FleetOptions {
   readonly patienceTicks?: number;
   readonly logBytesMax?: number;
   readonly entryBytesMax?: number;
+  /** The memory for the store of each node. */
+  readonly memoryBytes?: number;
 }
 
 export const clientActor = 100;
@@ -82,6 +85,7 @@ export class Fleet {
       patienceTicks: 60,
       logBytesMax: 2 ** 24,
       entryBytesMax: 2 ** 16,
+      memoryBytes: 2 ** 30,
       ...options,
     };
     const members = Array.from({ length: this.#options.size }, (_, at) => ({
@@ -302,6 +306,7 @@ export class Fleet {
     const booted = bootReplica(record, {
       incarnation: this.space.incarnation(node.actor),
       storage: openMemoryStorage(node.memory),
+      memory: reserveStoreMemory(this.#options.memoryBytes),
       exchange: {
         channel: (to) => node.links.get(to),
         hold: (source) => node.mailbox.hold(source),
