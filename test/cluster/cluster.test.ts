@@ -27,7 +27,7 @@ test.serial('no election timeout passes at the start, nor when the leader has di
   const patient = { timeoutMs: 60_000 };
 
   await cluster.set('k', 'at the start', patient);
-  await cluster.crash('leader', { restart: false });
+  await cluster.crash(await cluster.waitForLeader(), { restart: false });
 
   t.is(await cluster.get('k', patient), 'at the start');
 });
@@ -113,7 +113,7 @@ test.serial('events tell the life of a node in order', async (t) => {
 
   const elected = cluster.once('leader-elected', { when: ({ nodeId }) => nodeId !== leader });
   const back = cluster.once('node-started', { when: ({ nodeId }) => nodeId === leader });
-  await cluster.crash('leader');
+  await cluster.crash(await cluster.waitForLeader());
   const { nodeId, term } = await elected;
   const { incarnation } = await back;
 
@@ -152,7 +152,7 @@ test.serial('a node that was started again does not pass for the leader that it 
   const { currentTerm } = cluster.status();
   const back = cluster.once('node-started').then(() => cluster.status());
 
-  await cluster.crash('leader');
+  await cluster.crash(await cluster.waitForLeader());
   const { nodes } = await back;
 
   t.false(nodes[0]?.role === 'leader' && nodes[0].currentTerm === currentTerm);

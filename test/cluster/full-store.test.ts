@@ -85,7 +85,7 @@ test.serial('the next leader keeps the limit', async (t) => {
   await using cluster = await createCluster(small);
   await fill(cluster);
 
-  await cluster.crash('leader');
+  await cluster.crash(await cluster.waitForLeader());
 
   await t.throwsAsync(cluster.set('new', value), full);
 });

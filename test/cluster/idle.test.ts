@@ -75,7 +75,7 @@ test.serial('a cluster rests again when a fault is healed and a node is back', a
   const fault = cluster.isolate('random follower');
   await cluster.set('k', 2);
   fault.release();
-  await cluster.crash('leader');
+  await cluster.crash(await cluster.waitForLeader());
 
   await t.notThrowsAsync(rest(cluster));
   t.is(await cluster.get('k'), 2);

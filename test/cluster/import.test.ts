@@ -70,7 +70,7 @@ test('an import survives a crash of the leader, a node that is away, and a resta
 
   const importing = cluster.importSnapshot(file);
   await cluster.waitForApplied(index + 3);
-  const away = await cluster.crash('leader', { restart: false });
+  const away = await cluster.crash(await cluster.waitForLeader(), { restart: false });
   await importing;
   await cluster.restart(away);
   await cluster.waitForConverged();

@@ -14,7 +14,7 @@ for (const threads of [0, 1]) {
   test.serial(`${where}, pause and crash hurt one node, and its memory survives`, async (t) => {
     await using cluster = await createCluster({ ...quick, threads });
     await cluster.set('k', 1);
-    const [first] = await cluster.pause('leader');
+    const [first] = await cluster.pause(await cluster.waitForLeader());
     const before = cluster.status().nodes.find(({ id }) => id === first);
 
     await cluster.set('k', 2);
@@ -24,7 +24,7 @@ for (const threads of [0, 1]) {
     t.is(lastApplied, before?.lastApplied, 'a paused node does nothing');
     cluster.resume(first as string);
     await cluster.waitForConverged();
-    const [second] = await cluster.crash('leader', { restart: false });
+    const [second] = await cluster.crash(await cluster.waitForLeader(), { restart: false });
     await cluster.set('k', 3);
     await cluster.restart(second as string);
     await cluster.waitForConverged();
@@ -48,7 +48,7 @@ for (const threads of [0, 1]) {
     };
     await reopened(async (cluster) => {
       await cluster.set('a', 1);
-      await cluster.crash('leader');
+      await cluster.crash(await cluster.waitForLeader());
       await cluster.set('b', 2);
     });
     await reopened(async (cluster) => {

@@ -8,7 +8,7 @@ for (const threads of [0, 3]) {
     ${tool}.useFakeTimers();
     const cluster = await (await load()).createCluster({ threads });
     await cluster.set('k', 1);
-    await cluster.crash('leader');
+    await cluster.crash(await cluster.waitForLeader());
     await cluster.set('k', 2);
     await cluster.pause(cluster.nodes);
     await expect(cluster.set('k', 3, { timeoutMs: 50 })).rejects.toHaveProperty('code');

@@ -17,6 +17,8 @@ async function record(directory: string): Promise<void> {
   await using cluster = await createCluster({
     recordTo: directory,
     seed: 11,
+    // A busy machine must not add elections of its own.
+    electionTimeout: { minMs: 2_000, maxMs: 4_000 },
     entryBytesMax: 4096,
     checkpointBytes: 4096,
   });
@@ -29,7 +31,7 @@ async function record(directory: string): Promise<void> {
     }
     if (round === 0) {
       const restarted = cluster.once('node-started');
-      await cluster.crash('leader', { restart: true });
+      await cluster.crash(await cluster.waitForLeader(), { restart: true });
       await restarted;
     }
     const follower = cluster.nodes.find((id) => id !== cluster.leaderId) ?? 'n1';
