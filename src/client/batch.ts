@@ -32,6 +32,8 @@ export interface BatchTerms {
   readonly consistency: Consistency;
   /** The number that the caller gave a write of a named session. */
   readonly serial?: number | undefined;
+  /** When the call began, if this batch is one of its parts. `timeoutMs` counts from then. */
+  readonly sinceMs?: number | undefined;
 }
 
 /** What happened to the batch at one node, for the message of its failure. */

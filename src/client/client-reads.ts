@@ -21,7 +21,7 @@ import { isOneEntry } from './pages.js';
 import { compacted, notYet, tryGet } from './refusal.js';
 import type * as api from './store.js';
 import type { Key, KeyRange } from './store.js';
-import type { CheckedCall, ReadCall, WriteCall } from './verb-options.js';
+import type { CheckedCall, CheckedRead, ReadCall, WriteCall } from './verb-options.js';
 import { type EngineTerms, StoreVerbs } from './verbs.js';
 import { WatchIterator } from './watch.js';
 
@@ -29,7 +29,12 @@ import { WatchIterator } from './watch.js';
 const unreadable = Symbol('unreadable');
 /** One read in this many asks the leader. The reads in between take a few ms in total. */
 const looksMax = 5_000;
+/** Keys that one part of a long `getMany` asks for. */
+const partKeysMax = 4_096;
 const listOfKeys: Option<readonly Key[]> = anyList('keys');
+
+/** When a call began that needs several requests. Its time limit is for all of them. */
+type Begun = Pick<BatchTerms, 'sinceMs'>;
 
 export abstract class ClientReads extends StoreVerbs {
   protected readonly core: ClientCore;
@@ -77,32 +82,51 @@ export abstract class ClientReads extends StoreVerbs {
     const call = checkOption(this.common.options.read, '', options);
     const list = Array.from(checkOption(listOfKeys, 'keys', keys), (key) => this.key(key));
     if (list.length === 0) return [];
-    let read = await this.#askForValues(list, call, call.revision);
-    if (read.answers.length === list.length)
-      return this.#valuesOf(read, list, call.revision) as T[];
-    // The values are large. They come in parts, from a revision that all nodes keep meanwhile.
-    const { clock } = this.core.requests;
-    const deadlineMs = clock.nowMs() + call.timeoutMs;
+    const sinceMs = this.core.requests.clock.nowMs();
+    const numbers = call.revision === 0 ? undefined : [call.revision];
+    const read = await this.core.reads.addWhole<WholeRead>(this.termsOf(call, true), (writer) =>
+      list.every((key) => writer.add(op.get, key, undefined, numbers)),
+    );
+    const isWhole = read.answers.length === list.length;
+    if (isWhole) return this.#valuesOf(read.answers, list, call.revision) as T[];
+    // `compact` respects no hold. Then the read begins again, and at last asks for one long answer.
+    const long = { ...call, sinceMs };
+    const values = (await this.#getInParts(list, long)) ?? (await this.#getInParts(list, long));
+    return (values ?? (await this.#getAtOnce(list, long))) as T[];
+  }
+
+  /** Reads large values at one revision. `undefined` if the present has been compacted meanwhile. */
+  async #getInParts(
+    list: readonly Key[],
+    call: CheckedRead & Begun,
+  ): Promise<unknown[] | undefined> {
     using _hold = this.hold(call.revision);
     const values: unknown[] = [];
-    for (let { revision } = call; values.length < list.length; revision ||= read.revision) {
-      const keys = list.slice(values.length);
-      const timeoutMs = Math.max(1, Math.ceil(deadlineMs - clock.nowMs()));
-      read = await this.#askForValues(keys, { ...call, timeoutMs }, revision);
-      for (const value of this.#valuesOf(read, keys, revision)) values.push(value);
+    for (let { revision } = call; values.length < list.length; ) {
+      const keys = list.slice(values.length, values.length + partKeysMax);
+      const numbers = revision === 0 ? undefined : [revision];
+      // As many keys as fit, and at least one.
+      const encode = (writer: BatchWriter): boolean =>
+        keys.findIndex((key) => !writer.add(op.get, key, undefined, numbers)) !== 0;
+      const read = await this.#askForPart(call, revision, (terms) =>
+        this.core.reads.addWhole<WholeRead>(terms, encode),
+      );
+      if (call.revision === 0 && read.answers[0]?.outcome === outcome.compacted) return undefined;
+      values.push(...this.#valuesOf(read.answers, keys, revision));
+      revision ||= read.revision;
     }
-    return values as T[];
+    return values;
   }
 
-  /** The answer may end before the last key. */
-  #askForValues(keys: readonly Key[], call: ReadCall, revision: number): Promise<WholeRead> {
-    const numbers = revision === 0 ? undefined : [revision];
-    return this.core.reads.addWhole(this.termsOf(call, true), (writer) =>
-      keys.every((key) => writer.add(op.get, key, undefined, numbers)),
+  async #getAtOnce(list: readonly Key[], call: ReadCall & Begun): Promise<unknown[]> {
+    const { answers } = await this.core.reads.addWhole<WholeRead>(
+      this.termsOf(call, true),
+      (writer) => writer.add(op.atomic, '') && list.every((key) => writer.add(op.get, key)),
     );
+    return this.#valuesOf(answers.slice(1), list, 0);
   }
 
-  #valuesOf({ answers }: WholeRead, keys: readonly Key[], revision: number): unknown[] {
+  #valuesOf(answers: WholeRead['answers'], keys: readonly Key[], revision: number): unknown[] {
     return answers.map((answer, at) => {
       refuseRevision(answer, revision);
       const { bytes } = answer;
@@ -160,8 +184,10 @@ export abstract class ClientReads extends StoreVerbs {
     let count = 0;
     for (;;) {
       const limit = isCount ? Number.MAX_SAFE_INTEGER : query.limit;
-      const answer = await this.#askForPage(call, (writer) =>
-        writer.addSpan(op.page, { start, end }, [limit, revision], flags),
+      const encode = (writer: BatchWriter): boolean =>
+        writer.addSpan(op.page, { start, end }, [limit, revision], flags);
+      const answer = await this.#askForPart(call, revision, (terms) =>
+        this.core.reads.addBy<CommandAnswer>(terms, op.page, encode),
       );
       refuseRevision(answer, revision);
       revision ||= answer.revision;
@@ -180,16 +206,26 @@ export abstract class ClientReads extends StoreVerbs {
     }
   }
 
-  /** A node that has caught up by a snapshot has less history. Then the leader is asked, too. */
-  async #askForPage(
-    call: ReadCall,
-    encode: (writer: BatchWriter) => boolean,
-  ): Promise<CommandAnswer> {
-    const ask = (node: ReadCall['node']): Promise<CommandAnswer> =>
-      this.core.reads.addBy(this.termsOf({ ...call, node }, true), op.page, encode);
-    const answer = await ask(call.node);
-    if (answer.outcome !== outcome.compacted || call.node !== undefined) return answer;
-    return await ask(this.core.requests.routing.leaderId).catch(() => answer);
+  /**
+   * Asks for a part of a long read. A node may lack the revision of the earlier parts. If it lags,
+   * it has to catch up first. If it has caught up by a snapshot, the leader is asked instead.
+   */
+  async #askForPart<Read extends WholeRead | CommandAnswer>(
+    call: ReadCall & Begun,
+    revision: number,
+    send: (terms: BatchTerms) => Promise<Read>,
+  ): Promise<Read> {
+    const { requests } = this.core;
+    const ask = (other?: Partial<ReadCall>): Promise<Read> =>
+      send(this.termsOf({ ...call, ...other }, true));
+    const read = await ask();
+    const code = read instanceof CommandAnswer ? read.outcome : read.answers[0]?.outcome;
+    if (call.node !== undefined) return read;
+    if (code === outcome.future && revision <= requests.newestRevision) {
+      return await ask({ consistency: 'linearizable' });
+    }
+    if (code !== outcome.compacted) return read;
+    return await ask({ node: requests.routing.leaderId }).catch(() => read);
   }
 
   /** What a call without options has. */
@@ -200,13 +236,13 @@ export abstract class ClientReads extends StoreVerbs {
 
   /** What a checked call has. */
   protected termsOf(
-    call: CheckedCall & Partial<ReadCall & WriteCall>,
+    call: CheckedCall & Partial<ReadCall & WriteCall> & Begun,
     isRead: boolean,
   ): BatchTerms {
     if (this.isClosed) throw stopped('rejected');
-    const { timeoutMs, signal, consistency = 'linearizable', once } = call;
+    const { timeoutMs, signal, consistency = 'linearizable', once, sinceMs } = call;
     const route = this.core.routes.to(call.node, once?.session);
-    return { route, isRead, timeoutMs, signal, consistency, serial: once?.serial };
+    return { route, isRead, timeoutMs, signal, consistency, serial: once?.serial, sinceMs };
   }
 
   /** A key as it can be encoded. Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */

@@ -268,7 +268,8 @@ export class Client extends ClientReads {
   }
 
   async locks(options?: api.CallOptions): Promise<api.LockInfo[]> {
-    const terms = this.termsOf(checkOption(this.common.options.call, '', options), true);
+    const call = checkOption(this.common.options.call, '', options);
+    const terms = this.termsOf({ ...call, sinceMs: this.core.requests.clock.nowMs() }, true);
     const pages: LockPage[] = [];
     for (let next = 0; next > 0 || pages.length === 0; ) {
       const answer = this.core.reads.add<CommandAnswer>(terms, op.locks, '', undefined, [next]);

@@ -163,7 +163,8 @@ export class Gathering {
   }
 
   #begin(terms: BatchTerms, memory: Buffer): void {
-    this.#batch = new Batch(terms, memory, this.#requests.clock.nowMs() + terms.timeoutMs);
+    const sinceMs = terms.sinceMs ?? this.#requests.clock.nowMs();
+    this.#batch = new Batch(terms, memory, sinceMs + terms.timeoutMs);
     this.#writer.reset(memory, this.#start, Math.min(memory.length, this.#bodyBytesMax));
     this.#whenTickEnds(this.seal);
   }
@@ -233,5 +234,6 @@ function areEqual(a: BatchTerms, b: BatchTerms): boolean {
   // A write with a number of its own travels alone.
   if (a.serial !== undefined || b.serial !== undefined) return false;
   const isSameWay = a.route === b.route && a.consistency === b.consistency;
-  return isSameWay && a.timeoutMs === b.timeoutMs && a.signal === b.signal;
+  const isSameLimit = a.timeoutMs === b.timeoutMs && a.sinceMs === b.sinceMs;
+  return isSameWay && isSameLimit && a.signal === b.signal;
 }

@@ -170,7 +170,8 @@ export abstract class ClusterView extends StoreAccess {
 
   /**
    * The leases that a node knows, each with the ms until it ends. A lease whose thread lives has
-   * its whole time. Rejects with `RAFT_NODE_DOWN`.
+   * its whole time. Keys with the same deadline count as one lease.
+   * Rejects with `RAFT_NODE_DOWN`.
    */
   async leases(node: NodeId, options: WaitOptions = {}): Promise<ReadonlyMap<LeaseId, number>> {
     const leases = new Map<LeaseId, number>();

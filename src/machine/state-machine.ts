@@ -170,16 +170,19 @@ export abstract class StateMachine {
 
   /**
    * Answers one batch of reads from the state at `index`. The answer is valid until the next call.
-   * It leaves out the reads that come after `bytesWanted` bytes. Throws `RAFT_VALUE_TOO_LARGE` if
-   * the answer is too long.
+   * Unless the batch is atomic, it leaves out the reads that come after `bytesWanted` bytes. Throws
+   * `RAFT_VALUE_TOO_LARGE` if the answer is too long.
    */
   query(request: ByteRange, index: number, bytesWanted: number = readBytesMax): ByteRange {
     const reader = this.#questions;
     reader.reset(request);
     if (!reader.nextBatch()) throw new RaftError('RAFT_BROKEN_INVARIANT', 'an empty request');
     this.#reads.begin();
-    while (this.#reads.byteLength < bytesWanted && reader.nextCommand()) {
-      this.read(reader, this.#reads);
+    let isAtomic = false;
+    while ((isAtomic || this.#reads.byteLength < bytesWanted) && reader.nextCommand()) {
+      isAtomic ||= reader.op === op.atomic;
+      if (reader.op === op.atomic) this.#reads.push(outcome.done);
+      else this.read(reader, this.#reads);
     }
     return this.#reads.finish(index, this.revision);
   }

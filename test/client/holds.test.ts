@@ -129,3 +129,20 @@ test('a scan that reaches a node without its revision goes on at the leader', as
 
   t.is(await cluster.run(countOld(scan)), 1_099);
 });
+
+test('a stale scan waits for a node that lags behind its first page', async (t) => {
+  for (const lagging of [0, 1]) {
+    using cluster = await filled();
+    const { leaderId, reader, writer } = cluster;
+    const follower = cluster.nodes.filter(({ id }) => id !== leaderId)[lagging]?.id ?? '';
+    cluster.link({ between: { from: leaderId, to: follower }, lossRate: 1 });
+    await cluster.run(writer.set('other', 1));
+    await cluster.run(reader.get('other', { timeoutMs: 1_000 }));
+    const scan = reader.entries({ prefix: 'job/' }, { consistency: 'stale' });
+    await cluster.run(scan.next());
+
+    cluster.crash([leaderId]);
+
+    t.is(await cluster.run(countOld(scan)), 1_099);
+  }
+});

@@ -96,3 +96,47 @@ test('a thread with many locks finds the one that was broken while it heard noth
     ['lock/299'],
   );
 });
+
+test('a request that fits still does when its keys are asked for at a revision', async (t) => {
+  using cluster = await filled();
+  const absent = Array.from({ length: 220 }, (_, at) => `${at}`);
+
+  const values = await cluster.run(cluster.reader.getMany([...keys.slice(0, 12), ...absent]));
+
+  t.deepEqual(values, [...keys.slice(0, 12).map(textOf), ...absent.map(() => undefined)]);
+});
+
+test('getMany ends although the store is compacted all the time', async (t) => {
+  using cluster = await filled();
+  const { reader, writer } = cluster;
+  let isRead = false;
+  const compacting = (async () => {
+    while (!isRead) await writer.compact((await writer.set('other', 1)).revision);
+  })();
+
+  const values = await cluster.run(reader.getMany(keys, { timeoutMs: 200 }));
+  isRead = true;
+  await cluster.run(compacting);
+
+  t.deepEqual(values, keys.map(textOf));
+});
+
+test('the time limit of a read in parts is for all of them', async (t) => {
+  using cluster = await filled();
+  const { reader, writer } = cluster;
+  for (let first = 0; first < 6_500; first += 50) {
+    await cluster.run(Promise.all(keys.slice(0, 50).map((_, at) => writer.lock(`${first + at}`))));
+  }
+  cluster.link({ between: { from: 'nodes', to: 'client 1' }, delayMs: 40 });
+
+  for (const read of [
+    () => reader.getMany(keys, { timeoutMs: 100 }),
+    () => reader.locks({ timeoutMs: 100 }),
+  ]) {
+    const beganMs = cluster.time.nowMs();
+    const error = await t.throwsAsync(cluster.run<unknown>(read()));
+
+    t.like(error, { code: 'RAFT_TIMEOUT', details: { timeoutMs: 100 } });
+    t.true(cluster.time.nowMs() - beganMs < 110);
+  }
+});
