@@ -5,7 +5,8 @@
  * A thread inherits them all. One that listens on a port would fail there, and one that creates a
  * cluster would do so without end.
  */
-import { isAbsolute, resolve } from 'node:path';
+import { existsSync } from 'node:fs';
+import { dirname, isAbsolute, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { WorkerOptions } from 'node:worker_threads';
 
@@ -89,6 +90,9 @@ export class Preloads {
     if (this.all.length === 0) return {};
     const preloads = this.all.filter((one) => wanted.includes(one)).map(forThread);
     const { NODE_OPTIONS: _, ...env } = process.env;
+    const hasTsx = wanted.some(({ specifier }) => isPartOf('tsx', specifier));
+    const tsconfig = hasTsx ? firstTsconfig(env['TSX_TSCONFIG_PATH']) : undefined;
+    if (tsconfig !== undefined) env['TSX_TSCONFIG_PATH'] = tsconfig;
     const flags = preloads.flatMap(({ flag, specifier }) => [flag, specifier]);
     return { execArgv: [...this.#kept, ...flags], env };
   }
@@ -133,6 +137,17 @@ function isLoader({ specifier }: Preload): boolean {
 function isPartOf(packageName: string, specifier: string): boolean {
   const inPackages = specifier.replaceAll('\\', '/').split('/node_modules/').at(-1);
   return `${inPackages}/`.startsWith(`${packageName}/`);
+}
+
+/** What tsx has read when the program began. A thread would look in the present directory. */
+function firstTsconfig(given: string | undefined): string | undefined {
+  if (currentDirectory() === firstDirectory) return undefined;
+  if (given) return resolve(firstDirectory, given);
+  for (let directory = firstDirectory; ; directory = dirname(directory)) {
+    const path = resolve(directory, 'tsconfig.json');
+    if (existsSync(path)) return path;
+    if (dirname(directory) === directory) return undefined;
+  }
 }
 
 /** On Node.js 20, tsx registers itself only in the main thread. Others have to ask it. */

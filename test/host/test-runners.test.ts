@@ -42,11 +42,14 @@ soak('a cluster works under the fake timers of Vitest and Jest', async (t) => {
 soak('a custom machine in TypeScript loads under tsx', async (t) => {
   t.timeout(600_000);
   const cwd = await installed(t, {
-    'machine.ts': `enum Answer { Yes = 'yes' }
+    'tsconfig.json': '{ "compilerOptions": { "paths": { "@/*": ["./*"] } } }',
+    'answer.ts': `export enum Answer { Yes = 'yes' }`,
+    'machine.ts': `import { Answer } from '@/answer';
       export const createStateMachine = () => ({
         apply: () => Answer.Yes, query: () => 0,
         snapshot: () => new Uint8Array(1), restore() {} });`,
     'app.ts': `import { createCluster } from 'balsa';
+      process.chdir('/');
       const cluster = await createCluster({ stateMachine: new URL('machine.js', import.meta.url) });
       console.log((await cluster.submit(1)).result);
       await cluster.close();`,

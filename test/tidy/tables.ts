@@ -151,6 +151,8 @@ export const packageTable: PackageTable = {
   'node:diagnostics_channel': ['src/client/', 'src/cluster/', 'src/lab/live/', 'test/'],
   'node:events': ['src/actor/', 'src/etcd/transport/', 'benchmarks/', 'test/'],
   'node:fs': [
+    // Where the tsconfig.json of tsx is.
+    'src/actor/preloads.ts',
     'src/etcd/transport/thread-line.ts',
     'src/legacy/format-1-lock.ts',
     'src/replica/cpu-wait.ts',
