@@ -72,6 +72,19 @@ test('a batch fails for a mistake that no expectation shows, and without command
   t.regex(stdout, /free\.chi:1: .*\n.*hidden\.chi:1: .*\n.*idle\.chi: there is no command/);
 });
 
+test('a batch fails for a fault that does less than it names', async (t) => {
+  const start = 'start -n a\nstart -n b\nstart -n c\nwait -t 1\n';
+  const folder = folderWith(t, {
+    'nobody.chi': `${start}create_partition -n p -p a,b,c\n`,
+    'stray.chi': `${start}fail_node -n a b\n`,
+  });
+
+  const { exitCode, stdout } = await batch(folder);
+
+  t.is(exitCode, 1);
+  t.regex(stdout, /nobody\.chi:5: .* cuts no link\n.*stray\.chi:5: the node b belongs to no/);
+});
+
 test('an expectation with a misspelt name is refused', async (t) => {
   for (const name of ['basci.expected', 'basic.expected.txt']) {
     const ended = await batch(folderWith(t, { 'basic.chi': 'show_queue', [name]: 'x' }));

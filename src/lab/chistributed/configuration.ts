@@ -48,10 +48,9 @@ export async function readNodes(
  */
 function namesIn(text: string): string[] {
   const words = text.split(/\s+/).map((word) => word.replace(/^[,;“”‘’]+|[,;“”‘’]+$/g, ''));
-  const [only, ...others] = words.filter((word) => word !== '');
-  if (only === undefined) return [];
-  if (others.length > 0 || only.includes(':')) return [only, ...others];
-  return only.split(/,+/);
+  const names = words.filter((word) => word !== '');
+  const isListed = names.length === 1 || /,\s|\s,/.test(text);
+  return names.flatMap((name) => (isListed && !name.includes(':') ? name.split(/,+/) : name));
 }
 
 function readOverride(text: string): readonly [string, string] {

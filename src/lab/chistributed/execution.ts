@@ -54,8 +54,18 @@ async function act(run: Run, name: string, command: Command, text: string): Prom
     printer.error(`${name} has the word ${stray}, which belongs to no option; it was not run`);
   } else if (options.helpAsked === 0) {
     noteLookalikes(run, text, stray);
+    if (faultCommands.includes(name)) noteStrayNode(run, options.words);
     await command.act(run, options);
   }
+}
+
+/** Other commands may have such a word in a value, or pass it on to a node. */
+const faultCommands: readonly string[] = ['fail_node', 'recover_node', 'create_partition'];
+
+/** `fail_node -n a b` leaves b alone. */
+function noteStrayNode({ nodes, printer }: Run, words: readonly string[]): void {
+  const id = words.find((word) => nodes.has(word));
+  if (id !== undefined) printer.shortfall(`the node ${id} belongs to no option, and is ignored`);
 }
 
 /** The tool knows only straight quotes, so `-v “two words”` stores `“two`. */

@@ -53,8 +53,13 @@ export async function createPartition(run: Run, { texts }: ParsedOptions): Promi
   const partition2 = texts.get('partition2') ?? '';
   const side2 = partition2 === '' ? othersThan(run, side1) : partition2.split(',');
   const unknown = [...side1, ...side2].find((id) => !run.nodes.has(id));
-  if (unknown === undefined) await cut(run, name, side1, side2);
-  else run.printer.refusal(`No such node: ${unknown}`);
+  if (unknown !== undefined) {
+    run.printer.refusal(`No such node: ${unknown}`);
+    return;
+  }
+  const isCut = side1.some((one) => side2.some((other) => other !== one));
+  if (!isCut) run.printer.shortfall('the partition cuts no link');
+  await cut(run, name, side1, side2);
 }
 
 export function removePartition(run: Run, options: ParsedOptions): void {

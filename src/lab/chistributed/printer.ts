@@ -61,6 +61,11 @@ export class Printer {
     this.warning(`${this.where}: ${text}`);
   }
 
+  /** A fault that does less than it names. The tool says nothing, so only a verdict shows it. */
+  shortfall(text: string): void {
+    this.#note(text, { isInOutput: false });
+  }
+
   /** The line is no mistake, whatever it reports: what it asks for is the case already. */
   excuse(): void {
     this.where = undefined;

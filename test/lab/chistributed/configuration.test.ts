@@ -24,6 +24,7 @@ test('an override replaces a value; alone it needs no file (§1)', async (t) => 
 
 for (const content of [
   'nodes: a, b, c',
+  'nodes: a, b,c',
   'nodes: a,b,c',
   'nodes: a , b ,c,',
   'nodes: a; b; c',
