@@ -23,11 +23,15 @@ export function membershipProblems(
     const details = { nodeId, directory };
     const there = known.find((node) => basename(node.directory) === nodeId);
     const isIt = (node: KnownDirectory): boolean => isOwn(node) && node.identity.nodeId === nodeId;
-    if (unread.includes(directory) || (there ? isIt(there) : known.some(isIt))) return [];
+    if (unread.includes(directory) || (there && isIt(there))) return [];
+    const moved = there ? undefined : known.find(isIt);
+    // Nodes under a broker have numbered directories (`node-directory.ts`).
+    if (moved && /^\d+-/.test(basename(moved.directory))) return [];
     const expected = `${nodeId} of cluster ${clusterId}`;
     if (there === undefined) {
       const text = `${directory} is missing, or has no identity.json; expected ${expected}`;
-      return new RaftError('RAFT_STORAGE_LOST', `${text}. ${repairOf(directory)}`, { details });
+      const advice = moved ? `${moved.directory} has this node` : repairOf(directory);
+      return new RaftError('RAFT_STORAGE_LOST', `${text}. ${advice}`, { details });
     }
     const found = `${there.identity.nodeId} of cluster ${there.identity.clusterId}`;
     const text = `${directory} belongs to ${found}; expected ${expected}`;

@@ -95,7 +95,7 @@ export abstract class ClientReads extends StoreVerbs {
     return (values ?? (await this.#getAtOnce(list, long))) as T[];
   }
 
-  /** Reads large values at one revision. `undefined` if the present has been compacted meanwhile. */
+  /** Reads large values at one revision. `undefined` if `compact` has overtaken the read. */
   async #getInParts(
     list: readonly Key[],
     call: CheckedRead & Begun,

@@ -12,6 +12,12 @@ import { fieldsOf, frameName } from '../replica/wire.js';
 
 const raftKinds: readonly string[] = Object.keys(fieldsOf);
 
+/** Nodes never send these to each other. */
+const { write, read, leaderHint, lockNews, watch, hold } = clientFrame;
+const clientKinds: readonly string[] = [write, read, leaderHint, lockNews, watch, hold].map(
+  frameName,
+);
+
 /** What `kinds` may name. */
 const kindOption = oneOf([...raftKinds, ...Object.values(clientFrame).map(frameName)]);
 
@@ -83,13 +89,14 @@ function checkScope(
   if (typeof between === 'object') checkNames(`${name}.between`, between ?? {}, ['from', 'to']);
   if (nodes.size === 1) return;
   const isOfRaft = typeof content === 'object' || kinds?.every((kind) => raftKinds.includes(kind));
-  const others = isOfRaft ? [...nodes] : [...nodes, ...clients];
+  const isOfClients = kinds?.every((kind) => clientKinds.includes(kind));
+  const others = [...(isOfClients ? [] : nodes), ...(isOfRaft ? [] : clients)];
   const isHit = (node: string): boolean =>
     others.some((other) => other !== node && (covers(node, other) || covers(other, node)));
   if ([...nodes].some(isHit)) return;
   const expected = isOfRaft
     ? 'a link between two nodes, because only nodes exchange these messages'
-    : 'a link between a node and another node or a client';
+    : `a link between a node and ${isOfClients ? '' : 'another node or '}a client`;
   throw invalidOption(`${name}.between`, 'has no link that the fault can act on', expected);
 }
 

@@ -1,4 +1,4 @@
-import { cpSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster } from '../../src/index.js';
@@ -119,6 +119,7 @@ test.serial(
 
 const losses: Readonly<Record<string, (node: (id: string) => string, other: string) => void>> = {
   'is gone': (node) => rmSync(node('n2'), { recursive: true }),
+  'was renamed': (node) => renameSync(node('n2'), node('n2.bak')),
   'has lost its identity': (node) => rmSync(join(node('n2'), 'identity.json')),
   'has lost its log': (node) => rmSync(join(node('n2'), '0000000001.wal')),
   'is a copy of another node': (node) => cpSync(node('n1'), node('n2'), { recursive: true }),

@@ -18,6 +18,7 @@ const refused: readonly (readonly [says: RegExp, install: (cluster: Cluster) => 
   [/between is \[\]/, (c) => c.rule({ effect, between: [] })],
   [/between has no link/, (c) => c.rule({ effect, between: { from: 'n1', to: 'n1' } })],
   [/only nodes/, (c) => c.rule({ effect, kinds: ['heartbeat'], between: { to: 'clients' } })],
+  [/a node and a client/, (c) => c.rule({ effect, kinds: ['write', 'read'] })],
   [/there is no 'c999'/, (c) => c.rule({ effect, between: { to: 'c999' } })],
   [/content.trem does not exist/, (c) => c.rule({ effect, content: { trem: 1 } })],
   [/content.term is '1'/, (c) => c.rule({ effect, content: { term: '1' } })],

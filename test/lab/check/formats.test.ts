@@ -128,6 +128,7 @@ const refused: readonly (readonly [what: string, text: string, message: RegExp])
   ['a key without a value', `${write}\n{:process}`, /^line 2 .* a key without a value/],
   ['a transaction', map([0, 'invoke', 'txn', []]), /^line 1 has f ":txn"; expected read, write/],
   ['a cas of one value', map([0, 'invoke', 'cas', 1]), /^line 1 .* expected \[old new\]/],
+  ['a misspelt field', write.replace(':value', ':val'), /^line 1 has a write without a value/],
   ['a misspelt nemesis', write.replace('0', ':nemsis'), /^line 1 has process ":nemsis"/],
   ['a misspelt type', '0 :invoke :read nil\n0 :okay :read 1', /^line 2 has type "okay"/],
   ['half a line of a log', 'INFO  jepsen.util - 0 :invoke', /^line 1 is .* expected a process/],

@@ -38,14 +38,27 @@ export function isOfJepsen(map: Json): boolean {
 
 /** `undefined` for an entry of the nemesis. Throws `RAFT_INVALID_HISTORY`. */
 export function jepsenEntryOf(map: Json, line: number): JepsenEntry | undefined {
-  const { process, type, f: given, key, value = null, error, time } = Object(map) as Fields;
+  const { process, type, f: given, key, value, error, time } = Object(map) as Fields;
   if (nameOf(process) === 'nemesis') return undefined;
   const f = nameOf(given);
   if (f !== 'read' && f !== 'write' && f !== 'cas') {
     const found = given === undefined ? 'no f' : `f ${shown(given)}`;
     throw invalidHistory(line, `has ${found}; expected read, write or cas of a register`);
   }
-  return { process, type: nameOf(type), f, key, value, error: nameOf(error), time, line };
+  // With a misspelt field, every write would be a delete and every read would be right.
+  if (f === 'write' && nameOf(type) === 'invoke' && value === undefined) {
+    throw invalidHistory(line, 'has a write without a value; expected one, or nil for a delete');
+  }
+  return {
+    process,
+    type: nameOf(type),
+    f,
+    key,
+    value: value ?? null,
+    error: nameOf(error),
+    time,
+    line,
+  };
 }
 
 /** Throws `RAFT_INVALID_HISTORY`. */
