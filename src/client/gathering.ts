@@ -122,6 +122,9 @@ export class Gathering {
     const batch = this.#batch;
     const { pool } = this.#requests;
     this.#batch = undefined;
+    // They would keep the result of the last call alive.
+    lastResolve = ignore;
+    lastReject = ignore;
     if (batch === undefined) return;
     if (batch.codes.length === 0) {
       pool.give(batch.memory);
@@ -201,9 +204,6 @@ export class Gathering {
     if (code !== op.set) batch.isOfSets = false;
     batch.resolves.push(lastResolve);
     batch.rejects.push(lastReject);
-    // They would keep the result of the last call alive.
-    lastResolve = ignore;
-    lastReject = ignore;
     this.#requests.pendingCalls += 1;
     return promise;
   }

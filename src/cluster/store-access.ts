@@ -5,14 +5,15 @@ import type { Store } from '../client/store.js';
 type Verbs = Omit<Store, 'close' | typeof Symbol.asyncDispose>;
 
 export abstract class StoreAccess implements Verbs {
-  readonly get: Client['get'] = this.#verb('get');
+  // `get` and `set` are written out, because the general form slows down the quickest calls.
+  readonly get: Client['get'] = (key, options) => this.client.get(key, options);
   readonly peek: Client['peek'] = this.#verb('peek');
   readonly entry: Client['entry'] = this.#verb('entry');
   readonly getMany: Client['getMany'] = this.#verb('getMany');
   readonly entries: Client['entries'] = this.#verb('entries');
   readonly keys: Client['keys'] = this.#verb('keys');
   readonly count: Client['count'] = this.#verb('count');
-  readonly set: Client['set'] = this.#verb('set');
+  readonly set: Client['set'] = (key, value, options) => this.client.set(key, value, options);
   readonly delete: Client['delete'] = this.#verb('delete');
   readonly increment: Client['increment'] = this.#verb('increment');
   readonly cas: Client['cas'] = this.#verb('cas');

@@ -177,7 +177,7 @@ export class Records {
     const { words, floats } = memory;
     const before = words[2 * own] ?? 0;
     const isNew = before === 0 || words[2 * before + 1] === deleted;
-    floats[version + 2] = isNew ? revision : createRevisionOf(memory, before);
+    floats[version + 2] = isNew ? revision : Math.abs(floats[before + 2] ?? 0);
     words[2 * version + 6] = isNew ? 1 : (words[2 * before + 6] ?? 0) + 1;
     copy(source, valueStart, valueEnd, memory, version);
     this.#link(own, version, valueEnd - valueStart, revision, leaseId);
@@ -302,14 +302,17 @@ export class Records {
     words[2 * version + 7] = leaseId;
     floats[version + 1] = revision;
     const bytesBefore = before === 0 ? deleted : (words[2 * before + 1] ?? 0);
-    const leaseBefore = bytesBefore === deleted ? 0 : this.leaseOf(before);
+    // As `leaseOf` would say. A call of it costs every write a number on the heap.
+    const hadLease =
+      bytesBefore !== deleted && (words[2 * before + 7] !== 0 || (floats[before + 2] ?? 0) < 0);
     if (bytesBefore === deleted || valueBytes === deleted) {
       const change = Number(valueBytes !== deleted) - Number(bytesBefore !== deleted);
       this.size += change;
       this.byteLength += change * (versionHeadBytes + (words[2 * key + 1] ?? 0));
     }
     this.byteLength += Math.max(0, valueBytes) - Math.max(0, bytesBefore);
-    if (leaseId !== 0 || leaseBefore !== 0) this.#linkLeased(key, version, leaseBefore, leaseId);
+    if (hadLease) this.#linkLeased(key, version, this.leaseOf(before), leaseId);
+    else if (leaseId !== 0) this.#linkLeased(key, version, 0, leaseId);
     else words[2 * key] = version;
     // A snapshot begins with versions that are older than its history.
     const { history } = this;

@@ -65,6 +65,9 @@ export class StoreStateMachine extends StateMachine {
   /** What is being restored, in the same memory. */
   #coming: Contents | undefined;
 
+  /** Changes that the next `tidy` may forget, to keep pace with the writes. */
+  #unforgotten = 0;
+
   readonly #reader = new BatchReader();
 
   constructor(options: StoreOptions = {}, { memory, machines = new Map() }: StoreParts = {}) {
@@ -160,11 +163,16 @@ export class StoreStateMachine extends StateMachine {
     return pieces;
   }
 
-  /** Frees what the budget allows of the history that nobody needs. True if there is more. */
+  /**
+   * Frees history that nobody needs: as much as ordinary writes have added, and what the budget
+   * allows. True if there is more.
+   */
   tidy(): boolean {
     const { records, compacted } = this.#contents;
-    if (this.isBusy || !records.history.hasMore) return false;
-    if (this.budget.left > 0) records.forget(compacted, this.budget.left);
+    if (this.isBusy) return false;
+    const extra = records.history.hasMore ? Math.max(this.budget.left, 0) : 0;
+    if (this.#unforgotten + extra > 0) records.forget(compacted, this.#unforgotten + extra);
+    this.#unforgotten = 0;
     return records.history.hasMore;
   }
 
@@ -199,9 +207,9 @@ export class StoreStateMachine extends StateMachine {
     const { left } = this.budget;
     if (unpublished > publishedPerStep * Math.max(left, forgottenMin)) return this.#publishSlowly();
     records.publish();
-    // Forgetting keeps pace with ordinary writes. `tidy` does the rest.
-    const pace = Math.min(unpublished, Math.max(left, 0)) + forgottenMin;
-    records.forget(compacted, left === Number.POSITIVE_INFINITY ? left : pace);
+    // Within a budget, the answer leaves first, and `tidy` follows in the same turn.
+    if (left === Number.POSITIVE_INFINITY) records.forget(compacted);
+    else this.#unforgotten += Math.min(unpublished, Math.max(left, 0)) + forgottenMin;
     return undefined;
   }
 
