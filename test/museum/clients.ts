@@ -4,6 +4,7 @@ import {
   answeredLate,
   deposedWithinLease,
   handedOverWithinLease,
+  overwritten,
   stalledWithinLease,
 } from './pinned.js';
 import { confirmedLate, replacedUnderWaiters } from './pinned-logs.js';
@@ -232,6 +233,7 @@ export const clients: readonly Exhibit[] = [
         replace: 'true ? { waiting',
       },
     ],
+    scenario: overwritten,
   },
   {
     id: 'success-before-commit',

@@ -1,7 +1,7 @@
 /** Scenarios for bugs that take more coincidences than random search has in its budget. */
 import type { PlannedFault } from '../../src/lab/faults/fault.js';
 import type { PlannedOperation, Scenario } from '../../src/lab/sim/scenario.js';
-import { base, crash } from './plan.js';
+import { base, campaign, crash, stubborn, writes } from './plan.js';
 
 /** From `from` to `to` some processes write and others read by lease, at every node. */
 function watched(from: number, to: number): PlannedOperation[] {
@@ -153,4 +153,19 @@ export const toldLate: Scenario = {
   seed: 2,
   faults: [crash(1_000, 1_050, 'leader'), partition(1_297, 1_600, 'isolate')],
   operations: watched(1_200, 1_500),
+};
+
+/** A leader that is cut off takes writes. The next one puts other writes at the same indexes. */
+export const overwritten: Scenario = {
+  ...base,
+  options: { ...stubborn, requestTimeoutMs: 3_000 },
+  faults: [campaign(500, 'n1'), partition(1_000, 1_600, 'isolate')],
+  operations: [
+    // These open the sessions.
+    ...writes({ at: 800, count: 2, node: 'n1' }),
+    ...writes({ at: 810, count: 2, node: 'n2' }),
+    ...writes({ at: 1_400, count: 10, everyMs: 5, keys: 10, node: 'n1' }),
+    ...writes({ at: 1_500, count: 10, everyMs: 5, node: 'n2' }),
+    { process: 1, at: 1_900, op: 'get', key: 'k5' },
+  ],
 };
