@@ -38,6 +38,8 @@ const valuesBytesMax = 2 ** 24;
 const publishedPerStep = 16;
 /** Changes that each batch may forget besides as many as it has made. */
 const forgottenMin = 64;
+/** Changes whose forgetting may wait for the end of the turn. */
+const unforgottenMax = 2_048;
 
 /** Limits that every member of a cluster must have alike, for ever. */
 export interface StoreOptions extends SessionLimits, Partial<HistoryLimits> {
@@ -207,9 +209,12 @@ export class StoreStateMachine extends StateMachine {
     const { left } = this.budget;
     if (unpublished > publishedPerStep * Math.max(left, forgottenMin)) return this.#publishSlowly();
     records.publish();
-    // Within a budget, the answer leaves first, and `tidy` follows in the same turn.
-    if (left === Number.POSITIVE_INFINITY) records.forget(compacted);
-    else this.#unforgotten += Math.min(unpublished, Math.max(left, 0)) + forgottenMin;
+    this.#unforgotten += Math.min(unpublished, Math.max(left, 0)) + forgottenMin;
+    // Mostly the answers leave first, and `tidy` follows. A long entry cannot wait for that.
+    const hasBudget = left < Number.POSITIVE_INFINITY;
+    if (hasBudget && this.#unforgotten <= unforgottenMax) return undefined;
+    records.forget(compacted, hasBudget ? this.#unforgotten : left);
+    this.#unforgotten = 0;
     return undefined;
   }
 

@@ -91,7 +91,7 @@ test('the memory of deleted keys is freed a piece in each turn', (t) => {
   const compact = { kind: 'compact', key: '', terms: [machine.revision] } as const;
   const { history } = machine.records;
 
-  applySlowly(machine, [2, 1, stepsMax], [{ commands: [compact] }]);
+  applySlowly(machine, [2, 1, stepsMax], [{ commands: [compact] }], () => machine.tidy());
 
   t.true(history.end - history.first > count);
   for (let hasMore = true; hasMore; ) {
