@@ -151,8 +151,9 @@ export class Replies {
     }
   }
 
+  /** The client is gone. The next one with its number must be heard. */
   forget(actor: ActorId): void {
-    this.#waiting.delete(actor);
+    if (this.#waiting.delete(actor)) this.#exchange.unhold(actor);
   }
 
   /** True when it was sent, or when nobody is there to receive it any more. */

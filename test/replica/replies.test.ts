@@ -71,3 +71,19 @@ for (const [kind, reason] of [
     t.is(replies.size, 0);
   });
 }
+
+test('a client that ends with unread answers is held no longer (seed 2640015491210)', (t) => {
+  const held = new Set<number>();
+  const exchange = {
+    channel: () => new Narrow(),
+    hold: (actor: number) => void held.add(actor),
+    unhold: (actor: number) => void held.delete(actor),
+  };
+  const replies = new Replies(exchange, () => true);
+  replies.refuse({ actor: 9, incarnation: 1, requestId: 1 }, 'overloaded');
+  t.true(held.has(9));
+
+  replies.forget(9);
+
+  t.is(held.size, 0);
+});
