@@ -1,7 +1,7 @@
 /**
  * Bundles what the compiler has left in dist/. `npm run build` runs it.
  *
- *     dist/workers/replica-*  a node as one script with its bytecode (`src/replica/node-script.ts`)
+ *     dist/workers/replica-*  a node as one script with its bytecode (`src/replica/node/node-script.ts`)
  *     dist/web/               the pages
  *     dist/ava/worker.js      what ava starts for every test file: one file instead of 300
  *     lib/                    the same program as the package has it, with types and source maps
@@ -17,7 +17,7 @@ import { build } from 'esbuild';
 import { writeDeclarations } from './build/declarations.js';
 import { noticeComment, noticeFile, packagesIn } from './build/notices.js';
 import { compactMap } from './build/source-map.js';
-import { writeBytecode } from './dist/src/replica/node-script.js';
+import { writeBytecode } from './dist/src/replica/node/node-script.js';
 
 /** @typedef {import('esbuild').BuildOptions} BuildOptions */
 
@@ -132,7 +132,7 @@ async function buildNode(folder, options) {
   await bundle({
     ...published,
     ...options,
-    entryPoints: ['dist/src/replica/node.js'],
+    entryPoints: ['dist/src/replica/node/node.js'],
     outfile,
     format: 'cjs',
     banner: { js: "(function (module, require, importModule) { 'use strict';" },

@@ -5,18 +5,18 @@
  */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
+import { mebibytes, ms } from '../src/format/figures.js';
+import { spreadOf } from '../src/format/spread.js';
 import { whole } from '../src/options.js';
-import { type Benchmark, benchmark, latencyColumns, setting } from './benchmark.js';
-import { mebibytes, ms } from './figures.js';
-import { verifyLoad } from './ledger.js';
-import { writeKeys } from './load.js';
-import { ScratchDirectory } from './scratch-directory.js';
-import * as settings from './settings.js';
-import { spreadOf } from './spread.js';
-import { SteadyLoad } from './steady-load.js';
-import { pause, stopwatch } from './stopwatch.js';
-import { Subject } from './subject.js';
-import { judge } from './verdict.js';
+import { type Benchmark, benchmark, latencyColumns, setting } from './harness/benchmark.js';
+import { verifyLoad } from './harness/load/ledger.js';
+import { writeKeys } from './harness/load/load.js';
+import { SteadyLoad } from './harness/load/steady-load.js';
+import { judge } from './harness/load/verdict.js';
+import { ScratchDirectory } from './harness/scratch-directory.js';
+import * as settings from './harness/settings.js';
+import { pause, stopwatch } from './harness/stopwatch.js';
+import { Subject } from './harness/subject.js';
 
 /** How long only the client writes, in each round. */
 const aloneMs = 1_000;

@@ -1,11 +1,11 @@
 /** All benchmarks, in the order of docs/benchmarks.md. `balsa bench` alone is the first one. */
 import { backup } from './backup.js';
-import type { Benchmark } from './benchmark.js';
 import { catchUp } from './catch-up.js';
 import { compare } from './compare.js';
 import { downtime } from './downtime.js';
 import { etcd } from './etcd.js';
 import { failover } from './failover.js';
+import type { Benchmark } from './harness/benchmark.js';
 import { idle } from './idle.js';
 import { mailbox } from './mailbox.js';
 import { outgrow } from './outgrow.js';

@@ -5,17 +5,17 @@
  *                                        restart    level
  */
 import type { Cluster } from '../src/cluster/cluster.js';
+import { micros, ms } from '../src/format/figures.js';
 import { whole } from '../src/options.js';
 import type { NodeId } from '../src/raft/index.js';
-import { type Benchmark, benchmark, setting } from './benchmark.js';
 import { statusOf } from './failover.js';
-import { micros, ms } from './figures.js';
-import { writeKeys } from './load.js';
-import * as settings from './settings.js';
-import { SteadyLoad } from './steady-load.js';
-import { pause, stopwatch } from './stopwatch.js';
-import { Subject } from './subject.js';
-import { judge } from './verdict.js';
+import { type Benchmark, benchmark, setting } from './harness/benchmark.js';
+import { writeKeys } from './harness/load/load.js';
+import { SteadyLoad } from './harness/load/steady-load.js';
+import { judge } from './harness/load/verdict.js';
+import * as settings from './harness/settings.js';
+import { pause, stopwatch } from './harness/stopwatch.js';
+import { Subject } from './harness/subject.js';
 
 export const catchUp: Benchmark = benchmark({
   name: 'catch-up',

@@ -9,12 +9,18 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { systemClock } from '../src/clock.js';
 import { createCluster } from '../src/cluster/cluster.js';
+import { micros, ms } from '../src/format/figures.js';
+import { spreadOf } from '../src/format/spread.js';
 import { whole } from '../src/options.js';
-import { type Benchmark, benchmark, type Context, setting, type ValuesOf } from './benchmark.js';
-import { EtcdMembers, etcdVersion } from './etcd-members.js';
-import { micros, ms } from './figures.js';
-import { ScratchDirectory } from './scratch-directory.js';
-import { spreadOf } from './spread.js';
+import {
+  type Benchmark,
+  benchmark,
+  type Context,
+  setting,
+  type ValuesOf,
+} from './harness/benchmark.js';
+import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
+import { ScratchDirectory } from './harness/scratch-directory.js';
 
 /** What all stores can do. Some return the answer, others a promise. */
 interface Peer {

@@ -1,15 +1,15 @@
 /** How long writes stand still after each kind of fault. */
 import { type Cluster, createCluster } from '../src/cluster/cluster.js';
+import { ms } from '../src/format/figures.js';
+import { spreadOf } from '../src/format/spread.js';
 import { whole } from '../src/options.js';
 import type { NodeId } from '../src/raft/index.js';
-import { type Benchmark, benchmark, type Context, setting } from './benchmark.js';
 import { leaderOf, steadyKeys } from './failover.js';
-import { ms } from './figures.js';
-import { ScratchDirectory } from './scratch-directory.js';
-import * as settings from './settings.js';
-import { spreadOf } from './spread.js';
-import { SteadyLoad } from './steady-load.js';
-import { judge } from './verdict.js';
+import { type Benchmark, benchmark, type Context, setting } from './harness/benchmark.js';
+import { SteadyLoad } from './harness/load/steady-load.js';
+import { judge } from './harness/load/verdict.js';
+import { ScratchDirectory } from './harness/scratch-directory.js';
+import * as settings from './harness/settings.js';
 
 /** Begins a fault, and resolves to what takes it back. */
 type Begin = (cluster: Cluster, leader: NodeId) => Promise<() => unknown>;

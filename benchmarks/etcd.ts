@@ -4,7 +4,9 @@
  *
  *     disk │ for each number outstanding: warm-up both │ balsa etcd balsa etcd … │ count both
  */
-import { loadGrpc } from '../src/etcd/grpc.js';
+import { loadGrpc } from '../src/etcd/connection/grpc.js';
+import { count } from '../src/format/figures.js';
+import { spreadOf } from '../src/format/spread.js';
 import {
   type Benchmark,
   benchmark,
@@ -12,19 +14,17 @@ import {
   latencyColumns,
   type Result,
   type ValuesOf,
-} from './benchmark.js';
-import { clientHere } from './clients.js';
-import { cpuSecondsOf, openEtcdLoad } from './etcd-load.js';
-import { EtcdMembers, etcdVersion } from './etcd-members.js';
-import { count } from './figures.js';
-import { h2loadVersion } from './h2load.js';
-import type { LoadLedger } from './ledger.js';
-import * as settings from './settings.js';
-import { spreadOf } from './spread.js';
-import { pause } from './stopwatch.js';
-import { Subject } from './subject.js';
-import { judge } from './verdict.js';
-import { Windows } from './windows.js';
+} from './harness/benchmark.js';
+import { cpuSecondsOf, openEtcdLoad } from './harness/etcd/etcd-load.js';
+import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
+import { h2loadVersion } from './harness/etcd/h2load.js';
+import { clientHere } from './harness/load/clients.js';
+import type { LoadLedger } from './harness/load/ledger.js';
+import { judge } from './harness/load/verdict.js';
+import { Windows } from './harness/load/windows.js';
+import * as settings from './harness/settings.js';
+import { pause } from './harness/stopwatch.js';
+import { Subject } from './harness/subject.js';
 
 interface Comparison extends Result {
   readonly cases: readonly Case[];

@@ -4,15 +4,15 @@ import { systemClock } from '../src/clock.js';
 import type { Cluster } from '../src/cluster/cluster.js';
 import type { NodeStatus } from '../src/cluster/status.js';
 import { RaftError } from '../src/errors.js';
+import { ms } from '../src/format/figures.js';
+import { spreadOf } from '../src/format/spread.js';
 import { whole } from '../src/options.js';
 import type { NodeId } from '../src/raft/index.js';
-import { type Benchmark, benchmark, setting } from './benchmark.js';
-import { ms } from './figures.js';
-import * as settings from './settings.js';
-import { spreadOf } from './spread.js';
-import { SteadyLoad } from './steady-load.js';
-import { Subject } from './subject.js';
-import { judge } from './verdict.js';
+import { type Benchmark, benchmark, setting } from './harness/benchmark.js';
+import { SteadyLoad } from './harness/load/steady-load.js';
+import { judge } from './harness/load/verdict.js';
+import * as settings from './harness/settings.js';
+import { Subject } from './harness/subject.js';
 
 export const failover: Benchmark = benchmark({
   name: 'failover',

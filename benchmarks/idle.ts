@@ -1,9 +1,10 @@
 /** How much CPU an idle cluster uses. */
-import { type Benchmark, benchmark } from './benchmark.js';
-import { percent } from './figures.js';
-import * as settings from './settings.js';
-import { pause, stopwatch } from './stopwatch.js';
-import { Subject } from './subject.js';
+
+import { percent } from '../src/format/figures.js';
+import { type Benchmark, benchmark } from './harness/benchmark.js';
+import * as settings from './harness/settings.js';
+import { pause, stopwatch } from './harness/stopwatch.js';
+import { Subject } from './harness/subject.js';
 
 /** Time until the nodes sleep. */
 const calmMs = 2_000;

@@ -10,11 +10,16 @@ import {
 } from '../src/actor/index.js';
 import { builtFile } from '../src/built-file.js';
 import { systemClock } from '../src/clock.js';
-import { type Benchmark, benchmark, latencyColumns } from './benchmark.js';
-import { countLatency, emptyLatencies, type LatencyMicros, summarizeLatencies } from './latency.js';
-import { floodKind, pingKind } from './mailbox-peer.js';
-import * as settings from './settings.js';
-import { pause } from './stopwatch.js';
+import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
+import {
+  countLatency,
+  emptyLatencies,
+  type LatencyMicros,
+  summarizeLatencies,
+} from './harness/load/latency.js';
+import { floodKind, pingKind } from './harness/mailbox-peer.js';
+import * as settings from './harness/settings.js';
+import { pause } from './harness/stopwatch.js';
 
 export const mailbox: Benchmark = benchmark({
   name: 'mailbox',

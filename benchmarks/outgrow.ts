@@ -1,24 +1,30 @@
 /** What the store costs on a real etcd, beside a bare client that makes the same calls. */
-import type { Store } from '../src/client/store.js';
+import type { Store } from '../src/api/store.js';
 import { systemClock } from '../src/clock.js';
-import { loadGrpc } from '../src/etcd/grpc.js';
-import { methods } from '../src/etcd/messages.js';
+import { loadGrpc } from '../src/etcd/connection/grpc.js';
+import { methods } from '../src/etcd/protobuf/messages.js';
+import { encode } from '../src/etcd/protobuf/wire.js';
 import { openEtcdStore } from '../src/etcd/store.js';
-import { encode } from '../src/etcd/wire.js';
+import { count, fixed, micros } from '../src/format/figures.js';
+import { spreadOf } from '../src/format/spread.js';
 import { whole } from '../src/options.js';
-import { type Benchmark, benchmark, type Context, setting, type ValuesOf } from './benchmark.js';
-import { EtcdMembers, etcdVersion } from './etcd-members.js';
-import { count, fixed, micros } from './figures.js';
+import {
+  type Benchmark,
+  benchmark,
+  type Context,
+  setting,
+  type ValuesOf,
+} from './harness/benchmark.js';
+import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
 import {
   countLatency,
   emptyLatencies,
   type LatencyCounts,
   type LatencyMicros,
   summarizeLatencies,
-} from './latency.js';
-import { ScratchDirectory } from './scratch-directory.js';
-import * as settings from './settings.js';
-import { spreadOf } from './spread.js';
+} from './harness/load/latency.js';
+import { ScratchDirectory } from './harness/scratch-directory.js';
+import * as settings from './harness/settings.js';
 
 const options = {
   valueBytes: settings.valueBytes,

@@ -2,13 +2,13 @@
 import { setImmediate } from 'node:timers/promises';
 import { systemClock } from '../src/clock.js';
 import { RaftError } from '../src/errors.js';
-import { BatchWriter } from '../src/machine/batch-writer.js';
+import { ms } from '../src/format/figures.js';
 import { whole } from '../src/options.js';
 import { Prng } from '../src/prng.js';
+import { BatchWriter } from '../src/protocol/batch-writer.js';
 import { StoreStateMachine } from '../src/store/store-state-machine.js';
-import { type Benchmark, benchmark, setting } from './benchmark.js';
-import { ms } from './figures.js';
-import * as settings from './settings.js';
+import { type Benchmark, benchmark, setting } from './harness/benchmark.js';
+import * as settings from './harness/settings.js';
 
 const entrySets = 1_000;
 

@@ -12,15 +12,15 @@ import { promisify } from 'node:util';
 import type { Cluster } from '../src/cluster/cluster.js';
 import type { ClusterOptions } from '../src/cluster/options.js';
 import { RaftError } from '../src/errors.js';
+import { mebibytes, ms } from '../src/format/figures.js';
+import { spreadOf } from '../src/format/spread.js';
 import { invalidOption, whole } from '../src/options.js';
-import { type Benchmark, benchmark, type Context, setting } from './benchmark.js';
-import { mebibytes, ms } from './figures.js';
-import { measureSteps, type RecoverySteps, stepNames } from './recovery-steps.js';
+import { type Benchmark, benchmark, type Context, setting } from './harness/benchmark.js';
+import { measureSteps, type RecoverySteps, stepNames } from './harness/recovery-steps.js';
+import * as settings from './harness/settings.js';
+import { type Elapsed, stopwatch } from './harness/stopwatch.js';
+import { Subject } from './harness/subject.js';
 import { bytesIn } from './restart.js';
-import * as settings from './settings.js';
-import { spreadOf } from './spread.js';
-import { type Elapsed, stopwatch } from './stopwatch.js';
-import { Subject } from './subject.js';
 
 /** `cold`: from the disk. `warm`: the operating system has the files in its cache. */
 type CacheState = 'cold' | 'warm';

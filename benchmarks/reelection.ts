@@ -4,17 +4,17 @@
  */
 import { systemClock } from '../src/clock.js';
 import type { Cluster } from '../src/cluster/cluster.js';
+import { count, counted, ms, percent } from '../src/format/figures.js';
+import type { PlotMark } from '../src/format/plot/plot.js';
+import { spreadOf } from '../src/format/spread.js';
 import { invalidOption, oneOf, whole } from '../src/options.js';
 import { Prng } from '../src/prng.js';
 import type { NodeId } from '../src/raft/index.js';
-import { type Benchmark, benchmark, setting } from './benchmark.js';
 import { leaderOf, statusOf } from './failover.js';
-import { count, counted, ms, percent } from './figures.js';
-import type { PlotMark } from './plot.js';
-import * as settings from './settings.js';
-import { spreadOf } from './spread.js';
-import { pause } from './stopwatch.js';
-import { Subject } from './subject.js';
+import { type Benchmark, benchmark, setting } from './harness/benchmark.js';
+import * as settings from './harness/settings.js';
+import { pause } from './harness/stopwatch.js';
+import { Subject } from './harness/subject.js';
 
 /** `cut`: cut off from the other nodes, as `fail_node` does. `crash`: their threads are ended. */
 type Fault = 'cut' | 'crash';

@@ -1,15 +1,15 @@
 /** How long a cluster takes that was closed, and comes back with its data. */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { mebibytes, ms } from '../src/format/figures.js';
+import { spreadOf } from '../src/format/spread.js';
 import { optional, whole } from '../src/options.js';
-import { type Benchmark, benchmark, setting } from './benchmark.js';
-import { mebibytes, ms } from './figures.js';
-import { writeKeys } from './load.js';
-import * as settings from './settings.js';
-import { spreadOf } from './spread.js';
-import { type Elapsed, stopwatch } from './stopwatch.js';
-import { Subject } from './subject.js';
-import { judge, type LoadVerdict } from './verdict.js';
+import { type Benchmark, benchmark, setting } from './harness/benchmark.js';
+import { writeKeys } from './harness/load/load.js';
+import { judge, type LoadVerdict } from './harness/load/verdict.js';
+import * as settings from './harness/settings.js';
+import { type Elapsed, stopwatch } from './harness/stopwatch.js';
+import { Subject } from './harness/subject.js';
 
 export const restart: Benchmark = benchmark({
   name: 'restart',

@@ -3,10 +3,10 @@ import { setImmediate } from 'node:timers/promises';
 import { RaftError } from '../src/errors.js';
 import type { PlannedOperation, Scenario } from '../src/lab/sim/scenario.js';
 import { runScenario } from '../src/lab/sim/simulation.js';
-import { drawScenario } from '../src/lab/sim/swarm.js';
+import { drawScenario } from '../src/lab/sim/swarm/swarm.js';
 import { whole } from '../src/options.js';
-import { type Benchmark, benchmark, setting } from './benchmark.js';
-import { stopwatch } from './stopwatch.js';
+import { type Benchmark, benchmark, setting } from './harness/benchmark.js';
+import { stopwatch } from './harness/stopwatch.js';
 
 const scenarios = { swarm: drawScenario, calm };
 

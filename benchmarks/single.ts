@@ -1,11 +1,11 @@
 /** How long a call takes if a program makes only one at a time. */
 import { systemClock } from '../src/clock.js';
-import { type Benchmark, benchmark } from './benchmark.js';
-import { micros } from './figures.js';
-import { countLatency, emptyLatencies, summarizeLatencies } from './latency.js';
+import { micros } from '../src/format/figures.js';
+import { type Benchmark, benchmark } from './harness/benchmark.js';
+import { countLatency, emptyLatencies, summarizeLatencies } from './harness/load/latency.js';
+import * as settings from './harness/settings.js';
+import { Subject } from './harness/subject.js';
 import { measureRoundTrip } from './mailbox.js';
-import * as settings from './settings.js';
-import { Subject } from './subject.js';
 
 /** Threads of the nodes, and how long one `set` may take. */
 const cases: readonly { readonly threads: number; readonly target: string }[] = [

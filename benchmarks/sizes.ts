@@ -1,8 +1,9 @@
 /** What another node costs. On few cores this is CPU time at least as much as messages. */
+
+import { mebibytes } from '../src/format/figures.js';
 import { whole } from '../src/options.js';
-import { type Benchmark, benchmark, latencyColumns } from './benchmark.js';
-import { mebibytes } from './figures.js';
-import * as settings from './settings.js';
+import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
+import * as settings from './harness/settings.js';
 import { measureThroughput, type Throughput } from './throughput.js';
 
 interface Size extends Throughput {

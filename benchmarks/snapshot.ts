@@ -1,22 +1,27 @@
 /** How long the saving of a large state holds up a node, and what its clients notice. */
 import { systemClock } from '../src/clock.js';
 import type { Cluster } from '../src/cluster/cluster.js';
+import { ms } from '../src/format/figures.js';
 import { invalidOption } from '../src/options.js';
 import { Prng } from '../src/prng.js';
-import type { LongTurns, Save, TurnReport, TurnTimes } from '../src/replica/turn-watch.js';
+import type { LongTurns, Save, TurnReport, TurnTimes } from '../src/replica/node/turn-meter.js';
 import {
   type Benchmark,
   benchmark,
   type Context,
   latencyColumns,
   type ValuesOf,
-} from './benchmark.js';
-import { ms } from './figures.js';
-import { countLatency, emptyLatencies, type LatencyMicros, summarizeLatencies } from './latency.js';
-import { runLoad, writeKeys } from './load.js';
-import * as settings from './settings.js';
-import { Subject } from './subject.js';
-import { judge } from './verdict.js';
+} from './harness/benchmark.js';
+import {
+  countLatency,
+  emptyLatencies,
+  type LatencyMicros,
+  summarizeLatencies,
+} from './harness/load/latency.js';
+import { runLoad, writeKeys } from './harness/load/load.js';
+import { judge } from './harness/load/verdict.js';
+import * as settings from './harness/settings.js';
+import { Subject } from './harness/subject.js';
 
 const options = {
   nodes: settings.nodes,

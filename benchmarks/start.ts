@@ -3,11 +3,11 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { builtFile } from '../src/built-file.js';
 import type { ClusterOptions } from '../src/cluster/options.js';
+import { ms } from '../src/format/figures.js';
+import { spreadOf } from '../src/format/spread.js';
 import { whole } from '../src/options.js';
-import { openScript } from '../src/replica/node-script.js';
-import { type Benchmark, benchmark, setting } from './benchmark.js';
-import { ms } from './figures.js';
-import { spreadOf } from './spread.js';
+import { openScript } from '../src/replica/node/node-script.js';
+import { type Benchmark, benchmark, setting } from './harness/benchmark.js';
 
 interface Case {
   readonly what: string;

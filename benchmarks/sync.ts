@@ -3,10 +3,10 @@ import { fdatasyncSync, writeSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock } from '../src/clock.js';
-import { type Benchmark, benchmark, latencyColumns } from './benchmark.js';
-import { countLatency, emptyLatencies, summarizeLatencies } from './latency.js';
-import * as settings from './settings.js';
-import { Subject } from './subject.js';
+import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
+import { countLatency, emptyLatencies, summarizeLatencies } from './harness/load/latency.js';
+import * as settings from './harness/settings.js';
+import { Subject } from './harness/subject.js';
 
 /** As long as a segment of the log. */
 const fileBytes = 2 ** 24;

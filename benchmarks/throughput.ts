@@ -4,9 +4,10 @@
  *
  *     machine │ warm-up │ warm-up │ cluster  one │ cluster  one │ … │ read back, compare
  */
-import type { Store } from '../src/client/store.js';
+import type { Store } from '../src/api/store.js';
+import { count, mebibytes, micros } from '../src/format/figures.js';
 import { flag, invalidOption, optional, whole } from '../src/options.js';
-import { createBaseline } from './baseline.js';
+import { createBaseline } from './harness/baseline.js';
 import {
   type Benchmark,
   benchmark,
@@ -14,17 +15,16 @@ import {
   latencyColumns,
   type Result,
   setting,
-} from './benchmark.js';
-import { type Clients, clientHere, clientsOn, openLoadPool } from './clients.js';
-import type { DiskFigures } from './disk.js';
-import { count, mebibytes, micros } from './figures.js';
-import { verifyLoad } from './ledger.js';
-import { writeKeys } from './load.js';
+} from './harness/benchmark.js';
+import type { DiskFigures } from './harness/disk.js';
+import { type Clients, clientHere, clientsOn, openLoadPool } from './harness/load/clients.js';
+import { verifyLoad } from './harness/load/ledger.js';
+import { writeKeys } from './harness/load/load.js';
+import { judge, type LoadVerdict } from './harness/load/verdict.js';
+import { Windows, type WindowsSummary } from './harness/load/windows.js';
+import * as settings from './harness/settings.js';
+import { Subject } from './harness/subject.js';
 import { measureRing, measureRoundTrip } from './mailbox.js';
-import * as settings from './settings.js';
-import { Subject } from './subject.js';
-import { judge, type LoadVerdict } from './verdict.js';
-import { Windows, type WindowsSummary } from './windows.js';
 
 export interface ThroughputOptions extends settings.Durability {
   readonly nodes: number;

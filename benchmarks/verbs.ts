@@ -5,15 +5,15 @@ import { builtFile } from '../src/built-file.js';
 import { systemClock } from '../src/clock.js';
 import type { Cluster } from '../src/cluster/cluster.js';
 import { isRaftError } from '../src/errors.js';
+import { count, fixed, micros, ms } from '../src/format/figures.js';
+import { spreadOf } from '../src/format/spread.js';
 import { whole } from '../src/options.js';
-import { type Benchmark, benchmark, type Context, setting } from './benchmark.js';
-import { clientsOn, openLoadPool } from './clients.js';
-import { count, fixed, micros, ms } from './figures.js';
-import { writeKeys } from './load.js';
+import { type Benchmark, benchmark, type Context, setting } from './harness/benchmark.js';
+import { clientsOn, openLoadPool } from './harness/load/clients.js';
+import { writeKeys } from './harness/load/load.js';
+import * as settings from './harness/settings.js';
+import { Subject } from './harness/subject.js';
 import { measureRoundTrip } from './mailbox.js';
-import * as settings from './settings.js';
-import { spreadOf } from './spread.js';
-import { Subject } from './subject.js';
 
 /** One line of the table. */
 interface Figure {

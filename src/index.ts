@@ -4,11 +4,7 @@
  */
 import './disposal.js';
 
-export type { Client } from './client/client.js';
-export type { CodecName } from './client/codec.js';
-export type { MachineClient } from './client/machine-client.js';
-export { type ConnectOptions, connect } from './client/open-clusters.js';
-export type { ClientPort } from './client/port.js';
+export type { CodecName } from './api/codec.js';
 export type {
   Atomic,
   AtomicResult,
@@ -43,19 +39,24 @@ export type {
   WriteName,
   WriteOptions,
   WriteResult,
-} from './client/store.js';
-export type { BackupOptions, ExportedSnapshot } from './cluster/backup.js';
+} from './api/store.js';
+export type { Client } from './client/client.js';
+export type { MachineClient } from './client/machine-client.js';
+export { type ConnectOptions, connect } from './client/open-clusters.js';
+export type { ClientPort } from './client/port.js';
+export type { BackupOptions, ExportedSnapshot } from './cluster/backups/backup.js';
+export type { ImportedSnapshot } from './cluster/backups/import.js';
 export { type Cluster, createCluster } from './cluster/cluster.js';
-export type { DiskFaults } from './cluster/disk-faults.js';
 export type { ClusterEvent, DownReason } from './cluster/event.js';
-export type { ImportedSnapshot } from './cluster/import.js';
+export type { DiskFaults } from './cluster/faults/disk-faults.js';
 export type {
   Fault,
   FaultEffect,
   HeldMessage,
   InjectedMessage,
   SeenMessage,
-} from './cluster/network-faults.js';
+} from './cluster/faults/network-faults.js';
+export type { SlowMotionOptions } from './cluster/faults/slow-motion.js';
 export type {
   ClusterOptions,
   ResolvedOptions,
@@ -63,7 +64,6 @@ export type {
   SyncPolicy,
   TimeoutRange,
 } from './cluster/options.js';
-export type { SlowMotionOptions } from './cluster/slow-motion.js';
 export type {
   ClusterMetrics,
   ClusterStatus,
@@ -76,11 +76,11 @@ export type {
   TurnReport,
 } from './cluster/status.js';
 export { type ErrorCode, type ErrorDetails, errorCodes, RaftError } from './errors.js';
-export type { Machine, MachineContext, MachineFactory } from './machine/machine.js';
 export type { Distribution } from './network/distribution.js';
 export type { PartitionOptions, ReleaseOptions } from './network/installed.js';
 export type { PartitionShape } from './network/partition.js';
 export type { Effect, LinkOptions, Rule } from './network/rule.js';
 export type { Selector } from './network/selector.js';
 export { type EtcdCredentials, type EtcdOptions, openStore } from './open-store.js';
+export type { Machine, MachineContext, MachineFactory } from './protocol/custom-machine.js';
 export type { WaitOptions } from './waiting.js';

@@ -1,5 +1,5 @@
 /** One way to open a store, whatever keeps it. So a program can move without changes. */
-import type { Store } from './client/store.js';
+import type { Store } from './api/store.js';
 import { createCluster } from './cluster/cluster.js';
 import type { ClusterOptions } from './cluster/options.js';
 import type { EtcdCredentials, EtcdOptions } from './etcd/options.js';

@@ -13,15 +13,15 @@ const ownClocks = [
   'src/clock.ts',
   'src/clock/real-timers.ts',
   'src/clock/fake-time.ts',
-  'src/replica/node.ts',
+  'src/replica/node/node.ts',
 ];
 
 /** Seeds that nobody has given, and the name of a file that nobody may guess. */
 const ownChance = [
   'src/cluster/options.ts',
-  'src/cli/sim.ts',
+  'src/cli/sim/sim.ts',
   'src/lab/live/gate.ts',
-  'src/storage/process-mark.ts',
+  'src/storage/directory/process-mark.ts',
 ];
 
 /** Code that also runs under virtual time: it does all its work in the call. */
@@ -199,7 +199,7 @@ test('packages, suffixes, workers and default exports are checked', (t) => {
   t.is(count(packages, `import x from '@scope/unknown/deep';`), 1);
   t.is(count(rules.relativeImportsEndInJs, `import './state.ts';\nimport '../raft';`), 2);
   t.is(count(rules.relativeImportsEndInJs, `import './state.js';\nimport 'ava';`), 0);
-  t.is(count(rules.importsOneFile, `import '../src/replica/node.js';`), 0);
+  t.is(count(rules.importsOneFile, `import '../src/replica/node/node.js';`), 0);
   t.is(count(rules.importsOneFile, `import './a.js';\nimport './b.js';`), 1);
   t.is(count(rules.importsOneFile, `import 'piscina';`), 1);
   t.is(count(rules.namedExportsOnly, 'export default class Raft {}'), 1);
@@ -263,7 +263,7 @@ test('long blocks that are no functions are let be', (t) => {
 test('vague and oddly spelt names are found', (t) => {
   const rule = rules.nameIsANoun;
 
-  t.is(count(rule, '', 'src/raft/read-index.ts'), 0);
+  t.is(count(rule, '', 'src/raft/reads/read-index.ts'), 0);
   t.is(count(rule, '', 'test/raft/read-index.test.ts'), 0);
   t.is(count(rule, '', 'src/utils/read-index.ts'), 1);
   t.is(count(rule, '', 'src/raft/log-helpers.ts'), 1);

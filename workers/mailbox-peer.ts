@@ -1,4 +1,4 @@
 /** The other thread of the mailbox benchmark. */
-import { runMailboxPeer } from '../benchmarks/mailbox-peer.js';
+import { runMailboxPeer } from '../benchmarks/harness/mailbox-peer.js';
 
 await runMailboxPeer();

@@ -1,5 +1,5 @@
 /** The thread of one node, from bytecode. `replica.ts` does the same in a single file. */
-import { loadNode } from '../src/replica/node-script.js';
+import { loadNode } from '../src/replica/node/node-script.js';
 
 loadNode((url) => import(url))
   .runNode()

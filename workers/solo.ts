@@ -1,4 +1,4 @@
 /** The thread of the store without consensus. */
-import { runSolo } from '../benchmarks/solo.js';
+import { runSolo } from '../benchmarks/harness/solo.js';
 
 await runSolo();

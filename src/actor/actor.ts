@@ -16,13 +16,13 @@ import { EventHub } from '../events.js';
 import { callback, checkOption } from '../options.js';
 import { type ControlMethods, callMethod, exposeControl } from './control.js';
 import { stopped } from './failure.js';
-import { type LinkBuffers, LinkWriter } from './link.js';
 import { Loop } from './loop.js';
-import { Mailbox } from './mailbox.js';
-import type { ActorRef } from './message.js';
-import { Messenger } from './messenger.js';
+import { type LinkBuffers, LinkWriter } from './mailbox/link.js';
+import { Mailbox } from './mailbox/mailbox.js';
+import type { ActorRef } from './messages/message.js';
+import { Messenger } from './messages/messenger.js';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.js';
-import type { ActorCounters, DownListener, DownNotice } from './supervisor-event.js';
+import type { ActorCounters, DownListener, DownNotice } from './supervisor/supervisor-event.js';
 
 /** Everything that a thread needs to be an actor. Structured-cloneable. */
 export interface ActorRecord {

@@ -11,7 +11,7 @@ import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { type Clock, systemClock } from '../clock.js';
 import { type ErrorRecord, packError, RaftError, unpackError } from '../errors.js';
 import { nodeDown, rejected } from './failure.js';
-import { type AskOptions, Wait } from './wait.js';
+import { type AskOptions, Wait } from './messages/wait.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: arguments are checked where a method is declared.
 export type ControlMethod = (...args: any[]) => unknown;

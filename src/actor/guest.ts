@@ -31,7 +31,7 @@ import {
 import { exposeControl } from './control.js';
 import { rejected } from './failure.js';
 import type { Loop } from './loop.js';
-import { messageActor } from './message-actor.js';
+import { messageActor } from './messages/message-actor.js';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.js';
 
 /** Plain data: any number of threads may open a guest with it, each as often as it likes. */

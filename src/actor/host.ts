@@ -11,8 +11,8 @@ import { Worker } from 'node:worker_threads';
 import { packError } from '../errors.js';
 import { type LifeEnd, type LodgerRecord, lodge, type StartActor } from './actor.js';
 import type { Loop } from './loop.js';
-import type { Inheritance } from './preloads.js';
-import { entryFor } from './thread.js';
+import type { Inheritance } from './supervisor/preloads.js';
+import { entryFor } from './supervisor/thread.js';
 
 type OnEnd = (word: LifeEnd) => void;
 

@@ -8,7 +8,6 @@
 import '../disposal.js';
 
 export { type ActorContext, type Behavior, runActor, type StartActor } from './actor.js';
-export type { Child, ChildSpec, ChildState, RestartType } from './child.js';
 export type { ControlMethods } from './control.js';
 export { type Guest, type GuestPort, openGuest, type StartGuest } from './guest.js';
 export type {
@@ -19,18 +18,19 @@ export type {
   RingOptions,
   /** @deprecated Use `RingOptions`. */
   RingOptions as LinkOptions,
-} from './link.js';
-export type { DrainBudget, Frame, Mailbox, MailboxCounters } from './mailbox.js';
-export type * from './message.js';
-export { actorRef } from './message.js';
-export { messageActor, type StartHandlers } from './message-actor.js';
-export type { Messenger, MessengerCounters } from './messenger.js';
-export { type ActorId, supervisorId } from './space.js';
-export { type ActorName, Supervisor } from './supervisor.js';
-export type * from './supervisor-event.js';
-export type { Backoff, Strategy, SupervisorOptions } from './supervisor-options.js';
+} from './mailbox/link.js';
+export type { DrainBudget, Frame, Mailbox, MailboxCounters } from './mailbox/mailbox.js';
+export type * from './messages/message.js';
+export { actorRef } from './messages/message.js';
+export { messageActor, type StartHandlers } from './messages/message-actor.js';
+export type { Messenger, MessengerCounters } from './messages/messenger.js';
 export type {
   AskOptions,
   /** @deprecated Use `AskOptions`. */
   AskOptions as CallOptions,
-} from './wait.js';
+} from './messages/wait.js';
+export { type ActorId, supervisorId } from './space.js';
+export type { Child, ChildSpec, ChildState, RestartType } from './supervisor/child.js';
+export { type ActorName, Supervisor } from './supervisor/supervisor.js';
+export type * from './supervisor/supervisor-event.js';
+export type { Backoff, Strategy, SupervisorOptions } from './supervisor/supervisor-options.js';

@@ -9,7 +9,7 @@
  */
 import { afterInput, type Cancel, nextTick, type Timer } from '../clock.js';
 import type { Behavior } from './actor.js';
-import type { Mailbox } from './mailbox.js';
+import type { Mailbox } from './mailbox/mailbox.js';
 import { type ActorId, ringReason, type Space } from './space.js';
 
 /** What a loop has to know of an actor. */

@@ -2,7 +2,7 @@
  * The time of all actors of a process. It is that of the machine, until somebody slows it down.
  *
  * The pace is in shared memory. So all actors change it at the same moment, and their clocks never
- * drift apart, which leases count on (`raft/lease.ts`).
+ * drift apart, which leases count on (`raft/reads/lease.ts`).
  */
 import { FakeTime } from '../clock/fake-time.js';
 import {

@@ -3,12 +3,12 @@
 import { systemClock } from '../clock.js';
 import { BrokerNode, entryBytesMax } from '../lab/chistributed/broker/broker-node.js';
 import { BrokerSockets, loadZeromq } from '../lab/chistributed/broker/broker-sockets.js';
-import { lockDirectory } from '../storage/directory-lock.js';
-import { directoryIdOf } from '../storage/identity.js';
+import { lockDirectory } from '../storage/directory/directory-lock.js';
+import { directoryIdOf } from '../storage/directory/identity.js';
 import { openFileStorage } from '../storage/index.js';
+import { nodeHelp, parseNodeArguments } from './chi/node-arguments.js';
+import { openNodeDirectory } from './chi/node-directory.js';
 import { exitCode, failureOf } from './command.js';
-import { nodeHelp, parseNodeArguments } from './node-arguments.js';
-import { openNodeDirectory } from './node-directory.js';
 
 /** Scripts have few entries. */
 const segmentBytes = 2 ** 21;

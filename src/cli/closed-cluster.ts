@@ -1,7 +1,7 @@
 /** Opens a cluster on disk for a command that does not know the program behind it. */
 import { Cluster } from '../cluster/cluster.js';
 import { type ClusterOptions, resolveOptions } from '../cluster/options.js';
-import { copyDirectories } from '../storage/directory-copy.js';
+import { copyDirectories } from '../storage/directory/directory-copy.js';
 
 /**
  * Opens a cluster whose values are read and written as their stored bytes. `options.codec` says

@@ -1,21 +1,21 @@
 /** The commands of `balsa`: from the words after it to an exit code. */
 import { Command } from 'commander';
-import { benchCommand } from './bench.js';
-import { chaosCommand } from './chaos.js';
-import { checkCommand } from './check.js';
-import { chiCommand } from './chi.js';
+import { chiCommand } from './chi/chi.js';
+import { runCommand } from './chi/run.js';
 import { type CommandMaker, oneLine, runToEnd, type Surroundings } from './command.js';
-import { compileCommand } from './compile.js';
-import { dashboardCommand } from './dashboard.js';
-import { logCommand } from './log.js';
-import { migrateCommand } from './migrate.js';
-import { reportCommand } from './report.js';
-import { runCommand } from './run.js';
-import { simCommand } from './sim.js';
-import { snapshotCommand } from './snapshot.js';
-import { startCommand } from './start.js';
-import type { Terminal } from './terminal.js';
-import { topCommand } from './top.js';
+import { benchCommand } from './commands/bench/bench.js';
+import { chaosCommand } from './commands/chaos/chaos.js';
+import { checkCommand } from './commands/check.js';
+import { compileCommand } from './commands/compile.js';
+import { dashboardCommand } from './commands/dashboard.js';
+import { logCommand } from './commands/log/log.js';
+import { migrateCommand } from './commands/migrate/migrate.js';
+import { snapshotCommand } from './commands/snapshot.js';
+import { startCommand } from './commands/start/start.js';
+import { topCommand } from './commands/top/top.js';
+import { reportCommand } from './report/report.js';
+import { simCommand } from './sim/sim.js';
+import type { Terminal } from './terminal/terminal.js';
 import { version } from './version.js';
 
 /** What a newcomer who types nothing but `balsa` gets to see. */

@@ -1,7 +1,7 @@
 /** What every command is: something that adds itself to `balsa`; and how a command ends. */
 import { type Command, CommanderError } from 'commander';
 import { isRaftError } from '../errors.js';
-import type { Terminal } from './terminal.js';
+import type { Terminal } from './terminal/terminal.js';
 
 /** What the exit code of `balsa` says. */
 export const exitCode = {

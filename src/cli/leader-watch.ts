@@ -2,7 +2,7 @@
 import { systemClock } from '../clock.js';
 import type { Cluster } from '../cluster/cluster.js';
 import type { ClusterEvent } from '../cluster/event.js';
-import type { PageLeader } from '../lab/check/history-page.js';
+import type { PageLeader } from '../lab/check/page/history-page.js';
 
 interface Reign {
   readonly leader: string;

@@ -1,22 +1,22 @@
 /** What the commands say and write about a history that was checked. */
 
-import { counted } from '../../benchmarks/figures.js';
+import { counted } from '../format/figures.js';
 import { shown } from '../lab/check/event.js';
 import type { HistoryResult, KeyResult } from '../lab/check/history-check.js';
+import { parseJson } from '../lab/check/json.js';
+import { fullLabelOf, labelOf } from '../lab/check/label.js';
+import type { Operation } from '../lab/check/operation.js';
 import {
   type Band,
   historyPage,
   type PageHistory,
   type PageLeader,
-} from '../lab/check/history-page.js';
-import { parseJson } from '../lab/check/json.js';
-import { fullLabelOf, labelOf } from '../lab/check/label.js';
-import type { Operation } from '../lab/check/operation.js';
+} from '../lab/check/page/history-page.js';
 import type { Verdict } from '../lab/check/search.js';
 import { exitCode, failureOf } from './command.js';
 import { readInput } from './input-file.js';
 import { writeOutput } from './output-file.js';
-import type { Terminal } from './terminal.js';
+import type { Terminal } from './terminal/terminal.js';
 
 /** A history that was read and checked. */
 export interface CheckedHistory {

@@ -4,9 +4,15 @@
  * A `set` and a `get` get their results here. All other calls get a `CommandAnswer`, and know
  * themselves what it means.
  */
+
+import { type Codec, codecs } from '../api/codec.js';
+import { keyText } from '../api/key-range.js';
+import type { Key, LeaseId, SetResult, StoreEntry } from '../api/store.js';
+import { unreadableAt } from '../api/stored-value.js';
 import { RaftError } from '../errors.js';
-import type { AnswerReader } from '../machine/answer.js';
-import type { ByteRange } from '../machine/bytes.js';
+import { invalidOption } from '../options.js';
+import type { AnswerReader } from '../protocol/answer.js';
+import type { ByteRange } from '../protocol/bytes.js';
 import {
   BatchReader,
   batchAlignment,
@@ -14,18 +20,13 @@ import {
   batchHeaderBytes,
   op,
   roundUp,
-} from '../machine/command.js';
-import { EntryReader, isLeftOut } from '../machine/entry.js';
-import { type Outcome, outcome, outcomeName } from '../machine/outcome.js';
-import { readHeaderBytes } from '../machine/protocol.js';
-import { decodeValue, type Value } from '../machine/value.js';
-import { invalidOption } from '../options.js';
+} from '../protocol/command.js';
+import { EntryReader, isLeftOut } from '../protocol/entry.js';
+import { readHeaderBytes } from '../protocol/frames.js';
+import { type Outcome, outcome, outcomeName } from '../protocol/outcome.js';
+import { decodeValue, type Value } from '../protocol/value.js';
 import type { Batch } from './batch.js';
-import { type Codec, codecs } from './codec.js';
 import { machineThrew, refusedForGood, resultLost, sessionExpired, storeFull } from './failure.js';
-import { keyText } from './key-range.js';
-import type { Key, LeaseId, SetResult, StoreEntry } from './store.js';
-import { unreadableAt } from './stored-value.js';
 
 /** How a command ended. */
 export class CommandAnswer {

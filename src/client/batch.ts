@@ -10,12 +10,12 @@
  * bytes and the same serial numbers, and is applied once (dissertation §6.3).
  */
 
+import { Attempts } from '../api/write-outcome.js';
 import type { FailedOutcome } from '../errors.js';
-import type { Consistency, RefusalReason } from '../machine/protocol.js';
 import type { Prng } from '../prng.js';
+import type { Consistency, RefusalReason } from '../protocol/frames.js';
 import type { NodeId } from '../raft/index.js';
 import type { CommandAnswer } from './answers.js';
-import { Attempts } from './write-outcome.js';
 
 export type Resolve = (value: unknown) => void;
 export type Reject = (reason: unknown) => void;

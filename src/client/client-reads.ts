@@ -2,28 +2,29 @@
  * How a client of this process reads. It looks into the memory of the leader, and sends a message
  * only if that is not possible.
  */
-import type { BatchWriter } from '../machine/batch-writer.js';
-import { commandFlag, op } from '../machine/command.js';
-import { outcome } from '../machine/outcome.js';
-import { isWellFormed, writeUtf8 } from '../machine/text.js';
-import type { Value } from '../machine/value.js';
+
+import type { CheckedCall, CheckedRead, ReadCall, WriteCall } from '../api/call-options.js';
+import { anyKey, keyBytes, keyText, spanOf, watchedSpanOf } from '../api/key-range.js';
+import type { Page, PageQuery } from '../api/operation.js';
+import { isOneEntry } from '../api/pages.js';
+import { compacted, notYet, tryGet } from '../api/refusal.js';
+import type * as api from '../api/store.js';
+import type { Key, KeyRange } from '../api/store.js';
+import { type EngineTerms, StoreVerbs } from '../api/store-methods.js';
 import { anyList, checkOption, type Option } from '../options.js';
+import type { BatchWriter } from '../protocol/batch-writer.js';
+import { commandFlag, op } from '../protocol/command.js';
+import { outcome } from '../protocol/outcome.js';
+import { isWellFormed, writeUtf8 } from '../protocol/text.js';
+import type { Value } from '../protocol/value.js';
 import { isAbsent, isUnreadable } from '../store/reader.js';
 import { CommandAnswer, decode, entriesOf, leaseName, type WholeRead } from './answers.js';
 import type { BatchTerms } from './batch.js';
+import type { Gathering } from './batcher.js';
 import type { ClientCore } from './core.js';
 import { stopped } from './failure.js';
-import type { Gathering } from './gathering.js';
-import type { Hold } from './holds.js';
-import { anyKey, keyBytes, keyText, spanOf, watchedSpanOf } from './key-range.js';
-import type { Page, PageQuery } from './operation.js';
-import { isOneEntry } from './pages.js';
-import { compacted, notYet, tryGet } from './refusal.js';
-import type * as api from './store.js';
-import type { Key, KeyRange } from './store.js';
-import type { CheckedCall, CheckedRead, ReadCall, WriteCall } from './verb-options.js';
-import { type EngineTerms, StoreVerbs } from './verbs.js';
-import { WatchIterator } from './watch.js';
+import type { Hold } from './watches/history-holds.js';
+import { WatchIterator } from './watches/watch.js';
 
 /** What `look` returns if the memory of the leader cannot be read now. */
 const unreadable = Symbol('unreadable');

@@ -9,33 +9,33 @@
  * A client lives in one thread, which can be any thread; `connect` (open-clusters.ts) opens it.
  */
 import { inspect } from 'node:util';
+import { step } from '../api/atomic.js';
+import type { CheckedCall, CheckedSet, WriteCall } from '../api/call-options.js';
+import { checkValue, codecs } from '../api/codec.js';
+import { isRange, keyBytes, keyText, spanOf } from '../api/key-range.js';
+import type { CommitResult, StoreOperation } from '../api/operation.js';
+import { leaseEnded, notANumber } from '../api/refusal.js';
+import type * as api from '../api/store.js';
+import type { Key, KeyRange } from '../api/store.js';
 import { systemClock } from '../clock.js';
-import type { BatchWriter } from '../machine/batch-writer.js';
-import { op } from '../machine/command.js';
-import { numberAt } from '../machine/number.js';
-import { outcome } from '../machine/outcome.js';
-import { EncodedValue, type Value } from '../machine/value.js';
 import { checkOption, invalidOption, text, whole } from '../options.js';
-import type { LockPage } from '../store/lock-table.js';
+import type { BatchWriter } from '../protocol/batch-writer.js';
+import { op } from '../protocol/command.js';
+import { numberAt } from '../protocol/number.js';
+import { outcome } from '../protocol/outcome.js';
+import { EncodedValue, type Value } from '../protocol/value.js';
+import type { LockPage } from '../store/leases/lock-table.js';
 import { CommandAnswer, entriesOf, entryThere, setResultOf } from './answers.js';
-import { step } from './atomic.js';
 import type { BatchTerms } from './batch.js';
 import { CalendarWatch } from './calendar.js';
 import { clientName } from './client-name.js';
 import { ClientReads, refuseRevision } from './client-reads.js';
-import { checkValue, codecs } from './codec.js';
 import { coreOf } from './core.js';
 import { stopped } from './failure.js';
-import { Holdings } from './holdings.js';
-import { isRange, keyBytes, keyText, spanOf } from './key-range.js';
+import { Holdings } from './leases/holdings.js';
+import { Tickets } from './leases/tickets.js';
 import { type MachineClient, machineClient, noMachine } from './machine-client.js';
-import type { CommitResult, StoreOperation } from './operation.js';
-import { leaseEnded, notANumber } from './refusal.js';
 import type { ClientCounters, ClientSetup } from './requests.js';
-import type * as api from './store.js';
-import type { Key, KeyRange } from './store.js';
-import { Tickets } from './tickets.js';
-import type { CheckedCall, CheckedSet, WriteCall } from './verb-options.js';
 
 /** The most checks, and the most writes, of one atomic write. */
 const operationsMax = 1_024;

@@ -1,11 +1,11 @@
 /** What all handles of one client share: its requests, and its view of the nodes' memory. */
 import { nextTick } from '../clock.js';
-import { ownerName } from '../machine/protocol.js';
+import { ownerName } from '../protocol/frames.js';
 import { StoreReader } from '../store/reader.js';
-import { Gathering } from './gathering.js';
+import { Gathering } from './batcher.js';
 import { type ClientSetup, Requests } from './requests.js';
 import { Routes } from './routes.js';
-import { ClientWatches } from './watches.js';
+import { ClientWatches } from './watches/watches.js';
 
 export interface ClientCore {
   readonly requests: Requests;

@@ -1,14 +1,14 @@
 /** Custom state machines, as a program talks to them. */
 
+import { codecs } from '../api/codec.js';
+import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
+import { failureOf } from '../api/write-outcome.js';
 import { RaftError } from '../errors.js';
-import { op } from '../machine/command.js';
-import { EncodedValue, type Value } from '../machine/value.js';
+import { op } from '../protocol/command.js';
+import { EncodedValue, type Value } from '../protocol/value.js';
 import { type CommandAnswer, machineValue } from './answers.js';
 import type { BatchTerms } from './batch.js';
-import { codecs } from './codec.js';
-import type { Gathering } from './gathering.js';
-import type { ReadOptions, SubmitResult, WriteOptions } from './store.js';
-import { failureOf } from './write-outcome.js';
+import type { Gathering } from './batcher.js';
 
 /** A custom state machine beside the store (`createCluster({ machines })`). */
 export interface MachineClient {

@@ -8,23 +8,24 @@
  * A batch is settled once, by whichever comes first: the answer to any of its attempts, its
  * deadline, an abort, the end of the client.
  */
-import type { Frame } from '../actor/mailbox.js';
+import type { Frame } from '../actor/mailbox/mailbox.js';
+import { onAbort } from '../api/call-deadline.js';
+import { type Codec, codecs } from '../api/codec.js';
+import { failureOf, outcomeSaidBy, type Settle } from '../api/write-outcome.js';
 import { type Clock, systemClock, type Timer } from '../clock.js';
 import type { FailedOutcome } from '../errors.js';
-import { AnswerReader } from '../machine/answer.js';
-import type { ByteRange } from '../machine/bytes.js';
+import { Prng } from '../prng.js';
+import { AnswerReader } from '../protocol/answer.js';
+import type { ByteRange } from '../protocol/bytes.js';
 import {
   clientFrame,
   leaderHintBytes,
   partHeaderBytes,
   refusalBytes,
   refusalReason,
-} from '../machine/protocol.js';
-import { Prng } from '../prng.js';
+} from '../protocol/frames.js';
 import { answerReads, answerRegistration, answerWrites, dropReads } from './answers.js';
 import { type Batch, BatchPool, ClientRoute, Fragments, type LastWord } from './batch.js';
-import { type Codec, codecs } from './codec.js';
-import { onAbort } from './ending.js';
 import type { FailureBoard, NodeFailure } from './failure.js';
 import {
   majorityLost,
@@ -45,7 +46,6 @@ import {
 import { Routing } from './routing.js';
 import { type ClientRoom, type Keeper, Sender } from './sender.js';
 import { type ClaimSender, settleCall } from './settlement.js';
-import { failureOf, outcomeSaidBy, type Settle } from './write-outcome.js';
 
 /** What a client is made of. */
 export interface ClientSetup {

@@ -7,7 +7,7 @@
  * reached.
  */
 import type { ActorId, Space } from '../actor/space.js';
-import { noActor } from '../machine/protocol.js';
+import { noActor } from '../protocol/frames.js';
 import type { ClientNode } from './options.js';
 
 /** A node that did not answer gets no requests for this long. Then one batch tries it again. */

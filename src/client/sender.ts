@@ -5,15 +5,15 @@
  * in the serial window, for a node that lives, or for room in a ring. Whatever ends the wait (an
  * answer, a bell, the next pass) calls `pump` again.
  */
-import type { Lane, Refusal } from '../actor/link.js';
-import type { Mailbox } from '../actor/mailbox.js';
+import type { Lane, Refusal } from '../actor/mailbox/link.js';
+import type { Mailbox } from '../actor/mailbox/mailbox.js';
 import type { ActorId, Space } from '../actor/space.js';
 import type { Clock } from '../clock.js';
 import type { FailedOutcome } from '../errors.js';
-import { BatchWriter } from '../machine/batch-writer.js';
-import { bytesIn, viewOf } from '../machine/bytes.js';
-import { batchHeaderBytes, op, stampBatch } from '../machine/command.js';
-import { clientFrame, readHeaderBytes } from '../machine/protocol.js';
+import { BatchWriter } from '../protocol/batch-writer.js';
+import { bytesIn, viewOf } from '../protocol/bytes.js';
+import { batchHeaderBytes, op, stampBatch } from '../protocol/command.js';
+import { clientFrame, readHeaderBytes } from '../protocol/frames.js';
 import { Batch, type ClientRoute, type ClientSession, type WaitingBatches } from './batch.js';
 import { nodeDown, tooLarge } from './failure.js';
 import type { Routing } from './routing.js';

@@ -4,14 +4,15 @@
  * A claim takes the serial number of the batch. If the nodes have done the batch, they give its
  * answer. If not, they never will do it, even if it still arrives.
  */
+
+import { failureOf } from '../api/write-outcome.js';
 import type { Settled } from '../errors.js';
-import { BatchWriter } from '../machine/batch-writer.js';
-import { batchHeaderBytes, op } from '../machine/command.js';
-import { outcome } from '../machine/outcome.js';
+import { BatchWriter } from '../protocol/batch-writer.js';
+import { batchHeaderBytes, op } from '../protocol/command.js';
+import { outcome } from '../protocol/outcome.js';
 import type { CommandAnswer } from './answers.js';
 import { Batch } from './batch.js';
 import { sessionExpired } from './failure.js';
-import { failureOf } from './write-outcome.js';
 
 /** What a claim needs of its client. */
 export interface ClaimSender {

@@ -3,10 +3,10 @@
  * nodes, the names, the network between them, and the events.
  */
 import type { Host } from '../actor/host.js';
-import { Supervisor } from '../actor/supervisor.js';
-import type { SupervisorEvent } from '../actor/supervisor-event.js';
+import { Supervisor } from '../actor/supervisor/supervisor.js';
+import type { SupervisorEvent } from '../actor/supervisor/supervisor-event.js';
+import type { CodecName } from '../api/codec.js';
 import { calendarOffset } from '../client/calendar.js';
-import type { CodecName } from '../client/codec.js';
 import { allocateFailures, FailureBoard } from '../client/failure.js';
 import type { ClientPort } from '../client/port.js';
 import { type Clock, calendarMs, systemClock } from '../clock.js';
@@ -14,23 +14,23 @@ import { type ErrorRecord, RaftError, unpackError } from '../errors.js';
 import { EventHub } from '../events.js';
 import { atExit } from '../exit.js';
 import type { NodeId } from '../raft/index.js';
-import type { LeadershipNotice } from '../replica/node.js';
-import type { StorageNotice } from '../replica/refused-node.js';
-import type { RoomNotice } from '../replica/room.js';
-import { successorAmong } from '../replica/succession.js';
-import { prepareTapes } from '../replica/tape-file.js';
-import { assertSyncAllowed } from '../storage/directory-lock.js';
-import type { DiskFaults } from '../storage/faulty.js';
-import { directoryOptionsOf } from './directory-options.js';
+import { successorAmong } from '../replica/failover.js';
+import { prepareTapes } from '../replica/input-log/input-log-file.js';
+import type { LeadershipNotice } from '../replica/node/node.js';
+import type { StorageNotice } from '../replica/node/refused-node.js';
+import type { RoomNotice } from '../replica/usage-monitor.js';
+import { assertSyncAllowed } from '../storage/directory/directory-lock.js';
+import type { DiskFaults } from '../storage/file-system/faulty.js';
+import { restoreCluster } from './backups/restore.js';
+import { directoryOptionsOf } from './directories/directory-options.js';
+import { NodeDirectories } from './directories/node-directories.js';
+import { withStoredCodec } from './directories/stored-codec.js';
 import { type ClusterEvent, eventKinds } from './event.js';
-import { NetworkFaults } from './network-faults.js';
-import { NodeDirectories } from './node-directories.js';
+import { NetworkFaults } from './faults/network-faults.js';
 import { inheritanceOf } from './node-preloads.js';
 import { bulkBytesOf, hostsOf, isNew, serialWindowOf, specOf, threadOf } from './node-spec.js';
 import type { ResolvedOptions } from './options.js';
-import { restoreCluster } from './restore.js';
 import { Roster } from './roster.js';
-import { withStoredCodec } from './stored-codec.js';
 
 /** Ids of threads: nodes, the supervisor, and as many clients as may be open at once. */
 const actorsMax = 1024;

@@ -2,10 +2,10 @@
  * The live cluster: nodes on worker threads, the network between them, and a client beside them.
  */
 
+import type { Store } from '../api/store.js';
 import type { Client } from '../client/client.js';
 import { openClusters } from '../client/open-clusters.js';
 import { type ClientPort, openClient } from '../client/port.js';
-import type { Store } from '../client/store.js';
 import { systemClock } from '../clock.js';
 import { isRaftError, RaftError } from '../errors.js';
 import type { EventOf, EventSource, Listener, OnceOptions } from '../events.js';
@@ -15,17 +15,17 @@ import type { LinkOptions, Rule } from '../network/rule.js';
 import type { Selector } from '../network/selector.js';
 import { callback, checkOption, checkOptions, flag, type OptionTable } from '../options.js';
 import type { NodeId, TransferResult } from '../raft/index.js';
-import type { ExportedSnapshot } from '../replica/snapshot-order.js';
+import type { ExportedSnapshot } from '../replica/snapshots/export-job.js';
 import { type WaitOptions, waitOptions } from '../waiting.js';
 import { Assembly, stopped } from './assembly.js';
-import { type BackupOptions, exportSnapshot } from './backup.js';
-import { checkFaults, type DiskFaults } from './disk-faults.js';
+import { type BackupOptions, exportSnapshot } from './backups/backup.js';
+import { type ImportedSnapshot, importSnapshot } from './backups/import.js';
 import { type ClusterEvent, publishEvent } from './event.js';
-import { type ImportedSnapshot, importSnapshot } from './import.js';
-import type { Fault, HeldMessage, InjectedMessage, SeenMessage } from './network-faults.js';
+import { checkFaults, type DiskFaults } from './faults/disk-faults.js';
+import type { Fault, HeldMessage, InjectedMessage, SeenMessage } from './faults/network-faults.js';
+import { type SlowMotionOptions, slowMotionOptions } from './faults/slow-motion.js';
 import { openWith } from './opening.js';
 import type { ClusterOptions, ResolvedOptions } from './options.js';
-import { type SlowMotionOptions, slowMotionOptions } from './slow-motion.js';
 import { ClusterView } from './view.js';
 
 /**

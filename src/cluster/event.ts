@@ -1,11 +1,11 @@
 /** The events of a cluster: past-tense facts, plain data, `at` in ms of its clock. */
 import { channel } from 'node:diagnostics_channel';
 import { debuglog } from 'node:util';
-import type { DownReason } from '../actor/supervisor-event.js';
+import type { DownReason } from '../actor/supervisor/supervisor-event.js';
 import type { NodeId } from '../raft/index.js';
-import type { RoomWarning } from '../replica/room.js';
+import type { RoomWarning } from '../replica/usage-monitor.js';
 
-/** Why a node's thread ended; see `actor/supervisor-event.ts`. */
+/** Why a node's thread ended; see `actor/supervisor/supervisor-event.ts`. */
 export type { DownReason };
 
 interface At {

@@ -2,8 +2,8 @@
  * Which preloaded modules of the program run in the threads of its nodes: none, unless a custom
  * machine cannot be loaded without them.
  */
-import { type Inheritance, type Preload, Preloads } from '../actor/preloads.js';
-import { canImport, isTrial } from '../actor/trial-import.js';
+import { type Inheritance, type Preload, Preloads } from '../actor/supervisor/preloads.js';
+import { canImport, isTrial } from '../actor/supervisor/trial-import.js';
 import type { ResolvedOptions } from './options.js';
 
 export async function inheritanceOf(options: ResolvedOptions): Promise<Inheritance> {

@@ -1,16 +1,16 @@
 /** What the thread of each node is started with, from the options of the cluster. */
 import { existsSync, statSync } from 'node:fs';
 import type { StartActor } from '../actor/actor.js';
-import type { ChildSpec } from '../actor/child.js';
 import { type Host, HostThread, hostHere, importHere } from '../actor/host.js';
-import type { Supervisor } from '../actor/supervisor.js';
+import type { ChildSpec } from '../actor/supervisor/child.js';
+import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { builtFile } from '../built-file.js';
 import { calendarMs } from '../clock.js';
 import { packError } from '../errors.js';
-import type { NodeRecord } from '../replica/node.js';
-import { loadNode, scriptPath } from '../replica/node-script.js';
-import type { NodeStorage } from '../replica/node-storage.js';
-import type { NodeDirectories } from './node-directories.js';
+import type { NodeRecord } from '../replica/node/node.js';
+import { loadNode, scriptPath } from '../replica/node/node-script.js';
+import type { NodeStorage } from '../replica/node/node-storage.js';
+import type { NodeDirectories } from './directories/node-directories.js';
 import type { ResolvedOptions } from './options.js';
 import { threadLimits } from './reservation.js';
 import type { Roster, RosterNode } from './roster.js';

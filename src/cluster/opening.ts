@@ -1,14 +1,14 @@
 /** What `createCluster` does before and after it starts the nodes. */
 import { isRaftError } from '../errors.js';
-import { copyDirectories } from '../storage/directory-copy.js';
-import { readOnlyFileSystem } from '../storage/file-system.js';
+import { copyDirectories } from '../storage/directory/directory-copy.js';
+import { readIdentity } from '../storage/directory/identity.js';
+import { refuseNewerFiles } from '../storage/directory/newer-files.js';
+import { readOnlyFileSystem } from '../storage/file-system/file-system.js';
 import { dataFormat } from '../storage/format.js';
-import { readIdentity } from '../storage/identity.js';
-import { refuseNewerFiles } from '../storage/newer-files.js';
 import { Assembly } from './assembly.js';
+import { orNothing } from './directories/stored-codec.js';
+import { withStoredNodes } from './directories/stored-nodes.js';
 import { type ClusterOptions, type ResolvedOptions, resolveOptions } from './options.js';
-import { orNothing } from './stored-codec.js';
-import { withStoredNodes } from './stored-nodes.js';
 import type { ClusterView } from './view.js';
 
 /** `open` starts the cluster. A node that cannot serve is reported as a warning of the process. */

@@ -2,7 +2,7 @@
  * Every option of a cluster: its documentation, its default and its range.
  */
 import { join, resolve } from 'node:path';
-import { type CodecName, codecOption } from '../client/codec.js';
+import { type CodecName, codecOption } from '../api/codec.js';
 import {
   checkOption,
   checkOptions,
@@ -18,7 +18,7 @@ import {
 } from '../options.js';
 import type { SyncPolicy } from '../storage/index.js';
 import { storeBytesDefault } from '../store/capacity.js';
-import { defaultHistoryLimits as history } from '../store/history.js';
+import { defaultHistoryLimits as history } from '../store/keys/history.js';
 import { withinAddressSpace } from './reservation.js';
 
 export type { SyncPolicy };

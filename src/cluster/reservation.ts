@@ -4,9 +4,9 @@
  * Then the defaults shrink until they fit.
  */
 import { noAddressSpace } from '../lazy-memory.js';
-import { addressSpaceLeft } from '../storage/address-space.js';
+import { addressSpaceLeft } from '../storage/memory/address-space.js';
 import { memoryBytesFor, snapshotBytesFor } from '../store/capacity.js';
-import { memoryBytesMax } from '../store/memory.js';
+import { memoryBytesMax } from '../store/memory/memory.js';
 import type { ClusterOptions, ResolvedOptions } from './options.js';
 
 const mebi = 2 ** 20;

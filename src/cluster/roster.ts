@@ -9,7 +9,7 @@ import type { NodeId } from '../raft/index.js';
 import { allocateGauges, GaugeBoard, type Gauges } from '../replica/gauges.js';
 import type { Member } from '../replica/replica.js';
 import { createMemory, type MemoryStorageBuffers } from '../storage/index.js';
-import { reserveStoreMemory } from '../store/memory.js';
+import { reserveStoreMemory } from '../store/memory/memory.js';
 import type { ResolvedOptions } from './options.js';
 import { reservationOf } from './reservation.js';
 

@@ -1,12 +1,12 @@
 /** The state of a cluster at one moment. */
-import type { MailboxCounters } from '../actor/mailbox.js';
+import type { MailboxCounters } from '../actor/mailbox/mailbox.js';
 import type { Link } from '../network/link.js';
 import type { NodeId } from '../raft/index.js';
 import type { Gauges } from '../replica/gauges.js';
-import type { DiskFaults } from '../storage/faulty.js';
+import type { DiskFaults } from '../storage/file-system/faulty.js';
 
 export type { LogTail } from '../replica/log-tail.js';
-export type { TurnReport } from '../replica/turn-watch.js';
+export type { TurnReport } from '../replica/node/turn-meter.js';
 
 export type NodeState = 'starting' | 'running' | 'paused' | 'down';
 

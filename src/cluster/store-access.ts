@@ -1,6 +1,7 @@
 /** The store of a cluster: each verb is done by the client on the thread of the cluster. */
+
+import type { Store } from '../api/store.js';
 import type { Client } from '../client/client.js';
-import type { Store } from '../client/store.js';
 
 type Verbs = Omit<Store, 'close' | typeof Symbol.asyncDispose>;
 

@@ -4,8 +4,8 @@
  */
 
 import { inspect } from 'node:util';
-import type { ChildState } from '../actor/child.js';
-import type { LeaseId } from '../client/store.js';
+import type { ChildState } from '../actor/supervisor/child.js';
+import type { LeaseId } from '../api/store.js';
 import { nextTurn, systemClock } from '../clock.js';
 import { isRaftError, RaftError } from '../errors.js';
 import {
@@ -20,7 +20,7 @@ import {
 import type { NodeId } from '../raft/index.js';
 import { timedOut, type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../waiting.js';
 import type { Assembly } from './assembly.js';
-import type { Fault } from './network-faults.js';
+import type { Fault } from './faults/network-faults.js';
 import type { ResolvedOptions } from './options.js';
 import { prometheusText } from './prometheus.js';
 import type {

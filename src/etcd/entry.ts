@@ -1,9 +1,9 @@
 /** What etcd says of a key, as the store says it. */
-import type { Codec } from '../client/codec.js';
-import type { Change, StoreEntry } from '../client/store.js';
-import { decodeAt } from '../client/stored-value.js';
+import type { Codec } from '../api/codec.js';
+import type { Change, StoreEntry } from '../api/store.js';
+import { decodeAt } from '../api/stored-value.js';
 import type { KeySpace } from './key-space.js';
-import type { Received } from './messages.js';
+import type { Received } from './protobuf/messages.js';
 
 /** What a store makes of the bytes in etcd. */
 export interface Reading {

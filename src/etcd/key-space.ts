@@ -4,11 +4,11 @@
  * Keys that begin with the bytes ff ff ff are for balsa itself. No text in UTF-8 has these bytes.
  * Ranges end before them, so nobody sees them.
  */
-import { isEmptySpan, keyText } from '../client/key-range.js';
-import type { KeySpan } from '../client/operation.js';
+import { isEmptySpan, keyText } from '../api/key-range.js';
+import type { KeySpan } from '../api/operation.js';
 import { invalidOption } from '../options.js';
-import type { Given } from './messages.js';
 import type { ResolvedEtcdOptions } from './options.js';
+import type { Given } from './protobuf/messages.js';
 
 const own = Uint8Array.of(0xff, 0xff, 0xff);
 

@@ -5,7 +5,7 @@
  * that another store of this thread has waited for.
  */
 import { RaftError } from '../errors.js';
-import { WatchStarts } from './watch-starts.js';
+import { WatchStarts } from './watches/watch-starts.js';
 
 /** One history of an etcd. A restore from a backup ends it, and begins another. */
 export class EtcdTimeline {

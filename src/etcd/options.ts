@@ -1,5 +1,5 @@
 /** The options of a store on etcd, and its address. */
-import { type CodecName, codecOption } from '../client/codec.js';
+import { type CodecName, codecOption } from '../api/codec.js';
 import {
   checkOption,
   checkOptions,

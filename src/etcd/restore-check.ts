@@ -10,8 +10,8 @@
  */
 import type { Clock, Timer } from '../clock.js';
 import { answerIn } from './failure.js';
-import type { Given, Received } from './messages.js';
 import type { EtcdTimeline, Newest } from './newest.js';
+import type { Given, Received } from './protobuf/messages.js';
 
 /** Between two checks, while a watch is open and while none is. */
 const watchedMs = 1_000;

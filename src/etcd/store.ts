@@ -1,43 +1,43 @@
 /** The store on a real etcd: what `StoreVerbs` asks of an engine. */
-import { step } from '../client/atomic.js';
-import { checkValue, codecs } from '../client/codec.js';
-import { Ending } from '../client/ending.js';
+import { step } from '../api/atomic.js';
+import { Ending } from '../api/call-deadline.js';
+import type { CheckedCall, CheckedLease, ReadCall } from '../api/call-options.js';
+import { checkValue, codecs } from '../api/codec.js';
+import { sightOf, Turn } from '../api/key-locks.js';
+import { isRange, keyBytes, keyText, spanOf, watchedSpanOf } from '../api/key-range.js';
+import type { CommitResult, Page, PageQuery, StoreOperation } from '../api/operation.js';
+import { compacted, notYet, tryGet } from '../api/refusal.js';
+import type * as api from '../api/store.js';
+import type { Key, KeyRange, Value } from '../api/store.js';
+import { StoreVerbs } from '../api/store-methods.js';
+import { failureOf } from '../api/write-outcome.js';
 import { stopped } from '../client/failure.js';
-import { isRange, keyBytes, keyText, spanOf, watchedSpanOf } from '../client/key-range.js';
-import type { CommitResult, Page, PageQuery, StoreOperation } from '../client/operation.js';
-import { compacted, notYet, tryGet } from '../client/refusal.js';
-import type * as api from '../client/store.js';
-import type { Key, KeyRange, Value } from '../client/store.js';
-import { sightOf, Turn } from '../client/turns.js';
-import type { CheckedCall, CheckedLease, ReadCall } from '../client/verb-options.js';
-import { StoreVerbs } from '../client/verbs.js';
-import { failureOf } from '../client/write-outcome.js';
 import { sleep, systemClock } from '../clock.js';
 import { RaftError } from '../errors.js';
 import { checkOption, invalidOption, whole } from '../options.js';
-import { refuseClusterVerbs } from './cluster-verbs.js';
-import { Connection } from './connection.js';
+import { refuseClusterVerbs } from './cluster-methods.js';
+import { Connection } from './connection/connection.js';
+import { loadGrpc } from './connection/grpc.js';
 import { changeOf, foundEntryOf, type Reading } from './entry.js';
 import { answerIn } from './failure.js';
-import { withFate } from './fate.js';
-import { loadGrpc } from './grpc.js';
 import { KeySpace } from './key-space.js';
-import { EtcdLease, grantLease } from './lease.js';
+import { EtcdLease, grantLease } from './leases/lease.js';
+import { TtlLeases } from './leases/ttl-leases.js';
 import { EtcdLocks } from './locks/locks.js';
 import { RangeDelete } from './locks/range-delete.js';
 import { WatchFilter } from './locks/watch-filter.js';
-import { Marks } from './marks.js';
 import {
   type EtcdOptions,
   membersOfUrl,
   type ResolvedEtcdOptions,
   resolveEtcdOptions,
 } from './options.js';
-import { PageReader } from './page-reader.js';
-import { compareAndSwap } from './swap.js';
-import { TtlLeases } from './ttl-leases.js';
-import { failing, oldestRevision, Watch } from './watch.js';
-import { Writer, type Written } from './writer.js';
+import { PageReader } from './reads/page-reader.js';
+import { failing, oldestRevision, Watch } from './watches/watch.js';
+import { withFate } from './writes/attempts.js';
+import { Marks } from './writes/idempotency-keys.js';
+import { compareAndSwap } from './writes/swap.js';
+import { Writer, type Written } from './writes/writer.js';
 
 /** etcd accepts so many checks, and so many writes, in one transaction. */
 const operationsMax = 128;

@@ -14,12 +14,6 @@ export {
   type HistoryResult,
   type KeyResult,
 } from './check/history-check.js';
-export {
-  type Band,
-  historyPage,
-  type PageHistory,
-  type PageLeader,
-} from './check/history-page.js';
 export type { Json } from './check/json.js';
 export {
   type AppendInput,
@@ -34,4 +28,10 @@ export {
   registerModel,
 } from './check/model.js';
 export { type Operation, operationsOf } from './check/operation.js';
+export {
+  type Band,
+  historyPage,
+  type PageHistory,
+  type PageLeader,
+} from './check/page/history-page.js';
 export type { Verdict } from './check/search.js';

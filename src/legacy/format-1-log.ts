@@ -6,20 +6,20 @@
  * before. An import becomes the snapshot, and the entries before it go.
  */
 import { RaftError } from '../errors.js';
-import { batchField, batchHeaderBytes, commandFlag, op, roundUp } from '../machine/command.js';
-import type { Machine } from '../machine/machine.js';
+import { batchField, batchHeaderBytes, commandFlag, op, roundUp } from '../protocol/command.js';
+import type { Machine } from '../protocol/custom-machine.js';
 import type { Entry } from '../raft/index.js';
-import type { Format1Log } from '../storage/identity.js';
+import type { Format1Log } from '../storage/directory/identity.js';
 import type { NodeContents } from '../storage/node-contents.js';
 import { batchesOf, type Format1Batch, format1Flag, format1Op } from './format-1-batch.js';
+import { type Format1Effect, type Format1Limits, Format1Replay } from './format-1-replay.js';
 import {
   type ImageSource,
   isFormat1Image,
   isUndefined,
   readFormat1Image,
-} from './format-1-image.js';
-import { type Format1Effect, type Format1Limits, Format1Replay } from './format-1-replay.js';
-import { convertedImage } from './format-2-image.js';
+} from './format-1-snapshot.js';
+import { convertedImage } from './format-2-snapshot.js';
 
 export interface ConversionOptions extends Format1Log, Format1Limits {
   /** Makes the custom machine. Only an import in the log needs it. */
@@ -31,7 +31,10 @@ type Change = Exclude<Format1Effect, { readonly kind: 'import' }>;
 /** Bytes of the log that are converted between two pauses. */
 const stepBytes = 2 ** 20;
 
-/** `cluster/in-turns.ts` runs it. Throws `RAFT_STORAGE_CORRUPT`, and as `loadMachine` does. */
+/**
+ * `cluster/directories/in-turns.ts` runs it. Throws `RAFT_STORAGE_CORRUPT`, and as `loadMachine`
+ * does.
+ */
 export function* convertFormat1(
   old: NodeContents,
   options: ConversionOptions,

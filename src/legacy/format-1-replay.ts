@@ -3,14 +3,14 @@
  * these decisions need: the sessions, an unfinished import, and the values that a cas looks at.
  */
 import { isRaftError } from '../errors.js';
-import { decodeValue } from '../machine/value.js';
+import { decodeValue } from '../protocol/value.js';
 import {
   type Format1Batch,
   type Format1Command,
   format1Flag,
   format1Op,
 } from './format-1-batch.js';
-import { type Format1Session, type ImageSource, readFormat1Image } from './format-1-image.js';
+import { type Format1Session, type ImageSource, readFormat1Image } from './format-1-snapshot.js';
 
 /** The options of the cluster that decide which commands are applied. */
 export interface Format1Limits {

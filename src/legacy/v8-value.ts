@@ -6,7 +6,7 @@
  * refuse that order. A typed array or DataView is a host object: its place in `viewNames`, its
  * length in bytes, and its bytes.
  */
-import { type ByteReader, checkLevel, unknownMark } from '../machine/encoding/byte-reader.js';
+import { type ByteReader, checkLevel, unknownMark } from '../protocol/encoding/byte-reader.js';
 import {
   asKey,
   asString,
@@ -16,7 +16,7 @@ import {
   setProperty,
   sparseArrayOf,
   viewAt,
-} from '../machine/encoding/parts.js';
+} from '../protocol/encoding/parts.js';
 
 /** What stands for a regular expression in the result. */
 export type RegExpClass = new (source: string, flags: string) => object;

@@ -6,9 +6,9 @@
  * A link becomes *express* again when the network is clean for it. Its producer then waits until
  * everything that it sent on the detour has settled, so the link keeps its order.
  */
-import { envelopeBytes, markDuplicate, readEnvelope } from '../actor/envelope.js';
-import type { Lane, LinkMemory, LinkWriter } from '../actor/link.js';
-import type { Frame } from '../actor/mailbox.js';
+import { envelopeBytes, markDuplicate, readEnvelope } from '../actor/mailbox/envelope.js';
+import type { Lane, LinkMemory, LinkWriter } from '../actor/mailbox/link.js';
+import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ActorId } from '../actor/space.js';
 import type { Clock, Timer } from '../clock.js';
 import type { Arrival } from './link.js';

@@ -2,8 +2,8 @@
  * Messages: everything that one core says to another.
  *
  * `messageFields` describes each of them, once. The types below follow from it, and so do the
- * frame, the JSON record and the text for people (`replica/wire.ts`, `replica/message-record.ts`).
- * A new message is a row here and a handler in `step.ts`.
+ * frame, the JSON record and the text for people (`replica/wire.ts`,
+ * `replica/records/message-record.ts`). A new message is a row here and a handler in `step.ts`.
  *
  * The core speaks about entries by their headers only; payload bytes live in storage. A message
  * that leaves the core (`OutboundMessage`) names the entries it carries, the caller adds the bytes

@@ -2,15 +2,13 @@
  * Raft: one node's core behind one door. `index.ts` tells the contract.
  */
 import { assert } from './assert.js';
-import { campaign, succeed } from './candidate.js';
-import { tickElection } from './follower.js';
-import { confirmDurable, isReadyDue, takeReady } from './handover.js';
-import { propose, tickLeader, transferLeadership } from './leader.js';
-import { holdsLease } from './lease.js';
+import { confirmDurable, isReadyDue, takeReady } from './leadership-transfer.js';
 import { compactThrough, indexLeaving, lastIndex, lastTerm, termAt } from './log.js';
 import type { Message, NodeId } from './message.js';
 import { type RaftOptions, resolveOptions } from './options.js';
-import { askReadIndex } from './read-index.js';
+import { dueTicks, elapse, endRest, hasNothingToDo } from './quiescence.js';
+import { holdsLease } from './reads/lease.js';
+import { askReadIndex } from './reads/read-index.js';
 import type {
   ProposeResult,
   RaftStatus,
@@ -20,12 +18,14 @@ import type {
   TransferResult,
 } from './ready.js';
 import { handleUnreachable } from './replication.js';
-import { dueTicks, elapse, endRest, hasNothingToDo } from './rest.js';
+import { campaign, succeed } from './roles/candidate.js';
+import { tickElection } from './roles/follower.js';
+import { propose, tickLeader, transferLeadership } from './roles/leader.js';
+import { becomeFollower } from './roles/transition.js';
 import { completeInstall, oldestTransfer, refuseInstall, restartTransfer } from './snapshot.js';
 import { createState, hearsLeader, type RaftState, type SnapshotPosition } from './state.js';
 import { heardPeers, statusOf } from './status.js';
 import { step } from './step.js';
-import { becomeFollower } from './transition.js';
 
 export interface TickOptions {
   /** Whether a client waits for the cluster, or a node is down, paused or cut off. Default true. */

@@ -6,8 +6,8 @@ import { headersFrom, type Log, lastIndex, lastNotAbove, type Position, termAt }
 import type { MessageOf, NodeId } from './message.js';
 import { send } from './outbox.js';
 import { becomeProbe, becomeReplicate, isSendDue, lastToSend, type Progress } from './progress.js';
+import { announcesRest } from './quiescence.js';
 import { quorumValue } from './quorum.js';
-import { announcesRest } from './rest.js';
 import { offerSnapshot, resendLostPart, sendSnapshotPart } from './snapshot.js';
 import { hearPeer, type LeaderState, type RaftState } from './state.js';
 

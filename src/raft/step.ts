@@ -2,18 +2,24 @@
  * Step: what every node does with a message whatever its role (Figure 2, "Rules for Servers"), and
  * the way from there to the handler of its kind.
  */
-import { handlePreVote, handleVote, succeed } from './candidate.js';
+
 import { isMember } from './configuration.js';
 import { answerPreVote, answerRequestVote, isLeaderProtected, refuseVote } from './election.js';
-import { answerHeartbeat, handleAppendEntries, handleHeartbeat, refuseAppend } from './follower.js';
-import { handleHeartbeatResponse } from './leader.js';
 import { isResponse, type Message, type MessageKind, type MessageOf } from './message.js';
-import { handleReadIndex, handleReadIndexResponse, refuseRead } from './read-index.js';
+import { endRest } from './quiescence.js';
+import { handleReadIndex, handleReadIndexResponse, refuseRead } from './reads/read-index.js';
 import { handleAppendResponse } from './replication.js';
-import { endRest } from './rest.js';
+import { handlePreVote, handleVote, succeed } from './roles/candidate.js';
+import {
+  answerHeartbeat,
+  handleAppendEntries,
+  handleHeartbeat,
+  refuseAppend,
+} from './roles/follower.js';
+import { handleHeartbeatResponse } from './roles/leader.js';
+import { becomeFollower, followLeader } from './roles/transition.js';
 import { askForPart, handleInstallSnapshot, handleSnapshotResponse } from './snapshot.js';
 import type { RaftState } from './state.js';
-import { becomeFollower, followLeader } from './transition.js';
 
 export function step(state: RaftState, message: Message): void {
   if (message.to !== state.id || message.from === state.id) return;

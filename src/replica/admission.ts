@@ -7,16 +7,16 @@
  *     a snapshot is making room     the client tries again
  */
 
-import { isOneBatch } from '../machine/batch-check.js';
-import { BatchWriter } from '../machine/batch-writer.js';
-import { type ByteRange, copyOf, viewOf } from '../machine/bytes.js';
-import { BatchReader, batchField, batchHeaderBytes, op, roundUp } from '../machine/command.js';
-import type { RefusalReason } from '../machine/protocol.js';
+import { isOneBatch } from '../protocol/batch-check.js';
+import { BatchWriter } from '../protocol/batch-writer.js';
+import { type ByteRange, copyOf, viewOf } from '../protocol/bytes.js';
+import { BatchReader, batchField, batchHeaderBytes, op, roundUp } from '../protocol/command.js';
+import type { RefusalReason } from '../protocol/frames.js';
 import { storeBytesDefault } from '../store/capacity.js';
 import { mayAdd } from '../store/quota.js';
-import type { Checkpoint } from './checkpoint.js';
 import type { ReplicaOptions } from './replica.js';
-import { type Room, type Shortage, shortage } from './room.js';
+import type { Checkpoint } from './snapshots/checkpoint.js';
+import { type Room, type Shortage, shortage } from './usage-monitor.js';
 
 /** Bytes that come in between two looks at the room. Looking for each batch would cost time. */
 const creditBytes = 2 ** 16;

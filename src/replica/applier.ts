@@ -2,14 +2,14 @@
  * From committed to applied: entries go to the state machine in order, and outcomes to who asked. A
  * node that lags behind the leader's log gets its state in the parts of a snapshot instead (§7).
  */
-import type { StateIntake } from '../machine/state-image.js';
+import type { StateIntake } from '../protocol/snapshot-format.js';
 import type { SnapshotPart } from '../raft/index.js';
 import type { SnapshotSink } from '../storage/storage.js';
-import type { Checkpoint } from './checkpoint.js';
 import type { Proposals } from './proposals.js';
 import type { ReplicaParts } from './replica.js';
 import type { Replies } from './replies.js';
-import { intakeFor } from './snapshot-intake.js';
+import type { Checkpoint } from './snapshots/checkpoint.js';
+import { intakeFor } from './snapshots/snapshot-reader.js';
 
 /** The keys of so many steps take 1 to 4 ms. */
 const stepsMax = 2_048;

@@ -13,8 +13,8 @@ import {
 } from '../store/store-state-machine.js';
 import type { Exchange } from './channel.js';
 import { type Member, Replica, type ReplicaLimits, type ReplicaOptions } from './replica.js';
-import type { RoomOptions } from './room.js';
-import { restoreSnapshot } from './snapshot-intake.js';
+import { restoreSnapshot } from './snapshots/snapshot-reader.js';
+import type { RoomOptions } from './usage-monitor.js';
 
 /** What stays the same in all lives of a node. Structured-cloneable. */
 export interface ReplicaRecord {

@@ -3,7 +3,7 @@
  *
  * `LinkWriter` of the actor runtime is one; the simulator brings its own.
  */
-import type { Lane, Refusal } from '../actor/link.js';
+import type { Lane, Refusal } from '../actor/mailbox/link.js';
 import type { ActorId } from '../actor/space.js';
 
 export interface Channel {

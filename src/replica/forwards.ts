@@ -4,9 +4,9 @@
  * The follower that received a request answers it: with the leader's answer when that comes, and
  * with "in doubt" when it can no longer come.
  */
-import type { Frame } from '../actor/mailbox.js';
+import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ActorId } from '../actor/space.js';
-import { clientFrame, partHeaderBytes } from '../machine/protocol.js';
+import { clientFrame, partHeaderBytes } from '../protocol/frames.js';
 import type { Exchange } from './channel.js';
 import { laneOf, type Origin, type Replies } from './replies.js';
 

@@ -1,5 +1,5 @@
 /** The end of a log, for people: what each entry does, in a few words. */
-import { BatchReader, op, opName } from '../machine/command.js';
+import { BatchReader, op, opName } from '../protocol/command.js';
 import type { StoredLog, StoredPayload } from '../storage/storage.js';
 
 /** The last entries of a log. Structured-cloneable. */

@@ -4,8 +4,8 @@ import type { NodeId, Raft, Ready } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
 import type { StoreStateMachine } from '../store/store-state-machine.js';
 import type { Exchange } from './channel.js';
-import type { LeaseKeeperOptions } from './lease-keeper.js';
-import type { RoomOptions } from './room.js';
+import type { LeaseKeeperOptions } from './leases/lease-keeper.js';
+import type { RoomOptions } from './usage-monitor.js';
 
 /** A node of the configuration and the actor that plays it. */
 export interface Member {
@@ -18,7 +18,7 @@ export interface ReplicaLimits {
   readonly entryBytesMax: number;
   /** Bytes of entries that one flush applies before it lets others have their turn. */
   readonly applyBytesMax: number;
-  /** Keys that one flush may change, even within an entry (`machine/work.ts`). Default 2,048. */
+  /** Keys that one flush may change, even within an entry (`store/work.ts`). Default 2,048. */
   readonly applyStepsMax?: number;
   /** Log bytes after which the state is saved and the log may be trimmed. */
   readonly checkpointBytes: number;

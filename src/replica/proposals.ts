@@ -5,9 +5,9 @@
  *     │ taken, not stored yet │ gathered │ room │
  *     0                    #start      #used
  */
-import { isOneBatch } from '../machine/batch-check.js';
-import { type ByteRange, bytesIn, copyBytes, viewOf } from '../machine/bytes.js';
-import { batchField } from '../machine/command.js';
+import { isOneBatch } from '../protocol/batch-check.js';
+import { type ByteRange, bytesIn, copyBytes, viewOf } from '../protocol/bytes.js';
+import { batchField } from '../protocol/command.js';
 import type { Origin } from './replies.js';
 
 /** A proposed entry. Its origins stand in the order of their batches in the payload. */

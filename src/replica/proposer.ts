@@ -1,13 +1,13 @@
 /** The leader's side of writes: batches of clients and its own become entries of the log. */
-import { isOneBatch } from '../machine/batch-check.js';
-import { type ByteRange, viewOf } from '../machine/bytes.js';
-import type { RefusalReason } from '../machine/protocol.js';
+import { isOneBatch } from '../protocol/batch-check.js';
+import { type ByteRange, viewOf } from '../protocol/bytes.js';
+import type { RefusalReason } from '../protocol/frames.js';
 import type { Admission } from './admission.js';
-import type { Checkpoint } from './checkpoint.js';
-import type { LeaseKeeper } from './lease-keeper.js';
+import type { LeaseKeeper } from './leases/lease-keeper.js';
 import type { Proposals } from './proposals.js';
 import type { ReplicaParts } from './replica.js';
 import { nobody, type Origin, type Replies } from './replies.js';
+import type { Checkpoint } from './snapshots/checkpoint.js';
 
 export interface ProposerParts extends ReplicaParts {
   readonly proposals: Proposals;

@@ -3,9 +3,9 @@
  * only the first reads are answered. The client asks again for the others.
  */
 import { isRaftError } from '../errors.js';
-import type { ByteRange } from '../machine/bytes.js';
-import type { RefusalReason } from '../machine/protocol.js';
-import type { StateMachine } from '../machine/state-machine.js';
+import type { ByteRange } from '../protocol/bytes.js';
+import type { RefusalReason } from '../protocol/frames.js';
+import type { StateMachine } from '../store/state-machine.js';
 import type { Origin, Replies } from './replies.js';
 
 /** An answer of this length takes a few ms. */

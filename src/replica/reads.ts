@@ -5,8 +5,8 @@
  *     asked ──> the leader is confirmed ──> that much is applied ──> answered
  *        └────────── lease, stale ──────────────┘
  */
-import type { Frame } from '../actor/mailbox.js';
-import { consistencyCode, readHeaderBytes } from '../machine/protocol.js';
+import type { Frame } from '../actor/mailbox/mailbox.js';
+import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
 import { looksMax, pageLooks } from '../store/range-read.js';
 import { answerRead, type ReadRequest } from './read-answer.js';
 import type { ReplicaParts } from './replica.js';

@@ -11,31 +11,31 @@
  * Nothing here awaits. Between two calls every promise to a client stands in exactly one of four
  * places: `Proposals`, `Forwards`, `Reads` or `Replies`.
  */
-import type { Frame } from '../actor/mailbox.js';
+import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ActorId } from '../actor/space.js';
 import { RaftError } from '../errors.js';
-import { clientFrame, leaderHintBytes, noActor } from '../machine/protocol.js';
-import type { Work } from '../machine/work.js';
+import { clientFrame, leaderHintBytes, noActor } from '../protocol/frames.js';
 import type { NodeId, OutboundMessage, Raft, Ready, TickOptions } from '../raft/index.js';
 import { isResponse } from '../raft/message.js';
 import type { Storage } from '../storage/storage.js';
+import type { Work } from '../store/work.js';
 import { Admission } from './admission.js';
 import { Applier } from './applier.js';
-import { Checkpoint } from './checkpoint.js';
-import { FirstCopies } from './first-copies.js';
+import { FirstCopies } from './duplicate-filter.js';
 import { Forwards } from './forwards.js';
 import type { Gauges } from './gauges.js';
-import { LeaseKeeper } from './lease-keeper.js';
-import { LockNews } from './lock-news.js';
+import { LeaseKeeper } from './leases/lease-keeper.js';
+import { LockNews } from './leases/lock-news.js';
 import type { Member, ReplicaLimits, ReplicaOptions, ReplicaParts } from './parts.js';
 import { Proposals } from './proposals.js';
 import { Proposer } from './proposer.js';
 import { Reads } from './reads.js';
 import { type Origin, originOf, Replies } from './replies.js';
-import { Room } from './room.js';
-import type { SnapshotOrder } from './snapshot-order.js';
+import { Checkpoint } from './snapshots/checkpoint.js';
+import type { SnapshotOrder } from './snapshots/export-job.js';
+import { Room } from './usage-monitor.js';
 import { areSmall, Wakes } from './wakes.js';
-import { Watches } from './watches.js';
+import { Watches } from './watches/watches.js';
 import { decodeMessage, encodeMessage, type MessageSource } from './wire.js';
 
 /** Bytes of one part of a snapshot, or the longest entry if that is less. */

@@ -2,18 +2,18 @@
  * Answers on their way to whoever asked. An answer that finds no room waits here, in order. As long
  * as a client does not read its answers, the node does not read its requests.
  */
-import type { Lane } from '../actor/link.js';
-import type { Frame } from '../actor/mailbox.js';
+import type { Lane } from '../actor/mailbox/link.js';
+import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ActorId } from '../actor/space.js';
-import type { ByteRange } from '../machine/bytes.js';
-import type { RefusalReason } from '../machine/protocol.js';
+import type { ByteRange } from '../protocol/bytes.js';
+import type { RefusalReason } from '../protocol/frames.js';
 import {
   clientFrame,
   noActor,
   partHeaderBytes,
   refusalBytes,
   refusalCode,
-} from '../machine/protocol.js';
+} from '../protocol/frames.js';
 import type { Exchange } from './channel.js';
 
 /** Who is to be answered, and under which id. */

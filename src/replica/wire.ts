@@ -11,9 +11,9 @@
  * Appends and their acknowledgements are written and read by hand. They are most of the traffic of
  * a write, and a loop over the fields takes three times as long.
  */
-import type { Frame } from '../actor/mailbox.js';
-import { bytesIn, copyBytes, viewOf } from '../machine/bytes.js';
-import { clientFrame } from '../machine/protocol.js';
+import type { Frame } from '../actor/mailbox/mailbox.js';
+import { bytesIn, copyBytes, viewOf } from '../protocol/bytes.js';
+import { clientFrame } from '../protocol/frames.js';
 import {
   type Entry,
   type EntryKind,
@@ -29,7 +29,7 @@ import type { Channel } from './channel.js';
 
 const kinds = Object.keys(messageFields) as readonly MessageKind[];
 
-/** The frame kind of each message; kinds from 64 on belong to clients (machine/protocol.ts). */
+/** The frame kind of each message; kinds from 64 on belong to clients (protocol/frames.ts). */
 export const messageCode: Readonly<Record<MessageKind, number>> = byKind((_, place) => place + 1);
 
 /** A field of a message that travels as a number. */

@@ -6,17 +6,17 @@
  * ballast can be given up for the snapshot after them, and that snapshot frees the rest.
  */
 import { join } from 'node:path';
-import type { FileStorageOptions } from './file.js';
-import type { FileSystem } from './file-system.js';
+import { readIdentity } from './directory/identity.js';
+import type { FileStorageOptions } from './file-storage.js';
+import type { FileSystem } from './file-system/file-system.js';
 import { dataFormat } from './format.js';
-import { readIdentity } from './identity.js';
 import { recoverState } from './recovery.js';
-import { listSnapshots, partName, snapshotPath } from './snapshot-files.js';
-import { type SegmentWish, type SpareOptions, segmentBytesMin } from './spare-segment.js';
+import { listSnapshots, partName, snapshotPath } from './snapshot/snapshot-files.js';
 import type { DiskRoom } from './storage.js';
 import { attempt } from './storage-error.js';
-import { voteRoomBytes, type Wal } from './wal.js';
-import { isOutOfRoom, preparedName } from './wal-segment.js';
+import { type SegmentWish, type SpareOptions, segmentBytesMin } from './wal/spare-segment.js';
+import { voteRoomBytes, type Wal } from './wal/wal.js';
+import { isOutOfRoom, preparedName } from './wal/wal-segment.js';
 
 const ballastName = 'ballast';
 /** The files that no start reads. */

@@ -1,10 +1,9 @@
 /** The entry of this folder: storage that survives a crash. `storage.ts` tells the contract. */
 
-export { type FileStorageOptions, openFileStorage, type SyncPolicy } from './file.js';
-export { createMemory, type MemoryStorageBuffers } from './layout.js';
-export { inspectLog, type LogLine, type LogSummary, verifyLog } from './log-inspection.js';
-export { openMemoryStorage } from './memory.js';
-export { rebuildDirectory } from './rebuild.js';
+export { rebuildDirectory } from './directory/rebuild.js';
+export { type FileStorageOptions, openFileStorage, type SyncPolicy } from './file-storage.js';
+export { createMemory, type MemoryStorageBuffers } from './memory/layout.js';
+export { openMemoryStorage } from './memory/memory-storage.js';
 export {
   type Snapshot,
   type SnapshotName,
@@ -15,3 +14,4 @@ export {
   type StoredPayload,
   saveSnapshot,
 } from './storage.js';
+export { inspectLog, type LogLine, type LogSummary, verifyLog } from './wal/log-inspection.js';

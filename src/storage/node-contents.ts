@@ -3,15 +3,15 @@
  * rebuild and an import read it from one place and write it to another.
  */
 import type { Entry } from '../raft/index.js';
-import type { FileSystem } from './file-system.js';
+import { directoryIdOf, type Identity } from './directory/identity.js';
+import type { FileSystem } from './file-system/file-system.js';
 import { dataFormat } from './format.js';
-import { directoryIdOf, type Identity } from './identity.js';
 import { RowReader, recoverState } from './recovery.js';
-import { type SnapshotHome, SnapshotReader, SnapshotWriter } from './snapshot-files.js';
+import { type SnapshotHome, SnapshotReader, SnapshotWriter } from './snapshot/snapshot-files.js';
 import type { SnapshotName } from './storage.js';
 import { attempt, lost } from './storage-error.js';
-import { Wal } from './wal.js';
-import { corrupt, segmentPath } from './wal-segment.js';
+import { Wal } from './wal/wal.js';
+import { corrupt, segmentPath } from './wal/wal-segment.js';
 
 export interface NodeContents {
   readonly currentTerm: number;

@@ -7,17 +7,17 @@
  */
 
 import { isRaftError } from '../errors.js';
-import type { FileSystem, OpenFile } from './file-system.js';
+import type { FileSystem, OpenFile } from './file-system/file-system.js';
 import {
   listSnapshots,
   type SnapshotHome,
   SnapshotReader,
   snapshotPath,
-} from './snapshot-files.js';
+} from './snapshot/snapshot-files.js';
 import { type SnapshotName, type Storage, saveSnapshot } from './storage.js';
-import type { RecoveredRow } from './wal-record.js';
-import { type RecoveredWal, recoverWal } from './wal-recovery.js';
-import { corrupt, segmentPath } from './wal-segment.js';
+import type { RecoveredRow } from './wal/wal-record.js';
+import { type RecoveredWal, recoverWal } from './wal/wal-recovery.js';
+import { corrupt, segmentPath } from './wal/wal-segment.js';
 
 export interface RecoveredState {
   readonly wal: RecoveredWal;

@@ -5,7 +5,7 @@
  *     snapshot   the same with padding, and what has limits of its own: sessions, recent changes
  *     memory     the same in slots, the table of the keys, the history, and a reserve for deletes
  */
-import { memoryBytesMax } from './memory.js';
+import { memoryBytesMax } from './memory/memory.js';
 
 const mebi = 2 ** 20;
 

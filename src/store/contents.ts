@@ -5,20 +5,20 @@
  * A command is first judged and then done. So commands that belong together are judged as a whole
  * before any of them has an effect.
  */
-import { numbersAsBytes } from '../machine/answer.js';
-import { bytesIn } from '../machine/bytes.js';
-import { type BatchReader, commandFlag, op } from '../machine/command.js';
-import { firstDeadlineId, leaseOfDeadline } from '../machine/entry.js';
-import { isExpected } from '../machine/expected-value.js';
-import { numberAt, numberLike } from '../machine/number.js';
-import { type Outcome, outcome } from '../machine/outcome.js';
-import type { StoreTime } from '../machine/store-time.js';
-import type { Budget, Work } from '../machine/work.js';
-import { LeaseTable } from './lease-table.js';
-import type { Address, Pages } from './memory.js';
-import { Records } from './records.js';
+import { numbersAsBytes } from '../protocol/answer.js';
+import { bytesIn } from '../protocol/bytes.js';
+import { type BatchReader, commandFlag, op } from '../protocol/command.js';
+import { firstDeadlineId, leaseOfDeadline } from '../protocol/entry.js';
+import { isExpected } from '../protocol/expected-value.js';
+import { numberAt, numberLike } from '../protocol/number.js';
+import { type Outcome, outcome } from '../protocol/outcome.js';
+import { Records } from './keys/records.js';
+import { revisionOf, valueBytesOf, valueStartOf } from './keys/version.js';
+import { LeaseTable } from './leases/lease-table.js';
+import type { Address, Pages } from './memory/memory.js';
 import type { StagedImport } from './staged-import.js';
-import { revisionOf, valueBytesOf, valueStartOf } from './version.js';
+import type { StoreTime } from './store-time.js';
+import type { Budget, Work } from './work.js';
 
 /**
  * Bytes of all keys and values: 1.75 GiB. A record takes up to twice its length (`slab.ts`), and

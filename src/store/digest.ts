@@ -1,54 +1,108 @@
 /**
- * The digest of the contents of a store. Equal contents have equal ones, whatever their history.
+ * Digests of the replicated state: a short text that is equal on replicas whose state is equal.
+ * They are no protection against an adversary. Snapshots store some (`evicted-names.ts`), so the
+ * function must never change.
  */
-import { Digest } from '../machine/digest.js';
-import { PieceBuffer, pieceBytes } from '../machine/state-image.js';
-import type { Work } from '../machine/work.js';
-import type { Contents } from './contents.js';
-import type { Machines } from './image.js';
-import { addEntry } from './range-read.js';
+import { viewOf } from '../protocol/bytes.js';
+import type { SessionTable } from './sessions/session.js';
+import type { Work } from './work.js';
 
-/** A key counts as so many bytes beside its entry, even if it was deleted. */
-const lookBytes = 16;
+const seeds = [0x811c9dc5, 0x9e3779b9] as const;
+const primes = [0x01000193, 0x85ebca6b] as const;
 
-/** Reads the contents of this moment a piece at a time, while they go on changing. */
-export function* digestOf(contents: Contents, machines: Machines): Work<string> {
-  const { records, leases, compacted, staged } = contents;
-  const { revision, history } = records;
-  const { rows } = leases;
-  const rest = new Digest();
-  for (const number of [revision, compacted, leases.lastLeaseId]) rest.number(number);
-  if (staged) rest.text(`${staged.id} ${staged.byteLength}`);
-  for (const machine of machines.values()) machine.addTo(rest);
-  const [sum, entry, buffer] = [new Digest(), new Digest(), new PieceBuffer(2 ** 12)];
-  let bytes = 0;
-  history.pin(sum, revision);
-  try {
-    let stretch = records.all;
-    for (let key = records.next(stretch); key !== 0; key = records.next(stretch)) {
-      const version = records.at(key, revision);
-      if (version !== 0) {
-        addEntry(buffer, records, key, version);
-        bytes += buffer.at;
-        entry.reset();
-        entry.bytes(buffer.bytes, buffer.view, 0, buffer.take().length);
-        sum.add(entry);
+/** Bytes that are read in one turn. */
+const turnBytes = 2 ** 17;
+
+/**
+ * Returns the work of adding the sessions of this moment. The order counts: they are evicted in it.
+ */
+export function digestSessions(sessions: SessionTable, digest: Digest): Work {
+  const { image, evicted } = sessions;
+  const shards = evicted.images;
+  digest.number(sessions.lastClientId);
+  return (function* () {
+    let bytes = 0;
+    for (const { clientId, usedAtMs, floor, highest, answers } of image) {
+      for (const number of [clientId, Math.floor(usedAtMs), floor, highest]) digest.number(number);
+      for (const [firstSerial, answer] of answers) {
+        digest.number(firstSerial);
+        digest.all(answer);
+        bytes += answer.length;
       }
-      bytes += lookBytes;
-      if (bytes < pieceBytes) continue;
+      if (bytes < turnBytes) continue;
       bytes = 0;
-      const after = Buffer.concat([records.textOf(key), Buffer.alloc(1)]);
       yield;
-      // Keys may have come and gone meanwhile.
-      stretch = records.from(after);
     }
-  } finally {
-    history.unpin(sum);
+    for (const [, rows] of shards) {
+      digest.all(rows);
+      if (rows.length >= turnBytes / 64) yield;
+    }
+  })();
+}
+
+export function digestBytes(bytes: Uint8Array): string {
+  const digest = new Digest();
+  digest.all(bytes);
+  return digest.toString();
+}
+
+/** Two hashes of 32 bits side by side: FNV-1a by the word, with different seeds and factors. */
+export class Digest {
+  a: number = seeds[0];
+  b: number = seeds[1];
+
+  reset(): void {
+    this.a = seeds[0];
+    this.b = seeds[1];
   }
-  for (const [at, { leaseId, endsAtMs, owner }] of rows.entries()) {
-    rest.text(`${leaseId} ${endsAtMs} ${owner}`);
-    if (at % 2_000 === 1_999) yield;
+
+  bytes(bytes: Buffer, view: DataView, start: number, end: number): void {
+    const whole = start + ((end - start) & ~3);
+    let at = start;
+    for (; at < whole; at += 4) this.word(view.getInt32(at, true));
+    for (; at < end; at += 1) this.word(bytes[at] ?? 0);
+    this.word(end - start); // 'ab' + 'c' is not 'a' + 'bc'.
   }
-  sum.add(rest);
-  return sum.toString();
+
+  all(bytes: Uint8Array): void {
+    const own = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.bytes(own, viewOf(own), 0, own.length);
+  }
+
+  text(text: string): void {
+    this.all(Buffer.from(text));
+  }
+
+  /** A whole number below 2^53. */
+  number(value: number): void {
+    this.word(value | 0);
+    this.word(Math.floor(value / 2 ** 32));
+  }
+
+  /** Adds the digest of a part. The order in which parts are added does not count. */
+  add(part: Digest): void {
+    this.a = (this.a + scramble(part.a)) | 0;
+    this.b = (this.b + scramble(part.b)) | 0;
+  }
+
+  word(word: number): void {
+    this.a = scramble(Math.imul(this.a ^ word, primes[0]));
+    this.b = scramble(Math.imul(this.b ^ word, primes[1]) + 1);
+  }
+
+  toString(): string {
+    return hex(scramble(this.a)) + hex(scramble(this.b));
+  }
+}
+
+/** The finalizer of MurmurHash3: every bit of the input moves every bit of the output. */
+function scramble(hash: number): number {
+  let h = hash;
+  h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
+  h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
+  return h ^ (h >>> 16);
+}
+
+function hex(word: number): string {
+  return (word >>> 0).toString(16).padStart(8, '0');
 }

@@ -15,9 +15,17 @@
  *
  * Only a majority can delete a key at its deadline. If that is overdue, the reader gives no answer.
  */
-import { deadlineOf, firstDeadlineId, overdueMs } from '../machine/entry.js';
-import { type ByteSource, findKey, hashOf, partOf } from './key-table.js';
-import { type Address, MemoryView } from './memory.js';
+import { deadlineOf, firstDeadlineId, overdueMs } from '../protocol/entry.js';
+import { type ByteSource, findKey, hashOf, partOf } from './keys/key-table.js';
+import {
+  createRevisionOf,
+  leaseOf,
+  revisionOf,
+  valueBytesOf,
+  valueStartOf,
+  versionOf,
+} from './keys/version.js';
+import { type Address, MemoryView } from './memory/memory.js';
 import {
   newestRevision,
   oldestWordOf,
@@ -27,15 +35,7 @@ import {
   shiftOf,
   tableOf,
   termWordOf,
-} from './published.js';
-import {
-  createRevisionOf,
-  leaseOf,
-  revisionOf,
-  valueBytesOf,
-  valueStartOf,
-  versionOf,
-} from './version.js';
+} from './memory/published.js';
 
 /** A node may be publishing a batch that changes the key. That takes a few µs. */
 const triesMax = 200;

@@ -4,31 +4,38 @@
  * Every command that changes keys takes one revision, however many keys it changes. An atomic batch
  * counts as one command. What a command does is in `contents.ts`.
  */
-import { type AnswerWriter, numbersAsBytes } from '../machine/answer.js';
-import type { ByteRange } from '../machine/bytes.js';
-import { BatchReader, op } from '../machine/command.js';
-import type { MachineHost } from '../machine/machine-host.js';
-import { type Outcome, outcome } from '../machine/outcome.js';
-import type { SessionLimits } from '../machine/session.js';
-import { PieceBuffer, type StateImage } from '../machine/state-image.js';
-import { type ContentsIntake, StateMachine } from '../machine/state-machine.js';
-import { readUtf8 } from '../machine/text.js';
-import { decodeValue, type Value } from '../machine/value.js';
-import type { Work } from '../machine/work.js';
+
 import { checkOption, whole } from '../options.js';
+import { type AnswerWriter, numbersAsBytes } from '../protocol/answer.js';
+import type { ByteRange } from '../protocol/bytes.js';
+import { BatchReader, op } from '../protocol/command.js';
+import { type Outcome, outcome } from '../protocol/outcome.js';
+import { PieceBuffer, type StateImage } from '../protocol/snapshot-format.js';
+import { readUtf8 } from '../protocol/text.js';
+import { decodeValue, type Value } from '../protocol/value.js';
 import { Contents, isForKeys } from './contents.js';
-import { digestOf } from './digest.js';
-import { type HistoryLimits, historyLimitsOf } from './history.js';
-import { imageOf, intakeOf } from './image.js';
-import { doForLeases, isForLeases, readLocks, readTickets, timesLeft } from './lease-commands.js';
-import type { LeaseTable } from './lease-table.js';
-import { Pages, reserveStoreMemory } from './memory.js';
-import { publishPromise, publishShift, publishTerm } from './published.js';
+import { digestOf } from './contents-digest.js';
+import { imageOf, intakeOf } from './contents-snapshot.js';
+import { type HistoryLimits, historyLimitsOf } from './keys/history.js';
+import { firstRevision, type Records } from './keys/records.js';
+import { valueBytesOf, valueStartOf } from './keys/version.js';
+import {
+  doForLeases,
+  isForLeases,
+  readLocks,
+  readTickets,
+  timesLeft,
+} from './leases/lease-commands.js';
+import type { LeaseTable } from './leases/lease-table.js';
+import type { MachineHost } from './machine-host.js';
+import { Pages, reserveStoreMemory } from './memory/memory.js';
+import { publishPromise, publishShift, publishTerm } from './memory/published.js';
 import { exceeds, leaseBytes } from './quota.js';
 import { addEntry, readPage } from './range-read.js';
-import { firstRevision, type Records } from './records.js';
+import type { SessionLimits } from './sessions/session.js';
 import { adoptImport, stagePart } from './staged-import.js';
-import { valueBytesOf, valueStartOf } from './version.js';
+import { type ContentsIntake, StateMachine } from './state-machine.js';
+import type { Work } from './work.js';
 
 const keysLimit = 2 ** 23;
 /** The answer to a batch that is longer has no further values. Replicas keep it for repeats. */

@@ -1,9 +1,9 @@
 // Only real threads can ring between any two instructions of a loop.
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
-import { allocateLink } from '../../src/actor/link.js';
 import { Loop } from '../../src/actor/loop.js';
-import { Mailbox } from '../../src/actor/mailbox.js';
+import { allocateLink } from '../../src/actor/mailbox/link.js';
+import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { livingSpace, received } from './fixtures/one-thread.js';
 
 const senders = [3, 4];

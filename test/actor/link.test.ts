@@ -1,6 +1,6 @@
 import test from 'ava';
-import { markDuplicate } from '../../src/actor/envelope.js';
-import { LinkMemory, LinkWriter } from '../../src/actor/link.js';
+import { markDuplicate } from '../../src/actor/mailbox/envelope.js';
+import { LinkMemory, LinkWriter } from '../../src/actor/mailbox/link.js';
 import { ringReason } from '../../src/actor/space.js';
 import { detour, livingSpace, pair, received, takeRouted } from './fixtures/one-thread.js';
 

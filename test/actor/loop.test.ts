@@ -1,6 +1,6 @@
 import test from 'ava';
 import { Loop, type Resident } from '../../src/actor/loop.js';
-import { Mailbox } from '../../src/actor/mailbox.js';
+import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { Space } from '../../src/actor/space.js';
 import { systemClock } from '../../src/clock.js';
 import { livingSpace, type Pair, pair, received } from './fixtures/one-thread.js';

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { allocateLink, LinkWriter } from '../../src/actor/link.js';
-import { Mailbox } from '../../src/actor/mailbox.js';
+import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
+import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { detour, livingSpace, pair, received, takeRouted } from './fixtures/one-thread.js';
 
 /** Three producers into the mailbox of actor 4. */

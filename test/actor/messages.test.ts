@@ -1,7 +1,7 @@
 // Threads are the subject here: messages between actors of different threads.
 import test from 'ava';
-import type { Child } from '../../src/actor/child.js';
-import { Supervisor } from '../../src/actor/supervisor.js';
+import type { Child } from '../../src/actor/supervisor/child.js';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import { RaftError } from '../../src/errors.js';
 import { obligingRef } from './fixtures/obliging-protocol.js';
 import { deathOf, eventOf, until, obligingWorker as worker } from './fixtures/waits.js';

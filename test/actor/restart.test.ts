@@ -1,6 +1,6 @@
 import test from 'ava';
-import { isRestarted, restartAfterMs } from '../../src/actor/children.js';
-import type { RestartLimits } from '../../src/actor/supervisor-options.js';
+import { isRestarted, restartAfterMs } from '../../src/actor/supervisor/children.js';
+import type { RestartLimits } from '../../src/actor/supervisor/supervisor-options.js';
 
 const limits: RestartLimits = {
   intensity: 3,

@@ -1,8 +1,8 @@
 import test from 'ava';
 import fc from 'fast-check';
-import type { FrameMemory } from '../../src/actor/envelope.js';
-import { allocateLink, LinkMemory } from '../../src/actor/link.js';
-import { type RingPlace, RingReader, RingWriter } from '../../src/actor/ring.js';
+import type { FrameMemory } from '../../src/actor/mailbox/envelope.js';
+import { allocateLink, LinkMemory } from '../../src/actor/mailbox/link.js';
+import { type RingPlace, RingReader, RingWriter } from '../../src/actor/mailbox/ring.js';
 
 const dataStart = 64;
 

@@ -1,8 +1,8 @@
 // Threads are the subject here: strategies, order, links and deaths of several actors.
 import test from 'ava';
-import type { ChildSpec } from '../../src/actor/child.js';
-import { Supervisor } from '../../src/actor/supervisor.js';
-import type { SupervisorOptions } from '../../src/actor/supervisor-options.js';
+import type { ChildSpec } from '../../src/actor/supervisor/child.js';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
+import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
 import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.js';
 import { deathOf, eventOf, recorded, until, obligingWorker as worker } from './fixtures/waits.js';
 

@@ -1,8 +1,8 @@
 // Threads are the subject here: how they are started, watched, hurt and ended.
 import test from 'ava';
-import type { ChildSpec } from '../../src/actor/child.js';
-import { Supervisor } from '../../src/actor/supervisor.js';
-import type { SupervisorOptions } from '../../src/actor/supervisor-options.js';
+import type { ChildSpec } from '../../src/actor/supervisor/child.js';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
+import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
 import { type Clock, systemClock } from '../../src/clock.js';
 import type { ErrorRecord, RaftError } from '../../src/errors.js';
 import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.js';

@@ -1,9 +1,9 @@
 // Threads are the subject here: what one thread writes, another one reads.
 import test from 'ava';
-import { envelopeBytes } from '../../src/actor/envelope.js';
 import { openGuest } from '../../src/actor/guest.js';
-import type { Lane } from '../../src/actor/link.js';
-import { Supervisor } from '../../src/actor/supervisor.js';
+import { envelopeBytes } from '../../src/actor/mailbox/envelope.js';
+import type { Lane } from '../../src/actor/mailbox/link.js';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import { pingKind } from './fixtures/kinds.js';
 import { eventOf, until, floodingWorker as worker } from './fixtures/waits.js';
 

@@ -1,10 +1,10 @@
 import { readFile } from 'node:fs/promises';
 import test from 'ava';
-import { benchmark, type Result } from '../../benchmarks/benchmark.js';
 import { benchmarks } from '../../benchmarks/catalogue.js';
-import { ms } from '../../benchmarks/figures.js';
-import { withFigures } from '../../benchmarks/report.js';
-import { withoutEmpty } from '../../benchmarks/table.js';
+import { benchmark, type Result } from '../../benchmarks/harness/benchmark.js';
+import { withFigures } from '../../benchmarks/harness/report.js';
+import { ms } from '../../src/format/figures.js';
+import { withoutEmpty } from '../../src/format/table.js';
 
 const record = benchmark({
   ...{ name: 'x', question: 'How long?', method: '', examples: {}, tiny: '', options: {} },

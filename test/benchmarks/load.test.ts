@@ -4,9 +4,9 @@ import {
   emptyLatencies,
   type LatencyCounts,
   summarizeLatencies,
-} from '../../benchmarks/latency.js';
-import { acknowledge, emptyLedger, verifyLoad } from '../../benchmarks/ledger.js';
-import { type LoadOptions, type LoadReport, runLoad } from '../../benchmarks/load.js';
+} from '../../benchmarks/harness/load/latency.js';
+import { acknowledge, emptyLedger, verifyLoad } from '../../benchmarks/harness/load/ledger.js';
+import { type LoadOptions, type LoadReport, runLoad } from '../../benchmarks/harness/load/load.js';
 import { Prng } from '../../src/prng.js';
 import { FakeCluster } from '../client/fake-cluster.js';
 import { type Watched, watch } from '../client/watch.js';

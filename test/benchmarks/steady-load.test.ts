@@ -1,7 +1,7 @@
 import test from 'ava';
-import { type Verification, verifyLoad } from '../../benchmarks/ledger.js';
-import { SteadyLoad } from '../../benchmarks/steady-load.js';
-import type { Store, Value } from '../../src/client/store.js';
+import { type Verification, verifyLoad } from '../../benchmarks/harness/load/ledger.js';
+import { SteadyLoad } from '../../benchmarks/harness/load/steady-load.js';
+import type { Store, Value } from '../../src/api/store.js';
 import { systemClock } from '../../src/clock.js';
 import { RaftError } from '../../src/errors.js';
 

@@ -16,8 +16,8 @@ import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { etcdVersion } from '../../benchmarks/etcd-members.js';
-import { h2loadVersion } from '../../benchmarks/h2load.js';
+import { etcdVersion } from '../../benchmarks/harness/etcd/etcd-members.js';
+import { h2loadVersion } from '../../benchmarks/harness/etcd/h2load.js';
 import { soak } from '../soak.js';
 import { balsa, type Ended, lineWith, type Running, start } from './balsa.js';
 

@@ -3,7 +3,7 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
-import { runTool } from '../../src/cli/chistributed-program.js';
+import { runTool } from '../../src/cli/chi/chistributed-program.js';
 import { runCommandLine } from '../../src/cli/command-line.js';
 import { temporaryFolder } from '../lab/chistributed/transcript.js';
 import { balsa, type Ended, start } from './balsa.js';

@@ -1,7 +1,7 @@
 /** Runs a command line in this process: a hundred processes would take their time. */
 import type { Surroundings } from '../../src/cli/command.js';
 import { runCommandLine } from '../../src/cli/command-line.js';
-import { createOutput } from '../../src/cli/terminal.js';
+import { createOutput } from '../../src/cli/terminal/terminal.js';
 import type { Ended } from './balsa.js';
 
 /** `balsa` with these words, and no standard input. */

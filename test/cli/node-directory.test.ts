@@ -4,8 +4,8 @@ import { existsSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import test from 'ava';
-import type { NodeArguments } from '../../src/cli/node-arguments.js';
-import { openNodeDirectory } from '../../src/cli/node-directory.js';
+import type { NodeArguments } from '../../src/cli/chi/node-arguments.js';
+import { openNodeDirectory } from '../../src/cli/chi/node-directory.js';
 
 const home = mkdtempSync(join(tmpdir(), 'balsa-'));
 process.env['TMPDIR'] = home;

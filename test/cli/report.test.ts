@@ -1,12 +1,12 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { markup } from '../../benchmarks/markup.js';
 import type { Chapter } from '../../src/cli/report/chapter.js';
 import { documentOf } from '../../src/cli/report/document.js';
 import { writePdf } from '../../src/cli/report/pdf.js';
-import { createOutput } from '../../src/cli/terminal.js';
+import { createOutput } from '../../src/cli/terminal/terminal.js';
 import type { RaftError } from '../../src/errors.js';
+import { markup } from '../../src/format/markup.js';
 import { directoryOf } from '../directory.js';
 import { soak } from '../soak.js';
 import { balsaHere } from './in-process.js';

@@ -1,6 +1,10 @@
 /** A copy of a store: complete, also after an interruption, and nothing is written twice. */
 import test from 'ava';
-import { type CopyOptions, copyStore, totalsOf } from '../../src/cli/store-copy.js';
+import {
+  type CopyOptions,
+  copyStore,
+  totalsOf,
+} from '../../src/cli/commands/migrate/store-copy.js';
 import { type Cluster, createCluster } from '../../src/index.js';
 import { Prng } from '../../src/prng.js';
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { createOutput } from '../../src/cli/terminal.js';
+import { createOutput } from '../../src/cli/terminal/terminal.js';
 
 const cases = [
   { isTTY: true, env: {}, isColoured: true },

@@ -1,10 +1,10 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
-import { Screen, type ScreenStreams } from '../../src/cli/screen.js';
-import { createOutput } from '../../src/cli/terminal.js';
-import { orderOf } from '../../src/cli/top.js';
-import { TopView } from '../../src/cli/top-view.js';
-import type { Shot } from '../../src/lab/film/film.js';
+import { orderOf } from '../../src/cli/commands/top/top.js';
+import { TopView } from '../../src/cli/commands/top/top-view.js';
+import { Screen, type ScreenStreams } from '../../src/cli/terminal/screen.js';
+import { createOutput } from '../../src/cli/terminal/terminal.js';
+import type { Shot } from '../../src/lab/recording/recording.js';
 import { balsaHere } from './in-process.js';
 
 const { colours } = createOutput({ write: () => {} }, {});

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { codecs } from '../../src/client/codec.js';
+import { codecs } from '../../src/api/codec.js';
 
 test('the codec balsa tells the data of another codec from a value that it cannot read', (t) => {
   const { decode } = codecs.balsa;

@@ -10,15 +10,15 @@ import {
   type LinkBuffers,
   LinkWriter,
   type RingOptions,
-} from '../../src/actor/link.js';
-import { type Frame, Mailbox } from '../../src/actor/mailbox.js';
+} from '../../src/actor/mailbox/link.js';
+import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { type ActorId, allocateSpace, Space, supervisorId } from '../../src/actor/space.js';
 import { Client } from '../../src/client/client.js';
 import { allocateFailures, FailureBoard } from '../../src/client/failure.js';
 import type { ClientNode, ClientOptions } from '../../src/client/options.js';
 import type { ClientRoom } from '../../src/client/sender.js';
-import { viewOf } from '../../src/machine/bytes.js';
-import { batchField } from '../../src/machine/command.js';
+import { viewOf } from '../../src/protocol/bytes.js';
+import { batchField } from '../../src/protocol/command.js';
 import {
   clientFrame,
   leaderHintBytes,
@@ -27,7 +27,7 @@ import {
   readHeaderBytes,
   refusalBytes,
   refusalCode,
-} from '../../src/machine/protocol.js';
+} from '../../src/protocol/frames.js';
 import { type StoreOptions, StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { ManualClock } from './manual-clock.js';
 

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import type { WriteName } from '../../src/client/store.js';
+import type { WriteName } from '../../src/api/store.js';
 import { createCluster } from '../../src/cluster/cluster.js';
 
 const name = (serial: number): { once: WriteName } => ({ once: { session: 'import', serial } });

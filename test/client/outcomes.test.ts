@@ -1,7 +1,7 @@
 import test from 'ava';
-import { AnswerWriter } from '../../src/machine/answer.js';
-import { outcome } from '../../src/machine/outcome.js';
-import { clientFrame } from '../../src/machine/protocol.js';
+import { AnswerWriter } from '../../src/protocol/answer.js';
+import { clientFrame } from '../../src/protocol/frames.js';
+import { outcome } from '../../src/protocol/outcome.js';
 import { fates, ready } from './conversation.js';
 import { FakeCluster, type Fate } from './fake-cluster.js';
 import { causeCode, messageOf, watch } from './watch.js';

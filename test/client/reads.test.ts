@@ -1,5 +1,5 @@
 import test from 'ava';
-import { clientFrame, consistencyCode } from '../../src/machine/protocol.js';
+import { clientFrame, consistencyCode } from '../../src/protocol/frames.js';
 import { FakeCluster, type FakeClusterOptions, type Request } from './fake-cluster.js';
 import { messageOf, watch } from './watch.js';
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { RefusalReason } from '../../src/machine/protocol.js';
+import type { RefusalReason } from '../../src/protocol/frames.js';
 import { fates, ready, writes } from './conversation.js';
 import type { Fate } from './fake-cluster.js';
 import { watch } from './watch.js';

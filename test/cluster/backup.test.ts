@@ -10,7 +10,7 @@ import {
   createCluster,
   type RaftError,
 } from '../../src/index.js';
-import { markedName } from '../../src/storage/process-mark.js';
+import { markedName } from '../../src/storage/directory/process-mark.js';
 import { directoryOf } from '../directory.js';
 
 const small = { entryBytesMax: 64 * 1024, logBytesMax: 2 ** 21, checkpointBytes: 128 * 1024 };

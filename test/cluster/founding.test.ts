@@ -4,17 +4,21 @@
  */
 import { readdirSync } from 'node:fs';
 import test from 'ava';
-import { NodeDirectories } from '../../src/cluster/node-directories.js';
+import { NodeDirectories } from '../../src/cluster/directories/node-directories.js';
 import type { RaftError } from '../../src/errors.js';
-import { SimulatedDisk, type Survival } from '../../src/lab/sim/simulated-disk.js';
+import { SimulatedDisk, type Survival } from '../../src/lab/sim/disk/simulated-disk.js';
 import { Prng } from '../../src/prng.js';
-import { BackupReader, BackupWriter } from '../../src/storage/backup-file.js';
-import { FaultyFileSystem } from '../../src/storage/faulty.js';
-import type { FileSystem, OpenFile } from '../../src/storage/file-system.js';
-import { type Identity, readIdentity, writeIdentity } from '../../src/storage/identity.js';
+import {
+  type Identity,
+  readIdentity,
+  writeIdentity,
+} from '../../src/storage/directory/identity.js';
+import { rebuildFrom } from '../../src/storage/directory/rebuild.js';
+import { restoreDirectories } from '../../src/storage/directory/restore.js';
+import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
+import type { FileSystem, OpenFile } from '../../src/storage/file-system/file-system.js';
 import { openFileStorage } from '../../src/storage/index.js';
-import { rebuildFrom } from '../../src/storage/rebuild.js';
-import { restoreDirectories } from '../../src/storage/restore.js';
+import { BackupReader, BackupWriter } from '../../src/storage/snapshot/backup-file.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
 import { directoryOf } from '../directory.js';
 import { times } from '../soak.js';

@@ -2,11 +2,11 @@
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { type Cluster, createCluster } from '../../src/cluster/cluster.js';
-import { EncodedValue } from '../../src/machine/value.js';
+import { EncodedValue } from '../../src/protocol/value.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { directoryOf } from '../directory.js';
-import { apply, type Command, payloadOf, set } from '../machine/batches.js';
-import { restore, snapshotOf } from '../machine/images.js';
+import { apply, type Command, payloadOf, set } from '../protocol/batches.js';
+import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { all, inShort } from '../store/suite/stage.js';
 
 const quick = { size: 1, threads: 0 };

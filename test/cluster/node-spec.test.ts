@@ -1,10 +1,10 @@
 import test from 'ava';
-import { allocateLink, LinkWriter } from '../../src/actor/link.js';
+import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
 import { allocateSpace, Space } from '../../src/actor/space.js';
 import { bulkBytesOf, specOf } from '../../src/cluster/node-spec.js';
 import { resolveOptions } from '../../src/cluster/options.js';
 import type { Roster, RosterNode } from '../../src/cluster/roster.js';
-import type { NodeRecord } from '../../src/replica/node.js';
+import type { NodeRecord } from '../../src/replica/node/node.js';
 import { encodeMessage } from '../../src/replica/wire.js';
 
 for (const entryBytesMax of [4096, 5000, 2 ** 15, 2 ** 20, 2 ** 24]) {

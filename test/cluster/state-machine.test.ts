@@ -13,7 +13,7 @@ import {
   createCluster,
   type RaftError,
 } from '../../src/index.js';
-import { commandsMaxOf, resultBytesMax } from '../../src/machine/machine.js';
+import { commandsMaxOf, resultBytesMax } from '../../src/protocol/custom-machine.js';
 
 const run = promisify(execFile);
 const ledger: ClusterOptions = {

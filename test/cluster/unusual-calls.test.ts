@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import test from 'ava';
 import { createCluster } from '../../src/cluster/cluster.js';
-import { EncodedValue } from '../../src/machine/value.js';
+import { EncodedValue } from '../../src/protocol/value.js';
 import { directoryOf } from '../directory.js';
 import { all } from '../store/suite/stage.js';
 

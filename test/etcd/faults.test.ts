@@ -3,8 +3,8 @@
  * time: the next step comes when enough has happened.
  */
 import test from 'ava';
-import type { EtcdMembers } from '../../benchmarks/etcd-members.js';
-import type { Store } from '../../src/client/store.js';
+import type { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
+import type { Store } from '../../src/api/store.js';
 import { systemClock } from '../../src/clock.js';
 import { isRaftError } from '../../src/errors.js';
 import { openEtcdStore } from '../../src/etcd/store.js';

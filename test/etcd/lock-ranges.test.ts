@@ -1,6 +1,6 @@
 /** Ranges, counts, deletes and watches on etcd leave the keys of locks out, and nothing else. */
 import type { ExecutionContext } from 'ava';
-import type { Lock } from '../../src/client/store.js';
+import type { Lock } from '../../src/api/store.js';
 import type { EtcdOptions } from '../../src/etcd/options.js';
 import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
 import { all, inShort, until } from '../store/suite/stage.js';

@@ -1,7 +1,7 @@
 /** The line of a lock on etcd: who is in it, and what waiting costs. */
 import { once } from 'node:events';
 import type { ExecutionContext } from 'ava';
-import type { Lease } from '../../src/client/store.js';
+import type { Lease } from '../../src/api/store.js';
 import type { EtcdOptions } from '../../src/etcd/options.js';
 import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
 import { times } from '../soak.js';

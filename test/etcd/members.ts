@@ -1,7 +1,7 @@
 /** A real etcd for the tests of one file. It ends with them. */
 import test from 'ava';
-import { EtcdMembers, etcdVersion } from '../../benchmarks/etcd-members.js';
-import { ScratchDirectory } from '../../benchmarks/scratch-directory.js';
+import { EtcdMembers, etcdVersion } from '../../benchmarks/harness/etcd/etcd-members.js';
+import { ScratchDirectory } from '../../benchmarks/harness/scratch-directory.js';
 import type { EtcdStore } from '../../src/etcd/store.js';
 
 /** Without it, these tests are skipped. */

@@ -1,12 +1,12 @@
 /** A store on etcd with bursts, large values, a full etcd, and many things that have ended. */
 import { setImmediate } from 'node:timers/promises';
 import { queryObjects } from 'node:v8';
-import type { RevisionChanges } from '../../src/client/store.js';
-import { EtcdLease } from '../../src/etcd/lease.js';
+import type { RevisionChanges } from '../../src/api/store.js';
+import { EtcdLease } from '../../src/etcd/leases/lease.js';
 import { LockLine } from '../../src/etcd/locks/line.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
-import { Watch } from '../../src/etcd/watch.js';
-import { WatchStream } from '../../src/etcd/watch-stream.js';
+import { Watch } from '../../src/etcd/watches/watch.js';
+import { WatchStream } from '../../src/etcd/watches/watch-stream.js';
 import type { RaftError } from '../../src/index.js';
 import { times } from '../soak.js';
 import { until } from '../store/suite/stage.js';

@@ -1,10 +1,10 @@
 /** A watch gives every change or ends with an error, whatever happens to the history of etcd. */
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import type { ExecutionContext } from 'ava';
-import type { RevisionChanges, Store } from '../../src/client/store.js';
+import type { RevisionChanges, Store } from '../../src/api/store.js';
 import { systemClock } from '../../src/clock.js';
-import { Connection } from '../../src/etcd/connection.js';
-import { loadGrpc } from '../../src/etcd/grpc.js';
+import { Connection } from '../../src/etcd/connection/connection.js';
+import { loadGrpc } from '../../src/etcd/connection/grpc.js';
 import { resolveEtcdOptions } from '../../src/etcd/options.js';
 import { EtcdStore } from '../../src/etcd/store.js';
 import { openStore } from '../../src/index.js';

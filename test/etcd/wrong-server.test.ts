@@ -10,11 +10,11 @@ import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
 import { Cluster } from '../../src/cluster/cluster.js';
 import type { RaftError } from '../../src/errors.js';
-import { clusterVerbs } from '../../src/etcd/cluster-verbs.js';
-import { loadGrpc } from '../../src/etcd/grpc.js';
-import { methods } from '../../src/etcd/messages.js';
+import { clusterVerbs } from '../../src/etcd/cluster-methods.js';
+import { loadGrpc } from '../../src/etcd/connection/grpc.js';
+import { methods } from '../../src/etcd/protobuf/messages.js';
+import { encode } from '../../src/etcd/protobuf/wire.js';
 import { EtcdStore } from '../../src/etcd/store.js';
-import { encode } from '../../src/etcd/wire.js';
 import { type EtcdOptions, openStore } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
 

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
-import { Preloads } from '../../src/actor/preloads.js';
+import { Preloads } from '../../src/actor/supervisor/preloads.js';
 import { emptyProject } from '../package/project.js';
 import { type Launch, runProgram } from './program.js';
 

@@ -4,10 +4,10 @@ import { DefaultSerializer } from 'node:v8';
 import test from 'ava';
 import fc from 'fast-check';
 import { isRaftError } from '../../src/errors.js';
-import { viewNames } from '../../src/machine/encoding/structured-format.js';
-import { numberAt } from '../../src/machine/number.js';
-import { isSameValue, valueToBytes } from '../../src/machine/value.js';
-import { anyValue, decoded, outline, withStack } from '../machine/values.js';
+import { viewNames } from '../../src/protocol/encoding/structured-format.js';
+import { numberAt } from '../../src/protocol/number.js';
+import { isSameValue, valueToBytes } from '../../src/protocol/value.js';
+import { anyValue, decoded, outline, withStack } from '../protocol/values.js';
 import { times } from '../soak.js';
 
 const runs = { seed: 21, numRuns: times(500, 20_000) };

@@ -17,7 +17,7 @@ export const clients: readonly Exhibit[] = [
     seen: 'etcd-io/etcd #7331; redisraft #22; tikv #6340, #9239; sofa-jraft 8cdde763',
     edits: [
       {
-        file: 'raft/read-index.js',
+        file: 'raft/reads/read-index.js',
         find: 'return commitIndex >= leadership.termStartIndex;',
         replace: 'return true;',
       },
@@ -31,7 +31,7 @@ export const clients: readonly Exhibit[] = [
     scenario: confirmedLate,
     edits: [
       {
-        file: 'raft/leader.js',
+        file: 'raft/roles/leader.js',
         find: 'peer.answeredQuestion = Math.max(peer.answeredQuestion, message.readId);',
         replace: 'peer.answeredQuestion = state.reads.question;',
       },
@@ -44,7 +44,7 @@ export const clients: readonly Exhibit[] = [
     seen: 'hashicorp/raft #603; the classic',
     edits: [
       {
-        file: 'raft/read-index.js',
+        file: 'raft/reads/read-index.js',
         find: 'endReads(state, answered, reads.index);',
         replace: 'endReads(state, reads.question, reads.index);',
       },
@@ -71,7 +71,7 @@ export const clients: readonly Exhibit[] = [
     scenario: answeredLate,
     edits: [
       {
-        file: 'raft/leader.js',
+        file: 'raft/roles/leader.js',
         find: 'peer.ackedSentAt = Math.max(peer.ackedSentAt, message.sentAt);',
         replace: 'peer.ackedSentAt = state.timers.leaseNow;',
       },
@@ -85,7 +85,7 @@ export const clients: readonly Exhibit[] = [
     scenario: handedOverWithinLease,
     edits: [
       {
-        file: 'raft/lease.js',
+        file: 'raft/reads/lease.js',
         find: '!checkQuorum || leadership.transferee !== undefined || leadership.isLeaseForfeited',
         replace: '!checkQuorum',
       },
@@ -99,7 +99,7 @@ export const clients: readonly Exhibit[] = [
     scenario: stalledWithinLease,
     edits: [
       {
-        file: 'raft/rest.js',
+        file: 'raft/quiescence.js',
         find: 'timers.leaseNow += ticks;',
         replace: 'timers.leaseNow += Math.min(ticks, options.heartbeatTicks);',
       },
@@ -131,7 +131,7 @@ export const clients: readonly Exhibit[] = [
     seen: 'etcd-io/etcd #18424; raftos #2; dissertation 6.3',
     edits: [
       {
-        file: 'machine/state-machine.js',
+        file: 'store/state-machine.js',
         find: 'return session.recall(batch.firstSerial);',
         replace: 'return undefined;',
       },
@@ -159,13 +159,13 @@ export const clients: readonly Exhibit[] = [
     seen: 'logcabin 445f383; zmq-raft',
     edits: [
       {
-        file: 'machine/state-machine.js',
+        file: 'store/state-machine.js',
         find: 'time.advance(batch.timeMs);',
         replace:
           'this.#sessions.isAsked = entry.answered !== undefined; ' + 'time.advance(batch.timeMs);',
       },
       {
-        file: 'machine/session.js',
+        file: 'store/sessions/session.js',
         find: 'return group.use(session, nowMs);',
         replace: 'return this.isAsked ? group.use(session, nowMs) : session;',
       },
@@ -178,7 +178,7 @@ export const clients: readonly Exhibit[] = [
     seen: 'sofa-jraft #1246',
     edits: [
       {
-        file: 'machine/state-machine.js',
+        file: 'store/state-machine.js',
         find: 'if (session && count > 0)',
         replace: 'if (session && entry.answered)',
       },

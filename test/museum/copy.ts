@@ -9,8 +9,19 @@ const museum = new URL('../../museum/', import.meta.url);
 
 /** What the simulator needs, and nothing that starts a thread. */
 const rooms = [
-  ...['actor', 'client', 'clock', 'machine', 'network', 'raft', 'replica', 'storage', 'store'],
-  ...['lab/check', 'lab/faults', 'lab/film', 'lab/sim', 'lab/text', 'legacy'],
+  ...[
+    'actor',
+    'api',
+    'client',
+    'clock',
+    'protocol',
+    'network',
+    'raft',
+    'replica',
+    'storage',
+    'store',
+  ],
+  ...['lab/check', 'lab/faults', 'lab/recording', 'lab/sim', 'lab/text', 'legacy'],
 ];
 
 /**

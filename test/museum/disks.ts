@@ -16,7 +16,7 @@ export const disks: readonly Exhibit[] = [
     seen: 'Jepsen: NATS 2.12.1; etcd-io/etcd #14143',
     edits: [
       {
-        file: 'storage/wal.js',
+        file: 'storage/wal/wal.js',
         find: 'this.#file.sync();\n        this.#durableTo',
         replace: 'this.#durableTo',
       },
@@ -30,7 +30,7 @@ export const disks: readonly Exhibit[] = [
     scenario: failedBeforePowerLoss,
     edits: [
       {
-        file: 'storage/wal.js',
+        file: 'storage/wal/wal.js',
         find: 'this.#file.sync();\n        this.#durableTo',
         replace: 'try { this.#file.sync(); } catch { }\n        this.#durableTo',
       },
@@ -44,7 +44,7 @@ export const disks: readonly Exhibit[] = [
     scenario: failedBeforePowerLoss,
     edits: [
       {
-        file: 'storage/wal.js',
+        file: 'storage/wal/wal.js',
         find: 'this.#file.write(this.#staging.subarray(0, this.#staged), this.#writtenTo);',
         replace:
           'try { this.#file.write(this.#staging.subarray(0, this.#staged), this.#writtenTo); } ' +
@@ -59,7 +59,7 @@ export const disks: readonly Exhibit[] = [
     seen: 'etcd-io/etcd #14370; rabbitmq/ra 324d9bc5',
     edits: [
       {
-        file: 'storage/file.js',
+        file: 'storage/file-storage.js',
         find: 'this.#waiting.push(done);',
         replace: 'done();\n        this.#waiting.push(done);',
       },
@@ -72,7 +72,7 @@ export const disks: readonly Exhibit[] = [
     seen: 'hashicorp/raft #661; willemt/raft #47; ClickHouse #111454',
     edits: [
       {
-        file: 'storage/file.js',
+        file: 'storage/file-storage.js',
         find: 'this.#memory.saveHardState(hardState);',
         replace:
           'const old = this.log.hardState.currentTerm;\n' +
@@ -92,7 +92,7 @@ export const disks: readonly Exhibit[] = [
     seen: 'PySyncObj #84, #202; seaweedfs/raft #9',
     edits: [
       {
-        file: 'storage/wal-record.js',
+        file: 'storage/wal/wal-record.js',
         find: 'Buffer.concat([numbers(currentTerm), Buffer.from(votedFor)])',
         replace: 'numbers(currentTerm)',
       },
@@ -106,7 +106,7 @@ export const disks: readonly Exhibit[] = [
     scenario: rotInTheMiddle,
     edits: [
       {
-        file: 'storage/wal-record.js',
+        file: 'storage/wal/wal-record.js',
         find: "isClaimed ? 'corrupt' : 'torn'",
         replace: "'torn'",
       },
@@ -119,7 +119,7 @@ export const disks: readonly Exhibit[] = [
     seen: 'PySyncObj; the classic',
     edits: [
       {
-        file: 'storage/wal-record.js',
+        file: 'storage/wal/wal-record.js',
         find: 'if (crc !== bytes.readUInt32LE(offset))',
         replace: 'if (crc < 0)',
       },
@@ -133,12 +133,12 @@ export const disks: readonly Exhibit[] = [
     safeguard: 'a record is valid in one place only, and counts where the one before it ends',
     edits: [
       {
-        file: 'storage/wal.js',
+        file: 'storage/wal/wal.js',
         find: 'file.write(active.bytes.subarray(durableOffset, zeroFrom), durableOffset);',
         replace: '',
       },
       {
-        file: 'storage/wal.js',
+        file: 'storage/wal/wal.js',
         find: 'active.bytes.fill(0, offset, zeroFrom);',
         replace: '',
       },
@@ -152,7 +152,7 @@ export const disks: readonly Exhibit[] = [
     scenario: powerAgainAndAgain,
     edits: [
       {
-        file: 'storage/wal-segment.js',
+        file: 'storage/wal/wal-segment.js',
         find: 'this.#fs.syncDirectory(this.#directory);\n        return',
         replace: 'return',
       },
@@ -165,7 +165,7 @@ export const disks: readonly Exhibit[] = [
     seen: 'ClickHouse #111454; nats-server, lost stream snapshots',
     edits: [
       {
-        file: 'storage/piece-file.js',
+        file: 'storage/snapshot/piece-file.js',
         find: 'this.#writeHead();\n        this.#file.sync();',
         replace: 'this.#writeHead();',
       },
@@ -178,7 +178,7 @@ export const disks: readonly Exhibit[] = [
     seen: 'canonical/raft #191, the same race in another place',
     edits: [
       {
-        file: 'storage/piece-file.js',
+        file: 'storage/snapshot/piece-file.js',
         find: 'this.#fs.syncDirectory(dirname(this.#place.path));',
         replace: '',
       },
@@ -192,7 +192,7 @@ export const disks: readonly Exhibit[] = [
     scenario: powerAfterSnapshot,
     edits: [
       {
-        file: 'storage/file.js',
+        file: 'storage/file-storage.js',
         find:
           'this.#fallbackIndex = continues ' +
           '&& !hasShrunk && !this.disk.isScarce ? before : index;',
@@ -212,7 +212,7 @@ export const disks: readonly Exhibit[] = [
     seen: 'rabbitmq/ra #562; PySyncObj #197',
     edits: [
       {
-        file: 'storage/file.js',
+        file: 'storage/file-storage.js',
         find: 'this.#attempt(writingSnapshot, () => this.#logBounds({ continues }));',
         replace: '',
       },
@@ -226,13 +226,13 @@ export const disks: readonly Exhibit[] = [
     scenario: tailBeyondSnapshotOnDisk,
     edits: [
       {
-        file: 'storage/file.js',
+        file: 'storage/file-storage.js',
         find: 'const continues = this.log.termAt(index) === term;',
         replace: 'const continues = index <= this.log.lastIndex;',
       },
       {
         // The log in memory, which tells the one on disk where it begins, would make up for it.
-        file: 'storage/memory.js',
+        file: 'storage/memory/memory-storage.js',
         find: 'const continues = this.termAt(index) === term;',
         replace: 'const continues = index <= this.lastIndex;',
       },
@@ -246,13 +246,13 @@ export const disks: readonly Exhibit[] = [
     scenario: replacedBeforeRestartOnDisk,
     edits: [
       {
-        file: 'storage/wal-recovery.js',
+        file: 'storage/wal/wal-recovery.js',
         find: 'this.#bounds = { ...this.#bounds, lastIndex: index };',
         replace:
           'this.#bounds = { ...this.#bounds, lastIndex: Math.max(index, this.#bounds.lastIndex) };',
       },
       {
-        file: 'storage/wal-recovery.js',
+        file: 'storage/wal/wal-recovery.js',
         find: 'this.#rows.length = index - first;\n        this.#rows.push(row);',
         replace: 'this.#rows[index - first] = row;',
       },
@@ -265,7 +265,7 @@ export const disks: readonly Exhibit[] = [
     seen: 'openraft 71a290cd; RedisLabs/raft #49',
     edits: [
       {
-        file: 'storage/wal-record.js',
+        file: 'storage/wal/wal-record.js',
         find: 'termBeforeFirst: bytes.readDoubleLE(at + 2 * f64),',
         replace: 'termBeforeFirst: 0,',
       },
@@ -278,7 +278,7 @@ export const disks: readonly Exhibit[] = [
     seen: 'Jepsen: NATS 2.12.1; etcd-io/etcd #14143',
     edits: [
       {
-        file: 'storage/file.js',
+        file: 'storage/file-storage.js',
         find: 'if (this.#options.mustExist === true)',
         replace: 'if (this.#options.mustExist === undefined)',
       },

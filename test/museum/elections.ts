@@ -24,7 +24,7 @@ export const elections: readonly Exhibit[] = [
     seen: 'sofa-jraft #1245',
     edits: [
       {
-        file: 'raft/candidate.js',
+        file: 'raft/roles/candidate.js',
         find: "sendAfterDurable(state, to, { kind: 'request-vote'",
         replace: "send(state, to, { kind: 'request-vote'",
       },
@@ -37,7 +37,7 @@ export const elections: readonly Exhibit[] = [
     seen: 'etcd-io/etcd #14370, for votes',
     edits: [
       {
-        file: 'raft/candidate.js',
+        file: 'raft/roles/candidate.js',
         find: 'becomeCandidate(state);',
         replace: 'becomeCandidate(state);\n    recordOwnVote(state);',
       },
@@ -67,7 +67,7 @@ export const elections: readonly Exhibit[] = [
     seen: 'microsoft/CCF #5891, #8094; nats-server f4aca783c, bf8ebe7dd; akka-raft #56',
     edits: [
       {
-        file: 'raft/transition.js',
+        file: 'raft/roles/transition.js',
         find: "state.role = 'follower';",
         replace: "state.role = 'follower';\n    state.votedFor = undefined;",
       },
@@ -80,12 +80,12 @@ export const elections: readonly Exhibit[] = [
     seen: 'the same, where the storage keeps whatever it is given',
     edits: [
       {
-        file: 'raft/transition.js',
+        file: 'raft/roles/transition.js',
         find: "state.role = 'follower';",
         replace: "state.role = 'follower';\n    state.votedFor = undefined;",
       },
       {
-        file: 'storage/memory.js',
+        file: 'storage/memory/memory-storage.js',
         find: 'assertFollows(this.hardState, hardState);',
         replace: '',
       },
@@ -103,7 +103,7 @@ export const elections: readonly Exhibit[] = [
     seen: 'willemt/raft bdabd1d',
     edits: [
       {
-        file: 'raft/transition.js',
+        file: 'raft/roles/transition.js',
         find: 'state.timers.leaderHeardAt = state.timers.now;',
         replace: 'state.timers.leaderHeardAt = state.timers.now;\n    state.votedFor = leaderId;',
       },
@@ -116,7 +116,7 @@ export const elections: readonly Exhibit[] = [
     seen: 'xraft #27; jgroups-raft #24; coyote-samples #8; PySyncObj',
     edits: [
       {
-        file: 'raft/candidate.js',
+        file: 'raft/roles/candidate.js',
         find: 'if (!state.votes.has(from))\n        state.votes.set(from, granted);',
         replace:
           'const voter = state.votes.has(from) ? ' +
@@ -271,7 +271,7 @@ export const elections: readonly Exhibit[] = [
     seen: 'seen in teaching code again and again',
     edits: [
       {
-        file: 'raft/transition.js',
+        file: 'raft/roles/transition.js',
         find: 'state.leadership = undefined;\n    if (term',
         replace: 'if (term',
       },

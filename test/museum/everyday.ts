@@ -59,7 +59,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: scanned,
     edits: [
       {
-        file: 'replica/history-holds.js',
+        file: 'replica/watches/history-holds.js',
         find: 'history.held = Math.min(lowerBound, this.#oldestRevision);',
         replace: '',
       },
@@ -89,7 +89,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('deadlines', restart),
     edits: [
       {
-        file: 'machine/store-time.js',
+        file: 'store/store-time.js',
         find: 'const nowMs = this.atCalendar(clockMs + offsetMs);',
         replace: 'const nowMs = this.nowMs || this.atCalendar(clockMs + offsetMs);',
       },
@@ -103,7 +103,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('deadlines'),
     edits: [
       {
-        file: 'replica/lease-keeper.js',
+        file: 'replica/leases/lease-keeper.js',
         find: 'return isOver || orphans?.length ?',
         replace: 'return orphans?.length ?',
       },
@@ -117,7 +117,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('deadlines', weekLater),
     edits: [
       {
-        file: 'machine/store-time.js',
+        file: 'store/store-time.js',
         find: 'this.#calendarShiftMs = offsetMs - this.#shiftMs;',
         replace: 'this.#shiftMs = Math.max(this.#shiftMs, offsetMs - this.#calendarShiftMs);',
       },
@@ -131,7 +131,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('payments', restart, weekLater),
     edits: [
       {
-        file: 'machine/store-time.js',
+        file: 'store/store-time.js',
         find: 'return this.nowMs - this.#unprovenMs;',
         replace: 'return this.nowMs;',
       },
@@ -161,7 +161,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('queue'),
     edits: [
       {
-        file: 'store/lock-table.js',
+        file: 'store/leases/lock-table.js',
         find: 'line.last.after = link;\n        line.last = link;',
         replace:
           'link.before = line.first; link.after = line.first.after; line.first.after = link; ' +
@@ -177,7 +177,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('queue', ...threadExits),
     edits: [
       {
-        file: 'replica/lease-keeper.js',
+        file: 'replica/leases/lease-keeper.js',
         find: 'return client.isOver || client.incarnation !== incarnation;',
         replace: 'return false;',
       },

@@ -23,7 +23,7 @@ export const logs: readonly Exhibit[] = [
     seen: 'openraft 9540c904; PySyncObj; nats-server f871570fb',
     edits: [
       {
-        file: 'raft/follower.js',
+        file: 'raft/roles/follower.js',
         find: 'if (index < log.baseIndex || ownTerm === term)',
         replace: 'if (index < log.baseIndex)',
       },
@@ -36,12 +36,12 @@ export const logs: readonly Exhibit[] = [
     seen: 'willemt/raft 396f7b7; openraft ac3e5a89',
     edits: [
       {
-        file: 'raft/follower.js',
+        file: 'raft/roles/follower.js',
         find: 'if (index < log.baseIndex || ownTerm === term)',
         replace: 'if (index < log.baseIndex)',
       },
       {
-        file: 'raft/follower.js',
+        file: 'raft/roles/follower.js',
         find: "assert(index > state.commitIndex, 'a committed",
         replace: "assert(true, 'a committed",
       },
@@ -53,7 +53,7 @@ export const logs: readonly Exhibit[] = [
     seen: 'PySyncObj; @usex/raft',
     edits: [
       {
-        file: 'raft/follower.js',
+        file: 'raft/roles/follower.js',
         find: 'prevLogIndex < log.baseIndex || termAt(log, prevLogIndex) === message.prevLogTerm',
         replace: 'prevLogIndex <= lastIndex(log)',
       },
@@ -199,7 +199,7 @@ export const logs: readonly Exhibit[] = [
     seen: 'the Raft paper, section 8; zmq-raft',
     edits: [
       {
-        file: 'raft/transition.js',
+        file: 'raft/roles/transition.js',
         find: 'append(log, { index: termStartIndex, term: currentTerm,',
         replace: 'void (log, { index: termStartIndex, term: currentTerm,',
       },
@@ -251,7 +251,7 @@ export const logs: readonly Exhibit[] = [
     seen: 'openraft 71a290cd; MicroRaft d300e13',
     edits: [
       {
-        file: 'replica/checkpoint.js',
+        file: 'replica/snapshots/checkpoint.js',
         find: 'Math.min(storage.log.snapshotIndex, raft.stableIndex,',
         replace: 'Math.min(raft.stableIndex,',
       },
@@ -264,7 +264,7 @@ export const logs: readonly Exhibit[] = [
     seen: 'rabbitmq/ra #607',
     edits: [
       {
-        file: 'raft/follower.js',
+        file: 'raft/roles/follower.js',
         find: 'advanceCommitTo(state, message.leaderCommit);\n    answerHeartbeat',
         replace: 'answerHeartbeat',
       },

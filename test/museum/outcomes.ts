@@ -42,7 +42,7 @@ export const outcomes: readonly Exhibit[] = [
     scenario: thrownInLine,
     edits: [
       {
-        file: 'client/transaction.js',
+        file: 'api/transaction.js',
         find: 'if (writes.size > 0)\n            this.#write = request;',
         replace: 'this.#write = request;',
       },
@@ -53,7 +53,7 @@ export const outcomes: readonly Exhibit[] = [
     pitfall: 50,
     title: 'a transaction that threw commits what it had written until then',
     seen: 'every transaction without a rollback',
-    edits: [{ file: 'client/transaction.js', find: 'run.writes.clear();', replace: ';' }],
+    edits: [{ file: 'api/transaction.js', find: 'run.writes.clear();', replace: ';' }],
   },
   {
     id: 'outcome-of-the-thrown',
@@ -62,7 +62,7 @@ export const outcomes: readonly Exhibit[] = [
     seen: release,
     edits: [
       {
-        file: 'client/transaction.js',
+        file: 'api/transaction.js',
         find: "outcomeSaidBy(reason) === undefined ? reason : failureOf(reason, 'rejected')",
         replace: 'reason',
       },
@@ -75,7 +75,7 @@ export const outcomes: readonly Exhibit[] = [
     seen: release,
     edits: [
       {
-        file: 'client/write-outcome.js',
+        file: 'api/write-outcome.js',
         find: "outcome === 'rejected' && said === 'rejected'",
         replace: "said === 'rejected'",
       },
@@ -88,7 +88,7 @@ export const outcomes: readonly Exhibit[] = [
     seen: release,
     edits: [
       {
-        file: 'client/holdings.js',
+        file: 'client/leases/holdings.js',
         find: "this one.\n                throw failureOf(error, 'rejected');",
         replace: '\nthrow error;',
       },
@@ -101,7 +101,7 @@ export const outcomes: readonly Exhibit[] = [
     seen: 'apache/couchdb #3569; CorfuDB #974',
     edits: [
       {
-        file: 'client/write-outcome.js',
+        file: 'api/write-outcome.js',
         find: 'Math.max(0, this.#inDoubt - 1)',
         replace: '0',
       },
@@ -114,7 +114,7 @@ export const outcomes: readonly Exhibit[] = [
     seen: 'every check that only reads whether a write has arrived',
     edits: [
       {
-        file: 'machine/state-machine.js',
+        file: 'store/state-machine.js',
         find: 'if (session && count > 0)',
         replace: 'if (session && count > 0 && batch.op !== op.claim)',
       },
@@ -142,7 +142,7 @@ export const outcomes: readonly Exhibit[] = [
     scenario: repeatedLate,
     edits: [
       {
-        file: 'machine/session.js',
+        file: 'store/sessions/session.js',
         find: 'this.evicted.add(name, { serial, usedAtMs });',
         replace: ';',
       },
@@ -155,7 +155,7 @@ export const outcomes: readonly Exhibit[] = [
     seen: 'etcd-io/etcd #9715',
     edits: [
       {
-        file: 'client/holdings.js',
+        file: 'client/leases/holdings.js',
         find: 'holding.release().catch(() => undefined);',
         replace: ';',
       },

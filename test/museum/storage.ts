@@ -18,13 +18,13 @@ export const storage: readonly Exhibit[] = [
     scenario: replacedBeforeRestart,
     edits: [
       {
-        file: 'storage/memory.js',
+        file: 'storage/memory/memory-storage.js',
         find: 'this.#change({ lastIndex: keptIndex + entries.length });',
         replace:
           'this.#change({ lastIndex: Math.max(this.lastIndex, keptIndex + entries.length) });',
       },
       {
-        file: 'storage/memory.js',
+        file: 'storage/memory/memory-storage.js',
         find: 'this.#change({ lastIndex: keptIndex });',
         replace: '',
       },
@@ -37,7 +37,7 @@ export const storage: readonly Exhibit[] = [
     seen: 'openraft 71a290cd; RedisLabs/raft #49',
     edits: [
       {
-        file: 'storage/memory.js',
+        file: 'storage/memory/memory-storage.js',
         find: 'termBeforeFirst: this.#index.termAt(last) }',
         replace: 'termBeforeFirst: 0 }',
       },
@@ -63,7 +63,7 @@ export const storage: readonly Exhibit[] = [
     seen: 'logcabin 445f383; nats-server 1fae6111c',
     edits: [
       {
-        file: 'machine/state-machine.js',
+        file: 'store/state-machine.js',
         find: 'const { lastClientId, image: rows } = this.#sessions;',
         replace:
           'const { lastClientId } = this.#sessions; ' +
@@ -79,7 +79,7 @@ export const storage: readonly Exhibit[] = [
     scenario: committedInOneMoment,
     edits: [
       {
-        file: 'replica/checkpoint.js',
+        file: 'replica/snapshots/checkpoint.js',
         find: '#begin(index, purpose) {',
         replace: '#begin(at, purpose) { const index = Math.max(at, this.#parts.raft.commitIndex);',
       },
@@ -93,7 +93,7 @@ export const storage: readonly Exhibit[] = [
     scenario: tailBeyondSnapshot,
     edits: [
       {
-        file: 'storage/memory.js',
+        file: 'storage/memory/memory-storage.js',
         find: 'const continues = this.termAt(index) === term;',
         replace: 'const continues = index <= this.lastIndex;',
       },

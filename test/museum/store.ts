@@ -9,7 +9,7 @@ export const store: readonly Exhibit[] = [
     seen: 'etcd3 for Node.js, when a connection breaks; every barrier that watches after its read',
     edits: [
       {
-        file: 'replica/watch-feed.js',
+        file: 'replica/watches/watch-feed.js',
         find: 'const next = history.after(Math.max(since, available));',
         replace: 'const next = history.end;',
       },
@@ -22,7 +22,7 @@ export const store: readonly Exhibit[] = [
     seen: 'etcd-io/etcd #2660; Redis keys after a failover',
     edits: [
       {
-        file: 'replica/lease-keeper.js',
+        file: 'replica/leases/lease-keeper.js',
         find: 'return this.#options.startedAtMs + ticks',
         replace: 'return ticks',
       },

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { allocateLink, LinkMemory } from '../../src/actor/link.js';
+import { allocateLink, LinkMemory } from '../../src/actor/mailbox/link.js';
 import { Router } from '../../src/network/router.js';
 import { ManualClock } from '../client/manual-clock.js';
 

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
-import { webPage } from '../../src/lab/check/web-page.js';
+import { webPage } from '../../src/lab/check/page/web-page.js';
 import { emptyProject, filesIn, root } from './project.js';
 
 const read = (...path: string[]): string => readFileSync(join(root, ...path), 'utf8');

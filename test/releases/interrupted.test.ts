@@ -4,16 +4,16 @@
  */
 import { dirname } from 'node:path';
 import test from 'ava';
-import { NodeDirectories } from '../../src/cluster/node-directories.js';
-import { replaceFrom } from '../../src/cluster/restore.js';
-import { SimulatedDisk } from '../../src/lab/sim/simulated-disk.js';
-import { readableImage } from '../../src/legacy/format-2-image.js';
+import { replaceFrom } from '../../src/cluster/backups/restore.js';
+import { NodeDirectories } from '../../src/cluster/directories/node-directories.js';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
+import { readableImage } from '../../src/legacy/format-2-snapshot.js';
 import { Prng } from '../../src/prng.js';
-import { BackupReader } from '../../src/storage/backup-file.js';
-import type { FileSystem } from '../../src/storage/file-system.js';
-import { type Identity, readIdentity } from '../../src/storage/identity.js';
+import { type Identity, readIdentity } from '../../src/storage/directory/identity.js';
+import type { FileSystem } from '../../src/storage/file-system/file-system.js';
 import { verifyLog } from '../../src/storage/index.js';
 import { type NodeContents, readContents } from '../../src/storage/node-contents.js';
+import { BackupReader } from '../../src/storage/snapshot/backup-file.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { times } from '../soak.js';
 import { expectedOf, segmentBytes, storedFiles } from './fixtures/stored.js';

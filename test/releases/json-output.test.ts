@@ -4,8 +4,8 @@
  */
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { etcdVersion } from '../../benchmarks/etcd-members.js';
-import { h2loadVersion } from '../../benchmarks/h2load.js';
+import { etcdVersion } from '../../benchmarks/harness/etcd/etcd-members.js';
+import { h2loadVersion } from '../../benchmarks/harness/etcd/h2load.js';
 import { balsaHere } from '../cli/in-process.js';
 
 const list = new URL('../../../test/releases/json-fields.txt', import.meta.url);

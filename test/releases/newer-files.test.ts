@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { createCluster } from '../../src/index.js';
-import { withVersion } from '../../src/storage/wal-segment.js';
+import { withVersion } from '../../src/storage/wal/wal-segment.js';
 import { balsaHere } from '../cli/in-process.js';
 import { bytesIn, unpack } from './fixtures/stored.js';
 

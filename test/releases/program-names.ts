@@ -1,11 +1,11 @@
 /** The public names outside the library: commands, flags, script commands, routes and metrics. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { sections } from '../../benchmarks/sections.js';
-import { runTool } from '../../src/cli/chistributed-program.js';
-import { nodeHelp } from '../../src/cli/node-arguments.js';
+import { sections } from '../../benchmarks/harness/sections.js';
+import { runTool } from '../../src/cli/chi/chistributed-program.js';
+import { nodeHelp } from '../../src/cli/chi/node-arguments.js';
 import { createCluster } from '../../src/index.js';
-import { commands } from '../../src/lab/chistributed/commands.js';
+import { commands } from '../../src/lab/chistributed/commands/commands.js';
 import { balsaHere, inProcess } from '../cli/in-process.js';
 
 export async function programNames(root: string): Promise<string[]> {

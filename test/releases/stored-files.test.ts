@@ -4,7 +4,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { type ClusterOptions, createCluster } from '../../src/index.js';
-import { lockDirectory } from '../../src/storage/directory-lock.js';
+import { lockDirectory } from '../../src/storage/directory/directory-lock.js';
 import { damageLog } from '../directory.js';
 import { bytesIn, contentsOf, listMachine, unpack } from './fixtures/stored.js';
 

@@ -1,15 +1,15 @@
 /** Saving the state piece by piece, when something else comes in between. */
 import test from 'ava';
-import { SimulatedDisk } from '../../src/lab/sim/simulated-disk.js';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import type { Raft } from '../../src/raft/index.js';
-import { Checkpoint } from '../../src/replica/checkpoint.js';
 import type { ReplicaLimits } from '../../src/replica/replica.js';
-import { SnapshotOrder } from '../../src/replica/snapshot-order.js';
-import { BackupReader } from '../../src/storage/backup-file.js';
+import { Checkpoint } from '../../src/replica/snapshots/checkpoint.js';
+import { SnapshotOrder } from '../../src/replica/snapshots/export-job.js';
 import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
+import { BackupReader } from '../../src/storage/snapshot/backup-file.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { apply, set } from '../machine/batches.js';
-import { snapshotOf } from '../machine/images.js';
+import { apply, set } from '../protocol/batches.js';
+import { snapshotOf } from '../protocol/snapshots.js';
 import { makeEntry } from '../storage/model.js';
 
 /** What a checkpoint wants to know of a core that holds everything back. */

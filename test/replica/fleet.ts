@@ -2,13 +2,12 @@
  * Replicas in one thread under manual time: real links, mailboxes, storage, core and map, but no
  * thread and no clock, so that every conversation can be played step by step.
  */
-import { allocateLink, LinkWriter } from '../../src/actor/link.js';
-import { type Frame, Mailbox } from '../../src/actor/mailbox.js';
+import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
+import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { type ActorId, allocateSpace, Space } from '../../src/actor/space.js';
-import { AnswerReader } from '../../src/machine/answer.js';
-import { BatchWriter } from '../../src/machine/batch-writer.js';
-import { op } from '../../src/machine/command.js';
-import { outcome } from '../../src/machine/outcome.js';
+import { AnswerReader } from '../../src/protocol/answer.js';
+import { BatchWriter } from '../../src/protocol/batch-writer.js';
+import { op } from '../../src/protocol/command.js';
 import {
   type Consistency,
   clientFrame,
@@ -16,13 +15,14 @@ import {
   type RefusalReason,
   readHeaderBytes,
   refusalReason,
-} from '../../src/machine/protocol.js';
-import { decodeValue, type Value } from '../../src/machine/value.js';
+} from '../../src/protocol/frames.js';
+import { outcome } from '../../src/protocol/outcome.js';
+import { decodeValue, type Value } from '../../src/protocol/value.js';
 import type { Raft, Ready } from '../../src/raft/index.js';
 import { bootReplica } from '../../src/replica/boot.js';
 import type { Member, Replica } from '../../src/replica/replica.js';
 import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
-import { reserveStoreMemory } from '../../src/store/memory.js';
+import { reserveStoreMemory } from '../../src/store/memory/memory.js';
 import type { StoreStateMachine } from '../../src/store/store-state-machine.js';
 
 /** One node of the fleet. */

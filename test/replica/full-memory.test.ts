@@ -1,6 +1,6 @@
 import test from 'ava';
-import { op } from '../../src/machine/command.js';
-import { outcome } from '../../src/machine/outcome.js';
+import { op } from '../../src/protocol/command.js';
+import { outcome } from '../../src/protocol/outcome.js';
 import { type Answer, Fleet } from './fleet.js';
 
 test('a node whose memory is full refuses new data, and takes it again after deletes', (t) => {

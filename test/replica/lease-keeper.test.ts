@@ -1,9 +1,9 @@
 import test from 'ava';
-import { BatchReader, op } from '../../src/machine/command.js';
-import { ownerName } from '../../src/machine/protocol.js';
-import { LeaseKeeper } from '../../src/replica/lease-keeper.js';
+import { BatchReader, op } from '../../src/protocol/command.js';
+import { ownerName } from '../../src/protocol/frames.js';
+import { LeaseKeeper } from '../../src/replica/leases/lease-keeper.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { apply, clock } from '../machine/batches.js';
+import { apply, clock } from '../protocol/batches.js';
 
 const actor = 7;
 const owner = ownerName('run', actor, 2);

@@ -1,9 +1,9 @@
 /** What a leader does for the leases of its store. */
 import test from 'ava';
-import type { BatchWriter } from '../../src/machine/batch-writer.js';
-import { op } from '../../src/machine/command.js';
-import { clientFrame, ownerName } from '../../src/machine/protocol.js';
-import { finish } from '../../src/machine/work.js';
+import type { BatchWriter } from '../../src/protocol/batch-writer.js';
+import { op } from '../../src/protocol/command.js';
+import { clientFrame, ownerName } from '../../src/protocol/frames.js';
+import { finish } from '../../src/store/work.js';
 import { clientActor, Fleet, type FleetNode } from './fleet.js';
 
 /** A tick of the fleet is a ms. */

@@ -2,7 +2,7 @@ import test from 'ava';
 import { tailOf } from '../../src/replica/log-tail.js';
 import { createMemory, openMemoryStorage, type Storage } from '../../src/storage/index.js';
 import { saveSnapshot } from '../../src/storage/storage.js';
-import { type Batch, type Command, del, payloadOf, register, set } from '../machine/batches.js';
+import { type Batch, type Command, del, payloadOf, register, set } from '../protocol/batches.js';
 
 /** A log in term 3 with an entry for each list of batches. */
 function storageWith(entries: readonly (readonly Batch[])[]): Storage {

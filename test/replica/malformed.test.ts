@@ -1,9 +1,9 @@
 /** What comes from outside is checked before it gets into the log, or near the state machine. */
 import test from 'ava';
-import { batchField, batchHeaderBytes } from '../../src/machine/command.js';
-import { outcome } from '../../src/machine/outcome.js';
-import { clientFrame } from '../../src/machine/protocol.js';
-import { payloadOf, set } from '../machine/batches.js';
+import { batchField, batchHeaderBytes } from '../../src/protocol/command.js';
+import { clientFrame } from '../../src/protocol/frames.js';
+import { outcome } from '../../src/protocol/outcome.js';
+import { payloadOf, set } from '../protocol/batches.js';
 import { type Answer, Fleet, type FleetNode } from './fleet.js';
 
 function bytesOf(...batches: Parameters<typeof payloadOf>[0]): Buffer {

@@ -1,12 +1,12 @@
 import test from 'ava';
-import type { Frame } from '../../src/actor/mailbox.js';
-import { BatchWriter } from '../../src/machine/batch-writer.js';
-import { op } from '../../src/machine/command.js';
-import { clientFrame, refusalCode } from '../../src/machine/protocol.js';
-import { EncodedValue } from '../../src/machine/value.js';
+import type { Frame } from '../../src/actor/mailbox/mailbox.js';
+import { BatchWriter } from '../../src/protocol/batch-writer.js';
+import { op } from '../../src/protocol/command.js';
+import { clientFrame, refusalCode } from '../../src/protocol/frames.js';
+import { EncodedValue } from '../../src/protocol/value.js';
 import type { Message } from '../../src/raft/index.js';
-import { type MessageRecord, recordOf } from '../../src/replica/message-record.js';
-import { frameOfRecord } from '../../src/replica/record-frame.js';
+import { type MessageRecord, recordOf } from '../../src/replica/records/message-record.js';
+import { frameOfRecord } from '../../src/replica/records/record-frame.js';
 import { decodeMessage, messageCode } from '../../src/replica/wire.js';
 
 function frame(kind: number, body: Uint8Array, correlationId = 0): Frame {

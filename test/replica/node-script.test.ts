@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { builtFile } from '../../src/built-file.js';
-import { openScript, writeBytecode } from '../../src/replica/node-script.js';
+import { openScript, writeBytecode } from '../../src/replica/node/node-script.js';
 import { directoryOf } from '../directory.js';
 
 const run = promisify(execFile);
@@ -12,7 +12,7 @@ const quoted = (path: string): string => JSON.stringify(builtFile(path));
 
 test('V8 accepts the bytecode of the build', async (t) => {
   // A process of its own, because the flags of the test runner may differ from those of the build.
-  const program = `const { openScript } = await import(${quoted('src/replica/node-script.js')});
+  const program = `const { openScript } = await import(${quoted('src/replica/node/node-script.js')});
     console.log(String(openScript('lib/workers/replica-script.js').cachedDataRejected));`;
 
   const { stdout } = await run(process.execPath, ['--input-type=module', '-e', program]);

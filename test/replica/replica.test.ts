@@ -1,7 +1,7 @@
 import test from 'ava';
-import { op } from '../../src/machine/command.js';
-import { outcome } from '../../src/machine/outcome.js';
-import { noActor } from '../../src/machine/protocol.js';
+import { op } from '../../src/protocol/command.js';
+import { noActor } from '../../src/protocol/frames.js';
+import { outcome } from '../../src/protocol/outcome.js';
 import { type Answer, Fleet, type FleetNode } from './fleet.js';
 
 function follower(fleet: Fleet): FleetNode {

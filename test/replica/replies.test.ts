@@ -1,5 +1,5 @@
 import test from 'ava';
-import { clientFrame, refusalCode } from '../../src/machine/protocol.js';
+import { clientFrame, refusalCode } from '../../src/protocol/frames.js';
 import type { Channel } from '../../src/replica/channel.js';
 import { Replies } from '../../src/replica/replies.js';
 

@@ -1,6 +1,6 @@
 /** A thread can stall after it has read its clock and before it reads its mail. */
 import test from 'ava';
-import { Timekeeper } from '../../src/replica/timekeeper.js';
+import { Timekeeper } from '../../src/replica/node/timekeeper.js';
 import { Fleet, type FleetNode } from './fleet.js';
 
 /** In these tests, one tick is 1 ms. */

@@ -1,18 +1,18 @@
 /** A client of the watches of one node, without threads and without the rest of a replica. */
-import type { Frame } from '../../src/actor/mailbox.js';
+import type { Frame } from '../../src/actor/mailbox/mailbox.js';
+import { codecs } from '../../src/api/codec.js';
+import type { StoreEntry } from '../../src/api/store.js';
 import { entryAt } from '../../src/client/answers.js';
-import { codecs } from '../../src/client/codec.js';
-import type { StoreEntry } from '../../src/client/store.js';
-import { OrderedChannel } from '../../src/machine/ordered-channel.js';
-import { clientFrame } from '../../src/machine/protocol.js';
+import { clientFrame } from '../../src/protocol/frames.js';
+import { OrderedChannel } from '../../src/protocol/ordered-channel.js';
 import {
   encodeRequest,
   type ReportHead,
   readRecords,
   readReportHead,
   type WatchRequest,
-} from '../../src/machine/watch-message.js';
-import { Watches } from '../../src/replica/watches.js';
+} from '../../src/protocol/watch-message.js';
+import { Watches } from '../../src/replica/watches/watches.js';
 import type { StoreStateMachine } from '../../src/store/store-state-machine.js';
 
 export interface Heard {

@@ -1,11 +1,11 @@
 /** The watches of one node: what a change costs, and what a turn may do. */
 import test from 'ava';
 import fc from 'fast-check';
-import { viewOf } from '../../src/machine/bytes.js';
-import { clientFrame } from '../../src/machine/protocol.js';
-import { WatchIndex } from '../../src/replica/watch-index.js';
+import { viewOf } from '../../src/protocol/bytes.js';
+import { clientFrame } from '../../src/protocol/frames.js';
+import { WatchIndex } from '../../src/replica/watches/watch-index.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { apply, set } from '../machine/batches.js';
+import { apply, set } from '../protocol/batches.js';
 import { frameOf, Watcher } from './watcher.js';
 
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);

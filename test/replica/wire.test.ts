@@ -1,6 +1,6 @@
 import test from 'ava';
-import { allocateLink, LinkWriter } from '../../src/actor/link.js';
-import { Mailbox } from '../../src/actor/mailbox.js';
+import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
+import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { allocateSpace, Space } from '../../src/actor/space.js';
 import type { Entry, Message } from '../../src/raft/index.js';
 import { decodeMessage, encodeMessage, frameName, messageCode } from '../../src/replica/wire.js';

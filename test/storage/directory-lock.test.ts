@@ -6,8 +6,8 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
-import { isLocal, lockDirectory } from '../../src/storage/directory-lock.js';
-import { markedName } from '../../src/storage/process-mark.js';
+import { isLocal, lockDirectory } from '../../src/storage/directory/directory-lock.js';
+import { markedName } from '../../src/storage/directory/process-mark.js';
 import { directoryOf } from '../directory.js';
 
 const fixture = fileURLToPath(new URL('fixtures/hold-directory.js', import.meta.url));

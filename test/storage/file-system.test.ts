@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { nodeFileSystem, readOnlyFileSystem } from '../../src/storage/file-system.js';
+import { nodeFileSystem, readOnlyFileSystem } from '../../src/storage/file-system/file-system.js';
 import { directoryOf } from '../directory.js';
 
 test('a directory is made with those above it, and may be there already', (t) => {

@@ -2,9 +2,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { type FileSystem, nodeFileSystem, type OpenFile } from '../../src/storage/file-system.js';
+import {
+  type FileSystem,
+  nodeFileSystem,
+  type OpenFile,
+} from '../../src/storage/file-system/file-system.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
-import { listSnapshots } from '../../src/storage/snapshot-files.js';
+import { listSnapshots } from '../../src/storage/snapshot/snapshot-files.js';
 import { testConformance } from './conformance.js';
 
 const root = mkdtempSync(join(tmpdir(), 'balsa-file-'));

@@ -1,9 +1,9 @@
 /** A disk without room for one more segment: the log goes on in the one that it has. */
 
 import test from 'ava';
-import { SimulatedDisk } from '../../src/lab/sim/simulated-disk.js';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { Prng } from '../../src/prng.js';
-import type { FileSystem, OpenFile } from '../../src/storage/file-system.js';
+import type { FileSystem, OpenFile } from '../../src/storage/file-system/file-system.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import { makeEntry } from './model.js';
 

@@ -2,15 +2,15 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { isRaftError } from '../../src/errors.js';
-import { SimulatedDisk } from '../../src/lab/sim/simulated-disk.js';
-import { nodeFileSystem } from '../../src/storage/file-system.js';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import {
   claimDirectory,
   type Identity,
   type MachineNames,
   readIdentity,
   writeIdentity,
-} from '../../src/storage/identity.js';
+} from '../../src/storage/directory/identity.js';
+import { nodeFileSystem } from '../../src/storage/file-system/file-system.js';
 import { directoryOf } from '../directory.js';
 
 const none: MachineNames = {};

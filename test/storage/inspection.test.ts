@@ -2,8 +2,8 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { nodeFileSystem, readOnlyFileSystem } from '../../src/storage/file-system.js';
-import { directoryIdOf, writeIdentity } from '../../src/storage/identity.js';
+import { directoryIdOf, writeIdentity } from '../../src/storage/directory/identity.js';
+import { nodeFileSystem, readOnlyFileSystem } from '../../src/storage/file-system/file-system.js';
 import {
   inspectLog,
   openFileStorage,

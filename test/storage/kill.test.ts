@@ -14,8 +14,8 @@ import {
   openMemoryStorage,
   type Storage,
 } from '../../src/storage/index.js';
-import { MemoryStorage } from '../../src/storage/memory.js';
-import { type GrowingBytes, SharedMemory } from '../../src/storage/shared-memory.js';
+import { MemoryStorage } from '../../src/storage/memory/memory-storage.js';
+import { type GrowingBytes, SharedMemory } from '../../src/storage/memory/shared-memory.js';
 import { saveSnapshot } from '../../src/storage/storage.js';
 import { makeEntry, observe, perform, type Step, StorageModel, steps } from './model.js';
 

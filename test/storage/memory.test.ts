@@ -1,6 +1,6 @@
 import test from 'ava';
 import { createMemory, openMemoryStorage, type StoredPayload } from '../../src/storage/index.js';
-import { boundsPlace } from '../../src/storage/layout.js';
+import { boundsPlace } from '../../src/storage/memory/layout.js';
 import { saveSnapshot } from '../../src/storage/storage.js';
 import { testConformance } from './conformance.js';
 import { makeEntry } from './model.js';

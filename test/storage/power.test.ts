@@ -5,7 +5,7 @@
 
 import test from 'ava';
 import fc from 'fast-check';
-import { SimulatedDisk, type Survival } from '../../src/lab/sim/simulated-disk.js';
+import { SimulatedDisk, type Survival } from '../../src/lab/sim/disk/simulated-disk.js';
 import { Prng } from '../../src/prng.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';

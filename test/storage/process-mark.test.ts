@@ -1,6 +1,11 @@
 /** Whether the process may still live that a file is named after. */
 import test from 'ava';
-import { markedName, markOf, mayLive, readMarkedName } from '../../src/storage/process-mark.js';
+import {
+  markedName,
+  markOf,
+  mayLive,
+  readMarkedName,
+} from '../../src/storage/directory/process-mark.js';
 
 const [pid = '', started = '', pidSpace = '', boot = '', host = ''] = markOf(process.pid).split(
   '~',

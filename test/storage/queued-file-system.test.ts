@@ -4,8 +4,8 @@ import { syncBuiltinESMExports } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import test, { type ExecutionContext } from 'ava';
 import { Prng } from '../../src/prng.js';
+import { QueuedFileSystem, readAhead } from '../../src/storage/file-system/queued-file-system.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
-import { QueuedFileSystem, readAhead } from '../../src/storage/queued-file-system.js';
 import { saveSnapshot } from '../../src/storage/storage.js';
 import { directoryOf } from '../directory.js';
 import { makeEntry } from './model.js';
@@ -144,7 +144,7 @@ const onLinux = process.platform === 'linux' ? test.serial : test.serial.skip;
 onLinux('a thread that ends while it reads ahead leaves no file open', async (t) => {
   const directory = fs.realpathSync(directoryOf(t));
   fs.writeFileSync(`${directory}/file`, 'x');
-  const url = import.meta.resolve('../../src/storage/queued-file-system.js');
+  const url = import.meta.resolve('../../src/storage/file-system/queued-file-system.js');
   const source = `import(${JSON.stringify(url)}).then(({ readAhead }) => {
     const fs = require('node:fs');
     fs.promises.readdir = fs.readdirSync;

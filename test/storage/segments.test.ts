@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { footprint } from '../../src/storage/layout.js';
-import { Segments } from '../../src/storage/segments.js';
+import { footprint } from '../../src/storage/memory/layout.js';
+import { Segments } from '../../src/storage/memory/segments.js';
 
 const segmentBytes = 64;
 const logBytes = 6 * segmentBytes;

@@ -1,9 +1,9 @@
 /** Snapshot files that are not what they were: cut off, damaged, or of somebody else. */
 import test from 'ava';
 import fc from 'fast-check';
-import { SimulatedDisk } from '../../src/lab/sim/simulated-disk.js';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { openFileStorage, type Storage, verifyLog } from '../../src/storage/index.js';
-import { snapshotPath } from '../../src/storage/snapshot-files.js';
+import { snapshotPath } from '../../src/storage/snapshot/snapshot-files.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
 import { makeEntry } from './model.js';
 

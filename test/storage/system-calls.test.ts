@@ -4,7 +4,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import test from 'ava';
-import { nodeFileSystem } from '../../src/storage/file-system.js';
+import { nodeFileSystem } from '../../src/storage/file-system/file-system.js';
 import { openFileStorage } from '../../src/storage/index.js';
 import { saveSnapshot } from '../../src/storage/storage.js';
 import { makeEntry } from './model.js';

@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { SimulatedDisk } from '../../src/lab/sim/simulated-disk.js';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { Prng } from '../../src/prng.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import {
@@ -9,8 +9,8 @@ import {
   recordType,
   scanRecords,
   sealRecord,
-} from '../../src/storage/wal-record.js';
-import { segmentHeaderBytes } from '../../src/storage/wal-segment.js';
+} from '../../src/storage/wal/wal-record.js';
+import { segmentHeaderBytes } from '../../src/storage/wal/wal-segment.js';
 import { makeEntry, observe } from './model.js';
 
 const options = {

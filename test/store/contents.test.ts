@@ -1,12 +1,12 @@
 /** Commands that need a state which is hard to reach: a full one, or that of an earlier release. */
 import test from 'ava';
-import { BatchReader } from '../../src/machine/command.js';
-import { outcomeName } from '../../src/machine/outcome.js';
-import { StoreTime } from '../../src/machine/store-time.js';
-import { EncodedValue } from '../../src/machine/value.js';
+import { BatchReader } from '../../src/protocol/command.js';
+import { outcomeName } from '../../src/protocol/outcome.js';
+import { EncodedValue } from '../../src/protocol/value.js';
 import { Contents } from '../../src/store/contents.js';
-import { Pages, reserveStoreMemory } from '../../src/store/memory.js';
-import { type Command, del, payloadOf, set } from '../machine/batches.js';
+import { Pages, reserveStoreMemory } from '../../src/store/memory/memory.js';
+import { StoreTime } from '../../src/store/store-time.js';
+import { type Command, del, payloadOf, set } from '../protocol/batches.js';
 
 function attemptOn(contents: Contents): (command: Command) => string {
   const reader = new BatchReader();

@@ -4,8 +4,8 @@ import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import fc from 'fast-check';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { apply, applyEach, type Command, clock, del, set } from '../machine/batches.js';
-import { restore, snapshotOf } from '../machine/images.js';
+import { apply, applyEach, type Command, clock, del, set } from '../protocol/batches.js';
+import { restore, snapshotOf } from '../protocol/snapshots.js';
 
 const setFor = (key: string, ttlMs: number): Command => set(key, 1, [-1, 0, ttlMs]);
 

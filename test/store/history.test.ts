@@ -1,6 +1,6 @@
 /** How long the past can be read. */
 import test from 'ava';
-import { History } from '../../src/store/history.js';
+import { History } from '../../src/store/keys/history.js';
 import { TextRecords } from './text-records.js';
 
 const mebi = 2 ** 20;

@@ -3,10 +3,10 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import { Prng } from '../../src/prng.js';
-import { LeaseTable } from '../../src/store/lease-table.js';
+import { LeaseTable } from '../../src/store/leases/lease-table.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { type Answer, apply, applyEach, ask, type Command, get, set } from '../machine/batches.js';
-import { restore, snapshotOf } from '../machine/images.js';
+import { type Answer, apply, applyEach, ask, type Command, get, set } from '../protocol/batches.js';
+import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { changesAfter } from '../replica/watcher.js';
 
 const forMs = (key: string, ttlMs: number): Command => set(key, 1, [-1, 0, ttlMs]);

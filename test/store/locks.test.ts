@@ -1,11 +1,11 @@
 /** Locks in the state machine. */
 import test from 'ava';
 import fc from 'fast-check';
-import { ticketState } from '../../src/machine/ticket.js';
-import { EncodedValue } from '../../src/machine/value.js';
+import { ticketState } from '../../src/protocol/ticket.js';
+import { EncodedValue } from '../../src/protocol/value.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { apply, type Command, clock, set } from '../machine/batches.js';
-import { restore, snapshotOf } from '../machine/images.js';
+import { apply, type Command, clock, set } from '../protocol/batches.js';
+import { restore, snapshotOf } from '../protocol/snapshots.js';
 
 const ttlMs = 100;
 

@@ -1,6 +1,6 @@
 /** Arbitrary logs for a store, made of what clients write. */
 import fc from 'fast-check';
-import { type Batch, type Command, register } from '../machine/batches.js';
+import { type Batch, type Command, register } from '../protocol/batches.js';
 import type { StoreModel } from './model.js';
 
 /** An entry of a log. */

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
-import { bytesOf, type StateImage } from '../../src/machine/state-image.js';
+import { bytesOf, type StateImage } from '../../src/protocol/snapshot-format.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { type Answer, applyEach, ask, type Batch, payloadOf } from '../machine/batches.js';
-import { restore, snapshotOf } from '../machine/images.js';
+import { type Answer, applyEach, ask, type Batch, payloadOf } from '../protocol/batches.js';
+import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { changesAfter } from '../replica/watcher.js';
 import { times } from '../soak.js';
 import { asWritten, type Entry, keys, logs } from './logs.js';

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { StoreOptions } from '../../src/store/store-state-machine.js';
-import type { Answer, Batch, Command } from '../machine/batches.js';
+import type { Answer, Batch, Command } from '../protocol/batches.js';
 import { LeaseModel } from './lease-model.js';
 
 /** An entry as clients see it. */

@@ -1,14 +1,14 @@
 /** An entry that changes many keys takes many turns, and readers see it whole or not at all. */
 import test from 'ava';
 import fc from 'fast-check';
-import { viewOf } from '../../src/machine/bytes.js';
-import { EncodedValue } from '../../src/machine/value.js';
-import { finish } from '../../src/machine/work.js';
-import { reserveStoreMemory } from '../../src/store/memory.js';
+import { viewOf } from '../../src/protocol/bytes.js';
+import { EncodedValue } from '../../src/protocol/value.js';
+import { reserveStoreMemory } from '../../src/store/memory/memory.js';
 import { isAbsent, isUnreadable, StoreReader } from '../../src/store/reader.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { apply, type Batch, type Command, clock, payloadOf, set } from '../machine/batches.js';
-import { restore, snapshotOf } from '../machine/images.js';
+import { finish } from '../../src/store/work.js';
+import { apply, type Batch, type Command, clock, payloadOf, set } from '../protocol/batches.js';
+import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { logs } from './logs.js';
 
 const count = 6_000;

@@ -1,10 +1,10 @@
 /** Long answers come in parts, so that no read holds up a node. */
 import test from 'ava';
+import { codecs } from '../../src/api/codec.js';
 import { entriesOf } from '../../src/client/answers.js';
-import { codecs } from '../../src/client/codec.js';
-import { commandFlag } from '../../src/machine/command.js';
+import { commandFlag } from '../../src/protocol/command.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { apply, ask, set } from '../machine/batches.js';
+import { apply, ask, set } from '../protocol/batches.js';
 import { readSpan } from './spans.js';
 
 const everything = { key: '', end: undefined };

@@ -2,13 +2,13 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
-import { viewOf } from '../../src/machine/bytes.js';
-import { decodeValue } from '../../src/machine/value.js';
-import { reserveStoreMemory } from '../../src/store/memory.js';
-import { publishPromise, publishTerm } from '../../src/store/published.js';
+import { viewOf } from '../../src/protocol/bytes.js';
+import { decodeValue } from '../../src/protocol/value.js';
+import { reserveStoreMemory } from '../../src/store/memory/memory.js';
+import { publishPromise, publishTerm } from '../../src/store/memory/published.js';
 import { isAbsent, isUnreadable, StoreReader } from '../../src/store/reader.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { apply, type Command, del, payloadOf, set } from '../machine/batches.js';
+import { apply, type Command, del, payloadOf, set } from '../protocol/batches.js';
 import { times } from '../soak.js';
 import { type ReadsData, restingKeys, valueFor } from './fixtures/reads.js';
 import { TextRecords } from './text-records.js';

@@ -1,8 +1,8 @@
 /** Records of any length lie apart, waste little, and leave their memory to others. */
 import test from 'ava';
 import { Prng } from '../../src/prng.js';
-import { Pages, reserveStoreMemory, unitBytes } from '../../src/store/memory.js';
-import { Slab } from '../../src/store/slab.js';
+import { Pages, reserveStoreMemory, unitBytes } from '../../src/store/memory/memory.js';
+import { Slab } from '../../src/store/memory/slab.js';
 
 function create(): { pages: Pages; slab: Slab } {
   const pages = new Pages(reserveStoreMemory(2 ** 28));

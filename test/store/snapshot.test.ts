@@ -2,10 +2,10 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import { isRaftError } from '../../src/errors.js';
-import { batchField } from '../../src/machine/command.js';
+import { batchField } from '../../src/protocol/command.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { apply, ask, type Batch, del, payloadOf, register, set } from '../machine/batches.js';
-import { restore, snapshotOf } from '../machine/images.js';
+import { apply, ask, type Batch, del, payloadOf, register, set } from '../protocol/batches.js';
+import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { changesAfter } from '../replica/watcher.js';
 
 function outcomes(machine: StoreStateMachine, index: number, ...batches: Batch[]): string[] {

@@ -1,9 +1,10 @@
 /** Spans of keys, read from a state machine as clients read them. */
+
+import { codecs } from '../../src/api/codec.js';
 import { entriesOf } from '../../src/client/answers.js';
-import { codecs } from '../../src/client/codec.js';
-import { commandFlag } from '../../src/machine/command.js';
+import { commandFlag } from '../../src/protocol/command.js';
 import type { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { ask } from '../machine/batches.js';
+import { ask } from '../protocol/batches.js';
 
 export interface Question {
   readonly key: string;

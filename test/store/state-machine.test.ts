@@ -1,7 +1,7 @@
 import test from 'ava';
 import { isRaftError } from '../../src/errors.js';
-import { BatchWriter } from '../../src/machine/batch-writer.js';
-import type { ByteRange } from '../../src/machine/bytes.js';
+import { BatchWriter } from '../../src/protocol/batch-writer.js';
+import type { ByteRange } from '../../src/protocol/bytes.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import {
   apply,
@@ -15,8 +15,8 @@ import {
   register,
   set,
   stampOf,
-} from '../machine/batches.js';
-import { restore, snapshotOf } from '../machine/images.js';
+} from '../protocol/batches.js';
+import { restore, snapshotOf } from '../protocol/snapshots.js';
 
 function outcomes(machine: StoreStateMachine, index: number, ...batches: Batch[]): string[] {
   return apply(machine, index, ...batches).map(({ outcome }) => outcome);

@@ -7,7 +7,7 @@
  * them sleeps. Whoever lacks a feature says so in `supports`, and the skipped tests say it, too.
  */
 import test from 'ava';
-import type { Store } from '../../src/client/store.js';
+import type { Store } from '../../src/api/store.js';
 import { testAtomic } from './suite/atomic.js';
 import { testCalls } from './suite/calls.js';
 import { testConditions } from './suite/conditions.js';

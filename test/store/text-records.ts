@@ -1,9 +1,9 @@
 /** `Records` with texts as keys and values, for tests. Each call is a revision. */
-import { viewOf } from '../../src/machine/bytes.js';
-import type { ByteSource } from '../../src/store/key-table.js';
-import { type Address, Pages, reserveStoreMemory } from '../../src/store/memory.js';
-import { Records } from '../../src/store/records.js';
-import { valueBytesOf, valueStartOf } from '../../src/store/version.js';
+import { viewOf } from '../../src/protocol/bytes.js';
+import type { ByteSource } from '../../src/store/keys/key-table.js';
+import { Records } from '../../src/store/keys/records.js';
+import { valueBytesOf, valueStartOf } from '../../src/store/keys/version.js';
+import { type Address, Pages, reserveStoreMemory } from '../../src/store/memory/memory.js';
 
 export class TextRecords {
   readonly memory: Pages = new Pages(reserveStoreMemory());

@@ -3,9 +3,9 @@ import { existsSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
 import type { Json } from '../../src/lab/check/json.js';
-import { webPage } from '../../src/lab/check/web-page.js';
-import type { Film } from '../../src/lab/film/film.js';
-import type { PageData } from '../../src/lab/film/live.js';
+import { webPage } from '../../src/lab/check/page/web-page.js';
+import type { PageData } from '../../src/lab/recording/live.js';
+import type { Film } from '../../src/lab/recording/recording.js';
 import { executablePath } from './executable.js';
 
 /** Without Chromium, these tests are skipped. */

@@ -1,6 +1,7 @@
 /** What happened in a film, over all its time: who led, which faults there were, what was done. */
-import type { CallShot, NodeShot, Shot, VerdictShot } from '../../src/lab/film/film.js';
-import { electionText } from '../../src/lab/film/headline.js';
+
+import { electionText } from '../../src/lab/recording/headline.js';
+import type { CallShot, NodeShot, Shot, VerdictShot } from '../../src/lab/recording/recording.js';
 import { counted } from '../shared/words.js';
 
 /** Something that lasted. */

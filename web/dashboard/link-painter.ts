@@ -1,5 +1,5 @@
 /** Draws links with what is on them. */
-import type { Scene } from '../../src/lab/film/scene.js';
+import type { Scene } from '../../src/lab/recording/scene.js';
 import type { Brush } from '../shared/brush.js';
 import { between, type Point, pair, type RingLane, type RingShape } from './ring-shape.js';
 

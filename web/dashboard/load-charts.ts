@@ -1,6 +1,6 @@
 /** Two charts over the time of the film: how much clients did, and how long it took. */
 import uPlot from 'uplot';
-import type { Scene } from '../../src/lab/film/scene.js';
+import type { Scene } from '../../src/lab/recording/scene.js';
 import type { Chronicle } from './chronicle.js';
 import { element, put } from './elements.js';
 

@@ -1,7 +1,8 @@
 /** Draws logs side by side, with colours for terms, and finds entries that differ. */
-import type { LogEntry, LogShot } from '../../src/lab/film/film.js';
-import { leadersOf } from '../../src/lab/film/headline.js';
-import type { Scene } from '../../src/lab/film/scene.js';
+
+import { leadersOf } from '../../src/lab/recording/headline.js';
+import type { LogEntry, LogShot } from '../../src/lab/recording/recording.js';
+import type { Scene } from '../../src/lab/recording/scene.js';
 import type { Brush } from '../shared/brush.js';
 
 /** In pixels. Cells become wider where there is room. */

@@ -1,7 +1,8 @@
 /** The nodes as a table, and beside it their logs: the same index in the same column. */
-import type { NodeShot } from '../../src/lab/film/film.js';
-import { conditionOf } from '../../src/lab/film/headline.js';
-import type { Scene } from '../../src/lab/film/scene.js';
+
+import { conditionOf } from '../../src/lab/recording/headline.js';
+import type { NodeShot } from '../../src/lab/recording/recording.js';
+import type { Scene } from '../../src/lab/recording/scene.js';
 import { element, make, put } from './elements.js';
 import { LogPainter } from './log-painter.js';
 import { Surface } from './surface.js';

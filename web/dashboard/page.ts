@@ -1,18 +1,19 @@
 /** The page of a cluster: live, recorded or simulated. It knows films only. */
-import type { Shot } from '../../src/lab/film/film.js';
-import { headline, subline } from '../../src/lab/film/headline.js';
-import type { Order, OrderResult, PageData } from '../../src/lab/film/live.js';
-import { Projector, type Scene } from '../../src/lab/film/scene.js';
+
+import { headline, subline } from '../../src/lab/recording/headline.js';
+import type { Order, OrderResult, PageData } from '../../src/lab/recording/live.js';
+import type { Shot } from '../../src/lab/recording/recording.js';
+import { Projector, type Scene } from '../../src/lab/recording/scene.js';
 import { Chronicle, verdictText } from './chronicle.js';
+import { Hand } from './controls.js';
 import { Dial } from './dial.js';
 import { element, put } from './elements.js';
-import { readFilm, saveFilm } from './film-file.js';
-import { FilmStrip } from './film-strip.js';
-import { Hand } from './hand.js';
 import { LoadCharts } from './load-charts.js';
 import { LogRows } from './log-rows.js';
+import { FilmStrip } from './overview.js';
 import { Playhead } from './playhead.js';
 import { Prompt } from './prompt.js';
+import { readFilm, saveFilm } from './recording-file.js';
 import { type Choice, Ring } from './ring.js';
 import { ServerLine } from './server-line.js';
 import { momentText, Story } from './story.js';

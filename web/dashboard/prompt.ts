@@ -1,5 +1,5 @@
 /** A line for calls at a chosen node, and what the cluster answered. */
-import type { Order, OrderResult } from '../../src/lab/film/live.js';
+import type { Order, OrderResult } from '../../src/lab/recording/live.js';
 import { element, make } from './elements.js';
 
 /** So many answers stay in sight. */

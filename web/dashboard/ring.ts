@@ -1,7 +1,8 @@
 /** The ring: nodes as buttons, and below them a canvas with links, traffic and messages. */
-import type { NodeShot } from '../../src/lab/film/film.js';
-import { conditionOf } from '../../src/lab/film/headline.js';
-import type { Scene } from '../../src/lab/film/scene.js';
+
+import { conditionOf } from '../../src/lab/recording/headline.js';
+import type { NodeShot } from '../../src/lab/recording/recording.js';
+import type { Scene } from '../../src/lab/recording/scene.js';
 import { element, make, put } from './elements.js';
 import { type LinkCondition, LinkPainter, type SentMessage } from './link-painter.js';
 import { type Point, pair, RingShape } from './ring-shape.js';

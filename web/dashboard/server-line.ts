@@ -1,6 +1,7 @@
-/** The line to the server of a live cluster. `src/lab/film/live.ts` says how they talk. */
-import type { Shot } from '../../src/lab/film/film.js';
-import type { Order, OrderResult } from '../../src/lab/film/live.js';
+/** The line to the server of a live cluster. `src/lab/recording/live.ts` says how they talk. */
+
+import type { Order, OrderResult } from '../../src/lab/recording/live.js';
+import type { Shot } from '../../src/lab/recording/recording.js';
 
 export interface ConnectionEvents {
   /** `isNew`: these are all shots that the server remembers, and older ones are void. */

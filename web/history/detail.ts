@@ -1,5 +1,5 @@
 /** What is told about an operation or a moment: a title and some lines. */
-import type { PageKey } from '../../src/lab/check/page-key.js';
+import type { PageKey } from '../../src/lab/check/page/page-key.js';
 import { timeText } from '../shared/words.js';
 import type { Bar, Timeline } from './timeline.js';
 

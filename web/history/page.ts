@@ -1,5 +1,5 @@
 /** The page of a history: one key at a time, to look at, move and zoom. */
-import type { PageKey } from '../../src/lab/check/page-key.js';
+import type { PageKey } from '../../src/lab/check/page/page-key.js';
 import { counted } from '../shared/words.js';
 import { Chart, rowHeight } from './chart.js';
 import { clusterDetail, type Detail, operationDetail, storyOf } from './detail.js';

@@ -1,5 +1,5 @@
 /** Where everything of one key lies on the page: bars in rows, and when they take effect. */
-import type { PageKey, PageOperation } from '../../src/lab/check/page-key.js';
+import type { PageKey, PageOperation } from '../../src/lab/check/page/page-key.js';
 
 /** The axis. Places are numbers from 0 to `end`. */
 interface Scale {

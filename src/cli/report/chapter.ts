@@ -1,7 +1,7 @@
 /** What a chapter of the report is, and what all chapters are made of. */
-import { type Markup, markup } from '../../../benchmarks/markup.js';
-import { drawPlot, type Plot, plotWidth } from '../../../benchmarks/plot.js';
-import type { Table } from '../../../benchmarks/table.js';
+import { type Markup, markup } from '../../format/markup.js';
+import { drawPlot, type Plot, plotWidth } from '../../format/plot/plot.js';
+import type { Table } from '../../format/table.js';
 
 /** How much a report measures. */
 export interface Effort {

@@ -2,10 +2,10 @@
 import { createReadStream } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { count, counted } from '../../../benchmarks/figures.js';
-import { markup } from '../../../benchmarks/markup.js';
-import { runBalsa } from '../../../benchmarks/report.js';
-import { ScratchDirectory } from '../../../benchmarks/scratch-directory.js';
+import { runBalsa } from '../../../benchmarks/harness/report.js';
+import { ScratchDirectory } from '../../../benchmarks/harness/scratch-directory.js';
+import { count, counted } from '../../format/figures.js';
+import { markup } from '../../format/markup.js';
 import { readHistory } from '../../lab/check/history.js';
 import type { NemesisName } from '../../lab/faults/fault-plan.js';
 import { exitCode } from '../command.js';

@@ -1,8 +1,8 @@
 /** The whole report as one HTML file: a summary, the contents, the chapters. */
 import { readFileSync } from 'node:fs';
-import { Markup, markup } from '../../../benchmarks/markup.js';
-import { plotStyle } from '../../../benchmarks/plot-style.js';
 import { builtFile } from '../../built-file.js';
+import { Markup, markup } from '../../format/markup.js';
+import { plotStyle } from '../../format/plot/plot-style.js';
 import { type Chapter, prose, verdictMarkup } from './chapter.js';
 
 export interface Front {

@@ -6,13 +6,13 @@
  */
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { count } from '../../../benchmarks/figures.js';
-import { markup } from '../../../benchmarks/markup.js';
-import type { Plot } from '../../../benchmarks/plot.js';
 import { builtFile } from '../../built-file.js';
-import { runSwarm } from '../sim.js';
-import { swarmText } from '../sim-text.js';
-import { createOutput } from '../terminal.js';
+import { count } from '../../format/figures.js';
+import { markup } from '../../format/markup.js';
+import type { Plot } from '../../format/plot/plot.js';
+import { runSwarm } from '../sim/sim.js';
+import { swarmText } from '../sim/summary.js';
+import { createOutput } from '../terminal/terminal.js';
 import {
   type Chapter,
   figureOf,

@@ -4,10 +4,10 @@ import { accessSync, constants } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { delimiter, dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { ScratchDirectory } from '../../../benchmarks/scratch-directory.js';
+import { ScratchDirectory } from '../../../benchmarks/harness/scratch-directory.js';
 import { exitCode } from '../command.js';
 import { writeFor } from '../output-file.js';
-import type { Terminal } from '../terminal.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 const names = [
   ...['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable', 'chrome'],

@@ -1,10 +1,10 @@
 /** The scripts of the course, and what they print. */
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import { seconds } from '../../../benchmarks/figures.js';
-import { type Markup, markup } from '../../../benchmarks/markup.js';
 import { builtFile } from '../../built-file.js';
-import { findScripts, type JudgedRun, runBatch } from '../chi-batch-run.js';
+import { seconds } from '../../format/figures.js';
+import { type Markup, markup } from '../../format/markup.js';
+import { findScripts, type JudgedRun, runBatch } from '../chi/batch-run.js';
 import {
   type Chapter,
   figureOf,

@@ -1,13 +1,14 @@
 /** The chapters that are made of benchmarks: elections, downtime, throughput and latency. */
-import type { Benchmark } from '../../../benchmarks/benchmark.js';
+
 import { downtime as downtimeBenchmark } from '../../../benchmarks/downtime.js';
-import { count } from '../../../benchmarks/figures.js';
-import { type Markup, markup } from '../../../benchmarks/markup.js';
-import type { Plot, PlotMark } from '../../../benchmarks/plot.js';
+import type { Benchmark } from '../../../benchmarks/harness/benchmark.js';
+import { type Measured, measureExamples } from '../../../benchmarks/harness/report.js';
 import { reelection as reelectionBenchmark } from '../../../benchmarks/reelection.js';
-import { type Measured, measureExamples } from '../../../benchmarks/report.js';
-import { withoutEmpty } from '../../../benchmarks/table.js';
 import { throughput } from '../../../benchmarks/throughput.js';
+import { count } from '../../format/figures.js';
+import { type Markup, markup } from '../../format/markup.js';
+import type { Plot, PlotMark } from '../../format/plot/plot.js';
+import { withoutEmpty } from '../../format/table.js';
 import {
   type Chapter,
   figureOf,

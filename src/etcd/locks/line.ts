@@ -8,13 +8,13 @@
  * Only the first waiter of this store asks etcd. The others wait until it has left. They share what
  * it has read, because no key can join the line before one that is there.
  */
-import { onAbort } from '../../client/ending.js';
-import type { CheckedCall } from '../../client/verb-options.js';
+import { onAbort } from '../../api/call-deadline.js';
+import type { CheckedCall } from '../../api/call-options.js';
 import { isRaftError } from '../../errors.js';
-import type { Connection } from '../connection.js';
+import type { Connection } from '../connection/connection.js';
 import type { EtcdSpan } from '../key-space.js';
 import type { EtcdTimeline } from '../newest.js';
-import { Watch } from '../watch.js';
+import { Watch } from '../watches/watch.js';
 import {
   despiteCompaction,
   hasNameOfLease,

@@ -7,11 +7,11 @@
  * etcd cannot select such keys. So ranges are read without values, and only the few keys that have
  * the name of their lease are read again.
  */
-import { bufferOf } from '../../machine/bytes.js';
+import { bufferOf } from '../../protocol/bytes.js';
+import { Semaphore } from '../connection/semaphore.js';
 import { answerIn } from '../failure.js';
 import { type EtcdSpan, spanFrom } from '../key-space.js';
-import type { Given, Received } from '../messages.js';
-import { Semaphore } from '../semaphore.js';
+import type { Given, Received } from '../protobuf/messages.js';
 
 export type KeyValue = Received<'KeyValue'>;
 export type RangeReader = (request: Given<'RangeRequest'>) => Promise<Received<'RangeResponse'>>;

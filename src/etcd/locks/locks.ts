@@ -4,22 +4,22 @@
  * Each caller has a lease, and a key that hangs on it. So a lock that nobody releases ends with
  * that lease. `line.ts` has the waiting.
  */
-import { Ending } from '../../client/ending.js';
-import { keyBytes, keyText } from '../../client/key-range.js';
-import { leaseEnded, notFree } from '../../client/refusal.js';
-import type { Lease, Lock, LockInfo } from '../../client/store.js';
-import type { CheckedBreak, CheckedCall, CheckedLease } from '../../client/verb-options.js';
-import { failureOf } from '../../client/write-outcome.js';
+import { Ending } from '../../api/call-deadline.js';
+import type { CheckedBreak, CheckedCall, CheckedLease } from '../../api/call-options.js';
+import { keyBytes, keyText } from '../../api/key-range.js';
+import { leaseEnded, notFree } from '../../api/refusal.js';
+import type { Lease, Lock, LockInfo } from '../../api/store.js';
+import { failureOf } from '../../api/write-outcome.js';
 import { sleep } from '../../clock.js';
 import type { RaftError } from '../../errors.js';
 import { checkOption, text } from '../../options.js';
-import type { Connection } from '../connection.js';
+import type { Connection } from '../connection/connection.js';
+import { createdAt } from '../connection/request.js';
+import { Semaphore } from '../connection/semaphore.js';
 import { answerIn } from '../failure.js';
-import { withFate } from '../fate.js';
 import type { KeySpace } from '../key-space.js';
-import { createdAt } from '../request.js';
-import { Semaphore } from '../semaphore.js';
-import type { Writer } from '../writer.js';
+import { withFate } from '../writes/attempts.js';
+import type { Writer } from '../writes/writer.js';
 import { type LockKey, LockLine, untilGone, type WaitingCall } from './line.js';
 import { despiteCompaction, lockKeysIn, partsOf, type RangeReader } from './lock-keys.js';
 

@@ -11,15 +11,15 @@
  * has no new key at all. If they fail, each piece goes unless it may have a new lock key, and what
  * stays is read again.
  */
-import type { CheckedCall } from '../../client/verb-options.js';
-import type { Connection } from '../connection.js';
+import type { CheckedCall } from '../../api/call-options.js';
+import type { Connection } from '../connection/connection.js';
+import { createdUpTo, type EtcdTransaction, noValueIsEmpty } from '../connection/request.js';
 import { answerIn } from '../failure.js';
-import { WriteFate, withFate } from '../fate.js';
 import { type EtcdSpan, spanFrom } from '../key-space.js';
-import type { MarkedAnswer } from '../marks.js';
-import type { Given, Received } from '../messages.js';
-import { createdUpTo, type EtcdTransaction, noValueIsEmpty } from '../request.js';
-import type { Writer } from '../writer.js';
+import type { Given, Received } from '../protobuf/messages.js';
+import { WriteFate, withFate } from '../writes/attempts.js';
+import type { MarkedAnswer } from '../writes/idempotency-keys.js';
+import type { Writer } from '../writes/writer.js';
 import { despiteCompaction, keyPages, type RangeReader } from './lock-keys.js';
 
 export interface Deleted {

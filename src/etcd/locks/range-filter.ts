@@ -1,6 +1,6 @@
 /** Reads and counts the keys of a range that are no lock keys. */
 import { type EtcdSpan, spanFrom } from '../key-space.js';
-import type { Given, Received } from '../messages.js';
+import type { Given, Received } from '../protobuf/messages.js';
 import {
   despiteCompaction,
   isLockKey,

@@ -5,11 +5,11 @@
  * the lock keys that it has seen, and reads what other keys with such a name were before their
  * delete. etcd could send the old value with each event, but that would double the traffic.
  */
-import { bufferOf } from '../../machine/bytes.js';
+import { bufferOf } from '../../protocol/bytes.js';
+import { Semaphore } from '../connection/semaphore.js';
 import { answerIn } from '../failure.js';
 import { spanFrom } from '../key-space.js';
-import type { Received } from '../messages.js';
-import { Semaphore } from '../semaphore.js';
+import type { Received } from '../protobuf/messages.js';
 import { isLockKey, lockKeysIn, partsOf, type RangeReader, readsMax } from './lock-keys.js';
 
 type Event = Received<'Event'>;

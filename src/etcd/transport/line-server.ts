@@ -1,7 +1,7 @@
 /** The thread that holds the connections of a store while the store's own has fake timers. */
 import { parentPort } from 'node:worker_threads';
-import { Dialer } from '../dialer.js';
-import { type GrpcPackage, loadGrpc } from '../grpc.js';
+import { Dialer } from '../connection/dialer.js';
+import { type GrpcPackage, loadGrpc } from '../connection/grpc.js';
 import type { GrpcStream, LocalLine } from './line.js';
 import { bufferOf, type LineFailure, type LineNews, type LineOrder } from './protocol.js';
 

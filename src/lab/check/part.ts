@@ -7,10 +7,10 @@
  */
 import { groupBy } from './groups.js';
 import type { Operation } from './operation.js';
-import { checkRegister } from './register-check.js';
-import { type RegisterProblem, registerProblem } from './register-problem.js';
+import { checkRegister } from './register/register-check.js';
+import { type RegisterProblem, registerProblem } from './register/register-problem.js';
 import type { Exhausted, SearchLimits, Verdict } from './search.js';
-import { checkStore } from './store-check.js';
+import { checkStore } from './store/store-check.js';
 
 export interface Part {
   /** `undefined` stands for the whole store. */

@@ -1,8 +1,8 @@
 /** What a person who types a line may mean: commands, options, nodes, partitions and files. */
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { commands } from './commands.js';
-import type { OptionSpec } from './options.js';
+import { commands } from './commands/commands.js';
+import type { OptionSpec } from './commands/options.js';
 
 /** The names that a line may have. A `Run` has them. */
 export interface Vocabulary {

@@ -4,9 +4,9 @@
  */
 import { isRaftError } from '../../errors.js';
 import { lookalikeIn } from '../text/typography.js';
-import { type Command, commands, refusedCommands } from './commands.js';
+import { type Command, commands, refusedCommands } from './commands/commands.js';
+import { parseOptions, usageLines } from './commands/options.js';
 import { readLine, splitWords, withoutQuotes } from './line.js';
-import { parseOptions, usageLines } from './options.js';
 import { PythonError } from './python.js';
 import type { Run } from './run.js';
 import type { ScriptLine } from './script.js';

@@ -2,10 +2,10 @@
 import { sleep } from '../../clock.js';
 import { RaftError } from '../../errors.js';
 import type { InForce } from '../faults/nemesis.js';
-import type { ParsedOptions } from './options.js';
+import type { ParsedOptions } from './commands/options.js';
+import { ScriptRequests } from './commands/requests.js';
 import type { Printer } from './printer.js';
 import { pythonText } from './python.js';
-import { ScriptRequests } from './requests.js';
 import type { OpenCluster, Runtime, ScriptCluster } from './runtime.js';
 import { ScriptLines } from './script.js';
 

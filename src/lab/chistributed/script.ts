@@ -4,9 +4,9 @@ import { homedir } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { RaftError } from '../../errors.js';
 import { decodeText, TextError } from '../text/line-reader.js';
-import { commands } from './commands.js';
+import { commands } from './commands/commands.js';
+import { parseOptions } from './commands/options.js';
 import { readLine, splitWords, withoutQuotes } from './line.js';
-import { parseOptions } from './options.js';
 import { PythonError } from './python.js';
 
 /** A script that was read. */

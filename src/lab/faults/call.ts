@@ -10,7 +10,7 @@ import type {
   StoreEntry,
   WriteOptions,
   WriteResult,
-} from '../../client/store.js';
+} from '../../api/store.js';
 import type { Clock } from '../../clock.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import { type HistoryEvent, precondition } from '../check/event.js';

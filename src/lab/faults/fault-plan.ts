@@ -4,7 +4,7 @@ import { cutLinks } from '../../network/partition.js';
 import { minoritySize, resolve } from '../../network/selector.js';
 import { invalidOption } from '../../options.js';
 import { Prng } from '../../prng.js';
-import type { DiskFaults } from '../../storage/faulty.js';
+import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { FaultSpec, PlannedFault } from './fault.js';
 import { drawPartition, faultKinds, oneWayShapes, shapes } from './kinds.js';
 

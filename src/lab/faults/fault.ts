@@ -6,7 +6,7 @@ import type { PartitionMode } from '../../network/installed.js';
 import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
 import type { Selector } from '../../network/selector.js';
-import type { DiskFaults } from '../../storage/faulty.js';
+import type { DiskFaults } from '../../storage/file-system/faulty.js';
 
 /** A fault from `at` until `until`, in ms since the run began. */
 export interface PlannedFault {

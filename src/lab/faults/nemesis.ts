@@ -7,7 +7,7 @@ import { cutLinks, type PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
 import { resolve, type SelectorContext } from '../../network/selector.js';
 import type { Prng } from '../../prng.js';
-import type { DiskFaults } from '../../storage/faulty.js';
+import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import { isSimulated, type PlannedFault, type SimulatedFault } from './fault.js';
 import { faultSentence, linksOf, type Victims } from './sentence.js';
 

@@ -1,7 +1,7 @@
 /** Runs the processes of a workload against stores, and records what they asked and were told. */
 
-import { onAbort } from '../../client/ending.js';
-import type { Store } from '../../client/store.js';
+import { onAbort } from '../../api/call-deadline.js';
+import type { Store } from '../../api/store.js';
 import { type Clock, sleep } from '../../clock.js';
 import { Prng } from '../../prng.js';
 import type { HistoryEvent } from '../check/event.js';

@@ -5,7 +5,7 @@
 import { assertNever } from '../../errors.js';
 import type { Link } from '../../network/link.js';
 import { checkLink, type LinkOptions } from '../../network/rule.js';
-import type { DiskFaults } from '../../storage/faulty.js';
+import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { FaultSpec } from './fault.js';
 
 /** Whom a fault has met, now that its roles and shapes are resolved. */

@@ -6,7 +6,7 @@ import { tracingChannel } from 'node:diagnostics_channel';
 import { systemClock } from '../../clock.js';
 import { isRaftError } from '../../errors.js';
 import { describe } from '../../options.js';
-import type { CallShot, LoadShot } from '../film/film.js';
+import type { CallShot, LoadShot } from '../recording/recording.js';
 
 /** What the channel tells of a call. The same object comes at its beginning and at its end. */
 interface Call {

@@ -3,7 +3,7 @@
  * minute was linearizable. They have keys of their own, and delete them in the end.
  */
 
-import type { Store } from '../../client/store.js';
+import type { Store } from '../../api/store.js';
 import { calendarMs, systemClock } from '../../clock.js';
 import type { Cluster } from '../../cluster/cluster.js';
 import type { HistoryEvent } from '../check/event.js';
@@ -11,7 +11,7 @@ import { checkHistory, type KeyResult } from '../check/history-check.js';
 import { fullLabelOf } from '../check/label.js';
 import { compare, operationsOf } from '../check/operation.js';
 import { HistoryRecorder } from '../faults/recorder.js';
-import type { VerdictShot } from '../film/film.js';
+import type { VerdictShot } from '../recording/recording.js';
 
 const clientsCount = 3;
 /** A key that nobody has used for so long is deleted, and its history forgotten. */

@@ -9,11 +9,11 @@ import {
   whole,
 } from '../../options.js';
 import type { Json } from '../check/json.js';
-import { webPage } from '../check/web-page.js';
-import type { PageData } from '../film/live.js';
-import { Hands } from './hands.js';
+import { webPage } from '../check/page/web-page.js';
+import type { PageData } from '../recording/live.js';
+import { Studio } from './broadcaster.js';
+import { Hands } from './controls.js';
 import { PageServer } from './server.js';
-import { Studio } from './studio.js';
 
 export interface DashboardOptions {
   /** 0 to 65,535. Default 0: a free one. */

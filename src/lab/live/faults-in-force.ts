@@ -1,13 +1,13 @@
 /** Everything that is wrong with a live cluster now, as sentences about it. */
 
-import type { Fault, FaultEffect } from '../../cluster/network-faults.js';
+import type { Fault, FaultEffect } from '../../cluster/faults/network-faults.js';
 import type { NodeStatus } from '../../cluster/status.js';
 import { assertNever } from '../../errors.js';
 import type { Link } from '../../network/link.js';
 import type { Rule } from '../../network/rule.js';
 import type { FaultSpec } from '../faults/fault.js';
 import { faultSentence, linksOf } from '../faults/sentence.js';
-import type { FaultShot } from '../film/film.js';
+import type { FaultShot } from '../recording/recording.js';
 
 export type FaultInForce = Pick<FaultShot, 'text' | 'nodes' | 'links' | 'isCut'>;
 

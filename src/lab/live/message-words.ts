@@ -1,7 +1,7 @@
 /** A message between two nodes in a few words. */
-import type { SeenMessage } from '../../cluster/network-faults.js';
+import type { SeenMessage } from '../../cluster/faults/network-faults.js';
 import { isRaftError } from '../../errors.js';
-import type { MessageShot } from '../film/film.js';
+import type { MessageShot } from '../recording/recording.js';
 
 /** A longer message is not read: the values in it could be large. */
 const readBytesMax = 16_384;

@@ -10,7 +10,7 @@ import {
   optional,
   text,
 } from '../../options.js';
-import type { Order } from '../film/live.js';
+import type { Order } from '../recording/live.js';
 
 type Named<Name> = Extract<Order, { readonly order: Name }>;
 type Tables = {

@@ -12,10 +12,10 @@
 import { systemClock, type Timer } from '../../clock.js';
 import type { Cluster } from '../../cluster/cluster.js';
 import type { ClusterEvent } from '../../cluster/event.js';
-import type { SeenMessage } from '../../cluster/network-faults.js';
+import type { SeenMessage } from '../../cluster/faults/network-faults.js';
 import type { NodeStatus } from '../../cluster/status.js';
 import { isRaftError } from '../../errors.js';
-import type { LogShot, NodeShot, PaceShot, Shot } from '../film/film.js';
+import type { LogShot, NodeShot, PaceShot, Shot } from '../recording/recording.js';
 import { CallWatch } from './calls.js';
 import { type FaultInForce, faultsOf } from './faults-in-force.js';
 import { wordsOf } from './message-words.js';

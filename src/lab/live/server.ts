@@ -3,9 +3,9 @@ import { createHash } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { RaftError } from '../../errors.js';
-import type { OrderResult } from '../film/live.js';
+import type { OrderResult } from '../recording/live.js';
+import type { Viewer } from './broadcaster.js';
 import { type Denial, Gate } from './gate.js';
-import type { Viewer } from './studio.js';
 
 /** Only programs on this machine reach it. */
 const host = '127.0.0.1';

@@ -2,19 +2,20 @@
  * A simulated cluster with the verbs of `Cluster`, so that one nemesis and one runner of scripts
  * serve both. Each verb is done when it returns.
  */
+
+import type { CallOptions, ReadOptions, SetResult, Value } from '../../api/store.js';
 import type { Client } from '../../client/client.js';
-import type { CallOptions, ReadOptions, SetResult, Value } from '../../client/store.js';
 import type { Installed, PartitionOptions } from '../../network/installed.js';
 import { cutLinks, type PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
 import type { Prng } from '../../prng.js';
-import { type MessageRecord, recordOf } from '../../replica/message-record.js';
-import type { DiskFaults } from '../../storage/faulty.js';
+import { type MessageRecord, recordOf } from '../../replica/records/message-record.js';
+import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { SimulatedFault } from '../faults/fault.js';
 import type { FaultTarget, NodeReport, Undo } from '../faults/nemesis.js';
-import { leaderOf } from './agreement.js';
-import { MemoryDisk } from './disk.js';
-import { FileDisk } from './file-disk.js';
+import { leaderOf } from './checks/agreement.js';
+import { MemoryDisk } from './disk/disk.js';
+import { FileDisk } from './disk/file-disk.js';
 import type { SimNode } from './node.js';
 import { Stage } from './stage.js';
 

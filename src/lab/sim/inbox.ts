@@ -1,5 +1,5 @@
 /** Frames that an actor has not read yet. It reads control frames first, as in a mailbox. */
-import type { Frame } from '../../actor/mailbox.js';
+import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
 
 /** A frame on its way, or at its end. */

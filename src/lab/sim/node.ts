@@ -1,16 +1,16 @@
 /**
- * A node of the simulator. It does under virtual time what `replica/node.ts` does on a thread.
+ * A node of the simulator. It does under virtual time what `replica/node/node.ts` does on a thread.
  * Anything may happen between two of its turns.
  */
 import type { ActorId, Space } from '../../actor/space.js';
 import type { Timer } from '../../clock.js';
 import type { Prng } from '../../prng.js';
 import { type BootedReplica, bootReplica, type ReplicaRecord } from '../../replica/boot.js';
-import { isStorageFailure } from '../../replica/node-storage.js';
-import { Timekeeper } from '../../replica/timekeeper.js';
+import { isStorageFailure } from '../../replica/node/node-storage.js';
+import { Timekeeper } from '../../replica/node/timekeeper.js';
 import type { Storage } from '../../storage/storage.js';
-import { reserveStoreMemory } from '../../store/memory.js';
-import type { Disk } from './disk.js';
+import { reserveStoreMemory } from '../../store/memory/memory.js';
+import type { Disk } from './disk/disk.js';
 import { Inbox, type SimFrame } from './inbox.js';
 import { recordOf } from './scenario.js';
 import type { Stage } from './stage.js';

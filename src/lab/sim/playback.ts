@@ -6,8 +6,8 @@
  * leader per term, log matching, leader completeness, commits that never change, equal states.
  */
 
-import type { Lane } from '../../actor/link.js';
-import type { Frame } from '../../actor/mailbox.js';
+import type { Lane } from '../../actor/mailbox/link.js';
+import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
 import { type BootedReplica, bootReplica } from '../../replica/boot.js';
 import type { Channel, Exchange } from '../../replica/channel.js';
@@ -17,10 +17,10 @@ import {
   stateOf,
   type TapedFrame,
   type TapeRecord,
-} from '../../replica/tape.js';
+} from '../../replica/input-log/input-log.js';
 import { createMemory, openMemoryStorage, type Storage } from '../../storage/index.js';
-import { Ledger } from './ledger.js';
-import type { TapeCamera } from './tape-camera.js';
+import { Ledger } from './checks/ledger.js';
+import type { TapeCamera } from './recording/playback-probe.js';
 
 /** A record, with its tape and line. */
 export interface TapedLine {

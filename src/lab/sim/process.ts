@@ -1,13 +1,13 @@
 /** The processes of a run: each makes its planned calls, one after the other. */
-import type { ReadOptions } from '../../client/store.js';
+import type { ReadOptions } from '../../api/store.js';
 import { type HistoryEvent, precondition } from '../check/event.js';
 import type { Json } from '../check/json.js';
 import { type Answer, Caller, type Request } from '../faults/call.js';
 import type { Doubt } from '../faults/doubt.js';
 import { interrupted } from '../faults/early-end.js';
 import { keysEnd } from '../faults/workload.js';
+import { Doubts } from './checks/doubts.js';
 import type { SimClient } from './client.js';
-import { Doubts } from './doubts.js';
 import type { PlannedOperation, Scenario } from './scenario.js';
 import type { Stage } from './stage.js';
 

@@ -3,14 +3,14 @@
  * thread, and made smaller piece by piece until only what breaks is left.
  */
 
-import type { Consistency } from '../../machine/protocol.js';
+import type { Consistency } from '../../protocol/frames.js';
 import type { ReplicaRecord } from '../../replica/boot.js';
 import { snapshotBytesFor } from '../../store/capacity.js';
 import type { StoreOptions } from '../../store/store-state-machine.js';
 import type { OperationName } from '../check/event.js';
 import type { EarlyEnd } from '../faults/early-end.js';
 import type { PlannedFault } from '../faults/fault.js';
-import type { DiskSizes } from './disk.js';
+import type { DiskSizes } from './disk/disk.js';
 import type { End } from './wire.js';
 
 /** Times are virtual ms since the run began; ticks are those of the nodes. */

@@ -17,19 +17,19 @@ import type { HistoryEvent } from '../check/event.js';
 import { groupBy } from '../check/groups.js';
 import { Nemesis } from '../faults/nemesis.js';
 import { keysEnd } from '../faults/workload.js';
-import { faultShot } from '../film/shots.js';
-import { disagreement } from './agreement.js';
-import type { Camera } from './camera.js';
+import { faultShot } from '../recording/events.js';
+import { disagreement } from './checks/agreement.js';
+import { leftovers } from './checks/leftovers.js';
+import { Observer } from './checks/observer.js';
+import { type HistoryVerdict, verdictOf } from './checks/verdict.js';
 import { SimulatedCluster } from './cluster.js';
-import { leftovers } from './leftovers.js';
 import type { SimNode } from './node.js';
-import { Observer } from './observer.js';
 import { Process, Recording } from './process.js';
 import { Programs } from './programs/programs.js';
+import type { Camera } from './recording/probe.js';
 import type { PlannedOperation, Scenario } from './scenario.js';
 import type { Violation } from './stage.js';
-import { drawScenario } from './swarm.js';
-import { type HistoryVerdict, verdictOf } from './verdict.js';
+import { drawScenario } from './swarm/swarm.js';
 
 /** What came of a run. */
 export interface RunResult {

@@ -6,17 +6,17 @@
  * other work of the thread can come in between.
  */
 import { Prng } from '../../prng.js';
-import { successorAmong } from '../../replica/succession.js';
-import type { Camera } from './camera.js';
+import { successorAmong } from '../../replica/failover.js';
+import { Invariants } from './checks/invariants.js';
+import type { Report } from './checks/ledger.js';
 import { SimClient } from './client.js';
-import { type Disk, MemoryDisk } from './disk.js';
-import { FileDisk } from './file-disk.js';
-import { Invariants } from './invariants.js';
-import type { Report } from './ledger.js';
+import { type Disk, MemoryDisk } from './disk/disk.js';
+import { FileDisk } from './disk/file-disk.js';
+import type { StorageWatch } from './disk/storage-incarnation.js';
 import { SimNode } from './node.js';
 import { ProcessHost } from './process-host.js';
+import type { Camera } from './recording/probe.js';
 import { diskSizesOf, type ScenarioOptions } from './scenario.js';
-import type { StorageWatch } from './storage-life.js';
 import { nodeText, Trace } from './trace.js';
 import { VirtualTime } from './virtual-time.js';
 import { type End, Wiring } from './wire.js';

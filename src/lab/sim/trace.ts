@@ -3,7 +3,7 @@
  * them. Two runs with the same number went the same way.
  */
 
-import { clientFrame } from '../../machine/protocol.js';
+import { clientFrame } from '../../protocol/frames.js';
 import type { Message } from '../../raft/index.js';
 import { decodeMessage, frameName } from '../../replica/wire.js';
 import type { SimFrame } from './inbox.js';

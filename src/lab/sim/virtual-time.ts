@@ -5,7 +5,7 @@
  * no other clock.
  */
 import type { Clock, Timer } from '../../clock.js';
-import { DueHeap } from '../../network/due-heap.js';
+import { DueHeap } from '../../due-heap.js';
 
 class Appointment implements Disposable {
   readonly dueMs: number;

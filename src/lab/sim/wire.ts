@@ -7,7 +7,7 @@
  *
  * Every frame has its own bytes, as across threads: a sender cannot change what was received.
  */
-import type { Lane, Refusal } from '../../actor/link.js';
+import type { Lane, Refusal } from '../../actor/mailbox/link.js';
 import { type ActorId, allocateSpace, Space, supervisorId } from '../../actor/space.js';
 import type { ClientLink } from '../../client/sender.js';
 import { Network } from '../../network/network.js';

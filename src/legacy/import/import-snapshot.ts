@@ -1,10 +1,11 @@
 /** The client's side of `importSnapshot`: sends a state through the log of a running cluster. */
+
+import { failureOf } from '../../api/write-outcome.js';
 import type { Client } from '../../client/client.js';
-import { failureOf } from '../../client/write-outcome.js';
 import { limitClock } from '../../clock.js';
 import { RaftError } from '../../errors.js';
-import { op } from '../../machine/command.js';
-import { outcome } from '../../machine/outcome.js';
+import { op } from '../../protocol/command.js';
+import { outcome } from '../../protocol/outcome.js';
 import { type ExportedState, payloadOf } from './payload.js';
 
 /** What was imported. */

@@ -1,13 +1,13 @@
 /** Turns the state of an export into the payload that `store/staged-import.ts` applies. */
 import { calendarMs, nextTurn } from '../../clock.js';
-import { BatchWriter } from '../../machine/batch-writer.js';
-import { op } from '../../machine/command.js';
-import { deadlineOf, firstDeadlineId } from '../../machine/entry.js';
-import { MachineHost } from '../../machine/machine-host.js';
-import { EncodedValue } from '../../machine/value.js';
+import { BatchWriter } from '../../protocol/batch-writer.js';
+import { op } from '../../protocol/command.js';
+import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
+import { EncodedValue } from '../../protocol/value.js';
 import { anyRevision } from '../../store/contents.js';
+import { valueBytesOf, valueStartOf } from '../../store/keys/version.js';
+import { MachineHost } from '../../store/machine-host.js';
 import { StoreStateMachine } from '../../store/store-state-machine.js';
-import { valueBytesOf, valueStartOf } from '../../store/version.js';
 
 /** An export whose checksums are right. */
 export interface ExportedState {

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { checkHistory } from '../../../src/lab/check/history-check.js';
-import { historyPage } from '../../../src/lab/check/history-page.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
+import { historyPage } from '../../../src/lab/check/page/history-page.js';
 import { FakeBrowser } from './fake-browser.js';
 import { Recorder } from './recorder.js';
 

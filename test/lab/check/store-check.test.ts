@@ -2,7 +2,7 @@ import test from 'ava';
 import { systemClock } from '../../../src/clock.js';
 import type { HistoryEvent, OperationName } from '../../../src/lab/check/event.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
-import { checkStore, type StoreResult } from '../../../src/lab/check/store-check.js';
+import { checkStore, type StoreResult } from '../../../src/lab/check/store/store-check.js';
 import { Prng } from '../../../src/prng.js';
 import { times } from '../../soak.js';
 import { type DrawnOperation, drawStoreHistory, spoil } from './store-history.js';

@@ -1,12 +1,12 @@
 import test from 'ava';
-import { commands } from '../../../src/lab/chistributed/commands.js';
-import { splitWords } from '../../../src/lab/chistributed/line.js';
+import { commands } from '../../../src/lab/chistributed/commands/commands.js';
 import {
   type OptionSpec,
   type ParsedOptions,
   parseOptions,
   usageLines,
-} from '../../../src/lab/chistributed/options.js';
+} from '../../../src/lab/chistributed/commands/options.js';
+import { splitWords } from '../../../src/lab/chistributed/line.js';
 
 function optionsOf(command: string): readonly OptionSpec[] {
   return commands.get(command)?.options ?? [];

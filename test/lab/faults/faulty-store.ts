@@ -13,7 +13,7 @@ import type {
   Value,
   WriteOptions,
   WriteResult,
-} from '../../../src/client/store.js';
+} from '../../../src/api/store.js';
 import { isRaftError, RaftError, type Settled } from '../../../src/errors.js';
 import type { SeenEntry, SeenRange, SeenStep } from '../../../src/lab/check/fields.js';
 import type { Json } from '../../../src/lab/check/json.js';

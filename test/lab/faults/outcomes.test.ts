@@ -1,7 +1,7 @@
 /** The workload `outcomes` on both engines. Real clients need threads, or an etcd. */
 import test, { type ExecutionContext } from 'ava';
+import type { Store } from '../../../src/api/store.js';
 import { openClient } from '../../../src/client/port.js';
-import type { Store } from '../../../src/client/store.js';
 import { systemClock } from '../../../src/clock.js';
 import { createCluster } from '../../../src/cluster/cluster.js';
 import { openEtcdStore } from '../../../src/etcd/store.js';

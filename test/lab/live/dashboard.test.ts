@@ -1,9 +1,9 @@
 // Real threads: the page shows and hurts a live cluster.
 import test from 'ava';
 import type { Cluster } from '../../../src/index.js';
-import type { Shot } from '../../../src/lab/film/film.js';
-import type { Order, OrderResult } from '../../../src/lab/film/live.js';
 import { dashboard } from '../../../src/lab/live/index.js';
+import type { Order, OrderResult } from '../../../src/lab/recording/live.js';
+import type { Shot } from '../../../src/lab/recording/recording.js';
 import { directoryOf } from '../../directory.js';
 import { ask, begin, pathOf } from './request.js';
 import { steadyCluster } from './steady-cluster.js';

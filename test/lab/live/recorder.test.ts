@@ -1,8 +1,8 @@
 // Real threads: the recorder reads the memory that they share.
 import { tracingChannel } from 'node:diagnostics_channel';
 import test from 'ava';
-import type { FaultShot } from '../../../src/lab/film/film.js';
 import { recordCluster } from '../../../src/lab/live/recorder.js';
+import type { FaultShot } from '../../../src/lab/recording/recording.js';
 import { directoryOf } from '../../directory.js';
 import { steadyCluster } from './steady-cluster.js';
 import { Viewer } from './viewer.js';

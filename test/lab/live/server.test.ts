@@ -1,6 +1,6 @@
 import test, { type ExecutionContext } from 'ava';
+import type { Viewer } from '../../../src/lab/live/broadcaster.js';
 import { PageServer, type ServerParts } from '../../../src/lab/live/server.js';
-import type { Viewer } from '../../../src/lab/live/studio.js';
 import { type Asked, ask, begin, pathOf } from './request.js';
 
 const html =

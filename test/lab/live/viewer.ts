@@ -1,6 +1,6 @@
 /** Somebody who watches a film and waits for something to be seen. */
-import type { Shot } from '../../../src/lab/film/film.js';
-import { Projector, type Scene } from '../../../src/lab/film/scene.js';
+import type { Shot } from '../../../src/lab/recording/recording.js';
+import { Projector, type Scene } from '../../../src/lab/recording/scene.js';
 
 export class Viewer {
   readonly #projector = new Projector();

@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
-import { drawScenario } from '../../../src/lab/sim/swarm.js';
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
 
 const fixture = fileURLToPath(new URL('fixtures/digests.js', import.meta.url));
 /** Seeds of short runs: some in memory, some with a write-ahead log and disks that fail. */

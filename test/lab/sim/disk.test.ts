@@ -1,5 +1,5 @@
 import test from 'ava';
-import { MemoryDisk as Disk } from '../../../src/lab/sim/disk.js';
+import { MemoryDisk as Disk } from '../../../src/lab/sim/disk/disk.js';
 import { VirtualTime } from '../../../src/lab/sim/virtual-time.js';
 import { testConformance } from '../../storage/conformance.js';
 import { makeEntry } from '../../storage/model.js';

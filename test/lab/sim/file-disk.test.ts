@@ -1,6 +1,6 @@
 import test from 'ava';
-import { FileDisk } from '../../../src/lab/sim/file-disk.js';
-import { Shadow, ShadowHistory } from '../../../src/lab/sim/shadow.js';
+import { FileDisk } from '../../../src/lab/sim/disk/file-disk.js';
+import { Shadow, ShadowHistory } from '../../../src/lab/sim/disk/shadow.js';
 import { Prng } from '../../../src/prng.js';
 import type { Storage } from '../../../src/storage/index.js';
 import { testConformance } from '../../storage/conformance.js';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { Ledger } from '../../../src/lab/sim/ledger.js';
+import { Ledger } from '../../../src/lab/sim/checks/ledger.js';
 import type { Entry } from '../../../src/raft/index.js';
 import { createMemory, openMemoryStorage, type Storage } from '../../../src/storage/index.js';
 

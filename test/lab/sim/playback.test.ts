@@ -6,9 +6,9 @@ import test, { type ExecutionContext } from 'ava';
 import { runCommandLine } from '../../../src/cli/command-line.js';
 import { createCluster } from '../../../src/index.js';
 import { playBack, type TapedLine } from '../../../src/lab/sim/playback.js';
-import { TapeCamera } from '../../../src/lab/sim/tape-camera.js';
-import type { TapeRecord } from '../../../src/replica/tape.js';
-import { readTape } from '../../../src/replica/tape-file.js';
+import { TapeCamera } from '../../../src/lab/sim/recording/playback-probe.js';
+import type { TapeRecord } from '../../../src/replica/input-log/input-log.js';
+import { readTape } from '../../../src/replica/input-log/input-log-file.js';
 import type { Ended } from '../../cli/balsa.js';
 import { inProcess } from '../../cli/in-process.js';
 

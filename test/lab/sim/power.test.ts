@@ -3,7 +3,7 @@ import test from 'ava';
 import type { FaultSpec } from '../../../src/lab/faults/fault.js';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
-import { drawScenario } from '../../../src/lab/sim/swarm.js';
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
 import { times } from '../../soak.js';
 
 /** A scenario of three nodes on disks, with this for all that goes wrong. */

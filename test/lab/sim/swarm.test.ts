@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
-import { drawPlainScenario, drawScenario } from '../../../src/lab/sim/swarm.js';
+import { drawPlainScenario, drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
 import { times } from '../../soak.js';
 
 const count = times(10, 1_200);

@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { HistoryEvent } from '../../../src/lab/check/event.js';
-import { verdictOf } from '../../../src/lab/sim/verdict.js';
+import { verdictOf } from '../../../src/lab/sim/checks/verdict.js';
 
 const set = { process: 0, op: 'set', key: 'x' } as const;
 const get = { process: 1, op: 'get', key: 'x' } as const;

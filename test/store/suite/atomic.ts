@@ -1,5 +1,5 @@
 /** Atomic writes: all or nothing, in one revision. */
-import type { Atomic, Store } from '../../../src/client/store.js';
+import type { Atomic, Store } from '../../../src/api/store.js';
 import { all, codeOf, type Fact, inShort, until } from './stage.js';
 
 export function testAtomic(fact: Fact): void {

@@ -1,5 +1,5 @@
 /** What all calls have in common: their options, their outcomes, and the end of the store. */
-import type { CallOptions, Store } from '../../../src/client/store.js';
+import type { CallOptions, Store } from '../../../src/api/store.js';
 import { isRaftError } from '../../../src/errors.js';
 import { all, codeOf, type Fact } from './stage.js';
 

@@ -1,5 +1,5 @@
 /** Writes that depend on what is there: conditions, `cas` and `increment`. */
-import type { SetOptions } from '../../../src/client/store.js';
+import type { SetOptions } from '../../../src/api/store.js';
 import { codeOf, type Fact } from './stage.js';
 
 export function testConditions(fact: Fact): void {

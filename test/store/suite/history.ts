@@ -1,5 +1,5 @@
 /** Revisions: one counter for the whole store, and reads of the past. */
-import type { ReadOptions, Store } from '../../../src/client/store.js';
+import type { ReadOptions, Store } from '../../../src/api/store.js';
 import { all, codeOf, type Fact, setAll } from './stage.js';
 
 /** The revision of the store. */

@@ -1,5 +1,5 @@
 /** Keys and values: what may be one, and what comes back. */
-import type { Key, Store, Value } from '../../../src/client/store.js';
+import type { Key, Store, Value } from '../../../src/api/store.js';
 import { all, codeOf, type Fact } from './stage.js';
 
 const plainValues: readonly Value[] = [

@@ -1,6 +1,6 @@
 /** Locks: one holder at a time, in a fair order, apart from the keys, and nothing left behind. */
 import { once } from 'node:events';
-import type { Lock, Store } from '../../../src/client/store.js';
+import type { Lock, Store } from '../../../src/api/store.js';
 import { all, codeOf, type Fact, inShort } from './stage.js';
 
 /** Resolves when so many wait for a lock. Each question takes a round trip. */

@@ -1,5 +1,5 @@
 /** Ranges: every shape and border, in the order of bytes, at one revision. */
-import type { KeyRange, RangeOptions } from '../../../src/client/store.js';
+import type { KeyRange, RangeOptions } from '../../../src/api/store.js';
 import { all, codeOf, type Fact } from './stage.js';
 
 /** In the order of their bytes. In UTF-16, the last two texts would be the other way round. */

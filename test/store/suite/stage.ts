@@ -1,6 +1,6 @@
 /** What every test of the suite gets, and what they have in common. */
 import type { ExecutionContext } from 'ava';
-import type { Key, RevisionChanges, Store, Value } from '../../../src/client/store.js';
+import type { Key, RevisionChanges, Store, Value } from '../../../src/api/store.js';
 import type { Clock } from '../../../src/clock.js';
 import { isRaftError } from '../../../src/errors.js';
 

@@ -1,6 +1,6 @@
 /** Transactions: ordinary code that reads and writes as if it were alone. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Store, Transaction } from '../../../src/client/store.js';
+import type { Store, Transaction } from '../../../src/api/store.js';
 import type { RaftError } from '../../../src/errors.js';
 import { all, codeOf, type Fact } from './stage.js';
 

@@ -1,5 +1,5 @@
 /** Watches: every change, in order, once, whole revisions only; and they can be resumed. */
-import type { Change, RevisionChanges, Store } from '../../../src/client/store.js';
+import type { Change, RevisionChanges, Store } from '../../../src/api/store.js';
 import { all, codeOf, type Fact, inShort, setAll, until } from './stage.js';
 
 /** Writes of all kinds from one client, in a random-looking order that is always the same. */

@@ -7,7 +7,7 @@
 import type { Dealer, Subscriber } from 'zeromq';
 import type { Clock } from '../../../clock.js';
 import { RaftError } from '../../../errors.js';
-import type { RecordFields } from '../../../replica/message-record.js';
+import type { RecordFields } from '../../../replica/records/message-record.js';
 
 export interface BrokerSocketsOptions {
   readonly name: string;

@@ -1,6 +1,6 @@
 /** A channel into memory: whoever is at its end gets each frame as soon as it is finished. */
-import type { Lane, Refusal } from '../../../actor/link.js';
-import type { Frame } from '../../../actor/mailbox.js';
+import type { Lane, Refusal } from '../../../actor/mailbox/link.js';
+import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { Channel } from '../../../replica/channel.js';
 
 export interface SentFrame extends Frame {

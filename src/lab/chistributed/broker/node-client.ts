@@ -2,13 +2,13 @@
  * The client of the store that answers the gets and sets of the broker. It asks one node only, in
  * the same process: so the answer comes from the node that the broker asked.
  */
-import type { Frame } from '../../../actor/mailbox.js';
+import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../../actor/space.js';
 import { Client } from '../../../client/client.js';
 import type { ClientLink } from '../../../client/sender.js';
 import type { Clock } from '../../../clock.js';
 import { isRaftError } from '../../../errors.js';
-import type { RecordFields, RecordValue } from '../../../replica/message-record.js';
+import type { RecordFields, RecordValue } from '../../../replica/records/message-record.js';
 import type { Member, Replica } from '../../../replica/replica.js';
 
 export interface NodeClientOptions {

@@ -3,13 +3,13 @@
  *
  *     {"type": "preVote", "destination": "node-2", "source": "node-1", "term": 3, …, "frame": "…"}
  *
- * People read the fields, which are those of `replica/message-record.ts`. Nodes read the frame: it
- * also holds what the fields leave out, such as the session of a client. A message without a frame
- * was written by hand, and its fields count.
+ * People read the fields, which are those of `replica/records/message-record.ts`. Nodes read the
+ * frame: it also holds what the fields leave out, such as the session of a client. A message
+ * without a frame was written by hand, and its fields count.
  */
-import { envelopeBytes, readEnvelope, writeEnvelope } from '../../../actor/envelope.js';
-import { type RecordFields, recordOf } from '../../../replica/message-record.js';
-import { frameOfRecord } from '../../../replica/record-frame.js';
+import { envelopeBytes, readEnvelope, writeEnvelope } from '../../../actor/mailbox/envelope.js';
+import { type RecordFields, recordOf } from '../../../replica/records/message-record.js';
+import { frameOfRecord } from '../../../replica/records/record-frame.js';
 import type { Member } from '../../../replica/replica.js';
 import type { SentFrame } from './frame-channel.js';
 

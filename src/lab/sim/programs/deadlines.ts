@@ -6,8 +6,9 @@
  *
  * Only a change of the calendar between two runs may move a deadline, and only by its size.
  */
+
+import type { RevisionChanges, StoreEntry } from '../../../api/store.js';
 import type { Client } from '../../../client/client.js';
-import type { RevisionChanges, StoreEntry } from '../../../client/store.js';
 import { isRaftError } from '../../../errors.js';
 import { listOf, markOf, type Program, patient } from './program.js';
 import { Watcher } from './watcher.js';

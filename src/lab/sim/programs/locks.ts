@@ -2,8 +2,9 @@
  * Workers that compete for locks, while others write, list and delete data of the same names. The
  * simulator knows who holds a lock at each moment.
  */
+
+import type { Lock } from '../../../api/store.js';
 import type { Client } from '../../../client/client.js';
-import type { Lock } from '../../../client/store.js';
 import { isRaftError } from '../../../errors.js';
 import type { SimClient } from '../client.js';
 import { listOf, type Program, patient } from './program.js';

@@ -1,6 +1,7 @@
 /** Waiters that join the line of a lock one by one, and have to get it in that order. */
+
+import type { Lock } from '../../../api/store.js';
 import type { Client } from '../../../client/client.js';
-import type { Lock } from '../../../client/store.js';
 import { isRaftError } from '../../../errors.js';
 import type { SimClient } from '../client.js';
 import { type Program, patient } from './program.js';

@@ -2,8 +2,9 @@
  * Groups of keys that come in one write and go together: by a range delete, with their lease, or
  * at their deadline. The nodes take several turns for that. No reader may see a part of a group.
  */
+
+import type { ReadOptions, RevisionChanges, SetOptions } from '../../../api/store.js';
 import type { Client } from '../../../client/client.js';
-import type { ReadOptions, RevisionChanges, SetOptions } from '../../../client/store.js';
 import { isRaftError } from '../../../errors.js';
 import type { SimClient } from '../client.js';
 import { type Program, patient } from './program.js';

@@ -1,6 +1,7 @@
 /** A table of several pages that is rewritten in bursts, and slow scans that must see one state. */
+
+import type { StoreEntry } from '../../../api/store.js';
 import type { Client } from '../../../client/client.js';
-import type { StoreEntry } from '../../../client/store.js';
 import { isRaftError } from '../../../errors.js';
 import type { SimClient } from '../client.js';
 import { markOf, type Program, patient } from './program.js';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { RecordFields } from '../../../../src/replica/message-record.js';
+import type { RecordFields } from '../../../../src/replica/records/message-record.js';
 import { times } from '../../../soak.js';
 import { PaperBroker } from './paper-broker.js';
 

@@ -1,6 +1,6 @@
 /** The executable as the broker of chistributed sees it: processes, sockets, time. */
 import test from 'ava';
-import { parseNodeArguments } from '../../../../src/cli/node-arguments.js';
+import { parseNodeArguments } from '../../../../src/cli/chi/node-arguments.js';
 import { loadZeromq } from '../../../../src/lab/chistributed/broker/broker-sockets.js';
 import { type Answer, Broker, runNode } from './broker.js';
 

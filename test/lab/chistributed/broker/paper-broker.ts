@@ -4,7 +4,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import { BrokerNode, entryBytesMax } from '../../../../src/lab/chistributed/broker/broker-node.js';
-import type { RecordFields } from '../../../../src/replica/message-record.js';
+import type { RecordFields } from '../../../../src/replica/records/message-record.js';
 import { createMemory, openMemoryStorage } from '../../../../src/storage/index.js';
 import { ManualClock } from '../../../client/manual-clock.js';
 import { HeldMessages } from './held-messages.js';

@@ -1,0 +1,52 @@
+/**
+ * The store on one thread without consensus, with the same client and the same limits: what a
+ * benchmark divides by to say what consensus costs.
+ */
+
+import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
+import { builtFile } from '../../src/built-file.js';
+import type { Client } from '../../src/client/client.js';
+import { openClient } from '../../src/client/port.js';
+import { bulkBytesOf, serialWindowOf } from '../../src/cluster/node-spec.js';
+import { type ClusterOptions, resolveOptions } from '../../src/cluster/options.js';
+
+export interface Baseline extends AsyncDisposable {
+  readonly client: Client;
+}
+
+const soloWorker = builtFile('workers/solo.js');
+
+/** Starts the thread and opens a client. Rejects as `createCluster` does. */
+export async function createBaseline(options: ClusterOptions = {}): Promise<Baseline> {
+  const resolved = resolveOptions(options);
+  const { sessionsMax, requestTimeoutMs, outstandingMax, entryBytesMax, valueBytesMax, seed } =
+    resolved;
+  const supervisor = new Supervisor({ linkOptions: { bulkBytes: bulkBytesOf(resolved) } });
+  try {
+    const serialWindowMax = serialWindowOf(resolved);
+    const data = { sessionsMax, serialWindowMax };
+    const solo = await supervisor.start({ id: 'solo', worker: soloWorker, data });
+    const client = await openClient({
+      guest: supervisor.openPort([solo.actor]),
+      nodes: [{ id: solo.id, actor: solo.actor }],
+      options: {
+        requestTimeoutMs,
+        outstandingMax,
+        batchBytesMax: entryBytesMax,
+        valueBytesMax,
+        serialWindowMax,
+        seed,
+      },
+    });
+    return {
+      client,
+      [Symbol.asyncDispose]: async () => {
+        await client.close();
+        await supervisor[Symbol.asyncDispose]();
+      },
+    };
+  } catch (error) {
+    await supervisor[Symbol.asyncDispose]();
+    throw error;
+  }
+}

@@ -1,0 +1,335 @@
+/**
+ * A cluster of etcd: one process for each member, on free ports of this machine, in a directory of
+ * its own; nothing of it is left however this process ends.
+ */
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs';
+import { type AddressInfo, createServer, type Server } from 'node:net';
+import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { systemClock } from '../../../src/clock.js';
+
+/** The program that is measured beside balsa cannot be used any more, or not at all. */
+export class PeerFailure extends Error {
+  override readonly name = 'PeerFailure';
+}
+
+export interface EtcdMembersOptions {
+  /** Members. */
+  readonly size: number;
+  /** Empty; removed by whoever made it, after the members have ended. */
+  readonly directory: string;
+  readonly signal: AbortSignal;
+  /** More flags for each member. Default: none. */
+  readonly flags?: readonly string[];
+}
+
+export interface EtcdLeader {
+  /** Where it serves clients. */
+  readonly port: number;
+}
+
+interface Member {
+  readonly port: number;
+  readonly plan: MemberPlan;
+  readonly directory: string;
+  process: ChildProcess;
+  /** Resolves when the process has ended. */
+  ended: Promise<void>;
+  isKilled: boolean;
+}
+
+const startTimeoutMs = 20_000;
+const pollMs = 50;
+/** A port that was free may be taken when etcd wants it. */
+const attemptsMax = 3;
+const portTaken = /address already in use/;
+const whyItEnded = / C \| |^panic: |"level":"(?:fatal|panic)"/;
+
+/** What is installed, such as `3.4.23`; `undefined` if nothing is. Rejects with a `PeerFailure`. */
+export async function etcdVersion(): Promise<string | undefined> {
+  try {
+    const { stdout } = await promisify(execFile)('etcd', ['--version'], {
+      timeout: startTimeoutMs,
+      env: environment(),
+    });
+    return /etcd Version: (\S+)/.exec(stdout)?.[1] ?? 'unknown';
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    const why = error instanceof Error ? error.message : String(error);
+    throw new PeerFailure(`etcd cannot be run: ${oneLine(why)}`, { cause: error });
+  }
+}
+
+/** etcd takes options from variables, too; the ones of this machine are not about this cluster. */
+function environment(): NodeJS.ProcessEnv {
+  const isOurs = (name: string): boolean =>
+    !name.startsWith('ETCD_') || name === 'ETCD_UNSUPPORTED_ARCH';
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => isOurs(name)));
+}
+
+export class EtcdMembers implements AsyncDisposable {
+  readonly #members: Member[] = [];
+  readonly #failure = new AbortController();
+  readonly #kill = (): void => this.#killAll();
+  #isStopping = false;
+
+  private constructor() {
+    // Before the directory is removed, so that nobody writes into it meanwhile.
+    process.prependListener('exit', this.#kill);
+  }
+
+  /** Resolves when all members know a leader. Leaves nothing behind when it rejects. */
+  static async start(options: EtcdMembersOptions): Promise<EtcdMembers> {
+    const tried = new Set<number>();
+    for (let attempt = 1; ; attempt += 1) {
+      const members = new EtcdMembers();
+      try {
+        await members.#start(
+          { ...options, directory: join(options.directory, `${attempt}`) },
+          tried,
+        );
+        return members;
+      } catch (error) {
+        await members[Symbol.asyncDispose]();
+        const isTaken = error instanceof PeerFailure && portTaken.test(error.message);
+        if (!isTaken || attempt === attemptsMax) throw error;
+      }
+    }
+  }
+
+  /** Aborted with a `PeerFailure` when a member has ended, or has been given up. */
+  get signal(): AbortSignal {
+    return this.#failure.signal;
+  }
+
+  /** Gives the members up. Only the first reason counts. */
+  #fail(why: string, cause?: unknown): void {
+    if (!this.#isStopping) this.#failure.abort(new PeerFailure(why, { cause }));
+  }
+
+  /** Where the members serve clients, as `HOST:PORT`. */
+  get addresses(): readonly string[] {
+    return this.#members.map(({ port }) => `127.0.0.1:${port}`);
+  }
+
+  get processIds(): readonly number[] {
+    return this.#members.flatMap(({ process: child }) => child.pid ?? []);
+  }
+
+  /** Where a member keeps its data. */
+  dataDirectoryOf(port: number): string {
+    return join(this.#memberAt(port).directory, 'data');
+  }
+
+  /** Ends a member as a loss of power would. Resolves when it has ended. */
+  async kill(port: number): Promise<void> {
+    const member = this.#memberAt(port);
+    member.isKilled = true;
+    killGroup(member.process);
+    await member.ended;
+  }
+
+  /** Starts a killed member with what it has stored. Resolves when all members know a leader. */
+  async restart(port: number): Promise<void> {
+    const member = this.#memberAt(port);
+    Object.assign(member, this.#spawn(member.plan, member.directory), { isKilled: false });
+    await this.leader();
+  }
+
+  #memberAt(port: number): Member {
+    const member = this.#members.find((one) => one.port === port);
+    if (member === undefined) throw new PeerFailure(`no member of etcd has port ${port}`);
+    return member;
+  }
+
+  /**
+   * Whom all running members take for the leader. Rejects with a `PeerFailure` after 20 s without
+   * one.
+   */
+  async leader(stop?: AbortSignal): Promise<EtcdLeader> {
+    const signals = stop === undefined ? [this.signal] : [stop, this.signal];
+    const signal = AbortSignal.any(signals);
+    const endMs = systemClock.nowMs() + startTimeoutMs;
+    while (systemClock.nowMs() < endMs) {
+      signal.throwIfAborted();
+      const all = await Promise.all(
+        this.#members.filter(({ isKilled }) => !isKilled).map(statusAt),
+      );
+      const leader = agreed(all);
+      if (leader !== undefined) return leader;
+      await wait(pollMs, undefined, { signal }).catch(() => signal.throwIfAborted());
+    }
+    throw new PeerFailure(`etcd has no leader after ${startTimeoutMs / 1_000} s`);
+  }
+
+  /** How often a key was written. */
+  async version(key: string, signal: AbortSignal): Promise<number> {
+    const { port } = await this.leader(signal);
+    const { kvs } = await ask(port, 'kv/range', { key: Buffer.from(key).toString('base64') });
+    return Number(kvs?.[0]?.version ?? 0);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isStopping = true;
+    // What they have stored is of no use to anybody.
+    this.#killAll();
+    await Promise.all(this.#members.map(({ ended }) => ended));
+    process.off('exit', this.#kill);
+  }
+
+  async #start(
+    { size, directory, signal, flags = [] }: EtcdMembersOptions,
+    tried: Set<number>,
+  ): Promise<void> {
+    const ports = await freePorts(2 * size, tried);
+    for (const port of ports) tried.add(port);
+    signal.throwIfAborted();
+    const plans = Array.from({ length: size }, (_, at) => ({
+      name: `m${at + 1}`,
+      port: ports[at] ?? 0,
+      peerUrl: `http://127.0.0.1:${ports[size + at]}`,
+    }));
+    const cluster = plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
+    for (const plan of plans) {
+      const place = join(directory, plan.name);
+      mkdirSync(place, { recursive: true });
+      const whole = { ...plan, cluster, flags };
+      const { port } = plan;
+      const life = this.#spawn(whole, place);
+      this.#members.push({ port, plan: whole, directory: place, isKilled: false, ...life });
+    }
+    await this.leader(signal);
+  }
+
+  #spawn(plan: MemberPlan, directory: string): Pick<Member, 'process' | 'ended'> {
+    const { name } = plan;
+    const logFile = join(directory, 'log');
+    const log = openSync(logFile, 'a');
+    // A group of its own: Ctrl-C is for us, and we end it.
+    const child = spawn('sh', ['-c', guard, 'balsa', 'etcd', ...flagsOf(plan)], {
+      cwd: directory,
+      env: environment(),
+      detached: true,
+      stdio: ['pipe', log, log],
+    });
+    closeSync(log);
+    // Nobody writes into the pipe; it may break.
+    child.stdin?.on('error', () => {});
+    const ended = new Promise<void>((resolve) => {
+      child.once('error', (error) => {
+        this.#fail(`etcd cannot be run: ${error.message}`, error);
+        resolve();
+      });
+      child.once('exit', (code, signalName) => {
+        killGroup(child);
+        const words = lastWordsOf(logFile);
+        const isKilled = this.#members.some((one) => one.process === child && one.isKilled);
+        if (!isKilled) {
+          this.#fail(`member ${name} of etcd ended with ${code ?? signalName}: ${words}`);
+        }
+        resolve();
+      });
+    });
+    return { process: child, ended };
+  }
+
+  #killAll(): void {
+    for (const { process: child } of this.#members) killGroup(child);
+  }
+}
+
+interface MemberPlan {
+  readonly name: string;
+  readonly port: number;
+  readonly peerUrl: string;
+  /** The names and URLs of all members. */
+  readonly cluster: string;
+  readonly flags: readonly string[];
+}
+
+/**
+ * Ends etcd when the pipe to this process closes, for whatever reason: `kill -9` included. The
+ * reader is a child of what becomes etcd, whose process id is that of the shell.
+ */
+const guard = 'exec 3<&0; (read -r _ <&3; kill -KILL $$ 2>/dev/null) & exec "$@" </dev/null 3<&-';
+
+/** All that differs from the defaults: names, places, and the flags of the caller. */
+function flagsOf({ name, port, peerUrl, cluster, flags }: MemberPlan): string[] {
+  const clientUrl = `http://127.0.0.1:${port}`;
+  return [
+    ...['--name', name, '--data-dir', 'data'],
+    ...['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl],
+    ...['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl],
+    ...['--initial-cluster', cluster, '--initial-cluster-state', 'new'],
+    ...flags,
+  ];
+}
+
+/** Ports that nobody listened to a moment ago. None of them is in `tried`. */
+async function freePorts(count: number, tried: ReadonlySet<number>): Promise<number[]> {
+  const servers = await Promise.all(
+    Array.from({ length: count + tried.size }, () => {
+      return new Promise<Server>((resolve, reject) => {
+        const server = createServer();
+        server.once('error', reject);
+        server.listen(0, '127.0.0.1', () => resolve(server));
+      });
+    }),
+  );
+  const ports = servers.map((server) => (server.address() as AddressInfo).port);
+  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
+  return ports.filter((port) => !tried.has(port)).slice(0, count);
+}
+
+/** The parts of an answer of etcd's JSON gateway that are used. Numbers are strings. */
+interface Answer {
+  readonly header?: { readonly member_id: string };
+  readonly leader?: string;
+  readonly kvs?: readonly { readonly version: string }[];
+}
+
+async function ask(port: number, path: string, question: object): Promise<Answer> {
+  const response = await fetch(`http://127.0.0.1:${port}/v3/${path}`, {
+    method: 'POST',
+    body: JSON.stringify(question),
+    signal: AbortSignal.timeout(startTimeoutMs),
+  });
+  return (await response.json()) as Answer;
+}
+
+type Told = { readonly port: number; readonly id?: string; readonly leaderId?: string };
+
+/** The status of a member; empty if it does not answer. */
+async function statusAt({ port }: Member): Promise<Told> {
+  const { header, leader } = await ask(port, 'maintenance/status', {}).catch((): Answer => ({}));
+  return { port, ...(header && { id: header.member_id }), ...(leader && { leaderId: leader }) };
+}
+
+function agreed(all: readonly Told[]): EtcdLeader | undefined {
+  const leaderId = all[0]?.leaderId;
+  if (leaderId === undefined || all.some((one) => one.leaderId !== leaderId)) return undefined;
+  return all.find(({ id }) => id === leaderId);
+}
+
+function killGroup({ pid }: ChildProcess): void {
+  if (pid === undefined) return;
+  try {
+    process.kill(-pid, 'SIGKILL');
+  } catch {
+    // It has ended already.
+  }
+}
+
+/** What a member said at last: the line that tells why, if there is one, or the last one. */
+function lastWordsOf(file: string): string {
+  const text = existsSync(file) ? readFileSync(file, 'utf8').trim() : '';
+  const lines = text === '' ? ['it said nothing'] : text.split('\n');
+  // Behind it stands the stack of a panic.
+  return oneLine(lines.findLast((line) => whyItEnded.test(line)) ?? lines.at(-1) ?? '');
+}
+
+function oneLine(text: string): string {
+  return text.trim().replace(/\s+/g, ' ').slice(0, 300);
+}

@@ -1,0 +1,104 @@
+/**
+ * Writes to etcd with `h2load` of nghttp2, which is written in C. A generator in Node.js would take
+ * much of the CPU time that the members need.
+ *
+ * It writes one key, and counts each successful HTTP status as an acknowledgement. The version of
+ * the key shows how many writes were really done.
+ */
+import { execFile } from 'node:child_process';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import type { Clients } from '../load/clients.js';
+import { countLatency, emptyLatencies } from '../load/latency.js';
+import { emptyLedger } from '../load/ledger.js';
+import { PeerFailure } from './etcd-members.js';
+
+export interface H2loadOptions {
+  /** Where its files may be. */
+  readonly directory: string;
+  readonly valueBytes: number;
+  readonly outstanding: number;
+  /** Gives that of the member that leads. */
+  readonly port: () => Promise<number>;
+  readonly signal: AbortSignal;
+}
+
+/** The key that it writes. */
+export const h2loadKey = 'h2load';
+/** 16 MiB: no answer ever waits for leave to be sent. */
+const windowBits = 24;
+const endMsMax = 20_000;
+
+/** What is installed, such as `nghttp2/1.52.0`; `undefined` if nothing is, or nothing that runs. */
+export async function h2loadVersion(): Promise<string | undefined> {
+  try {
+    const { stdout } = await promisify(execFile)('h2load', ['--version'], { timeout: endMsMax });
+    return /^h2load (\S+)/.exec(stdout)?.[1];
+  } catch {
+    return undefined;
+  }
+}
+
+/** Rejects with a `PeerFailure` if it fails, or a call does; with the signal's reason. */
+export function h2load({ port, signal, ...options }: H2loadOptions): Clients {
+  const { directory, valueBytes, outstanding } = options;
+  const body = join(directory, 'h2load-request');
+  const log = join(directory, 'h2load-log');
+  return async (seconds) => {
+    await writeFile(body, putRequest(h2loadKey, Buffer.alloc(valueBytes, 'v')));
+    await writeFile(log, '');
+    const flags = [
+      ...['--threads', '1', '--clients', '1', '--max-concurrent-streams', String(outstanding)],
+      ...['--window-bits', String(windowBits), '--connection-window-bits', String(windowBits)],
+      ...['--duration', `${Math.ceil(seconds * 1_000)}ms`, '--log-file', log, '--data', body],
+      ...['--header', 'content-type: application/grpc', '--header', 'te: trailers'],
+    ];
+    const url = `http://127.0.0.1:${await port()}/etcdserverpb.KV/Put`;
+    const timeout = seconds * 1_000 + endMsMax;
+    try {
+      const { stdout } = await promisify(execFile)('h2load', [...flags, url], { signal, timeout });
+      const operations = succeededIn(stdout);
+      const latencies = emptyLatencies();
+      for (const line of (await readFile(log, 'utf8')).split('\n')) {
+        const micros = Number(line.split('\t')[2] ?? Number.NaN);
+        if (micros >= 0) countLatency(latencies, micros / 1_000);
+      }
+      const ledger = { ...emptyLedger(0, h2loadKey, 0), acknowledged: operations };
+      return [{ operations, seconds, latencies, errors: {}, ledger }];
+    } catch (error) {
+      signal.throwIfAborted();
+      throw new PeerFailure(`h2load: ${whyOf(error)}`, { cause: error });
+    }
+  };
+}
+
+/** What it said itself, or else what is said of it, in one line. */
+function whyOf(error: unknown): string {
+  const { stderr = '', message = String(error) } = error as { stderr?: string; message?: string };
+  const words = stderr.trim() === '' ? message : stderr;
+  return words.trim().replace(/\s+/g, ' ').slice(0, 300);
+}
+
+/** `requests: 100 total, 110 started, 100 done, 99 succeeded, 1 failed, 0 errored, 0 timeout`. */
+function succeededIn(report: string): number {
+  const found = /^requests: .* (\d+) succeeded, (\d+) failed, /m.exec(report);
+  if (found === null) throw new Error(`it said nothing of its requests: ${report}`);
+  if (found[2] !== '0') throw new Error(`${found[2]} calls failed`);
+  return Number(found[1]);
+}
+
+/** A call of gRPC with a `PutRequest` in protocol buffers: the fields key 1 and value 2. */
+function putRequest(key: string, value: Uint8Array): Buffer {
+  const message = Buffer.concat([...field(1, Buffer.from(key)), ...field(2, value)]);
+  const prefix = Buffer.alloc(5);
+  prefix.writeUInt32BE(message.length, 1);
+  return Buffer.concat([prefix, message]);
+}
+
+function field(number: number, bytes: Uint8Array): Uint8Array[] {
+  const head = [number * 8 + 2];
+  let length = bytes.length;
+  for (; length > 0x7f; length >>= 7) head.push((length & 0x7f) | 0x80);
+  return [Uint8Array.from([...head, length]), bytes];
+}

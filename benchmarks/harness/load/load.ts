@@ -1,0 +1,337 @@
+/**
+ * Load: sets and gets of a store, as fast as they are answered or at a given rate. Whatever writes
+ * to a store that is measured is a load: its ledger knows what has to be there in the end.
+ *
+ * *Closed loop*: so many calls are always outstanding; each is followed by the next when it ends.
+ * *Open loop*: calls are made at a rate, whatever becomes of them, and the latency of a call counts
+ * from when it should have been made, so a store that stalls cannot hide it by slowing us down.
+ *
+ * The generator shares its thread with the client, so it does only what is necessary for a call. A
+ * call has no async function and no closure. Keys are drawn in advance, and only a stamp changes in
+ * the value.
+ */
+
+import type { SetResult, Store } from '../../../src/api/store.js';
+import { type ClientPort, openClient } from '../../../src/client/port.js';
+import { type Clock, systemClock, type Timer } from '../../../src/clock.js';
+import { isRaftError } from '../../../src/errors.js';
+import {
+  checkOptions,
+  decimal,
+  type OptionTable,
+  optional,
+  text,
+  whole,
+} from '../../../src/options.js';
+import { Prng } from '../../../src/prng.js';
+import { countLatency, emptyLatencies, type LatencyCounts } from './latency.js';
+import { acknowledge, emptyLedger, type LoadLedger, stampBytes, writeStamp } from './ledger.js';
+
+/** What load is put on: all that it asks of a store. */
+export type LoadTarget = Pick<Store, 'get' | 'set'>;
+
+/** How much load. What is left out has the default of `sizes`. Structured-cloneable. */
+export interface LoadSize {
+  /** Time that is measured, in s > 0. Default: until the signal, or until `calls` are made. */
+  readonly seconds: number;
+  /** Calls in all. Default: no limit. */
+  readonly calls: number;
+  /** Calls that are always under way; of an open loop, the most that are. Default 1,024. */
+  readonly outstanding: number;
+  /** Calls a second. Default: a closed loop. */
+  readonly rate: number | undefined;
+  /** Length of a value. Default 100. */
+  readonly valueBytes: number;
+  /** Keys that are written and read: `key0`, `key1` and so on. Default 10,000. */
+  readonly keys: number;
+  /** Default `key`. */
+  readonly keyPrefix: string;
+  /** Share of reads among the calls. Default 0. A missing key is cheap: set them first. */
+  readonly readRatio: number;
+  /** Different for each load that writes the same keys. Default 1. */
+  readonly loadId: number;
+}
+
+export interface LoadOptions extends Partial<LoadSize> {
+  readonly store: LoadTarget;
+  /** Draws the keys, and which calls are reads. Default: every key is written in turn. */
+  readonly prng?: Prng;
+  /** Called for each call that is counted, with the ms of the clock at which it began and ended. */
+  readonly onDone?: (startMs: number, endMs: number) => void;
+  /** Called four times a second with the calls that succeeded so far. */
+  readonly onProgress?: (operations: number) => void;
+  /** Ends the load early: no more calls are made, and the report is of what was measured. */
+  readonly signal?: AbortSignal;
+  /** Default: the clock of the machine. */
+  readonly clock?: Clock;
+}
+
+/** What came of it. Structured-cloneable. */
+export interface LoadReport {
+  /** Calls that succeeded within the time that was measured. */
+  readonly operations: number;
+  /** The time that was measured: less than asked for if the load was ended early. */
+  readonly seconds: number;
+  /** Of the calls that are counted in `operations`. */
+  readonly latencies: LatencyCounts;
+  /** Calls that failed, by code or by what was said, in all of the run. */
+  readonly errors: Readonly<Record<string, number>>;
+  /** For `verifyLoad`: all writes of the run, those that ended too late included. */
+  readonly ledger: LoadLedger;
+}
+
+/**
+ * Runs a load to its end and resolves to what came of it, once every call is settled.
+ *
+ * Failed calls are counted and followed by others, except after `RAFT_STOPPED`, which ends the run.
+ * Rejects with `RAFT_INVALID_OPTION`.
+ */
+export async function runLoad(options: LoadOptions): Promise<LoadReport> {
+  return await new Load(options).run();
+}
+
+/** Writes keys in turn, to have them there. Rejects with the signal's reason. */
+export async function writeKeys(
+  options: Omit<LoadOptions, 'prng'> & { readonly calls: number; readonly signal: AbortSignal },
+): Promise<LoadReport> {
+  const report = await runLoad(options);
+  options.signal.throwIfAborted();
+  return report;
+}
+
+/** One client's load, for a thread of a pool. */
+export interface LoadTask {
+  readonly port: ClientPort;
+  readonly load: Partial<LoadSize> & Pick<LoadSize, 'loadId'>;
+  readonly seed: number;
+}
+
+export async function runLoadTask({ port, load, seed }: LoadTask): Promise<LoadReport> {
+  await using store = await openClient(port);
+  return await runLoad({ ...load, store, prng: new Prng(seed).fork(load.loadId) });
+}
+
+const progressMs = 250;
+/** An open loop makes the calls of this time together. */
+const paceMs = 1;
+/** A timer that is this late is the generator's own doing; what is beyond counts as latency. */
+const paceSlackMs = 2;
+/** Drawn in advance, used in turn. */
+const choicesCount = 2 ** 16;
+const choiceIsRead = 2 ** 31;
+
+const sizes: OptionTable<LoadSize> = {
+  seconds: decimal({ min: Number.MIN_VALUE, default: Number.POSITIVE_INFINITY }),
+  calls: decimal({ min: 1, default: Number.POSITIVE_INFINITY }),
+  outstanding: whole({ min: 1, max: 2 ** 20, default: 1_024 }),
+  rate: optional(decimal({ min: Number.MIN_VALUE })),
+  valueBytes: whole({ min: stampBytes, max: 2 ** 24, default: 100 }),
+  keys: whole({ min: 1, max: 2 ** 24, default: 10_000 }),
+  keyPrefix: { ...text('a text'), default: 'key' },
+  readRatio: decimal({ min: 0, max: 1, default: 0 }),
+  loadId: whole({ min: 0, max: 2 ** 32 - 1, default: 1 }),
+};
+
+class Load {
+  readonly store: LoadTarget;
+  readonly clock: Clock;
+  readonly ledger: LoadLedger;
+  readonly value: Uint8Array;
+  readonly keyNames: readonly string[];
+  readonly #options: LoadOptions;
+  readonly #size: LoadSize;
+  readonly #latencies = emptyLatencies();
+  readonly #choices: Uint32Array;
+  readonly #stamp: Uint32Array;
+  readonly #startMs: number;
+  readonly #errors: Record<string, number> = {};
+  readonly #idle: Slot[] = [];
+  #endMs: number;
+  #nextChoice = 0;
+  #lastSerial = 0;
+  #made = 0;
+  #outstanding = 0;
+  #operations = 0;
+  #isOver = false;
+  #finish: () => void = () => {};
+  #pace: Timer | undefined;
+  #progress: Timer | undefined;
+
+  constructor(options: LoadOptions) {
+    this.#options = options;
+    const given = Object.entries(options).filter(([name]) => name in sizes);
+    this.#size = checkOptions(sizes, Object.fromEntries(given));
+    const { keys, keyPrefix, valueBytes, seconds, loadId } = this.#size;
+    this.store = options.store;
+    this.clock = options.clock ?? systemClock;
+    this.ledger = emptyLedger(loadId, keyPrefix, keys);
+    this.keyNames = Array.from({ length: keys }, (_, key) => `${keyPrefix}${key}`);
+    const memory = new ArrayBuffer(Math.ceil(valueBytes / 4) * 4);
+    this.value = new Uint8Array(memory, 0, valueBytes).fill(0x61);
+    this.#stamp = new Uint32Array(memory, 0, stampBytes / 4);
+    this.#choices = choicesOf(this.#size, options.prng);
+    this.#startMs = this.clock.nowMs();
+    this.#endMs = this.#startMs + seconds * 1_000;
+  }
+
+  async run(): Promise<LoadReport> {
+    const { signal } = this.#options;
+    const { rate, outstanding, calls } = this.#size;
+    const cut = (): void => this.#cut();
+    const finished = new Promise<void>((resolve) => {
+      this.#finish = resolve;
+    });
+    signal?.addEventListener('abort', cut, { once: true });
+    const slots = Math.min(outstanding, calls);
+    for (let count = 0; count < slots; count += 1) this.#idle.push(new Slot(this));
+    if (signal?.aborted) this.#cut();
+    this.#report();
+    if (rate === undefined)
+      for (const slot of this.#idle.splice(0)) this.#next(slot, this.#startMs);
+    else this.#keepPace(rate);
+    await finished;
+    signal?.removeEventListener('abort', cut);
+    const endMs = Math.min(this.#endMs, this.clock.nowMs());
+    return {
+      operations: this.#operations,
+      seconds: Math.max(0, endMs - this.#startMs) / 1_000,
+      latencies: this.#latencies,
+      errors: this.#errors,
+      ledger: this.ledger,
+    };
+  }
+
+  /** A call has succeeded. */
+  done(slot: Slot): void {
+    const nowMs = this.clock.nowMs();
+    if (nowMs < this.#endMs) {
+      countLatency(this.#latencies, nowMs - slot.startMs);
+      this.#options.onDone?.(slot.startMs, nowMs);
+      this.#operations += 1;
+    }
+    this.#outstanding -= 1;
+    this.#goOn(slot, nowMs);
+  }
+
+  failed(slot: Slot, error: unknown): void {
+    const code = isRaftError(error) ? error.code : String(error);
+    const outcome = isRaftError(error) ? (error.details.outcome ?? 'unknown') : 'unknown';
+    this.#errors[code] = (this.#errors[code] ?? 0) + 1;
+    if (!slot.isRead) this.ledger[outcome].push(slot.key, slot.serial);
+    if (code === 'RAFT_STOPPED') this.#cut();
+    // A call that is refused at once must not keep the event loop from everything else.
+    setImmediate(() => {
+      this.#outstanding -= 1;
+      this.#goOn(slot, this.clock.nowMs());
+    });
+  }
+
+  #goOn(slot: Slot, nowMs: number): void {
+    if (nowMs >= this.#endMs || this.#made >= this.#size.calls) this.#stop();
+    if (this.#size.rate === undefined && !this.#isOver) {
+      this.#next(slot, nowMs);
+      return;
+    }
+    this.#idle.push(slot);
+    if (this.#isOver && this.#outstanding === 0) this.#finish();
+  }
+
+  #next(slot: Slot, startMs: number): void {
+    const choice = this.#choices[this.#nextChoice] ?? 0;
+    this.#nextChoice += 1;
+    if (this.#nextChoice === this.#choices.length) this.#nextChoice = 0;
+    const key = choice & (choiceIsRead - 1);
+    slot.startMs = startMs;
+    slot.key = key;
+    slot.isRead = choice >= choiceIsRead;
+    this.#made += 1;
+    this.#outstanding += 1;
+    if (!slot.isRead) {
+      this.#lastSerial += 1;
+      slot.serial = this.#lastSerial;
+      // The value is encoded within the call, so one is enough for all.
+      writeStamp(this.#stamp, this.ledger.loadId, slot.serial);
+    }
+    slot.call();
+  }
+
+  /** Makes all calls that are due, as far as slots are free; the others are late then. */
+  #keepPace(rate: number): void {
+    if (this.#isOver) return;
+    const nowMs = this.clock.nowMs();
+    if (nowMs >= this.#endMs || this.#made >= this.#size.calls) {
+      this.#stop();
+      return;
+    }
+    const due = Math.min(this.#size.calls, ((nowMs - this.#startMs) * rate) / 1_000);
+    while (this.#made + 1 <= due) {
+      const slot = this.#idle.pop();
+      if (slot === undefined) break;
+      const plannedMs = this.#startMs + (this.#made * 1_000) / rate;
+      this.#next(slot, Math.min(nowMs, plannedMs + paceSlackMs));
+    }
+    this.#pace = this.clock.setTimer(paceMs, () => this.#keepPace(rate));
+  }
+
+  /** Ends the time that is measured now. */
+  #cut(): void {
+    this.#endMs = Math.min(this.#endMs, this.clock.nowMs());
+    this.#stop();
+  }
+
+  /** Makes no more calls. */
+  #stop(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#pace?.[Symbol.dispose]();
+    this.#progress?.[Symbol.dispose]();
+    if (this.#outstanding === 0) this.#finish();
+  }
+
+  #report(): void {
+    const { onProgress } = this.#options;
+    if (onProgress === undefined || this.#isOver) return;
+    this.#progress = this.clock.setTimer(progressMs, () => {
+      onProgress(this.#operations);
+      this.#report();
+    });
+  }
+}
+
+/** One call after another. Its callbacks are made once. */
+class Slot {
+  startMs = 0;
+  key = 0;
+  serial = 0;
+  isRead = false;
+  readonly #load: Load;
+  readonly #written: (result: SetResult) => void;
+  readonly #read: () => void;
+  readonly #failed: (error: unknown) => void;
+
+  constructor(load: Load) {
+    this.#load = load;
+    this.#written = ({ index }) => {
+      acknowledge(load.ledger, this.key, this.serial, index);
+      load.done(this);
+    };
+    this.#read = () => load.done(this);
+    this.#failed = (error) => load.failed(this, error);
+  }
+
+  call(): void {
+    const { store, keyNames, value } = this.#load;
+    const name = keyNames[this.key] ?? '';
+    if (this.isRead) store.get(name).then(this.#read, this.#failed);
+    else store.set(name, value).then(this.#written, this.#failed);
+  }
+}
+
+/** Keys, with the highest bit set where the call is a read; used over and over. */
+function choicesOf({ keys, readRatio }: LoadSize, prng: Prng | undefined): Uint32Array {
+  if (prng === undefined) return Uint32Array.from({ length: keys }, (_, key) => key);
+  return Uint32Array.from({ length: choicesCount }, () => {
+    const key = prng.int(0, keys - 1);
+    return prng.chance(readRatio) ? key + choiceIsRead : key;
+  });
+}

@@ -1,0 +1,47 @@
+/** Whether a cluster has kept its word: every acknowledged write is there, all nodes agree. */
+import type { Cluster } from '../../../src/cluster/cluster.js';
+import { isRaftError } from '../../../src/errors.js';
+import { type LoadLedger, type Verification, verifyLoad } from './ledger.js';
+
+export interface LoadVerdict extends Omit<Verification, 'samples'> {
+  readonly digestsEqual: boolean;
+  /** What is wrong. Absent: nothing is. */
+  readonly problem?: string;
+}
+
+/** Reads everything back and compares all nodes. The loads must have ended. */
+export async function judge(
+  cluster: Cluster,
+  ledgers: readonly LoadLedger[],
+  signal: AbortSignal,
+): Promise<LoadVerdict> {
+  const { samples, ...found } = await verifyLoad(cluster, ledgers, signal);
+  const disagreement = await findDisagreement(cluster, signal);
+  const isVoid = found.acknowledged === 0 && found.rejected + found.unknown > 0;
+  const problem = [
+    ...(isVoid ? ['no write was acknowledged, so nothing was verified'] : []),
+    ...(samples.length > 0 ? [`wrong values at ${samples.join(', ')}`] : []),
+    ...(disagreement === undefined ? [] : [disagreement]),
+  ].join('; ');
+  return {
+    ...found,
+    digestsEqual: disagreement === undefined,
+    ...(problem === '' ? {} : { problem }),
+  };
+}
+
+/** How the nodes differ, or why that cannot be told; `undefined` if they are equal. */
+async function findDisagreement(
+  cluster: Cluster,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  try {
+    await cluster.waitForConverged({ signal });
+    return undefined;
+  } catch (error) {
+    if (isRaftError(error, 'RAFT_BROKEN_INVARIANT') || isRaftError(error, 'RAFT_TIMEOUT')) {
+      return error.message;
+    }
+    throw error;
+  }
+}

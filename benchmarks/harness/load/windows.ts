@@ -1,0 +1,96 @@
+/** Measures windows of load, and what they cost the process. */
+import { systemClock } from '../../../src/clock.js';
+import type { Clients } from './clients.js';
+import { type LatencyCounts, type LatencyMicros, summarizeLatencies } from './latency.js';
+import type { LoadLedger } from './ledger.js';
+import type { LoadReport } from './load.js';
+
+/** What several windows of the same load came to. */
+export interface WindowsSummary {
+  readonly opsPerSecond: number;
+  readonly latencyMicros: LatencyMicros;
+  /** CPU time of the whole process, user and system, within the windows. */
+  readonly cpuSeconds: number;
+  /** Wall-clock time of the windows. */
+  readonly seconds: number;
+  /** The most memory that was resident, sampled. */
+  readonly rssBytes: number;
+  /** The resident memory when the first window began. */
+  readonly rssBytesAtStart: number;
+  /** Operations a second in each window. */
+  readonly windows: readonly number[];
+  /** Calls that failed, by code, warm-up included. */
+  readonly errors: Readonly<Record<string, number>>;
+}
+
+const sampleEveryMs = 100;
+
+/** Collects window after window of one kind of load. */
+export class Windows {
+  /** What every write came to, warm-up included. */
+  readonly ledgers: LoadLedger[] = [];
+  readonly #clients: Clients;
+  readonly #latencies: LatencyCounts[] = [];
+  readonly #perWindow: number[] = [];
+  readonly #errors: Record<string, number> = {};
+  #seconds = 0;
+  #cpuMicros = 0;
+  #rssBytes = 0;
+  #rssBytesAtStart = 0;
+
+  constructor(clients: Clients) {
+    this.#clients = clients;
+  }
+
+  /** Runs a window whose speed does not count; what it wrote does. */
+  async warmUp(seconds: number): Promise<void> {
+    if (seconds > 0) this.#note(await this.#clients(seconds));
+  }
+
+  async measure(seconds: number): Promise<void> {
+    this.#sampleMemory();
+    this.#rssBytesAtStart ||= this.#rssBytes;
+    const cpuBefore = process.cpuUsage();
+    const beganMs = systemClock.nowMs();
+    const sampling = setInterval(() => this.#sampleMemory(), sampleEveryMs);
+    const reports = await this.#clients(seconds).finally(() => clearInterval(sampling));
+    this.#sampleMemory();
+    const { user, system } = process.cpuUsage(cpuBefore);
+    this.#cpuMicros += user + system;
+    this.#seconds += (systemClock.nowMs() - beganMs) / 1_000;
+    this.#note(reports);
+    this.#latencies.push(...reports.map(({ latencies }) => latencies));
+    const speeds = reports.map((report) => report.operations / report.seconds);
+    this.#perWindow.push(sum(speeds));
+  }
+
+  summary(): WindowsSummary {
+    return {
+      opsPerSecond: Math.round(sum(this.#perWindow) / this.#perWindow.length),
+      latencyMicros: summarizeLatencies(this.#latencies),
+      cpuSeconds: this.#cpuMicros / 1e6,
+      seconds: this.#seconds,
+      rssBytes: this.#rssBytes,
+      rssBytesAtStart: this.#rssBytesAtStart,
+      windows: this.#perWindow.map(Math.round),
+      errors: this.#errors,
+    };
+  }
+
+  #note(reports: readonly LoadReport[]): void {
+    for (const { ledger, errors } of reports) {
+      this.ledgers.push(ledger);
+      for (const [code, count] of Object.entries(errors)) {
+        this.#errors[code] = (this.#errors[code] ?? 0) + count;
+      }
+    }
+  }
+
+  #sampleMemory(): void {
+    this.#rssBytes = Math.max(this.#rssBytes, process.memoryUsage.rss());
+  }
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}

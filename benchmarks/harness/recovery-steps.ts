@@ -1,0 +1,91 @@
+/** What a node does with its log when it starts, step by step on this thread, with the times. */
+import { readFileSync } from 'node:fs';
+import { setImmediate } from 'node:timers/promises';
+import { crc32 } from 'node:zlib';
+import { RaftError } from '../../src/errors.js';
+import { type FileSystem, nodeFileSystem } from '../../src/storage/file-system/file-system.js';
+import { createMemory, openMemoryStorage, type Storage } from '../../src/storage/index.js';
+import { fillMemory, recoverState } from '../../src/storage/recovery.js';
+import { segmentPath } from '../../src/storage/wal/wal-segment.js';
+import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { type Elapsed, stopwatch } from './stopwatch.js';
+
+/**
+ * `read`: from the disk or its cache. `crc`: the checksums. `decode`: the rest of finding the
+ * records. `copy`: into the log in memory. `apply`: to the state machine.
+ */
+export const stepNames = ['read', 'crc', 'decode', 'copy', 'apply'] as const;
+
+export type RecoverySteps = Readonly<Record<(typeof stepNames)[number], Elapsed>>;
+
+/** Entries that are applied before the signal is looked at. */
+const entriesPerTurn = 512;
+
+/** Measures the directory of a node that has a log and no snapshot. Changes nothing in it. */
+export async function measureSteps(
+  directory: string,
+  { logBytesMax, signal }: { readonly logBytesMax: number; readonly signal: AbortSignal },
+): Promise<RecoverySteps> {
+  const [scanReads, fillReads] = [new Timer(), new Timer()];
+  const [scan, fill, crc] = [new Timer(), new Timer(), new Timer()];
+  const state = scan.add(() => recoverState(withTimedReads(scanReads), directory));
+  const memory = openMemoryStorage(createMemory({ logBytesMax, snapshotBytesMax: 4_096 }));
+  if (!state || !fill.add(() => fillMemory(withTimedReads(fillReads), directory, memory, state))) {
+    throw new RaftError('RAFT_BROKEN_INVARIANT', `the log in ${directory} cannot be loaded`);
+  }
+  for (const { sequence } of state.wal.segments) {
+    const bytes = readFileSync(segmentPath(directory, sequence));
+    crc.add(() => crc32(bytes));
+  }
+  const each = (of: (name: keyof Elapsed) => number): Elapsed => {
+    return { ms: Math.max(0, of('ms')), cpuMs: Math.max(0, of('cpuMs')) };
+  };
+  return {
+    read: each((time) => scanReads[time] + fillReads[time]),
+    crc: each((time) => crc[time]),
+    decode: each((time) => scan[time] - scanReads[time] - crc[time]),
+    copy: each((time) => fill[time] - fillReads[time]),
+    apply: await applyAll(memory, signal),
+  };
+}
+
+async function applyAll({ log }: Storage, signal: AbortSignal): Promise<Elapsed> {
+  const machine = new StoreStateMachine();
+  const elapsed = stopwatch();
+  for (let index = log.firstIndex; index <= log.lastIndex; index += 1) {
+    const payload = log.payload(index);
+    const term = log.termAt(index) ?? 0;
+    if (payload.end > payload.start) machine.apply(payload, { index, term });
+    if (index % entriesPerTurn !== 0) continue;
+    await setImmediate();
+    signal.throwIfAborted();
+  }
+  return elapsed();
+}
+
+function withTimedReads(timer: Timer): FileSystem {
+  return {
+    ...nodeFileSystem,
+    open: (path, mode) => {
+      const file = nodeFileSystem.open(path, mode);
+      const read = file.read.bind(file);
+      file.read = (target, at) => timer.add(() => read(target, at));
+      return file;
+    },
+  };
+}
+
+/** Adds up the time of several pieces of work. */
+class Timer implements Elapsed {
+  ms = 0;
+  cpuMs = 0;
+
+  add<T>(work: () => T): T {
+    const elapsed = stopwatch();
+    const result = work();
+    const { ms, cpuMs } = elapsed();
+    this.ms += ms;
+    this.cpuMs += cpuMs;
+    return result;
+  }
+}

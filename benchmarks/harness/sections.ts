@@ -1,0 +1,70 @@
+/** The sections that `balsa bench report` can write. Most are one benchmark with its examples. */
+
+import { mebibytes } from '../../src/format/figures.js';
+import { benchmarks } from '../catalogue.js';
+import { pauses } from '../pauses.js';
+import { snapshot } from '../snapshot.js';
+import { type Throughput, throughput } from '../throughput.js';
+import { type Benchmark, benchmark, type Result } from './benchmark.js';
+
+export interface Section extends Benchmark {
+  /** The options for `--seconds` of the report. Default: the same, if the benchmark has it. */
+  readonly wordsFor?: (seconds: number | undefined) => string;
+}
+
+const durable: Section = {
+  ...throughput,
+  question: 'How many operations a second on disk, with each sync policy?',
+  examples: Object.fromEntries(
+    Object.entries(throughput.examples).filter(([, words]) => words.includes('--data-dir')),
+  ),
+  plots: () => [],
+};
+
+const memory: Section = {
+  ...benchmark({
+    name: throughput.name,
+    question: 'How much memory does a long run take?',
+    method:
+      'Measures the resident memory of the whole process when the measured time begins, and ' +
+      'its maximum. Nodes trim their logs, so it depends on the load and not on its length.',
+    options: throughput.options,
+    examples: { '1,024 sets at a time': '--no-baseline' },
+    tiny: throughput.tiny,
+    run: throughput.run as (...all: Parameters<Benchmark['run']>) => Promise<Result & Throughput>,
+    columns: [
+      { head: 'seconds', of: ({ seconds }) => seconds },
+      { head: 'writes', of: ({ verified }) => verified.acknowledged },
+      { head: 'at the start', show: mebibytes, hasRange: true, of: (run) => run.rssBytesAtStart },
+      { head: 'at most', show: mebibytes, hasRange: true, of: (run) => run.rssBytes },
+    ],
+  }),
+  wordsFor: (seconds = 10) => `--seconds ${Math.min(3_600, Math.round(60 * seconds) / 10)}`,
+};
+
+/** For a benchmark whose size is no time. Less than a second asks for a trial run. */
+function ofFixedSize(one: Benchmark): Section {
+  return { ...one, wordsFor: (seconds = 1) => (seconds < 1 ? one.tiny : '') };
+}
+
+const byBenchmark: Readonly<Record<string, readonly [string, Section]>> = {
+  [pauses.name]: ['snapshot', ofFixedSize(pauses)],
+  [snapshot.name]: ['saving', ofFixedSize(snapshot)],
+};
+
+function sectionOf(one: Benchmark): readonly [string, Section] {
+  const isFixed = ['backup', 'simulation'].includes(one.name);
+  return byBenchmark[one.name] ?? [one.name, isFixed ? ofFixedSize(one) : one];
+}
+
+/** By name, in the order of the page. */
+export const sections: ReadonlyMap<string, Section> = new Map([
+  ...benchmarks.map(sectionOf),
+  ['memory', memory],
+  ['durable', durable],
+]);
+
+/** What a report has if nothing is named. The rows of `durable` are in `throughput`, too. */
+export const defaultSections: readonly string[] = [...sections.keys()].filter(
+  (name) => name !== 'durable',
+);

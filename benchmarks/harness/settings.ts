@@ -1,0 +1,133 @@
+/** Options that several benchmarks have. Who needs another range or default spreads one. */
+import { tmpdir } from 'node:os';
+import { clusterSize } from '../../src/cluster/options.js';
+import { mebibytes } from '../../src/format/figures.js';
+import { decimal, invalidOption, type Option, oneOf, optional, whole } from '../../src/options.js';
+import { type Setting, setting } from './benchmark.js';
+
+export const nodes: Setting<number> = setting('nodes of the cluster', clusterSize);
+
+/** For a cluster that loses one. */
+export const survivors: Setting<number> = setting(
+  'nodes of the cluster',
+  whole({ min: 3, max: 9, default: 3, why: 'fewer do not survive the loss of one' }),
+);
+
+export const keys: Setting<number> = setting(
+  'different keys',
+  whole({ min: 1, max: 2_000_000, default: 10_000 }),
+);
+
+export const valueBytes: Setting<number> = setting(
+  'length of a value',
+  whole({ min: 8, max: 524_000, default: 100 }),
+);
+
+export const outstanding: Setting<number> = setting(
+  'calls under way, each with a promise of its own',
+  whole({ min: 1, max: 65_536, default: 1_024 }),
+);
+
+export const readRatio: Setting<number> = setting(
+  'share of linearizable gets',
+  decimal({ min: 0, max: 1, default: 0 }),
+);
+
+/** Of an open loop. */
+export const rate: Setting<number> = setting(
+  'writes a second',
+  whole({ min: 1, max: 1_000_000, default: 20_000 }),
+);
+
+export const seconds: Setting<number> = setting(
+  'time that is measured',
+  decimal({ min: 0.1, max: 3_600, default: 10 }),
+);
+
+/** For `warmupOf`. */
+export const warmup: Setting<number | undefined> = setting(
+  'warm-up before the measurement; by default equally long, but at most 4 s',
+  optional(decimal({ min: 0, max: 600 })),
+);
+
+/** It takes several seconds until the compiler has seen enough of what runs on every thread. */
+const warmupSecondsMax = 4;
+
+/** How long to warm up before so many seconds are measured. */
+export function warmupOf(time: {
+  readonly seconds: number;
+  readonly warmup: number | undefined;
+}): number {
+  return time.warmup ?? Math.min(warmupSecondsMax, time.seconds);
+}
+
+/** Several of something, with commas in between. */
+export function listOf<Value>(one: Option<Value>): Option<readonly Value[]> {
+  return {
+    expected: `${one.expected}, or several with commas`,
+    accept: (given, name) => {
+      const values = String(given)
+        .split(',')
+        .map((word) => one.accept(Number(word), name));
+      const accepted = values.filter((value) => value !== undefined);
+      return accepted.length === values.length ? accepted : undefined;
+    },
+  };
+}
+
+const units: Readonly<Record<string, number>> = { '': 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
+
+/** A number of bytes: `65536`, `64KiB`, `1.5GiB`. */
+export function byteSize({ min, max }: Record<'min' | 'max', number>): Option<number> {
+  return {
+    expected: `a size from ${mebibytes(min)} to ${mebibytes(max)}`,
+    accept: (given) => {
+      const [, digits = '', unit = ''] = /^(\d+\.?\d*) ?([KMG]iB)?$/.exec(String(given)) ?? [];
+      const value = Math.round(Number(digits) * (units[unit] ?? 0));
+      return digits !== '' && value >= min && value <= max ? value : undefined;
+    },
+  };
+}
+
+/** Where a cluster has its data. */
+export interface Durability {
+  /** A directory on the disk that is meant; what is made in it is removed again. */
+  readonly dataDir: string | undefined;
+  readonly syncPolicy: 'always' | 'interval' | 'none' | undefined;
+}
+
+const directory: Option<string> = {
+  expected: 'a directory',
+  accept: (path) =>
+    path === true ? tmpdir() : typeof path === 'string' && path !== '' ? path : undefined,
+};
+
+export const durability: { readonly [Name in keyof Durability]: Setting<Durability[Name]> } = {
+  dataDir: {
+    help: 'keep the data on disk, in a temporary directory inside this one',
+    isBare: true,
+    ...optional(directory),
+  },
+  syncPolicy: setting(
+    'when a node waits for its disk; by default always',
+    optional(oneOf(['always', 'interval', 'none'])),
+  ),
+};
+
+/** For what has no answer in memory. */
+export const dataDir: Setting<string> = {
+  help: 'where to make a temporary directory',
+  ...directory,
+  default: tmpdir(),
+};
+
+/** Throws `RAFT_INVALID_OPTION` for more data than a benchmark should put into memory. */
+export function assertFits(
+  data: { readonly keys?: number; readonly valueBytes?: number },
+  dataBytesMax: number,
+): void {
+  const { keys: count = 0, valueBytes: length = 0 } = data;
+  if (count * length <= dataBytesMax) return;
+  const found = `is '${count}', with values of ${length} bytes`;
+  throw invalidOption('--keys', found, `at most ${mebibytes(dataBytesMax)} of values`);
+}

@@ -1,0 +1,65 @@
+/** The links of a supervisor: one for each ordered pair of actors that may talk. */
+
+import type { ActorId } from '../space.js';
+import type { LinkReport } from '../supervisor/supervisor-event.js';
+import { allocateLink, type LinkBuffers, LinkMemory, type RingOptions } from './link.js';
+
+export class Links {
+  readonly #options: RingOptions;
+  readonly #memories = new Map<number, LinkMemory>();
+
+  constructor(options: RingOptions = {}) {
+    this.#options = options;
+  }
+
+  /** The two links of a pair, made if there are none yet. */
+  connect(a: ActorId, b: ActorId, options: RingOptions = {}): LinkBuffers[] {
+    return [this.#ensure(a, b, options), this.#ensure(b, a, options)];
+  }
+
+  disconnect(a: ActorId, b: ActorId): void {
+    this.#memories.delete(key(a, b));
+    this.#memories.delete(key(b, a));
+  }
+
+  memory(source: ActorId, destination: ActorId): LinkMemory | undefined {
+    return this.#memories.get(key(source, destination));
+  }
+
+  /** All links that start or end at an actor. */
+  of(actor: ActorId): LinkMemory[] {
+    return [...this.#memories.values()].filter(
+      ({ buffers }) => buffers.source === actor || buffers.destination === actor,
+    );
+  }
+
+  /** Who has a link to an actor. */
+  peersOf(actor: ActorId): ActorId[] {
+    const sources = this.of(actor).map(({ buffers }) => buffers.source);
+    return sources.filter((source) => source !== actor);
+  }
+
+  /** Lets go of all rings. Their counters can still be read. */
+  release(): void {
+    for (const memory of this.#memories.values()) memory.release();
+  }
+
+  report(): LinkReport[] {
+    return [...this.#memories.values()].map(({ buffers, isRouted, counters }) => {
+      const { source, destination } = buffers;
+      return { source, destination, isRouted, ...counters };
+    });
+  }
+
+  #ensure(source: ActorId, destination: ActorId, options: RingOptions): LinkBuffers {
+    const found = this.memory(source, destination);
+    if (found) return found.buffers;
+    const buffers = allocateLink(source, destination, { ...this.#options, ...options });
+    this.#memories.set(key(source, destination), new LinkMemory(buffers));
+    return buffers;
+  }
+}
+
+function key(source: ActorId, destination: ActorId): number {
+  return source * 0x10000 + destination;
+}

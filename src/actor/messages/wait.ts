@@ -1,0 +1,63 @@
+/** How a question ends: once, by its answer, a time limit, an abort, or a death. */
+import type { Clock, Timer } from '../../clock.js';
+import { RaftError } from '../../errors.js';
+
+export interface AskOptions {
+  /**
+   * Rejects with `RAFT_TIMEOUT` after this many ms (> 0). Default for `ask`: 5,000; `Child.call`
+   * waits for as long as the actor lives.
+   */
+  readonly timeoutMs?: number;
+  /** Rejects with the signal's reason; what was asked is not taken back. */
+  readonly signal?: AbortSignal;
+}
+
+export interface WaitSetup extends AskOptions {
+  readonly clock: Clock;
+  /** Who was asked, for messages. */
+  readonly name: string;
+  /** Called when the wait is over, before its promise settles. */
+  onEnd(): void;
+}
+
+export class Wait {
+  readonly promise: Promise<unknown>;
+  readonly #setup: WaitSetup;
+  readonly #timer: Timer | undefined;
+  #resolve: (value: unknown) => void = () => undefined;
+  #reject: (error: unknown) => void = () => undefined;
+
+  constructor(setup: WaitSetup) {
+    const { clock, name, timeoutMs, signal } = setup;
+    this.#setup = setup;
+    this.promise = new Promise((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#reject = reject;
+    });
+    signal?.addEventListener('abort', this.#abort);
+    if (timeoutMs === undefined) return;
+    this.#timer = clock.setTimer(timeoutMs, () => {
+      const details = { outcome: 'unknown', nodeId: name, timeoutMs } as const;
+      const message = `${name} did not answer within ${timeoutMs} ms`;
+      this.reject(new RaftError('RAFT_TIMEOUT', message, { details }));
+    });
+  }
+
+  resolve(value: unknown): void {
+    this.#end();
+    this.#resolve(value);
+  }
+
+  reject(error: unknown): void {
+    this.#end();
+    this.#reject(error);
+  }
+
+  readonly #abort = (): void => this.reject(this.#setup.signal?.reason);
+
+  #end(): void {
+    this.#setup.signal?.removeEventListener('abort', this.#abort);
+    this.#timer?.[Symbol.dispose]();
+    this.#setup.onEnd();
+  }
+}

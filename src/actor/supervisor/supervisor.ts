@@ -1,0 +1,429 @@
+/**
+ * The supervisor: it starts actors, connects them, watches them, hurts them when told to, and is
+ * itself actor 0, through which routed frames take their detour.
+ */
+import { type MessagePort, threadId } from 'node:worker_threads';
+import { type Clock, systemClock } from '../../clock.js';
+import { isRaftError, packError } from '../../errors.js';
+import { EventHub } from '../../events.js';
+import { anyList, checkOption, checkOptions, invalidValue } from '../../options.js';
+import { type ActorRecord, LiveContext, throwUncaught } from '../actor.js';
+import { ControlClient } from '../control.js';
+import { rejected, stopped } from '../failure.js';
+import { type GuestPort, guestLeft, receiveGuests } from '../guest.js';
+import { Loop } from '../loop.js';
+import { envelopeBytes } from '../mailbox/envelope.js';
+import type { LinkMemory, LinkWriter, RingOptions } from '../mailbox/link.js';
+import { Links } from '../mailbox/links.js';
+import type { Frame, Mailbox } from '../mailbox/mailbox.js';
+import type { Messenger } from '../messages/messenger.js';
+import { type ActorId, allocateSpace, Space, supervisorId } from '../space.js';
+import { type Child, type ChildSpec, childSpec, type ValidChildSpec } from './child.js';
+import { Children } from './children.js';
+import type { DownNotice, SupervisorCounters, SupervisorEvent } from './supervisor-event.js';
+import { ringOptions, type SupervisorOptions, supervisorOptions } from './supervisor-options.js';
+
+/** A child by its name, or any actor by its id. */
+export type ActorName = string | ActorId;
+
+/**
+ * Starts, connects and watches actors.
+ *
+ * @example
+ * await using supervisor = new Supervisor();
+ * const counter = await supervisor.start({ id: 'counter', worker });
+ * await supervisor.ask(counter.ref, { kind: 'add', by: 2 });
+ */
+export class Supervisor implements AsyncDisposable {
+  /** The loop of this thread, for actors that live in it. */
+  readonly loop: Loop;
+  readonly space: Space;
+  readonly mailbox: Mailbox;
+  readonly messenger: Messenger;
+  /** See `Messenger.tell`. */
+  readonly tell: Messenger['tell'];
+  /** See `Messenger.ask`. */
+  readonly ask: Messenger['ask'];
+  /** Takes the frames that go from one actor to another by way of the supervisor. */
+  onRouted: ((frame: Frame) => void) | undefined;
+  /** Called in every turn, for frames that had no room. True if there is more to do. */
+  onTurn: (() => boolean) | undefined;
+  /** Called with the id of every guest that comes, before it can send anything. */
+  onGuest: ((actor: ActorId) => void) | undefined;
+  /** What every guest finds as `context.data`. */
+  guestData: unknown;
+
+  readonly #clock: Clock;
+  /** The supervisor as an actor. */
+  readonly #self: LiveContext;
+  readonly #links: Links;
+  readonly #children: Children;
+  readonly #guests = new Map<ActorId, ControlClient>();
+  readonly #reception: Disposable;
+  readonly #madeMs: number;
+  /** Without kinds: who subscribes hears all of them. */
+  readonly #events = new EventHub<SupervisorEvent>([]);
+  /** The last incarnation of every id: numbers are never used twice. */
+  readonly #incarnations: number[] = [];
+  readonly #freeActors: ActorId[] = [];
+  #actorsUsed = 1;
+  #unrouted = 0;
+  #disposal: Promise<void> | undefined;
+
+  constructor(options: SupervisorOptions = {}) {
+    const checked = checkOptions(supervisorOptions, options);
+    const { clock, actorsMax } = checked;
+    this.#clock = clock;
+    this.#links = new Links(checked.linkOptions);
+    const space = allocateSpace(actorsMax);
+    const loop = new Loop(new Space(space), supervisorId);
+    this.loop = loop;
+    this.#self = new LiveContext(
+      { id: supervisorId, incarnation: 1, space, links: [] },
+      { loop, clock, exit: throwUncaught },
+    );
+    this.space = loop.space;
+    this.mailbox = this.#self.mailbox;
+    this.messenger = this.#self.messenger;
+    this.tell = this.#self.tell;
+    this.ask = this.#self.ask;
+    this.space.setIncarnation(supervisorId, 1);
+    this.#children = new Children({
+      ...checked,
+      space: this.space,
+      recordOf: (actor) => this.#recordOf(actor),
+      onDown: (notice) => this.#ended(notice),
+      onEvent: (event) => this.#events.emit(event),
+    });
+    this.#madeMs = systemClock.nowMs();
+    this.#reception = receiveGuests(this.#madeMs, {
+      loop,
+      admit: (control, peers) => this.#admit(control, peers),
+    });
+    this.#self.live({ turn: () => this.#turn() });
+  }
+
+  /** In the order of their start. */
+  get children(): readonly Child[] {
+    return this.#children.all;
+  }
+
+  /** Throws `RAFT_UNKNOWN_NODE`. */
+  child(id: string): Child {
+    return this.#children.get(id);
+  }
+
+  /**
+   * Reserves an id, so that an actor can be connected before it is started. Throws
+   * `RAFT_OVERLOADED` when `actorsMax` are in use.
+   */
+  allocateActor(): ActorId {
+    this.#assertOpen();
+    const actor = this.#freeActors.pop() ?? this.#actorsUsed;
+    if (actor >= this.space.actorsMax) {
+      throw rejected('RAFT_OVERLOADED', `all ${actor} actor ids are in use`);
+    }
+    this.#actorsUsed = Math.max(this.#actorsUsed, actor + 1);
+    this.#self.attach(this.#links.connect(supervisorId, actor));
+    return actor;
+  }
+
+  /**
+   * Starts a child and resolves when its actor is ready.
+   *
+   * Rejects with `RAFT_WORKER_FAILED` when the worker cannot be loaded, throws, ends, or is not
+   * ready in time (a first start is not tried again), `RAFT_INVALID_OPTION`, `RAFT_STOPPED`.
+   */
+  async start(spec: ChildSpec): Promise<Child> {
+    const valid = this.#validate(spec);
+    const actor = spec.actor ?? this.allocateActor();
+    try {
+      return await this.#children.start(valid, actor);
+    } catch (error) {
+      if (spec.actor === undefined) void this.#releaseActor(actor);
+      throw error;
+    }
+  }
+
+  /** Takes in a child that is down until `restart` starts it for the first time. */
+  prepare(spec: ChildSpec): Child {
+    const valid = this.#validate(spec);
+    return this.#children.add(valid, spec.actor ?? this.allocateActor());
+  }
+
+  /** Starts children one after the other; if one fails, stops those before it, in reverse. */
+  async startAll(specs: readonly ChildSpec[]): Promise<Child[]> {
+    const list = checkOption(anyList<ChildSpec>('specs'), 'specs', specs);
+    const started: Child[] = [];
+    try {
+      for (const spec of list) started.push(await this.start(spec));
+    } catch (error) {
+      for (const { id } of started.reverse()) await this.stop(id);
+      throw error;
+    }
+    return started;
+  }
+
+  /** Kills a child's thread at whatever instruction it is; resolves when the thread is gone. */
+  async crash(id: string, { restart = true }: { restart?: boolean } = {}): Promise<void> {
+    await this.#children.crash(this.#children.get(id), { restart });
+  }
+
+  /**
+   * Stops a child where it next looks, at the end of its turn: nothing of its thread runs any more.
+   * Resolves when it has stopped. It can be resumed, restarted and crashed; one that is down cannot
+   * be paused.
+   */
+  async pause(id: string): Promise<void> {
+    const child = this.#children.get(id);
+    if (child.thread === undefined) return;
+    this.space.pause(child.actor);
+    await this.space.waitForPause(child.actor);
+  }
+
+  resume(id: string): void {
+    this.space.resume(this.#children.get(id).actor);
+  }
+
+  /** Stops a child if it lives, and starts its next incarnation; its deaths are forgiven. */
+  async restart(id: string): Promise<Child> {
+    const child = this.#children.get(id);
+    await this.#children.restart(child);
+    return child;
+  }
+
+  /** Lets a child close within its shutdown time. It keeps its name, its id and its links. */
+  async stop(id: string): Promise<void> {
+    await this.#children.stop(this.#children.get(id));
+  }
+
+  /** Calls `listener` at every death of an actor, until disposed. */
+  monitor(name: ActorName, listener: (notice: DownNotice) => void): Disposable {
+    return this.#self.monitor(this.#actorOf(name), listener);
+  }
+
+  /** Calls `listener` with everything that happens, until disposed. */
+  subscribe(listener: (event: SupervisorEvent) => void): Disposable {
+    return this.#events.onAny(listener);
+  }
+
+  /**
+   * Makes the two links of a pair, if there are none, and resolves when the ends that live have
+   * opened them. What is sent meanwhile waits in the ring. Links outlive the actors at their ends.
+   */
+  async connect(a: ActorName, b: ActorName, options: RingOptions = {}): Promise<void> {
+    this.#assertOpen();
+    const [from, to] = [this.#endOf(a), this.#endOf(b)];
+    if (from === to) throw invalidValue('peer', b, 'another actor');
+    checkOptions(ringOptions, options);
+    if (this.#links.memory(from, to)) return;
+    const links = this.#links.connect(from, to, options);
+    this.#events.emit({ kind: 'connected', at: this.#clock.nowMs(), actors: [from, to] });
+    await Promise.all([from, to].map((actor) => this.#call(actor, 'attach', links)));
+  }
+
+  /** Takes the links of a pair down at both ends; what they still hold is lost. */
+  async disconnect(a: ActorName, b: ActorName): Promise<void> {
+    const [from, to] = [this.#actorOf(a), this.#actorOf(b)];
+    if (!this.#links.memory(from, to)) return;
+    this.#links.disconnect(from, to);
+    this.#events.emit({ kind: 'disconnected', at: this.#clock.nowMs(), actors: [from, to] });
+    await Promise.all([this.#call(from, 'detach', to), this.#call(to, 'detach', from)]);
+  }
+
+  /** The memory of one link, for whoever switches its mode; `undefined` where there is no link. */
+  linkMemory(source: ActorName, destination: ActorName): LinkMemory | undefined {
+    return this.#links.memory(this.#actorOf(source), this.#actorOf(destination));
+  }
+
+  /** The supervisor's own link to an actor; `undefined` for one that is gone. */
+  linkTo(name: ActorName): LinkWriter | undefined {
+    return this.#self.link(this.#actorOf(name));
+  }
+
+  /**
+   * A port for guests: actors in threads that somebody else started, connected to `peers`. See
+   * `openGuest`. When a guest closes, or its thread ends, its links go and its id is free again.
+   */
+  openPort(peers: readonly ActorName[]): GuestPort {
+    this.#assertOpen();
+    const list = checkOption(anyList<ActorName>('actors'), 'peers', peers);
+    return {
+      threadId,
+      supervisor: this.#madeMs,
+      space: this.space.buffers,
+      peers: list.map((peer) => this.#endOf(peer)),
+      control: new ArrayBuffer(0),
+    };
+  }
+
+  counters(): SupervisorCounters {
+    return {
+      children: this.#children.all.map(({ id, actor, incarnation, state }) => {
+        return { id, actor, incarnation, state };
+      }),
+      guests: this.#guests.size,
+      links: this.#links.report(),
+      own: this.#self.counters,
+      unrouted: this.#unrouted,
+    };
+  }
+
+  /**
+   * Rejects what was asked with `RAFT_STOPPED`, closes the guests, and stops all children in the
+   * reverse of their order. Idempotent; leaves no thread, timer or port behind.
+   */
+  [Symbol.asyncDispose](): Promise<void> {
+    this.#disposal ??= this.#dispose();
+    return this.#disposal;
+  }
+
+  #validate(spec: ChildSpec): ValidChildSpec {
+    this.#assertOpen();
+    const valid = checkOptions(childSpec, spec);
+    const { id, actor } = valid;
+    const children = this.#children.all;
+    if (children.some((child) => child.id === id)) {
+      throw invalidValue('id', id, 'a name that no other child has');
+    }
+    if (actor === undefined) return valid;
+    const isTaken = this.#guests.has(actor) || children.some((child) => child.actor === actor);
+    if (isTaken || !this.#isAllocated(actor)) {
+      throw invalidValue('actor', actor, 'an id from allocateActor that no other has');
+    }
+    return valid;
+  }
+
+  async #dispose(): Promise<void> {
+    // Whoever asks goes before those who answer: a question ends because of this, not of a death.
+    this.messenger.close(stopped('the supervisor'));
+    const guests = [...this.#guests].map(async ([actor, control]) => {
+      const death = new Promise((resolve) => this.monitor(actor, resolve));
+      this.space.setIncarnation(actor, 0);
+      control.close(stopped(`actor ${actor}`));
+      await death;
+    });
+    await Promise.all(guests);
+    await this.#children.close();
+    // A guest that comes too late sees that nobody will answer.
+    this.space.setIncarnation(supervisorId, 0);
+    this.#reception[Symbol.dispose]();
+    await this.#self.close();
+    this.#self.release();
+    this.guestData = undefined;
+    this.#links.release();
+    this.#events.close(stopped('the supervisor'));
+  }
+
+  #turn(): boolean {
+    this.messenger.flush();
+    const hasMore = this.onTurn?.() ?? false;
+    const frames = this.mailbox.drain((frame) => {
+      if (frame.destination !== supervisorId) this.#route(frame);
+      else if (!this.messenger.accept(frame)) this.messenger.countUnhandled();
+    });
+    this.mailbox.release();
+    // Routed frames may need the next turn.
+    return hasMore || (frames > 0 && this.onTurn !== undefined);
+  }
+
+  #route(frame: Frame): void {
+    if (this.onRouted) {
+      this.onRouted(frame);
+      return;
+    }
+    this.#unrouted += 1;
+    const memory = this.#links.memory(frame.source, frame.destination);
+    memory?.settle(frame.bytes, frame.start - envelopeBytes);
+  }
+
+  /** What the next incarnation of an actor is made of. */
+  #recordOf(id: ActorId): ActorRecord {
+    const incarnation = (this.#incarnations[id] ?? 0) + 1;
+    this.#incarnations[id] = incarnation;
+    const links = this.#links.of(id).map(({ buffers }) => buffers);
+    return { id, incarnation, space: this.space.buffers, links };
+  }
+
+  /** A guest has come: it is told who it is, or why it cannot be let in. */
+  #admit(control: MessagePort, peers: readonly ActorId[]): void {
+    try {
+      const actor = this.allocateActor();
+      // Before its peers hear of it: they look at its incarnation at once.
+      this.space.setIncarnation(actor, (this.#incarnations[actor] ?? 0) + 1);
+      for (const peer of peers) if (this.#isAllocated(peer)) void this.connect(actor, peer);
+      const record = this.#recordOf(actor);
+      this.onGuest?.(actor);
+      control.postMessage({ ...record, data: this.guestData });
+      this.#guests.set(actor, new ControlClient(control, `actor ${actor}`, this.#clock));
+      this.#watchGuest(control, record);
+    } catch (error) {
+      control.postMessage(packError(error));
+      control.close();
+    }
+  }
+
+  /** The channel of a guest closes when it leaves, and when its thread ends, however it does. */
+  #watchGuest(control: MessagePort, { id: actor, incarnation }: ActorRecord): void {
+    let hasLeft = false;
+    control.on('message', (message: unknown) => {
+      hasLeft ||= message === guestLeft;
+    });
+    control.unref();
+    control.once('close', () => {
+      this.space.setIncarnation(actor, 0);
+      this.#guests.delete(actor);
+      const reason = hasLeft ? 'normal' : 'crashed';
+      this.#ended({ kind: 'down', actor, incarnation, reason });
+      void this.#releaseActor(actor);
+    });
+  }
+
+  /** Nothing of the actor's thread runs any more. */
+  #ended(notice: DownNotice): void {
+    const { actor } = notice;
+    // Frames on a detour from or to this actor do not count any more.
+    for (const link of this.#links.of(actor)) link.resetRoute();
+    this.#self.peerDown(notice);
+    for (const peer of this.#links.peersOf(actor)) void this.#call(peer, 'peerDown', notice);
+  }
+
+  /** Gives an id back once no peer can still hold a link of its last owner. */
+  async #releaseActor(actor: ActorId): Promise<void> {
+    const peers = this.#links.peersOf(actor).filter((peer) => peer !== supervisorId);
+    await Promise.all(peers.map((peer) => this.disconnect(actor, peer)));
+    this.#links.disconnect(actor, supervisorId);
+    this.#self.detach(actor);
+    this.#freeActors.push(actor);
+  }
+
+  /** Calls a living actor's runtime. One that is dead, or dies, has no need of the news. */
+  async #call(actor: ActorId, method: string, news: unknown): Promise<void> {
+    const callee = this.#guests.get(actor) ?? this.#children.find(actor)?.thread;
+    try {
+      await callee?.call(method, [news], { isNews: true });
+    } catch (error) {
+      const isGone = isRaftError(error, 'RAFT_NODE_DOWN') || isRaftError(error, 'RAFT_STOPPED');
+      if (!isGone) throw error;
+    }
+  }
+
+  #actorOf(name: ActorName): ActorId {
+    return typeof name === 'number' ? name : this.#children.get(name).actor;
+  }
+
+  /** Throws `RAFT_UNKNOWN_NODE` for an id that is not in use. */
+  #endOf(name: ActorName): ActorId {
+    const actor = this.#actorOf(name);
+    if (actor === supervisorId || this.#isAllocated(actor)) return actor;
+    throw rejected('RAFT_UNKNOWN_NODE', `there is no actor ${actor}`, { nodeId: `actor ${actor}` });
+  }
+
+  #isAllocated(actor: ActorId): boolean {
+    return this.#self.link(actor) !== undefined;
+  }
+
+  #assertOpen(): void {
+    if (this.#disposal) throw stopped('the supervisor');
+  }
+}

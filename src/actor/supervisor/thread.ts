@@ -1,0 +1,217 @@
+/**
+ * One life of a child: its thread, from `new Worker` to the thread's end. What happens in there
+ * meanwhile is in `actor.ts`.
+ *
+ *     starting ──ready──▶ ready ──stop──▶ stopping ──▶ ended
+ *         └──────────────── kill, an error, an exit ────▶
+ */
+import { MessageChannel, Worker } from 'node:worker_threads';
+import { afterInput, type Clock } from '../../clock.js';
+import { isRaftError, packError, RaftError, unpackError } from '../../errors.js';
+import { messageWithFlag } from '../../permission.js';
+import type { ActorRecord, LifeEnd, WorkerRecord } from '../actor.js';
+import { type ControlCallOptions, ControlClient } from '../control.js';
+import { nodeDown, stopped } from '../failure.js';
+import type { Host } from '../host.js';
+import type { Space } from '../space.js';
+import type { ValidChildSpec } from './child.js';
+import type { Inheritance } from './preloads.js';
+import type { DownNotice, DownReason } from './supervisor-event.js';
+
+export type ThreadState = 'starting' | 'ready' | 'stopping' | 'ended';
+
+/** With one of these options, a thread loads its first file as a module, even CommonJS. */
+const moduleOptions = /--(import|loader|experimental.(loader|default.type))/;
+
+/**
+ * What a thread begins with. A thread inherits the options of its process, and with `--input-type`
+ * it refuses to begin with a module in a file. So it gets a line of code that imports the worker.
+ */
+export function entryFor(worker: URL, { execArgv }: Inheritance = {}): URL {
+  const options = `${execArgv ?? [process.execArgv, process.env['NODE_OPTIONS']]}`;
+  const isCommonJs = worker.pathname.endsWith('.cjs') && !moduleOptions.test(options);
+  if (worker.protocol === 'data:' || isCommonJs) return worker;
+  const source = `import ${JSON.stringify(worker.href)}`;
+  return new URL(`data:text/javascript,${encodeURIComponent(source)}`);
+}
+
+/** Where one incarnation runs. */
+interface Home {
+  /** Ends it at any instruction, or between two turns if it shares a thread. */
+  end(): void;
+  /** Resolves when nothing of it runs any more. */
+  readonly ended: Promise<{ readonly error?: unknown; readonly exitCode: number }>;
+}
+
+function threadOfItsOwn(
+  { id, worker, resourceLimits, inheritance }: ValidChildSpec,
+  record: WorkerRecord,
+): Home {
+  const thread = new Worker(entryFor(worker, inheritance), {
+    ...inheritance,
+    name: id,
+    workerData: record,
+    transferList: [record.control],
+    ...(resourceLimits ? { resourceLimits } : {}),
+  });
+  let error: unknown;
+  thread.on('error', (thrown) => {
+    error ??= thrown;
+  });
+  const ended = new Promise<{ error?: unknown; exitCode: number }>((resolve) => {
+    thread.once('exit', (exitCode) => resolve({ error, exitCode }));
+  });
+  return { end: () => void thread.terminate(), ended };
+}
+
+function placeAt(host: Host, spec: ValidChildSpec, record: WorkerRecord, clock: Clock): Home {
+  const { port1, port2 } = new MessageChannel();
+  let isHeard = false;
+  let onEnd: (word: LifeEnd) => void;
+  const ended = new Promise<LifeEnd>((resolve) => {
+    onEnd = resolve;
+  });
+  const lodging = host.begin({ ...record, life: port2 }, (word) => onEnd(word), spec.inheritance);
+  port1.on('message', (news: LifeEnd | 'heard') => {
+    isHeard = true;
+    if (news !== 'heard') onEnd(news);
+  });
+  // The event loop first reads the messages that arrived while this thread was busy.
+  const look = (): unknown => afterInput(() => isHeard || void host.close());
+  return {
+    end() {
+      if (isHeard) return;
+      port1.postMessage('end');
+      // An actor that blocks the thread for this long blocks all others there, so the thread ends.
+      const timer = clock.setTimer(spec.shutdownTimeoutMs, look);
+      void ended.then(() => timer[Symbol.dispose]());
+    },
+    ended: ended.then(({ error }) => {
+      isHeard = true;
+      port1.close();
+      lodging[Symbol.dispose]();
+      return { error: error && unpackError(error), exitCode: 0 };
+    }),
+  };
+}
+
+export class Thread {
+  readonly record: ActorRecord;
+  /** Rejects with `RAFT_WORKER_FAILED`, or `RAFT_STOPPED`, when the thread ends before. */
+  readonly ready: Promise<void>;
+  /** Resolves when the thread is gone: nothing of it runs any more. */
+  readonly ended: Promise<DownNotice>;
+  state: ThreadState = 'starting';
+
+  readonly #spec: ValidChildSpec;
+  readonly #space: Space;
+  readonly #control: ControlClient;
+  readonly #home: Home | undefined;
+  /** Why it ends, if this side ended it. */
+  #reason: DownReason | undefined;
+  #error: unknown;
+
+  /** The record's incarnation is announced before the thread exists. */
+  constructor(spec: ValidChildSpec, record: ActorRecord, space: Space, clock: Clock) {
+    this.#spec = spec;
+    this.record = record;
+    this.#space = space;
+    const { port1, port2 } = new MessageChannel();
+    this.#control = new ControlClient(port1, spec.id, clock);
+    space.setIncarnation(record.id, record.incarnation);
+    try {
+      const data: unknown = typeof spec.data === 'function' ? spec.data() : spec.data;
+      const whole = { ...record, data, control: port2 };
+      const { host } = spec;
+      this.#home = host ? placeAt(host, spec, whole, clock) : threadOfItsOwn(spec, whole);
+    } catch (error) {
+      port2.close();
+      this.#error = error;
+    }
+    this.ended = this.#end();
+    this.ready = this.#start();
+    // The caller of the start gets this error. An automatic restart reports it as a death.
+    this.ready.catch(() => undefined);
+  }
+
+  call(method: string, args: readonly unknown[], options?: ControlCallOptions): Promise<unknown> {
+    if (this.state === 'stopping') return Promise.reject(stopped(this.#spec.id));
+    const answer = this.#control.call(method, args, options);
+    // The thread may be blocked, and then hears only its doorbell.
+    this.#space.remind(this.record.id);
+    return answer;
+  }
+
+  /** Ends the thread at whatever instruction it is; from now on it is dead for all others. */
+  async kill(reason: DownReason, error?: unknown): Promise<void> {
+    this.#reason ??= reason;
+    this.#error ??= error;
+    this.#space.setIncarnation(this.record.id, 0);
+    this.#control.close(nodeDown(this.#spec.id));
+    this.#home?.end();
+    await this.ended;
+  }
+
+  /** Lets the actor close within its shutdown time, then ends the thread. */
+  async stop(): Promise<void> {
+    if (this.state === 'starting' || this.state === 'ready') {
+      const wasReady = this.state === 'ready';
+      this.state = 'stopping';
+      this.#reason ??= 'normal';
+      this.#space.resume(this.record.id);
+      if (wasReady) {
+        const { shutdownTimeoutMs: timeoutMs } = this.#spec;
+        const closing = this.#control.call('close', [], { timeoutMs, isNews: true });
+        this.#space.remind(this.record.id);
+        await closing.catch((error: unknown) => {
+          if (!isRaftError(error, 'RAFT_NODE_DOWN')) this.#error ??= error;
+        });
+      }
+      this.#control.close(stopped(this.#spec.id));
+      this.#home?.end();
+    }
+    await this.ended;
+  }
+
+  async #start(): Promise<void> {
+    const { id, startTimeoutMs } = this.#spec;
+    try {
+      await this.#control.call('ready', [], { timeoutMs: startTimeoutMs });
+      if (this.state === 'starting') this.state = 'ready';
+    } catch (error) {
+      // If the thread is on its way out, its own error says more than that it is down.
+      void this.kill('error', isRaftError(error, 'RAFT_NODE_DOWN') ? undefined : error);
+      const notice = await this.ended;
+      if (this.#reason === 'normal') throw stopped(id);
+      const cause = notice.error ? unpackError(notice.error) : (error as Error);
+      const why = messageWithFlag(this.#error ?? cause);
+      throw new RaftError('RAFT_WORKER_FAILED', `${id} did not start: ${why}`, {
+        cause,
+        details: { nodeId: id },
+      });
+    }
+  }
+
+  async #end(): Promise<DownNotice> {
+    const { error, exitCode } = (await this.#home?.ended) ?? { exitCode: 1 };
+    this.#error ??= error;
+    return this.#ended(exitCode);
+  }
+
+  #ended(exitCode: number): DownNotice {
+    const { id: actor, incarnation } = this.record;
+    this.state = 'ended';
+    this.#space.setIncarnation(actor, 0);
+    this.#space.resume(actor);
+    this.#control.close(nodeDown(this.#spec.id, this.#error));
+    if (this.#reason === undefined && exitCode !== 0) {
+      this.#error ??= new RaftError('RAFT_WORKER_FAILED', `exited with code ${exitCode}`, {
+        details: { nodeId: this.#spec.id, exitCode },
+      });
+    }
+    const error = this.#error;
+    const reason = this.#reason ?? (error === undefined ? 'normal' : 'error');
+    const notice: DownNotice = { kind: 'down', actor, incarnation, reason };
+    return error === undefined ? notice : { ...notice, error: packError(error) };
+  }
+}

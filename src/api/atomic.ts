@@ -1,0 +1,107 @@
+/** Collects the operations of one atomic write. */
+import { checkOption, invalidOption, invalidValue, type Option, whole } from '../options.js';
+import type { VerbOptions } from './call-options.js';
+import { type Codec, checkValue } from './codec.js';
+import { keyBytes, keyText, spanOfKey } from './key-range.js';
+import type { StoreOperation } from './operation.js';
+import type { Atomic, AtomicResult, Key, SetOptions, Value, WriteOptions } from './store.js';
+
+/** What an atomic write needs of its store. */
+export interface AtomicTerms {
+  readonly codec: Codec;
+  readonly options: VerbOptions;
+  readonly keyBytesMax: number;
+  /** The most checks, and the most writes, of one atomic write. */
+  readonly operationsMax: number;
+}
+
+/** What `increment` adds. */
+export const step: Option<number> = {
+  expected: 'a finite number',
+  default: 1,
+  accept: (by) => (Number.isFinite(by) ? (by as number) : undefined),
+};
+
+const expectedRevision = whole({ min: 0, default: 0 });
+
+export class AtomicWrite implements Atomic {
+  readonly #terms: AtomicTerms;
+  readonly #commit: (operations: StoreOperation[], options?: WriteOptions) => Promise<AtomicResult>;
+  readonly #checks: StoreOperation[] = [];
+  readonly #writes = new Map<string, StoreOperation>();
+  /** The first error. A chain of calls has one place to catch it: `commit`. */
+  #refusal: { readonly reason: unknown } | undefined;
+
+  constructor(
+    terms: AtomicTerms,
+    commit: (operations: StoreOperation[], options?: WriteOptions) => Promise<AtomicResult>,
+  ) {
+    this.#terms = terms;
+    this.#commit = commit;
+  }
+
+  check(condition: { readonly key: Key; readonly revision?: number | undefined }): this {
+    return this.#collect(() => {
+      if (typeof condition !== 'object' || condition === null) {
+        throw invalidValue('check', condition, 'a key and its revision: { key, revision }');
+      }
+      const key = keyBytes(condition.key, this.#terms);
+      const revision = checkOption(expectedRevision, 'revision', condition.revision);
+      this.#checks.push({ kind: 'check', key, revision });
+      this.#checkCount('checks', this.#checks.length);
+    });
+  }
+
+  set(key: Key, value: Value, options?: Pick<SetOptions, 'ttlMs' | 'leaseId'>): this {
+    return this.#write(key, (bytes) => {
+      checkValue(value);
+      const { ttlMs, leaseId } = checkOption(this.#terms.options.stay, '', options);
+      const encoded = this.#terms.codec.encode(value);
+      return { kind: 'set', key: bytes, value: encoded, ttlMs, leaseId };
+    });
+  }
+
+  delete(key: Key): this {
+    return this.#write(key, (bytes) => ({ kind: 'delete', span: spanOfKey(bytes) }));
+  }
+
+  increment(key: Key, by?: number, options?: Pick<SetOptions, 'ttlMs'>): this {
+    return this.#write(key, (bytes) => {
+      const { ttlMs } = checkOption(this.#terms.options.ttl, '', options);
+      return { kind: 'increment', key: bytes, by: checkOption(step, 'by', by), ttlMs };
+    });
+  }
+
+  async commit(options?: WriteOptions): Promise<AtomicResult> {
+    if (this.#refusal) throw this.#refusal.reason;
+    return await this.#commit([...this.#checks, ...this.#writes.values()], options);
+  }
+
+  #write(key: Key, operationOf: (key: Uint8Array) => StoreOperation): this {
+    return this.#collect(() => {
+      const bytes = keyBytes(key, this.#terms);
+      const name = keyText(bytes);
+      if (this.#writes.has(name)) {
+        throw invalidOption('key', `'${name}' is written twice`, 'one write for each key');
+      }
+      this.#writes.set(name, operationOf(bytes));
+      this.#checkCount('writes', this.#writes.size);
+    });
+  }
+
+  #collect(add: () => void): this {
+    try {
+      if (this.#refusal === undefined) add();
+    } catch (reason) {
+      this.#refusal = { reason };
+    }
+    return this;
+  }
+
+  #checkCount(what: string, count: number): void {
+    const { operationsMax } = this.#terms;
+    if (count <= operationsMax) return;
+    const expected = `at most ${operationsMax} in one atomic write of this store`;
+    throw invalidOption(what, `are more than ${operationsMax}`, expected);
+  }
+}

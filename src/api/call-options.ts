@@ -1,0 +1,198 @@
+/** The options of the verbs: checked in the same way whatever the engine is. */
+
+import {
+  abortSignal,
+  flag,
+  group,
+  type Option,
+  type OptionTable,
+  oneOf,
+  optional,
+  text,
+  whole,
+} from '../options.js';
+import { type Consistency, consistencyCode } from '../protocol/frames.js';
+import { isWellFormed } from '../protocol/text.js';
+import type { NodeId } from '../raft/index.js';
+import type { LeaseId, WriteName } from './store.js';
+
+/** `CallOptions`, checked. */
+export interface CheckedCall {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+  readonly node: NodeId | undefined;
+}
+
+/** `WriteOptions`, checked. */
+export interface WriteCall extends CheckedCall {
+  readonly once: WriteName | undefined;
+}
+
+/** What a read has besides its key and its revision. */
+export interface ReadCall extends CheckedCall {
+  readonly consistency: Consistency;
+}
+
+/** `ReadOptions`, checked. */
+export interface CheckedRead extends ReadCall {
+  /** 0 for the present. */
+  readonly revision: number;
+}
+
+/** `RangeOptions`, checked. */
+export interface CheckedRange extends CheckedRead {
+  readonly limit: number;
+  readonly reverse: boolean;
+}
+
+/** How long a key stays: `ttlMs` and `leaseId` exclude each other. */
+export interface Stay {
+  readonly ttlMs: number | undefined;
+  readonly leaseId: LeaseId | undefined;
+}
+
+/** `SetOptions`, checked. */
+export interface CheckedSet extends WriteCall, Stay {
+  readonly ifAbsent: boolean;
+  /** 0 for a key that must not exist, also with `ifAbsent`; `undefined` for no condition. */
+  readonly ifRevision: number | undefined;
+}
+
+/** `DeleteOptions`, checked. */
+export interface CheckedDelete extends WriteCall {
+  readonly ifRevision: number | undefined;
+}
+
+/** `IncrementOptions`, checked. */
+export interface CheckedIncrement extends WriteCall, Pick<Stay, 'ttlMs'> {}
+
+/** `BreakLockOptions`, checked. */
+export interface CheckedBreak extends CheckedCall {
+  readonly token: number | undefined;
+}
+
+/** `LeaseOptions`, checked. */
+export interface CheckedLease extends CheckedCall {
+  readonly ttlMs: number;
+}
+
+/** `WatchOptions`, checked. */
+export interface CheckedWatch extends Pick<CheckedCall, 'node' | 'signal'> {
+  readonly since: number | undefined;
+}
+
+/** What each verb accepts. */
+export interface VerbOptions {
+  readonly call: Option<CheckedCall>;
+  readonly write: Option<WriteCall>;
+  readonly read: Option<CheckedRead>;
+  readonly range: Option<CheckedRange>;
+  readonly stay: Option<Stay>;
+  readonly set: Option<CheckedSet>;
+  readonly delete: Option<CheckedDelete>;
+  readonly increment: Option<CheckedIncrement>;
+  /** Of an increment within an atomic write. */
+  readonly ttl: Option<Pick<Stay, 'ttlMs'>>;
+  readonly lease: Option<CheckedLease>;
+  readonly breakLock: Option<CheckedBreak>;
+  readonly watch: Option<CheckedWatch>;
+}
+
+const timeLimit = { min: 1, max: 86_400_000 };
+const node: Option<NodeId | undefined> = optional(text('the name of a node'));
+const revision: Option<number | undefined> = optional(whole({ min: 0 }));
+
+const leaseId: Option<LeaseId | undefined> = {
+  expected: 'the id of a lease: up to 16 hexadecimal digits in lower case',
+  default: undefined,
+  accept: (id) => (typeof id === 'string' && /^[1-9a-f][\da-f]{0,15}$/.test(id) ? id : undefined),
+};
+
+const sessionBytesMax = 1_024;
+
+const writeName: OptionTable<WriteName> = {
+  session: {
+    expected: `the name of a session: well-formed text of 1 to ${sessionBytesMax} bytes`,
+    accept: (name) => {
+      if (typeof name !== 'string' || name === '' || !isWellFormed(name)) return undefined;
+      return Buffer.byteLength(name) <= sessionBytesMax ? name : undefined;
+    },
+  },
+  serial: whole({ min: 1 }),
+};
+
+const ttl: OptionTable<Pick<Stay, 'ttlMs'>> = {
+  ttlMs: optional(whole({ ...timeLimit, max: Number.MAX_SAFE_INTEGER })),
+};
+
+const stay: OptionTable<Stay> = {
+  ...ttl,
+  leaseId: ({ ttlMs }) => (ttlMs === undefined ? leaseId : nothingBeside('ttlMs', undefined)),
+};
+
+const unnamed: Option<WriteName | undefined> = {
+  expected: 'no `once`: this store cannot continue a session',
+  default: undefined,
+  accept: () => undefined,
+};
+
+/** What the options depend on. */
+export interface VerbTerms {
+  /** Time limit of a call that states none. */
+  readonly requestTimeoutMs: number;
+  /** Whether writes may have names. Default: they are refused. */
+  readonly hasSessions?: boolean;
+}
+
+export function verbOptions({ requestTimeoutMs, hasSessions }: VerbTerms): VerbOptions {
+  const call: OptionTable<CheckedCall> = {
+    timeoutMs: { ...whole({ ...timeLimit, default: requestTimeoutMs }), refusesNull: true },
+    signal: optional(abortSignal),
+    node,
+  };
+  const write: OptionTable<WriteCall> = {
+    ...call,
+    once: hasSessions ? optional(group(writeName)) : unnamed,
+  };
+  const read: OptionTable<CheckedRead> = {
+    ...call,
+    consistency: {
+      ...oneOf(Object.keys(consistencyCode) as Consistency[]),
+      default: 'linearizable',
+    },
+    revision: { ...whole({ min: 1, default: 0 }), refusesNull: true },
+  };
+  const range: OptionTable<CheckedRange> = {
+    ...read,
+    limit: whole({ min: 1, default: Number.MAX_SAFE_INTEGER }),
+    reverse: flag(false),
+  };
+  const set: OptionTable<CheckedSet> = {
+    ...write,
+    ...stay,
+    ifAbsent: flag(false),
+    ifRevision: ({ ifAbsent }) => (ifAbsent ? nothingBeside('ifAbsent', 0) : revision),
+  };
+  const lease: OptionTable<CheckedLease> = {
+    ...call,
+    ttlMs: whole({ ...timeLimit, default: 10_000 }),
+  };
+  return {
+    call: group(call, {}),
+    write: group(write, {}),
+    read: group(read, {}),
+    range: group(range, {}),
+    stay: group(stay, {}),
+    set: group(set, {}),
+    delete: group<CheckedDelete>({ ...write, ifRevision: revision }, {}),
+    increment: group<CheckedIncrement>({ ...write, ...ttl }, {}),
+    ttl: group(ttl, {}),
+    lease: group(lease, {}),
+    breakLock: group<CheckedBreak>({ ...call, token: optional(whole({ min: 1 })) }, {}),
+    watch: group<CheckedWatch>({ since: revision, node, signal: optional(abortSignal) }, {}),
+  };
+}
+
+function nothingBeside<T>(name: string, standard: T): Option<T> {
+  return { expected: `nothing beside ${name}`, default: standard, accept: () => undefined };
+}

@@ -1,0 +1,85 @@
+/**
+ * How a store turns values into bytes. All programs that use the store need the same codec.
+ *
+ *     balsa   the values of `structuredClone` (docs/values.md); only balsa reads it
+ *     json    what JSON can say; a Date becomes a text, and a Map an empty object
+ *     bytes   a Uint8Array as it is
+ */
+import { isUint8Array } from 'node:util/types';
+import { invalidOption, invalidValue, type Option, oneOf } from '../options.js';
+import { bufferOf } from '../protocol/bytes.js';
+import { notCloneable } from '../protocol/encoding/refusal.js';
+import { attached, decodeValue, isValueTag, unreadable, valueToBytes } from '../protocol/value.js';
+import type { Value } from './store.js';
+
+export interface Codec {
+  /** The bytes belong to the caller. Throws `RAFT_VALUE_NOT_CLONEABLE`. */
+  readonly encode: (value: Value) => Uint8Array;
+  /**
+   * No bytes at all, which only other programs write, are `null`. Throws `RAFT_INVALID_OPTION` for
+   * the bytes of another codec, and `RAFT_VALUE_UNREADABLE` for others that give no value here.
+   */
+  readonly decode: (bytes: Uint8Array) => Value;
+}
+
+export type CodecName = 'balsa' | 'json' | 'bytes';
+
+export const codecs: Readonly<Record<CodecName, Codec>> = {
+  balsa: { encode: valueToBytes, decode: decodeBalsa },
+  json: { encode: encodeJson, decode: decodeJson },
+  bytes: {
+    encode: (value) => {
+      if (isUint8Array(value)) return new Uint8Array(attached(value));
+      throw invalidValue('value', value, "a Uint8Array, because the codec is 'bytes'");
+    },
+    decode: (bytes) => new Uint8Array(bytes),
+  },
+};
+
+/** The option that chooses the codec of a store. */
+export const codecOption: Option<CodecName> = {
+  ...oneOf(Object.keys(codecs) as CodecName[]),
+  default: 'balsa',
+};
+
+/** The error for `undefined`, which no codec accepts. */
+export function checkValue(value: Value): void {
+  if (value === undefined) throw invalidValue('value', value, 'a value; `delete` removes a key');
+}
+
+function decodeBalsa(bytes: Uint8Array): Value {
+  try {
+    return decodeValue(bufferOf(bytes), 0, bytes.length);
+  } catch (cause) {
+    if (isValueTag(bytes[0])) throw cause;
+    const found = 'is balsa, but a value in the store has another format';
+    throw invalidOption('codec', found, 'the codec that the values were written with', cause);
+  }
+}
+
+function encodeJson(value: Value): Uint8Array {
+  let text: string | undefined;
+  try {
+    text = JSON.stringify(value);
+  } catch (cause) {
+    throw notCloneable(cause);
+  }
+  if (text === undefined) throw notCloneable(`JSON has no text for this ${typeof value}`);
+  return Buffer.from(text);
+}
+
+function decodeJson(bytes: Uint8Array): Value {
+  if (bytes.length === 0) return null;
+  const text = bufferOf(bytes).toString();
+  let value: Value;
+  try {
+    value = JSON.parse(text);
+  } catch (cause) {
+    const found = 'is json, but a value in the store is not JSON';
+    throw invalidOption('codec', found, 'the codec that the values were written with', cause);
+  }
+  // Another program has written it. Its characters must not become U+FFFD in silence.
+  const isUtf8 = !text.includes('\ufffd') || Buffer.from(text).equals(bytes);
+  if (!isUtf8) throw unreadable(new Error('it is not UTF-8'));
+  return value;
+}

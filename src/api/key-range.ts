@@ -1,0 +1,210 @@
+/**
+ * Keys and ranges as bytes, which is what every engine compares.
+ *
+ *     'a'                    a        up to and without  a 00
+ *     { prefix: 'a' }        a        up to and without  b
+ *     { gt: 'a', lte: 'b' }  a 00     up to and without  b 00
+ *     {}                     the lowest key   up to the last key
+ *
+ * Other programs may use keys that are no text. `keyText` gives them a text all the same: each byte
+ * that is not UTF-8 becomes half a character, from U+DC80 to U+DCFF, which no well-formed text has.
+ * So whatever the store returns as a key is accepted as that key.
+ */
+import { isUint8Array } from 'node:util/types';
+import { RaftError } from '../errors.js';
+import { invalidOption, invalidValue } from '../options.js';
+import { isWellFormed } from '../protocol/text.js';
+import type { KeySpan } from './operation.js';
+import type { Key, KeyRange } from './store.js';
+
+/** Bytes of a key, unless the store says otherwise. */
+const keyBytesMaxDefault = 1_024;
+
+/** The bytes of a key. Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
+export function keyBytes(key: unknown, terms: KeyTerms = {}): Uint8Array {
+  const bytes = bytesOf(key, terms);
+  if (bytes.length > 0 || terms.hasEmptyKey) return bytes;
+  throw invalidOption(terms.name ?? 'key', 'is empty', `${expectedKey}, and at least one byte`);
+}
+
+/** How to check a key. */
+export interface KeyTerms {
+  /** What the error calls it. Default 'key'. */
+  readonly name?: string;
+  /** Default 1,024. */
+  readonly keyBytesMax?: number | undefined;
+  /** Whether a key may have no bytes. Default false, as in etcd. */
+  readonly hasEmptyKey?: boolean;
+}
+
+/** For a key that a store has returned. */
+export const anyKey: KeyTerms = { keyBytesMax: Number.MAX_SAFE_INTEGER, hasEmptyKey: true };
+
+/** The text of a key's bytes; `keyBytes` turns it back. */
+export function keyText(bytes: Uint8Array): string {
+  const text = utf8(bytes);
+  return text.includes('\ufffd') ? textOfForeign(bytes) : text;
+}
+
+/** The span of one key. */
+export function spanOfKey(key: Uint8Array): KeySpan {
+  return { start: key, end: after(key) };
+}
+
+/** Throws unless the range is an ordinary object. */
+export function fieldsOfRange(range: unknown): Record<string, unknown> {
+  // A list or a map without fields would otherwise stand for all keys.
+  if (Object.prototype.toString.call(range) !== '[object Object]') {
+    throw invalidValue('range', range, expectedRange);
+  }
+  return range as Record<string, unknown>;
+}
+
+/** The span of a range. If no key can be in it, it ends where it starts. */
+export function spanOfRange(range: unknown = {}, terms: KeyTerms = {}): KeySpan {
+  const { keyBytesMax } = terms;
+  const given: Partial<Record<End, Uint8Array>> = {};
+  for (const [name, key] of Object.entries(fieldsOfRange(range))) {
+    if (!isEnd(name)) throw invalidOption(name, 'does not exist', expectedRange);
+    // An `undefined` by mistake is refused for the same reason.
+    given[name] = bytesOf(key, { name, keyBytesMax });
+  }
+  for (const [one, other] of exclusive) {
+    if (given[one] === undefined || given[other] === undefined) continue;
+    throw invalidOption(other, `is given beside ${one}`, expectedRange);
+  }
+  const { prefix } = given;
+  const lowest = terms.hasEmptyKey ? nothing : new Uint8Array(1);
+  if (prefix) return { start: firstFrom(prefix, lowest), end: afterPrefix(prefix) };
+  return spanBetween(range, given, lowest);
+}
+
+/** Whether a range is meant, and not one key. */
+export function isRange(target: Key | KeyRange): target is KeyRange {
+  return typeof target === 'object' && target !== null && !isUint8Array(target);
+}
+
+/** The span of one key or of a range. */
+export function spanOf(target: Key | KeyRange, terms: KeyTerms = {}): KeySpan {
+  if (isRange(target)) return spanOfRange(target, terms);
+  return spanOfKey(keyBytes(target, terms));
+}
+
+/** The same for a watch. Refuses a range that no key can be in, because it would wait for ever. */
+export function watchedSpanOf(target: Key | KeyRange, terms: KeyTerms = {}): KeySpan {
+  const span = spanOf(target, terms);
+  if (isEmptySpan(span)) throw invalidOption('range', 'has no keys', 'one with keys to watch');
+  return span;
+}
+
+/** Whether no key can be in the span. */
+export function isEmptySpan({ start, end }: KeySpan): boolean {
+  return end !== undefined && Buffer.compare(start, end) >= 0;
+}
+
+type End = 'prefix' | 'gt' | 'gte' | 'lt' | 'lte';
+const exclusive: readonly (readonly [End, End])[] = [
+  ['prefix', 'gt'],
+  ['prefix', 'gte'],
+  ['prefix', 'lt'],
+  ['prefix', 'lte'],
+  ['gt', 'gte'],
+  ['lt', 'lte'],
+];
+
+const expectedKey = 'a well-formed text or bytes';
+const expectedRange = '{ prefix }, or one of gt and gte, and one of lt and lte';
+
+function isEnd(name: string): name is End {
+  return ['prefix', 'gt', 'gte', 'lt', 'lte'].includes(name);
+}
+
+function spanBetween(
+  range: unknown,
+  { gt, gte, lt, lte }: Partial<Record<End, Uint8Array>>,
+  lowest: Uint8Array,
+): KeySpan {
+  const from = gt ?? gte;
+  const to = lt ?? lte;
+  if (from && to && Buffer.compare(from, to) > 0) {
+    throw invalidValue('range', range, 'a range whose lower end is not above its upper end');
+  }
+  const start = gt ? after(gt) : firstFrom(gte ?? nothing, lowest);
+  const stop = lte ? after(lte) : lt;
+  // An empty span has one form, so that engines need not know others.
+  return stop && Buffer.compare(start, stop) > 0 ? { start, end: start } : { start, end: stop };
+}
+
+const nothing = new Uint8Array(0);
+
+/** The first key that is not below these bytes. `lowest` is the lowest key of all. */
+function firstFrom(bytes: Uint8Array, lowest: Uint8Array): Uint8Array {
+  return bytes.length === 0 ? lowest : bytes;
+}
+
+/** The next possible key: the same with a zero byte behind it. */
+function after(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}
+
+/** The first key behind all that begin with the prefix; none if only ff bytes are in it. */
+function afterPrefix(prefix: Uint8Array): Uint8Array | undefined {
+  const length = prefix.findLastIndex((byte) => byte !== 0xff) + 1;
+  if (length === 0) return undefined;
+  // Not `slice`: that of a Buffer is no copy.
+  const end = Uint8Array.from(prefix.subarray(0, length));
+  end[length - 1] = (end[length - 1] ?? 0) + 1;
+  return end;
+}
+
+function bytesOf(key: unknown, { name = 'key', keyBytesMax }: KeyTerms): Uint8Array {
+  const most = keyBytesMax ?? keyBytesMaxDefault;
+  // A text has at least as many bytes as characters: a huge one is refused without a copy of it.
+  if (typeof key === 'string' && key.length > most) throw tooLong(Buffer.byteLength(key), most);
+  const bytes = typeof key === 'string' ? bytesOfText(key) : key;
+  if (!isUint8Array(bytes)) throw invalidValue(name, key, expectedKey);
+  if (bytes.length > most) throw tooLong(bytes.length, most);
+  // A copy: the caller may change its bytes while the call is under way.
+  return typeof key === 'string' ? bytes : Uint8Array.from(bytes);
+}
+
+function bytesOfText(text: string): Uint8Array | undefined {
+  if (isWellFormed(text)) return Buffer.from(text);
+  const parts = text.split(/([\udc80-\udcff]+)/u);
+  const bytes = Buffer.concat(
+    parts.map((part, at) => (at % 2 === 0 ? Buffer.from(part) : Buffer.from(part, 'latin1'))),
+  );
+  return keyText(bytes) === text ? bytes : undefined;
+}
+
+function utf8({ buffer, byteOffset, length }: Uint8Array): string {
+  return Buffer.from(buffer, byteOffset, length).toString();
+}
+
+function textOfForeign(bytes: Uint8Array): string {
+  let text = '';
+  for (let at = 0; at < bytes.length; ) {
+    const length = [1, 2, 3, 4].find((count) => isCharacter(bytes.subarray(at, at + count)));
+    text += length
+      ? utf8(bytes.subarray(at, at + length))
+      : String.fromCharCode(0xdc00 + (bytes[at] ?? 0));
+    at += length ?? 1;
+  }
+  return text;
+}
+
+/** Whether these bytes are one character in UTF-8; U+FFFD itself is one, too. */
+function isCharacter(bytes: Uint8Array): boolean {
+  const text = utf8(bytes);
+  return text.codePointAt(0) !== undefined && Buffer.compare(Buffer.from(text), bytes) === 0;
+}
+
+function tooLong(byteLength: number, keyBytesMax: number): RaftError {
+  return new RaftError(
+    'RAFT_KEY_TOO_LONG',
+    `a key of ${byteLength} bytes; at most ${keyBytesMax} are allowed`,
+    { details: { outcome: 'rejected', byteLength, keyBytesMax } },
+  );
+}

@@ -1,0 +1,58 @@
+/** Reads a range at one revision, page by page. */
+import type { Hold } from '../client/watches/history-holds.js';
+import type { CheckedRange, ReadCall } from './call-options.js';
+import { anyKey, keyBytes, spanOfKey } from './key-range.js';
+import type { KeySpan, Page, PageQuery } from './operation.js';
+
+export type ReadPage = (query: PageQuery, call: ReadCall) => Promise<Page>;
+
+/** What a reader of several pages needs of its store. */
+export interface Holder {
+  /** Keeps the history that a reader needs. An engine that cannot do so returns nothing. */
+  readonly hold: (revision: number) => Hold | undefined;
+  /** Aborted when the store is closed. */
+  readonly closing: AbortSignal;
+}
+
+/** Asks for the entry of one key; revision 0 stands for the present. */
+export function oneEntry(key: KeySpan, revision: number): PageQuery {
+  return { ...key, limit: 1, isReverse: false, revision, what: 'entries' };
+}
+
+/** Whether a query is like those of `oneEntry`. */
+export function isOneEntry({ start, end, limit, what }: PageQuery): boolean {
+  if (limit !== 1 || what !== 'entries' || end?.length !== start.length + 1) return false;
+  return end.at(-1) === 0 && Buffer.compare(start, end.subarray(0, -1)) === 0;
+}
+
+/** Entries of one page. An engine may return fewer. */
+const pageMax = 1_000;
+
+/** The pages of a span. Each is read when it is asked for, and the history waits for the last. */
+export async function* pagesOf(
+  readPage: ReadPage,
+  span: KeySpan,
+  call: CheckedRange,
+  what: 'entries' | 'keys',
+  holder?: Holder,
+): AsyncGenerator<Page> {
+  const isReverse = call.reverse;
+  let { revision, limit: left } = call;
+  let rest = span;
+  using hold = holder?.hold(revision);
+  for (;;) {
+    const limit = Math.min(left, pageMax);
+    const page = await readPage({ ...rest, limit, isReverse, revision, what }, call);
+    left -= page.entries.length;
+    const last = page.entries.at(-1);
+    const isLast = !page.hasMore || last === undefined || left <= 0;
+    revision = page.revision;
+    // A caller that names the revision may want to watch from it after the last entry.
+    if (isLast && call.revision === 0) hold?.[Symbol.dispose]();
+    else hold?.keep(revision, [holder?.closing ?? [], call.signal ?? []].flat());
+    yield page;
+    if (isLast) return;
+    const { start, end } = spanOfKey(keyBytes(last.key, anyKey));
+    rest = isReverse ? { start: span.start, end: start } : { start: end ?? start, end: span.end };
+  }
+}

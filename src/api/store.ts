@@ -1,0 +1,465 @@
+/**
+ * The store, whatever keeps it: a cluster in this process, or a real etcd.
+ *
+ * Every call settles: with its result, or with an error that has a code and, if it is the failure
+ * of a request, `details.outcome`:
+ *
+ *     rejected   it was not done and never will be; it may be called again
+ *     unknown    it may have been done, or may still be; `error.settle()` finds out
+ *
+ * A read that fails is always `rejected`.
+ */
+
+import type { Settled } from '../errors.js';
+import type { Consistency } from '../protocol/frames.js';
+import type { Value } from '../protocol/value.js';
+import type { NodeId } from '../raft/index.js';
+
+export type { Consistency, Settled, Value };
+
+/** A text stands for its bytes in UTF-8. Keys are ordered by their bytes. */
+export type Key = string | Uint8Array;
+
+/** The keys that begin with a prefix, or those between two ends. `{}` stands for all keys. */
+export type KeyRange =
+  | { readonly prefix: Key }
+  | {
+      readonly gt?: Key;
+      readonly gte?: Key;
+      readonly lt?: Key;
+      readonly lte?: Key;
+    };
+
+/** A range to read. It may include these options. The options of the call override them. */
+export type ReadRange = KeyRange & Pick<RangeOptions, 'limit' | 'reverse' | 'revision'>;
+
+/** The options of every call. Calls that are made together share a batch if these are equal. */
+export interface CallOptions {
+  /** The call settles within this time. Whole ms > 0, default 5,000 (an option of the cluster). */
+  readonly timeoutMs?: number;
+  /**
+   * Rejects the call with the signal's reason when aborted. A write that was not sent yet is not
+   * done. If it was sent, its outcome is unknown.
+   */
+  readonly signal?: AbortSignal;
+  /**
+   * Asks this node, and no other. It passes a write or a linearizable read on to the leader, so any
+   * node will do; the call fails if this one does not answer. Default: the leader, as far as it is
+   * known, and others when it does not answer.
+   */
+  readonly node?: NodeId;
+}
+
+/** How to write. */
+export interface WriteOptions extends CallOptions {
+  /**
+   * Names the write: it is done once, however often the program repeats it, also after a restart. A
+   * repeat gets the first answer. The cluster remembers the newest 65,536 numbers of a session, and
+   * a session for a day after its last write (`outstandingMax`, `sessionTtlMs`). A store in etcd
+   * refuses this option.
+   */
+  readonly once?: WriteName;
+}
+
+/** Whoever repeats a write has to find the same name again: the line of a file, for example. */
+export interface WriteName {
+  /** A text that no other program uses, of 1 to 1,024 bytes. */
+  readonly session: string;
+  /** Whole number > 0. Give them roughly in order. */
+  readonly serial: number;
+}
+
+/** How to read. */
+export interface ReadOptions extends CallOptions {
+  /**
+   * - `linearizable` (default): everything that was acknowledged before the call is seen.
+   * - `lease`: the same, as long as no two clocks drift apart by more than the cluster's
+   *   `leaseDriftMs` within an election timeout (dissertation §6.4.1).
+   * - `stale`: what the node that is asked has applied, which may be old without bound if it is cut
+   *   off; two reads of one node that does not restart never go back in time.
+   */
+  readonly consistency?: Consistency;
+  /** Reads the past: the state after this revision. Default: the present. */
+  readonly revision?: number;
+}
+
+/** How to read a range. */
+export interface RangeOptions extends ReadOptions {
+  /** The most entries. Whole number > 0. Default: all. */
+  readonly limit?: number;
+  /** From the last key to the first one. Default false. */
+  readonly reverse?: boolean;
+}
+
+/** A key with its value and its history in numbers. */
+export interface StoreEntry<T = Value> {
+  readonly key: string;
+  readonly value: T;
+  /** How often the key was set since it was created, from 1. */
+  readonly version: number;
+  /** The revision that created the key. */
+  readonly createRevision: number;
+  /** The revision that set the value. */
+  readonly revision: number;
+  /** The lease that the key ends with. */
+  readonly leaseId: LeaseId | undefined;
+}
+
+/** The name of a lease. */
+export type LeaseId = string;
+
+/** When to write, and for how long. */
+export interface SetOptions extends WriteOptions {
+  /**
+   * The key is deleted after this time, unless it is set again before. The time in which the store
+   * is closed counts. Whole ms > 0.
+   */
+  readonly ttlMs?: number;
+  /** The key is deleted when this lease ends. Not together with `ttlMs`. */
+  readonly leaseId?: LeaseId;
+  /** Sets the key only if it does not exist. */
+  readonly ifAbsent?: boolean;
+  /** Sets the key only if this is its revision; 0 stands for a key that does not exist. */
+  readonly ifRevision?: number;
+}
+
+export interface DeleteOptions extends WriteOptions {
+  /** Deletes the key only if this is its revision. Not for a range. */
+  readonly ifRevision?: number;
+}
+
+export interface IncrementOptions extends WriteOptions {
+  /**
+   * If the call creates the key, it is deleted after this time. A key that exists keeps the end
+   * that it has, or stays without one. Whole ms > 0.
+   */
+  readonly ttlMs?: number;
+}
+
+/** What all writes resolve to. */
+export interface WriteResult {
+  /**
+   * False if a condition did not hold: then nothing was written. A failed condition is a result and
+   * not an error.
+   */
+  readonly succeeded: boolean;
+  /** The revision of the store after the write. */
+  readonly revision: number;
+  /** The place of the write in the log, from 1. On etcd it is the revision. */
+  readonly index: number;
+}
+
+export interface SetResult extends WriteResult {
+  /** What is there, if a condition did not hold. Absent if the key does not exist. */
+  readonly entry?: StoreEntry;
+}
+
+export interface DeleteResult extends WriteResult {
+  /** How many keys were deleted. */
+  readonly deleted: number;
+  /** Whether any key was deleted. */
+  readonly existed: boolean;
+  /** What is there, if a condition did not hold. Absent if the key does not exist. */
+  readonly entry?: StoreEntry;
+}
+
+/** A compare-and-set was committed and compared. */
+export type CasResult = SetResult;
+
+export interface AtomicResult extends WriteResult {
+  /**
+   * The entries of the checked keys, if a check failed. A key that does not exist has `undefined`.
+   * Entries beyond 16 MiB have no value.
+   */
+  readonly entries?: readonly (StoreEntry | undefined)[];
+}
+
+/** A command was committed, and a custom state machine has applied it. */
+export interface SubmitResult {
+  readonly index: number;
+  /** The result of the machine, the same on every node. */
+  readonly result: Value;
+}
+
+/** Writes that happen together, if all checks hold. Nothing is sent before `commit`. */
+export interface Atomic {
+  /** Requires that a key has this revision; 0 or none stands for a key that does not exist. */
+  check(condition: { readonly key: Key; readonly revision?: number | undefined }): this;
+  set(key: Key, value: Value, options?: Pick<SetOptions, 'ttlMs' | 'leaseId'>): this;
+  delete(key: Key): this;
+  increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): this;
+  /**
+   * All or nothing, in one revision. Rejects as `set` does, and with `RAFT_INVALID_OPTION` for a
+   * key that is written twice and for more than `operationsMax` checks or writes.
+   */
+  commit(options?: WriteOptions): Promise<AtomicResult>;
+}
+
+/** The view of the store within one run of a transaction. */
+export interface Transaction {
+  /** All reads of one run see the same revision, and the writes of the run before them. */
+  get<T = Value>(key: Key): Promise<T | undefined>;
+  getMany<T = Value>(keys: Iterable<Key>): Promise<(T | undefined)[]>;
+  set(key: Key, value: Value, options?: Pick<SetOptions, 'ttlMs' | 'leaseId'>): void;
+  delete(key: Key): void;
+}
+
+/** A change of one key. */
+export type Change<T = Value> =
+  | ({ readonly type: 'set' } & StoreEntry<T>)
+  | {
+      readonly type: 'delete';
+      readonly key: string;
+      readonly value: undefined;
+      readonly revision: number;
+    };
+
+/** All changes of one revision that belong to a watched range, in the order of the writes. */
+export interface RevisionChanges<T = Value> {
+  readonly revision: number;
+  readonly changes: readonly Change<T>[];
+}
+
+export interface WatchOptions {
+  /**
+   * Changes after this revision come. Default: all changes that begin after the call. Earlier ones
+   * may come before them, if this client has not heard of them yet.
+   */
+  readonly since?: number;
+  /** Asks only this node. The watch is silent while the node is cut off. Default: the leader. */
+  readonly node?: NodeId;
+  /** Ends the watch with the reason of the signal. */
+  readonly signal?: AbortSignal;
+}
+
+/** Something that keys can depend on. It ends with the thread that opened it. */
+export interface Lease extends AsyncDisposable {
+  readonly id: LeaseId;
+  readonly ttlMs: number;
+  /** Aborted when the lease has ended. */
+  readonly signal: AbortSignal;
+  /**
+   * Ends the lease, and deletes its keys. Closing twice is allowed. If it rejects, the lease ends
+   * as soon as the cluster can be reached.
+   */
+  close(): Promise<void>;
+}
+
+export interface LeaseOptions extends CallOptions {
+  /** How long the lease may outlive its thread, or its process. Whole ms > 0, default 10,000. */
+  readonly ttlMs?: number;
+}
+
+/** A lock that is held. It ends with its scope (`await using`), and when its thread ends. */
+export interface Lock extends AsyncDisposable {
+  readonly name: string;
+  /**
+   * Rises with each holder. Give it to whatever the lock protects, and let that refuse lower
+   * tokens: then a holder that was thought dead can do no harm.
+   */
+  readonly token: number;
+  /** Aborted when the lock is lost or released. */
+  readonly signal: AbortSignal;
+  release(): Promise<void>;
+}
+
+/** A lock that somebody holds. */
+export interface LockInfo {
+  readonly name: string;
+  /** The token of its holder. */
+  readonly token: number;
+  /** How many others wait for it. */
+  readonly waiters: number;
+}
+
+export interface BreakLockOptions extends CallOptions {
+  /** Ends the holder only if it has this token. Default: whoever holds the lock. */
+  readonly token?: number;
+}
+
+/**
+ * A replicated map from keys to values.
+ *
+ * Keys have up to 1,024 bytes. docs/values.md says what a value may be. It has at most
+ * 1,000 levels and `valueBytesMax` encoded bytes. Values are encoded within the call, so later
+ * changes to them do not matter. A `Buffer` comes back as a `Uint8Array`.
+ *
+ * One revision counts the changes of the whole store. A write takes one revision, however many keys
+ * it changes. Reads, and writes that change nothing, take none. A `lock` takes one as its token.
+ *
+ * Every call can reject with these codes; the ones of its arguments leave no trace:
+ *
+ * - `RAFT_INVALID_OPTION`, `RAFT_UNKNOWN_NODE`, `RAFT_KEY_TOO_LONG`, `RAFT_VALUE_TOO_LARGE`,
+ *   `RAFT_VALUE_NOT_CLONEABLE`: the call itself is wrong;
+ * - `RAFT_COMPACTED`: the revision that was asked for is no longer known;
+ * - `RAFT_LEASE_ENDED`: the lease that the call names does not exist;
+ * - `RAFT_OVERLOADED`: too many calls are under way (`outstandingMax`), or too many keys stored;
+ * - `RAFT_TIMEOUT`: not answered within `timeoutMs`; the message tells what was tried, and the
+ *   cause what the last node said (`RAFT_NO_LEADER` when there is no leader or no quorum);
+ * - `RAFT_LOG_FULL`: the leader's log had no room for it within `timeoutMs`;
+ * - `RAFT_NO_QUORUM`: so many nodes have failed for good that no majority comes back by itself;
+ * - `RAFT_NODE_DOWN`: the node that the call was for is down, or died with it;
+ * - `RAFT_SESSION_EXPIRED`: a write was under way when the cluster forgot its client;
+ * - `RAFT_STOPPED`: the store is closed.
+ *
+ * Calls of one tick travel together, so many calls at once cost little more than one. Two calls
+ * that are under way at the same time may take effect in either order.
+ */
+export interface Store extends AsyncDisposable {
+  /** Reads a key; resolves to `undefined` if it does not exist. Linearizable by default. */
+  get<T = Value>(key: Key, options?: ReadOptions): Promise<T | undefined>;
+
+  /**
+   * Reads a key at once, from any thread, without a promise. Linearizable, as `get` is.
+   *
+   * It never blocks, and never returns an old value. Throws `RAFT_TRY_GET` if it cannot answer now:
+   * `get` will. An etcd in other processes cannot be read this way: there it always throws.
+   */
+  peek<T = Value>(key: Key): T | undefined;
+
+  /** Reads a key with its revisions; resolves to `undefined` if it does not exist. */
+  entry<T = Value>(key: Key, options?: ReadOptions): Promise<StoreEntry<T> | undefined>;
+
+  /** Reads keys at one revision; resolves to their values, in the order of the keys. */
+  getMany<T = Value>(keys: Iterable<Key>, options?: ReadOptions): Promise<(T | undefined)[]>;
+
+  /**
+   * Reads a range in the order of its keys, at one revision. Entries are loaded in pages, as fast
+   * as they are read. Rejects with `RAFT_COMPACTED` if that takes so long that the revision is
+   * forgotten.
+   *
+   * @example
+   * for await (const { key, value } of store.entries({ prefix: 'user/' })) console.log(key, value);
+   */
+  entries<T = Value>(
+    range?: ReadRange,
+    options?: RangeOptions,
+  ): AsyncIterableIterator<StoreEntry<T>>;
+
+  /** The same, without the values. */
+  keys(range?: ReadRange, options?: RangeOptions): AsyncIterableIterator<string>;
+
+  /** Counts the keys that `keys` would give. */
+  count(range?: ReadRange, options?: RangeOptions): Promise<number>;
+
+  /**
+   * Sets a key to a value.
+   *
+   * Linearizable and exactly once: repeats on the way are applied once. `undefined` is refused,
+   * since `get` returns it for a key that does not exist.
+   *
+   * @example
+   * await store.set('session/7', { user: 'ann' }, { ttlMs: 30 * 60_000 });
+   */
+  set(key: Key, value: Value, options?: SetOptions): Promise<SetResult>;
+
+  /** Deletes a key, or all keys of a range. Deleting nothing is not an error. */
+  delete(target: Key | KeyRange, options?: DeleteOptions): Promise<DeleteResult>;
+
+  /**
+   * Adds a number to the number at a key; a key that does not exist counts as 0. Resolves to the
+   * new number. Rejects with `RAFT_NOT_A_NUMBER` if another value is there.
+   */
+  increment(key: Key, by?: number, options?: IncrementOptions): Promise<number>;
+
+  /**
+   * Sets a key if it has the `expected` value. `undefined` stands for a key that does not exist: as
+   * `expected` it requires this, and as `value` it deletes the key.
+   *
+   * Values are compared as encoded; `value.ts` says which ones are equal. `set` with `ifRevision`
+   * compares without the value.
+   */
+  cas(
+    key: Key,
+    expected: Value | undefined,
+    value: Value | undefined,
+    options?: WriteOptions,
+  ): Promise<CasResult>;
+
+  /**
+   * Sets several keys at once, in one revision. If a key is there twice, its last value counts. All
+   * entries must fit into one log entry (`RAFT_VALUE_TOO_LARGE`).
+   */
+  setMany(
+    entries: Iterable<readonly [key: Key, value: Value]>,
+    options?: WriteOptions,
+  ): Promise<SetResult>;
+
+  /**
+   * Begins a write of several keys that depends on their revisions.
+   *
+   * @example
+   * const ann = await store.entry('ann');
+   * await store.atomic().check(ann).set('ann', 70).set('bob', 130).commit();
+   */
+  atomic(): Atomic;
+
+  /**
+   * Runs code that reads and writes, as if nobody else used the store meanwhile. Resolves to what
+   * the code returns.
+   *
+   * The writes are committed together, unless something that the code has read has changed: then
+   * the code runs again. So it should do nothing that cannot be repeated. If it throws, nothing is
+   * written. Transactions of one client that touch the same keys wait for each other. Rejects with
+   * `RAFT_TIMEOUT` if it does not succeed in time, and with `RAFT_INVALID_OPTION` if the code
+   * begins another transaction of this store.
+   *
+   * @example
+   * await store.transaction(async (tx) => {
+   *   const [ann = 0, bob = 0] = await tx.getMany(['ann', 'bob']);
+   *   tx.set('ann', ann - 30);
+   *   tx.set('bob', bob + 30);
+   * });
+   */
+  transaction<T>(run: (tx: Transaction) => Promise<T> | T, options?: CallOptions): Promise<T>;
+
+  /**
+   * Iterates over the changes of a key or a range: every change, in order, once, whole revisions
+   * only. It goes on after a change of leader and after a restart.
+   *
+   * Changes wait in the bounded history of the store until they are read. A watch that falls too
+   * far behind ends with `RAFT_COMPACTED`; `details.revision` is the oldest one to go on from.
+   *
+   * @example
+   * for await (const { changes } of store.watch({ prefix: 'flag/' })) apply(changes);
+   */
+  watch<T = Value>(
+    target: Key | KeyRange,
+    options?: WatchOptions,
+  ): AsyncIterableIterator<RevisionChanges<T>>;
+
+  /**
+   * Opens a lease. Keys that are set with its id are deleted when it ends. The store renews it as
+   * long as its thread lives, even if that thread is blocked.
+   */
+  lease(options?: LeaseOptions): Promise<Lease>;
+
+  /**
+   * Takes a lock, and waits for it in a fair order. It excludes all other holders of the same name,
+   * until it is released or its thread ends. Rejects with `RAFT_TIMEOUT` only if `timeoutMs` is
+   * given. A lock has nothing to do with a key of the same name.
+   *
+   * @example
+   * await using lock = await store.lock('report');
+   * await save(report, { fence: lock.token });
+   */
+  lock(name: string, options?: LeaseOptions): Promise<Lock>;
+
+  /** Lists the held locks by name. Above 2,000 locks, the list is not of one moment. */
+  locks(options?: CallOptions): Promise<LockInfo[]>;
+
+  /**
+   * Ends the holder of a lock by force: its `signal` is aborted, and the next waiter gets the lock.
+   * Resolves to false if nobody holds it, or if the holder has another `token`.
+   */
+  breakLock(name: string, options?: BreakLockOptions): Promise<boolean>;
+
+  /** Forgets the history before a revision. The store also limits its history by itself. */
+  compact(revision: number, options?: CallOptions): Promise<void>;
+
+  /**
+   * Ends the store. Calls under way, and calls made later, reject with `RAFT_STOPPED`. Closing
+   * twice is allowed.
+   */
+  close(): Promise<void>;
+}

@@ -1,0 +1,152 @@
+/**
+ * One run of the code of a transaction: what it has read, and what it wants to write.
+ *
+ * All reads see one revision, but nobody chooses it in advance. Whatever was read was so from one
+ * revision to another, and the run keeps what these times have in common:
+ *
+ *     ann        |--------------------|
+ *     bob   |-------------|
+ *     run        |--------|            carl is read at the end of this time
+ */
+
+import type { Hold } from '../client/watches/history-holds.js';
+import { isRaftError } from '../errors.js';
+import { anyList, checkOption, invalidOption } from '../options.js';
+import type { CheckedCall, VerbOptions } from './call-options.js';
+import { type Codec, checkValue } from './codec.js';
+import { type Sight, sightOf, type Turn } from './key-locks.js';
+import { keyBytes, keyText, spanOfKey } from './key-range.js';
+import type { StoreOperation } from './operation.js';
+import { type Holder, oneEntry, type ReadPage } from './pages.js';
+import type { Key, SetOptions, Transaction, Value } from './store.js';
+
+/** What a run needs of its store. */
+export interface RunTerms extends Pick<Holder, 'hold'> {
+  readonly codec: Codec;
+  readonly keyBytesMax: number;
+  readonly options: VerbOptions;
+  readonly readPage: ReadPage;
+}
+
+/** What the run before has left behind. */
+export interface Known {
+  /** What the store has answered to the last commit, by key. */
+  readonly sights: ReadonlyMap<string, Sight>;
+  /** What was seen earlier is outdated. */
+  readonly from: number;
+  /** Believes the store only, and not what other transactions have seen. */
+  readonly isAlone: boolean;
+}
+
+export class TransactionRun implements Transaction {
+  readonly reads: Map<string, Sight> = new Map();
+  readonly writes: Map<string, StoreOperation> = new Map();
+  /** The store itself has answered since the transaction began, and not only another one's turn. */
+  isProven = true;
+  /** The history that the run needs is forgotten. */
+  isOutdated = false;
+  #isOver = false;
+  /** Keeps the history for the later reads of the run. */
+  #hold: Hold | undefined;
+  readonly #terms: RunTerms;
+  readonly #call: CheckedCall;
+  readonly #turn: Turn;
+  readonly #known: Known;
+  #from: number;
+  #to = Number.POSITIVE_INFINITY;
+
+  constructor(terms: RunTerms, call: CheckedCall, turn: Turn, known: Known) {
+    this.#terms = terms;
+    this.#call = call;
+    this.#turn = turn;
+    this.#known = known;
+    this.#from = known.from;
+  }
+
+  async get<T = Value>(key: Key): Promise<T | undefined> {
+    const bytes = this.#keyOf(key);
+    const name = keyText(bytes);
+    const written = this.writes.get(name);
+    if (written) return this.#decode(written.kind === 'set' ? written.value : undefined);
+    const sight = await this.#look(name, bytes);
+    // Another `get` of the same key may have been faster.
+    if (!this.reads.has(name)) this.reads.set(name, sight);
+    return this.#decode(this.reads.get(name)?.value);
+  }
+
+  async getMany<T = Value>(keys: Iterable<Key>): Promise<(T | undefined)[]> {
+    const list = checkOption(anyList<Key>('keys'), 'keys', keys);
+    return await Promise.all(list.map((key) => this.get<T>(key)));
+  }
+
+  set(key: Key, value: Value, options?: Pick<SetOptions, 'ttlMs' | 'leaseId'>): void {
+    const bytes = this.#keyOf(key);
+    checkValue(value);
+    const { ttlMs, leaseId } = checkOption(this.#terms.options.stay, '', options);
+    const encoded = this.#terms.codec.encode(value);
+    this.writes.set(keyText(bytes), { kind: 'set', key: bytes, value: encoded, ttlMs, leaseId });
+  }
+
+  delete(key: Key): void {
+    const bytes = this.#keyOf(key);
+    this.writes.set(keyText(bytes), { kind: 'delete', span: spanOfKey(bytes) });
+  }
+
+  /** The code has ended, and may make no further call. */
+  end(): void {
+    this.#isOver = true;
+    this.#hold?.[Symbol.dispose]();
+  }
+
+  #keyOf(key: Key): Uint8Array {
+    if (this.#isOver) {
+      throw invalidOption('tx', 'is used after its transaction', 'only calls that the code awaits');
+    }
+    return keyBytes(key, this.#terms);
+  }
+
+  #decode<T>(value: Uint8Array | undefined): T | undefined {
+    // Each caller gets a copy of its own, and may change it.
+    return value && (this.#terms.codec.decode(value) as T);
+  }
+
+  async #look(name: string, key: Uint8Array): Promise<Sight> {
+    const read = this.reads.get(name);
+    if (read) return read;
+    this.#hold ??= this.#terms.hold(0);
+    const told = await this.#turn.take(name);
+    const known = this.#known.sights.get(name);
+    if (known && known.seenAt >= (told?.seenAt ?? 0) && this.#agrees(known)) return known;
+    if (told && !this.#known.isAlone && this.#agrees(told)) {
+      this.isProven = false;
+      return told;
+    }
+    for (;;) {
+      const sight = await this.#ask(key);
+      // Of two reads at once, the later one may have seen more. It has to look again.
+      if (this.#agrees(sight)) return sight;
+    }
+  }
+
+  /** Whether it was so at a time of this run; then the run keeps to the time in common. */
+  #agrees({ since, seenAt }: Sight): boolean {
+    if (since > this.#to || seenAt < this.#from) return false;
+    this.#from = Math.max(this.#from, since);
+    this.#to = Math.min(this.#to, seenAt);
+    return true;
+  }
+
+  async #ask(key: Uint8Array): Promise<Sight> {
+    const revision = Number.isFinite(this.#to) ? this.#to : 0;
+    const call = { ...this.#call, consistency: 'linearizable' } as const;
+    try {
+      const page = await this.#terms.readPage(oneEntry(spanOfKey(key), revision), call);
+      const [entry] = page.entries;
+      const value = entry && this.#terms.codec.encode(entry.value);
+      return sightOf(value, entry?.revision ?? 0, revision || page.revision);
+    } catch (error) {
+      if (isRaftError(error, 'RAFT_COMPACTED')) this.isOutdated = true;
+      throw error;
+    }
+  }
+}

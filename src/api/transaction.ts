@@ -1,0 +1,228 @@
+/**
+ * Runs code that reads and writes, as if nobody else used the store meanwhile.
+ *
+ *     take turns ──> run the code ──> commit, if what it read is unchanged ──> done
+ *                        ^                               │
+ *                        └── with the current values ────┘
+ */
+import type { Clock } from '../clock.js';
+import { RaftError, type Settled } from '../errors.js';
+import { callback, checkOption, invalidOption } from '../options.js';
+import { Ending } from './call-deadline.js';
+import type { CheckedCall } from './call-options.js';
+import { type Sight, sightOf, Turn, type Turns } from './key-locks.js';
+import { keyBytes } from './key-range.js';
+import type { Nesting } from './nesting.js';
+import type { CommitResult, StoreOperation } from './operation.js';
+import type { CallOptions, Transaction } from './store.js';
+import { type Known, type RunTerms, TransactionRun } from './transaction-run.js';
+import { failureOf, outcomeSaidBy } from './write-outcome.js';
+
+/** What a transaction needs of its store. */
+export interface TransactionEngine extends RunTerms {
+  readonly clock: Clock;
+  /** Aborted when the store is closed. */
+  readonly closing: AbortSignal;
+  readonly turns: Turns;
+  readonly nesting: Nesting;
+  readonly operationsMax: number;
+  readonly commit: (
+    operations: readonly StoreOperation[],
+    call: CheckedCall,
+  ) => Promise<CommitResult>;
+}
+
+type Code<T> = (tx: Transaction) => Promise<T> | T;
+
+export async function runTransaction<T>(
+  engine: TransactionEngine,
+  code: Code<T>,
+  options?: CallOptions,
+): Promise<T> {
+  const call = checkOption(engine.options.call, '', options);
+  checkOption(callback, 'transaction', code);
+  if (engine.nesting.isInside()) {
+    const found = 'begins within another one of the same store';
+    throw invalidOption('transaction', found, 'only calls of tx there');
+  }
+  const runs = new Runs(engine, call, code);
+  try {
+    return await runs.untilCommitted();
+  } catch (error) {
+    throw runs.failure(error);
+  } finally {
+    runs.end();
+  }
+}
+
+const nothing: Known = { sights: new Map(), from: 0, isAlone: false };
+
+class Runs<T> {
+  readonly #engine: TransactionEngine;
+  readonly #call: CheckedCall;
+  readonly #code: Code<T>;
+  readonly #turn: Turn;
+  readonly #progress: Progress = { runs: 0, isCommitting: false };
+  readonly #ending: Ending;
+  #run: TransactionRun | undefined;
+  /** The commit that may have written. A commit that only checks can never do so. */
+  #write: Promise<CommitResult> | undefined;
+  /** What that commit has rejected with. The engine knows best what became of it. */
+  #writeError: unknown;
+
+  constructor(engine: TransactionEngine, call: CheckedCall, code: Code<T>) {
+    this.#engine = engine;
+    this.#call = call;
+    this.#code = code;
+    this.#turn = new Turn(engine.turns);
+    this.#ending = new Ending({
+      clock: engine.clock,
+      signals: [call.signal, engine.closing],
+      timeoutMs: call.timeoutMs,
+      late: () => late(this.#progress, call),
+    });
+  }
+
+  async untilCommitted(): Promise<T> {
+    let known = nothing;
+    for (;;) {
+      this.#ending.signal.throwIfAborted();
+      const run = new TransactionRun(this.#engine, this.#call, this.#turn, known);
+      this.#run = run;
+      this.#progress.runs += 1;
+      const [result] = await Promise.allSettled([
+        this.#engine.nesting.run(() => this.#code(run), this.#ending.reached),
+      ]);
+      run.end();
+      this.#ending.signal.throwIfAborted();
+      // An error may come from old values. So what was read is checked, but nothing is written.
+      if (result.status === 'rejected') run.writes.clear();
+      const next = await Promise.race([this.#finish(run), this.#ending.reached]);
+      if (next) known = next;
+      else if (result.status === 'rejected') throw result.reason;
+      else return result.value;
+    }
+  }
+
+  /** What the caller gets if `reason` ends the transaction. */
+  failure(reason: unknown): unknown {
+    const write = this.#write;
+    if (write === undefined) {
+      // The code's own error stays as it is, unless it claims that something may have been done.
+      return outcomeSaidBy(reason) === undefined ? reason : failureOf(reason, 'rejected');
+    }
+    if (reason === this.#writeError) return reason;
+    return failureOf(reason, 'unknown', () => settled(write));
+  }
+
+  end(): void {
+    this.#run?.end();
+    this.#ending[Symbol.dispose]();
+    this.#turn.end();
+  }
+
+  /** Commits the run, or resolves to what the next one should know. */
+  async #finish(run: TransactionRun): Promise<Known | undefined> {
+    const { reads, writes } = run;
+    if (run.isOutdated) return nothing;
+    for (const [key, sight] of reads) {
+      this.#turn.tell(key, sight);
+      if (!writes.has(key)) this.#turn.share(key);
+    }
+    for (const key of [...writes.keys()].sort()) await this.#turn.take(key);
+    // The caller may have heard meanwhile that nothing is done.
+    this.#ending.signal.throwIfAborted();
+    const newer = [...reads].flatMap(([key, sight]) => this.#newerThan(key, sight) ?? []);
+    if (newer.length > 0) return { ...nothing, from: latestOf(newer) };
+    if (writes.size === 0 && run.isProven) return undefined;
+    if (reads.size > this.#engine.operationsMax && writes.size === 0) {
+      return { ...nothing, isAlone: true };
+    }
+    return await this.#commit(run);
+  }
+
+  /** What another transaction of this client has seen or done in the meantime. */
+  #newerThan(key: string, { revision, seenAt }: Sight): Sight | undefined {
+    const latest = this.#turn.latest(key);
+    return latest && latest.seenAt > seenAt && latest.revision !== revision ? latest : undefined;
+  }
+
+  async #commit({ reads, writes }: TransactionRun): Promise<Known | undefined> {
+    const { codec, commit, operationsMax } = this.#engine;
+    // The caller has been told that nothing was written.
+    this.#ending.signal.throwIfAborted();
+    checkCount('reads', reads.size, operationsMax);
+    checkCount('writes', writes.size, operationsMax);
+    const checks = [...reads].map(([name, { revision }]): StoreOperation => {
+      return { kind: 'check', key: keyBytes(name, this.#engine), revision };
+    });
+    const request = commit([...checks, ...writes.values()], this.#call);
+    if (writes.size > 0) this.#write = request;
+    this.#progress.isCommitting = true;
+    const {
+      succeeded,
+      revision,
+      entries = [],
+    } = await request.catch((error: unknown) => {
+      this.#writeError = error;
+      throw error;
+    });
+    this.#progress.isCommitting = false;
+    if (succeeded) {
+      for (const [key, write] of writes) {
+        const value = write.kind === 'set' ? write.value : undefined;
+        this.#turn.tell(key, sightOf(value, value ? revision : 0, revision));
+      }
+      return undefined;
+    }
+    this.#write = undefined;
+    const sights = new Map<string, Sight>();
+    for (const [at, key] of [...reads.keys()].entries()) {
+      const entry = entries[at];
+      // There was no room for its value in the answer.
+      if (entry && entry.value === undefined) continue;
+      const sight = sightOf(entry && codec.encode(entry.value), entry?.revision ?? 0, revision);
+      sights.set(key, sight);
+      this.#turn.tell(key, sight);
+    }
+    const isAlone = sights.size < reads.size;
+    return { sights, from: latestOf([...sights.values()]), isAlone };
+  }
+}
+
+/** Nobody needs to look at anything older. */
+function latestOf(sights: readonly Sight[]): number {
+  return Math.max(...sights.map(({ since }) => since));
+}
+
+function checkCount(what: string, count: number, most: number): void {
+  if (count <= most) return;
+  const expected = `at most ${most} in one transaction of this store`;
+  throw invalidOption(what, `are ${count} keys`, expected);
+}
+
+interface Progress {
+  runs: number;
+  isCommitting: boolean;
+}
+
+/** `Runs.failure` makes it unknown if the commit may have written. */
+function late({ runs, isCommitting }: Progress, { timeoutMs }: CheckedCall): RaftError {
+  const times = runs === 1 ? 'once' : `${runs} times`;
+  const what = isCommitting ? 'its commit has no answer' : 'its code has not ended';
+  const message = `no end within ${timeoutMs} ms; the transaction ran ${times}, and ${what}`;
+  return new RaftError('RAFT_TIMEOUT', message, {
+    details: { outcome: 'rejected', timeoutMs, runs },
+  });
+}
+
+/** A commit that is still under way tells what happened. */
+async function settled(request: Promise<CommitResult>): Promise<Settled> {
+  try {
+    const { succeeded, revision } = await request;
+    return { done: succeeded, revision: succeeded ? revision : undefined };
+  } catch (error) {
+    if (error instanceof RaftError) return await error.settle();
+    throw error;
+  }
+}

@@ -1,0 +1,127 @@
+/** What came of a batch: a table for people, JSON, TAP and JUnit for programs. */
+import { fixed } from '../../format/figures.js';
+import { escaped as xml } from '../../format/markup.js';
+import { spreadOf } from '../../format/spread.js';
+import { alignedLines } from '../../format/table.js';
+import type { JudgedRun } from './batch-run.js';
+
+/** What came of each script that was run, in the order of their names. */
+function outcomesOf(runs: readonly JudgedRun[]) {
+  const names = [...new Set(runs.map(({ script }) => script.name))].sort();
+  return names.map((name) => {
+    const own = runs.filter(({ script }) => script.name === name);
+    const ended = own.flatMap(({ run }) => run ?? []);
+    const times = spreadOf(own.map(({ durationMs }) => durationMs));
+    const failed = own.filter(({ failure }) => failure !== undefined).length;
+    return {
+      name,
+      hasExpectation: own[0]?.script.expectation !== undefined,
+      runs: own.length,
+      passed: own.length - failed,
+      failed,
+      /** Distinct standard outputs. */
+      transcripts: new Set(ended.map(({ stdout }) => stdout)).size,
+      /** Lines `ERROR: …` of a run, the fewest and the most. */
+      errors: rangeOf(ended.map(({ stdout }) => stdout.match(/^ERROR: /gm)?.length ?? 0)),
+      /** Elections won in a run. */
+      elections: rangeOf(ended.map(({ elections }) => elections)),
+      medianMs: Math.round(times.median),
+      maxMs: Math.round(times.max),
+    };
+  });
+}
+
+type Range = ReturnType<typeof rangeOf>;
+
+function rangeOf(values: readonly number[]) {
+  return values.length === 0
+    ? { min: 0, max: 0 }
+    : { min: Math.min(...values), max: Math.max(...values) };
+}
+
+/** The table, and under it each failed run with its reason and its seed. */
+export function batchText(runs: readonly JudgedRun[]): string {
+  const head = ['script', 'runs', 'passed', 'transcripts', 'errors', 'elections', 'median', 'max'];
+  const rows = outcomesOf(runs).map((outcome) => [
+    outcome.hasExpectation ? outcome.name : `${outcome.name} (no expectation)`,
+    String(outcome.runs),
+    String(outcome.passed),
+    String(outcome.transcripts),
+    shown(outcome.errors),
+    shown(outcome.elections),
+    `${fixed(outcome.medianMs / 1_000, 2)} s`,
+    `${fixed(outcome.maxMs / 1_000, 2)} s`,
+  ]);
+  const failures = failedRuns(runs).map((run) => `${titleOf(run)}: ${run.failure}`);
+  const lines = alignedLines({ head, rows });
+  return `${[...lines, ...(failures.length === 0 ? [] : ['', ...failures])].join('\n')}\n`;
+}
+
+function shown({ min, max }: Range): string {
+  return min === max ? String(min) : `${min}–${max}`;
+}
+
+export function batchJson(runs: readonly JudgedRun[]): string {
+  const failures = failedRuns(runs).map(({ script, number, failure, run }) => {
+    return { script: script.name, run: number, seed: run?.seed, failure };
+  });
+  const passed = runs.length - failures.length;
+  const scripts = outcomesOf(runs);
+  return `${JSON.stringify({ passed, failed: failures.length, scripts, failures })}\n`;
+}
+
+/** Version 14 of the Test Anything Protocol, one test point for each run. */
+export function batchTap(runs: readonly JudgedRun[]): string {
+  const lines = ['TAP version 14', `1..${runs.length}`];
+  for (const [at, run] of inOrder(runs).entries()) {
+    const isOk = run.failure === undefined;
+    lines.push(`${isOk ? 'ok' : 'not ok'} ${at + 1} - ${titleOf(run)}`);
+    if (!isOk) lines.push('  ---', `  message: ${JSON.stringify(run.failure)}`, '  ...');
+  }
+  return `${lines.join('\n')}\n`;
+}
+
+/** JUnit's XML, as continuous integration reads it: a suite for each script. */
+export function batchJunit(runs: readonly JudgedRun[]): string {
+  const failed = failedRuns(runs).length;
+  const lines = [
+    '<?xml version="1.0" encoding="UTF-8"?>',
+    `<testsuites name="balsa chi batch" tests="${runs.length}" failures="${failed}">`,
+  ];
+  for (const { name, runs: tests, failed: failures } of outcomesOf(runs)) {
+    const attributes = `name="${xml(name)}" tests="${tests}" failures="${failures}"`;
+    lines.push(`  <testsuite ${attributes}>`);
+    const own = inOrder(runs).filter(({ script }) => script.name === name);
+    for (const run of own) lines.push(...testCase(name, run));
+    lines.push('  </testsuite>');
+  }
+  return `${[...lines, '</testsuites>'].join('\n')}\n`;
+}
+
+function testCase(name: string, run: JudgedRun): string[] {
+  const time = (run.durationMs / 1_000).toFixed(3);
+  const head = `<testcase classname="${xml(name)}" name="${xml(titleOf(run))}" time="${time}"`;
+  if (run.failure === undefined) return [`    ${head}/>`];
+  return [
+    `    ${head}>`,
+    `      <failure message="${xml(run.failure)}"/>`,
+    `      <system-out>${xml(run.run?.stdout ?? '')}</system-out>`,
+    `      <system-err>${xml(run.run?.stderr ?? '')}</system-err>`,
+    '    </testcase>',
+  ];
+}
+
+function titleOf({ script, number, run }: JudgedRun): string {
+  const seed = run?.seed === undefined ? '' : ` (seed ${run.seed})`;
+  return `${script.name}, run ${number}${seed}`;
+}
+
+function failedRuns(runs: readonly JudgedRun[]): JudgedRun[] {
+  return inOrder(runs).filter(({ failure }) => failure !== undefined);
+}
+
+function inOrder(runs: readonly JudgedRun[]): JudgedRun[] {
+  return [...runs].sort(
+    (one, other) => one.number - other.number || (one.script.name < other.script.name ? -1 : 1),
+  );
+}

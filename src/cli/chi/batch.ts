@@ -1,0 +1,84 @@
+/** `balsa chi batch`: the scripts of a folder, many times. */
+
+import { availableParallelism } from 'node:os';
+import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
+import { clusterSeed } from '../../cluster/options.js';
+import { decimal, flag, invalidOption, optional, text, whole } from '../../options.js';
+import { type CommandMaker, exitCode } from '../command.js';
+import { define } from '../definition.js';
+import { tryFile, tryFolder, writeOutput } from '../output-file.js';
+import { createProgress } from '../terminal/progress.js';
+import type { Terminal } from '../terminal/terminal.js';
+import { batchJson, batchJunit, batchTap, batchText } from './batch-report.js';
+import { findScripts, runBatch } from './batch-run.js';
+
+const options = {
+  repeat: setting('runs of each script', whole({ min: 1, max: 1_000_000, default: 1 })),
+  parallel: setting(
+    'runs at the same time',
+    whole({ min: 1, max: 64, default: Math.min(64, availableParallelism()) }),
+  ),
+  timeout: setting('seconds for one run', decimal({ min: 0.1, max: 86_400, default: 120 })),
+  seed: setting('of run 1 of each script; run n adds n - 1', optional(clusterSeed)),
+  virtualTime: setting('simulate the nodes on one thread; a run takes milliseconds', flag(false)),
+  transcripts: setting('store the output of every run', optional(text('a folder'))),
+  junit: setting("write a report in JUnit's XML", optional(text('a file'))),
+  tap: setting('print TAP instead of a table', flag(false)),
+  json: setting('print one JSON object instead of a table', flag(false)),
+};
+
+export const batchCommand: CommandMaker = define({
+  name: 'batch',
+  summary: 'run the scripts of a folder many times',
+  description:
+    'Runs every script of a folder. If there is a NAME.expected, the output of NAME.chi must ' +
+    'match it. The nodes come from NAME.conf; if that is missing, from chistributed.conf in ' +
+    'the folder, or else from the start commands of the script.',
+  words: { '<dir>': 'the folder with the scripts' },
+  options,
+  // The original tool has no such command, so its errors read like those of balsa.
+  extend: (command) => command.copyInheritedSettings(command.parent?.parent ?? command),
+  examples: `
+Examples:
+  balsa chi batch examples/chistributed --repeat 50
+  balsa chi batch examples/chistributed --repeat 1000 --virtual-time
+  balsa chi batch scripts --repeat 10 --parallel 4 --transcripts out --junit report.xml
+
+Exit codes:
+  0    every run passed: it finished, each line could be run, and its output was as expected
+  1    a run failed
+  2    nothing could be run
+  130  ended by Ctrl-C`,
+  run,
+});
+
+async function run(
+  flags: ValuesOf<typeof options>,
+  terminal: Terminal,
+  folder: string,
+): Promise<number> {
+  const { stdout, stderr, signal } = terminal;
+  if (flags.tap && flags.json) {
+    throw invalidOption('--tap', 'and --json both write to standard output', 'one of them');
+  }
+  const scripts = await findScripts(folder);
+  if (flags.transcripts !== undefined) await tryFolder('--transcripts', flags.transcripts);
+  if (flags.junit !== undefined) await tryFile('--junit', flags.junit);
+  const total = scripts.length * flags.repeat;
+  let done = 0;
+  let failed = 0;
+  using progress = createProgress(stderr);
+  const runs = await runBatch(scripts, flags, signal, ({ script, failure }) => {
+    done += 1;
+    if (failure !== undefined) failed += 1;
+    progress.update(done / total, `${done} of ${total}, ${failed} failed; ${script.name}`);
+  });
+  progress[Symbol.dispose]();
+  if (signal.aborted) return exitCode.interrupted;
+  if (flags.tap) stdout.write(batchTap(runs));
+  else if (flags.json) stdout.write(batchJson(runs));
+  else stdout.write(batchText(runs));
+  const { junit } = flags;
+  if (junit !== undefined) await writeOutput('--junit', junit, batchJunit(runs));
+  return failed === 0 ? exitCode.ok : exitCode.failed;
+}

@@ -1,0 +1,121 @@
+/** Runs what `balsa chi` and `balsa-chistributed` were asked for: a script, then lines. */
+import { existsSync } from 'node:fs';
+import { RaftError } from '../../errors.js';
+import type { ConfigurationSource } from '../../lab/chistributed/configuration.js';
+import { type Mistake, mistakeText } from '../../lab/chistributed/mistake.js';
+import type { ChiOutput } from '../../lab/chistributed/printer.js';
+import {
+  type Complete,
+  type RunScriptOptions,
+  type RunScriptResult,
+  runScript,
+} from '../../lab/chistributed/run-script.js';
+import { linesOf, TextError } from '../../lab/text/line-reader.js';
+import { readInput } from '../input-file.js';
+import { Shell } from '../terminal/shell.js';
+import type { Output, Terminal } from '../terminal/terminal.js';
+import type { ChiOptions } from './options.js';
+
+/** Runs a script, then the lines of standard input. Resolves to the exit code. */
+export async function runChi(
+  terminal: Terminal,
+  { run, debug, verbose }: ChiOptions,
+  options: RunScriptOptions,
+): Promise<number> {
+  let shell: Shell | undefined;
+  const aboveThePrompt = (output: Output): Output => ({
+    ...output,
+    write: (text) => (shell ? shell.print(() => output.write(text)) : output.write(text)),
+  });
+  const stdout = aboveThePrompt(terminal.stdout);
+  const stderr = aboveThePrompt(terminal.stderr);
+  const { exitCode, mistakes } = await runFor(
+    { ...terminal, stdout, stderr },
+    {
+      script: run,
+      input: (complete: Complete) => {
+        if (!process.stdin.isTTY) return linesOfStandardInput();
+        shell = new Shell(complete);
+        return shell;
+      },
+      debug: debug === true,
+      // The tool looks at -v last.
+      logLevel: verbose ? 'info' : debug ? 'debug' : 'warning',
+      ...options,
+    },
+  );
+  // The tool's own text says neither the file nor the line.
+  const unplaced = mistakes.filter(({ isInOutput, where }) => isInOutput && !/^input:/.test(where));
+  if (!options.isStrict) await reportMistakes(terminal, unplaced, run);
+  return exitCode;
+}
+
+/** Prints the mistakes that `NAME.expected` beside the script does not ask for, and counts them. */
+export async function reportMistakes(
+  { stderr }: Terminal,
+  mistakes: readonly Mistake[],
+  script = '',
+): Promise<number> {
+  const file = script.replace(/(?:\.chi)?$/, '.expected');
+  const expected = mistakes.length === 0 ? '' : await readInput(file).catch(() => '');
+  const lines = expected.split('\n');
+  const unmeant = mistakes.filter(({ isInOutput, text }) => !(isInOutput && lines.includes(text)));
+  for (const mistake of unmeant) stderr.write(`balsa: ${mistakeText(mistake)}\n`);
+  return unmeant.length;
+}
+
+/** Runs a script with the streams of a command. */
+export function runFor(terminal: Terminal, options: RunScriptOptions): Promise<RunScriptResult> {
+  const outputOf = ({ write, colours }: Output): ChiOutput => {
+    return { write, isTTY: colours.isColorSupported };
+  };
+  return runScript({
+    stdout: outputOf(terminal.stdout),
+    stderr: outputOf(terminal.stderr),
+    signal: terminal.signal,
+    ...options,
+  });
+}
+
+/** What the tool does: the file, which has to be there, and the overrides. */
+export function strictConfiguration({ configFile, config }: ChiOptions): ConfigurationSource {
+  return { file: configFile ?? defaultFile, overrides: config ?? [] };
+}
+
+/**
+ * What `balsa chi` does when no file is named: the file beside the script, else the tool's default
+ * if it is there, else the overrides, else the nodes that the script starts.
+ */
+export function lenientConfiguration(options: ChiOptions): ConfigurationSource | undefined {
+  const { configFile, config, run } = options;
+  if (configFile !== undefined) return strictConfiguration(options);
+  const beside = run?.replace(/\.chi$/, '.conf');
+  const candidates = [...(beside === undefined || beside === run ? [] : [beside]), defaultFile];
+  const file = candidates.find((path) => existsSync(path));
+  if (file !== undefined) return { file, overrides: config ?? [] };
+  if (config !== undefined) return { overrides: config };
+  return run === undefined ? strictConfiguration(options) : undefined;
+}
+
+const defaultFile = 'chistributed.conf';
+
+/** Rejects with `RAFT_INVALID_SCRIPT` for what is not text. */
+export function linesOfStandardInput(): AsyncIterable<string> {
+  const refuse = (error: unknown): never => {
+    if (!(error instanceof TextError)) throw error;
+    throw new RaftError('RAFT_INVALID_SCRIPT', `standard input: ${error.message}`);
+  };
+  return {
+    [Symbol.asyncIterator]: () => {
+      const lines = linesOf(process.stdin);
+      return {
+        next: () => lines.next().catch(refuse),
+        // A read that waits for a writer would keep the process alive.
+        return: async () => {
+          process.stdin.destroy();
+          return { done: true, value: undefined };
+        },
+      };
+    },
+  };
+}

@@ -1,0 +1,91 @@
+/** `balsa bench report`: measures everything and writes docs/benchmarks.md. */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { compare } from '../../../../benchmarks/compare.js';
+import { setting, type ValuesOf } from '../../../../benchmarks/harness/benchmark.js';
+import {
+  type MeasuredPage,
+  measureReport,
+  withFigures,
+} from '../../../../benchmarks/harness/report.js';
+import { defaultSections, sections } from '../../../../benchmarks/harness/sections.js';
+import { decimal, flag, invalidValue, optional, text, whole } from '../../../options.js';
+import { type CommandMaker, exitCode } from '../../command.js';
+import { define } from '../../definition.js';
+import { tryFile, tryFolder, writeOutput } from '../../output-file.js';
+import { createProgress } from '../../terminal/progress.js';
+import type { Terminal } from '../../terminal/terminal.js';
+
+const settings = {
+  runs: setting('runs of each command', whole({ min: 1, max: 100, default: 3 })),
+  seconds: setting(
+    'measured time, for benchmarks that have this option',
+    optional(decimal({ min: 0.1, max: 3_600 })),
+  ),
+  kills: setting(
+    'kills of the leader in a run of failover',
+    optional(whole({ min: 1, max: 1_000 })),
+  ),
+  trials: setting(
+    'failures of each kind in a run of reelection',
+    optional(whole({ min: 1, max: 100_000 })),
+  ),
+  tiny: setting('make the smallest possible runs, as a test', flag(false)),
+  out: { help: 'where to write the page', ...text('a file'), default: 'docs/benchmarks.md' },
+};
+
+export const reportCommand: CommandMaker = define({
+  name: 'report',
+  summary: 'measure everything several times and write docs/benchmarks.md',
+  description:
+    'Runs the examples of the other benchmarks several times, each in its own process. Writes ' +
+    'a page with the medians, the machine, the commit and the commands, and its plots to the ' +
+    'folder plots beside it. One run of all benchmarks takes about a quarter of an hour.',
+  words: { '[names...]': `what to measure: ${[...sections.keys()].join(', ')} (default: all)` },
+  options: settings,
+  examples: `
+Examples:
+  balsa bench report
+  balsa bench report --runs 5 throughput failover
+  balsa bench report --runs 1 --tiny --out /tmp/benchmarks.md`,
+  run,
+});
+
+const readme = 'README.md';
+/** Beside the page. */
+const plotFolder = 'plots';
+
+async function run(
+  { out, ...options }: ValuesOf<typeof settings>,
+  { stdout, stderr, signal }: Terminal,
+  names: readonly string[],
+): Promise<number> {
+  const known = [...sections.keys()];
+  const wanted = names.length === 0 ? defaultSections : names;
+  const stranger = names.find((name) => !known.includes(name));
+  if (stranger !== undefined) throw invalidValue('names', stranger, `some of ${known.join(', ')}`);
+  // Found out now: at the end it would cost the whole measurement.
+  await tryFile('--out', out);
+  let page: MeasuredPage;
+  {
+    using progress = createProgress(stderr);
+    page = await measureReport({
+      ...options,
+      benchmarks: [...sections].flatMap(([name, one]) => (wanted.includes(name) ? one : [])),
+      signal,
+      plotFolder,
+      onRun: (done, command) => progress.update(done, command),
+    });
+  }
+  const folder = join(dirname(out), plotFolder);
+  for (const [name, svg] of Object.entries(page.plots)) {
+    await tryFolder('the folder for the plots', folder);
+    await writeOutput('a plot', join(folder, name), svg);
+  }
+  await writeOutput('--out', out, page.text);
+  if (out === settings.out.default && existsSync(readme)) {
+    writeFileSync(readme, withFigures(readFileSync(readme, 'utf8'), page.text, compare));
+  }
+  stdout.write(`${out} is written\n`);
+  return exitCode.ok;
+}

@@ -1,0 +1,73 @@
+/** What a nemesis does to a live cluster. */
+
+import { setTimeout as pass } from 'node:timers/promises';
+import type { Cluster } from '../../../cluster/cluster.js';
+import { isRaftError, RaftError } from '../../../errors.js';
+import type { FaultTarget } from '../../../lab/faults/nemesis.js';
+import { isStorageFailure } from '../../../replica/node/node-storage.js';
+import type { DiskFaults } from '../../../storage/file-system/faulty.js';
+
+/** How long to wait for a node that may be paused. */
+const patienceMs = 1_000;
+
+/** After its disk has lied, a node writes for this long to a sound disk before it is restarted. */
+const soundMs = 300;
+
+/** Starts the nodes that are down. One whose directory has lost something stays down. */
+export async function restartStopped(cluster: Cluster, ids: readonly string[]): Promise<void> {
+  const { nodes } = cluster.status();
+  const stopped = nodes.filter(({ id, state }) => ids.includes(id) && state === 'down');
+  const down = stopped.map(({ id }) => id);
+  // The status of the cluster tells which of its nodes stay down, and why.
+  await cluster.restart(down).catch((error: unknown) => {
+    if (!isStorageFailure(error)) throw error;
+  });
+}
+
+export function faultTarget(cluster: Cluster): FaultTarget {
+  /**
+   * Nodes whose disks lie now. They are not killed meanwhile: what they wrote last could be gone
+   * without a trace, which no log can notice.
+   */
+  const lying = new Set<string>();
+  const failDisk = (id: string, faults: DiskFaults): Promise<unknown> =>
+    cluster.disk(id, faults).catch((error: unknown) => {
+      if (!isRaftError(error)) throw error;
+    });
+  const failDisks = (ids: readonly string[], faults: DiskFaults): void => {
+    const { nodes } = cluster.status();
+    const running = nodes.filter(({ id, state }) => ids.includes(id) && state === 'running');
+    if (running.length === 0)
+      throw new RaftError('RAFT_NODE_DOWN', 'no running node has a disk that could fail');
+    for (const [place, { id }] of running.entries()) {
+      if (faults.silentMax !== undefined) lying.add(id);
+      // Not awaited: a node that stands still hears of it later, one that is about to stop never.
+      void failDisk(id, { ...faults, seed: (faults.seed ?? 0) + place });
+    }
+  };
+  const mendDisks = async (ids: readonly string[]): Promise<void> => {
+    await Promise.all(ids.map((id) => Promise.race([failDisk(id, {}), pass(patienceMs)])));
+    const liars = ids.filter((id) => lying.delete(id));
+    if (liars.length > 0) {
+      await pass(soundMs);
+      await cluster.crash(liars, { restart: false });
+    }
+    await restartStopped(cluster, ids);
+  };
+  return {
+    status: () => cluster.status(),
+    partition: (shape, options) => cluster.partition(shape, options),
+    link: (options) => cluster.link(options),
+    pause: (ids) => cluster.pause(ids),
+    resume: (ids) => cluster.resume(ids),
+    crash: (ids, options) =>
+      cluster.crash(
+        ids.filter((id) => !lying.has(id)),
+        options,
+      ),
+    restart: (ids) => restartStopped(cluster, ids),
+    transferLeadership: (to) => cluster.transferLeadership(to, { timeoutMs: 1_000 }),
+    disk: async (ids, faults) =>
+      Object.keys(faults).length === 0 ? mendDisks(ids) : failDisks(ids, faults),
+  };
+}

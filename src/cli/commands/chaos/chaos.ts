@@ -1,0 +1,243 @@
+/** `balsa chaos`: clients and faults at work on a live cluster, and what the clients saw. */
+
+import { basename } from 'node:path';
+import { setting, type ValuesOf } from '../../../../benchmarks/harness/benchmark.js';
+import { ScratchDirectory } from '../../../../benchmarks/harness/scratch-directory.js';
+import type { Client } from '../../../client/client.js';
+import { openClient } from '../../../client/port.js';
+import { systemClock } from '../../../clock.js';
+import { type Cluster, createCluster } from '../../../cluster/cluster.js';
+import { clusterSeed, clusterSize } from '../../../cluster/options.js';
+import { counted } from '../../../format/figures.js';
+import type { HistoryEvent } from '../../../lab/check/event.js';
+import { operationsOf } from '../../../lab/check/operation.js';
+import type { Band } from '../../../lab/check/page/history-page.js';
+import {
+  diskNames,
+  drawPlan,
+  type NemesisName,
+  nemesisNames,
+  parseNemesis,
+} from '../../../lab/faults/fault-plan.js';
+import { Nemesis } from '../../../lab/faults/nemesis.js';
+import { HistoryRecorder } from '../../../lab/faults/recorder.js';
+import { needsOf, workloadNames } from '../../../lab/faults/workload.js';
+import { faultShot } from '../../../lab/recording/events.js';
+import type { Shot } from '../../../lab/recording/recording.js';
+import { decimal, invalidOption, oneOf, optional, text, whole } from '../../../options.js';
+import { Prng } from '../../../prng.js';
+import { prepareTapes } from '../../../replica/input-log/input-log-file.js';
+import { type CommandMaker, exitCode } from '../../command.js';
+import { define } from '../../definition.js';
+import { LeaderWatch } from '../../leader-watch.js';
+import { tryFile } from '../../output-file.js';
+import { writeShots } from '../../pages/run-events.js';
+import { createProgress } from '../../terminal/progress.js';
+import type { Terminal } from '../../terminal/terminal.js';
+import { attempt, exitCodeOf, sentence, worstOf, writePage } from '../../verdict.js';
+import { check, checkSeconds } from '../check.js';
+import { HistoryFile } from './chaos-files.js';
+import { faultTarget, restartStopped } from './chaos-target.js';
+
+const options = {
+  nodes: setting('nodes of the cluster', clusterSize),
+  clients: setting('clients, each with one call at a time', whole({ min: 1, max: 64, default: 8 })),
+  seconds: setting('how long the faults go on', decimal({ min: 0.1, max: 86_400, default: 10 })),
+  nemesis: setting(
+    'faults',
+    optional<readonly NemesisName[]>({
+      expected: 'all (the default), none, or a list with commas; see below',
+      accept: (names, option) => parseNemesis(option, String(names)),
+    }),
+  ),
+  workload: {
+    help: 'what the clients do',
+    ...oneOf(workloadNames),
+    default: 'register' as const,
+  },
+  history: setting('write the history', optional(text('a file'))),
+  html: setting('write a page that shows the history in a browser', optional(text('a file'))),
+  record: setting('record all nodes, for balsa sim playback', optional(text('a directory'))),
+  timeout: setting('seconds for the check', checkSeconds),
+  seed: setting('makes faults and requests repeatable', optional(clusterSeed)),
+};
+
+type ChaosOptions = ValuesOf<typeof options>;
+type Flags = ChaosOptions & { readonly nemesis: readonly NemesisName[] };
+
+export const chaosCommand: CommandMaker = define({
+  name: 'chaos',
+  summary: 'hurt a live cluster under load, and check what its clients saw',
+  description:
+    'Runs clients on a cluster while faults come and go. Records every request and its answer ' +
+    'as a history, and checks whether that history is linearizable.',
+  options,
+  examples: `
+Faults for --nemesis:
+  partition, one-way, loss, delay, duplication, reordering, corruption, pause, crash, restart,
+  transfer, disk-error, disk-full, disk-stall, disk-flip, disk-astray, disk (all that begin with
+  disk-). With disk faults the nodes keep their data in a temporary directory.
+
+Examples:
+  balsa chaos
+  balsa chaos --nodes 5 --workload append --nemesis partition,crash --history history.jsonl
+  balsa chaos --seconds 60 --html page.html
+
+Exit codes:
+  0    the history is linearizable
+  1    it is not, or the nodes do not agree at the end
+  2    the command line cannot be used, or a file cannot be written
+  3    undecided: not enough time or memory, no call has succeeded, or no fault of
+       --nemesis has happened`,
+  run,
+});
+
+/** Long, because a busy machine is slow, and that is no fault of the cluster. */
+const patienceMs = 60_000;
+
+async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
+  const flags = { ...given, nemesis: nemesisOf(given) };
+  const { nodes: size, history, html, seed: givenSeed, record: recordTo } = flags;
+  // Before the history is opened, which empties it.
+  if (recordTo !== undefined) await prepareTapes(recordTo, '--record');
+  using output = history === undefined ? undefined : await HistoryFile.open(history);
+  if (html !== undefined) await tryFile('--html', html);
+  // For the data of the nodes, if their disks are to fail.
+  using data = needsDisks(flags.nemesis) ? new ScratchDirectory() : undefined;
+  await using cluster = await createCluster({
+    size,
+    ...needsOf(flags.workload).cluster,
+    ...(data === undefined ? {} : { dataDir: data.path }),
+    ...(givenSeed === undefined ? {} : { seed: givenSeed }),
+    ...(recordTo === undefined ? {} : { recordTo }),
+    // The nemesis kills nodes often. That does not mean that they cannot run.
+    restart: { intensity: 1_000_000 },
+    startTimeoutMs: patienceMs,
+  });
+  const { seed } = cluster.options;
+  terminal.stderr.write(`seed ${seed}\n`);
+  using watch = new LeaderWatch(cluster);
+  const recorded = await record(cluster, flags, terminal, output);
+  terminal.signal.throwIfAborted();
+  const { events, bands, shots, recorder } = recorded;
+  const leaders = watch.leaders((atMs) => recorder.nanoseconds(atMs));
+  const { signal, stdout } = terminal;
+  const name = history ?? `${flags.workload}, seed ${seed}`;
+  const checked = await check(name, operationsOf(events), flags.timeout, signal);
+  const { result } = checked;
+  stdout.write(`${sentence(checked)}\n`);
+  stdout.write(`  ${summary(events, bands, recorded.missed)}\n`);
+  const codes = [exitCodeOf[result.verdict]];
+  if (bands.length === 0 && flags.nemesis.length > 0) {
+    const advice = 'give the run more --seconds, or the cluster more --nodes';
+    terminal.stderr.write(`balsa: no fault has happened; ${advice}\n`);
+    if (given.nemesis !== undefined) codes.push(exitCode.unknown);
+  }
+  if (output !== undefined)
+    codes.push(await attempt(terminal, '', () => output.finish({ bands, leaders })));
+  if (recordTo !== undefined) {
+    const seen = { faults: shots, checked, zeroMs: recorder.startMs };
+    codes.push(await attempt(terminal, '', () => writeShots(recordTo, seen)));
+  }
+  const pages = [{ name: basename(name), result, bands, leaders }];
+  if (html !== undefined) codes.push(await attempt(terminal, '', () => writePage(html, pages)));
+  // Replicas that have applied the same log must be the same: this throws when they are not.
+  await cluster.waitForConverged({ timeoutMs: patienceMs, signal });
+  return worstOf(codes);
+}
+
+/** Tapes are made of nodes in memory, so a recorded run has no disks that could fail. */
+function nemesisOf({ nemesis = nemesisNames, record }: ChaosOptions): readonly NemesisName[] {
+  if (record === undefined || !needsDisks(nemesis)) return nemesis;
+  if (nemesis === nemesisNames) return nemesis.filter((name) => !diskNames.includes(name));
+  throw invalidOption('--record', 'works only with nodes in memory', 'a --nemesis without disks');
+}
+
+function needsDisks(nemesis: readonly NemesisName[]): boolean {
+  return nemesis.some((name) => diskNames.includes(name));
+}
+
+/** Time without faults at the end, so that late errors are seen. */
+const calmMs = 500;
+
+/** Progress is shown again after so many events. */
+const eventsPerUpdate = 64;
+
+async function record(
+  cluster: Cluster,
+  flags: Flags,
+  { stderr, signal }: Terminal,
+  output: HistoryFile | undefined,
+) {
+  const { seed } = cluster.options;
+  await cluster.waitForLeader({ signal, timeoutMs: patienceMs });
+  const events: HistoryEvent[] = [];
+  const shots: Shot[] = [];
+  // A nemesis that fails ends the clients, too.
+  const failed = new AbortController();
+  const either = AbortSignal.any([signal, failed.signal]);
+  const stores = await openClients(cluster, flags.clients);
+  const startMs = systemClock.nowMs();
+  const durationMs = flags.seconds * 1_000;
+  using progress = createProgress(stderr);
+  const nemesis = new Nemesis({
+    target: faultTarget(cluster),
+    clock: systemClock,
+    plan: drawPlan({ seed, names: flags.nemesis, durationMs, size: flags.nodes }),
+    prng: new Prng(seed).fork('nemesis'),
+    onFault: (news) => {
+      const shot = faultShot(news, systemClock.nowMs());
+      if (shot !== undefined) shots.push(shot);
+    },
+  });
+  const recorder = new HistoryRecorder({
+    stores,
+    workload: flags.workload,
+    seed,
+    clock: systemClock,
+    endMs: startMs + durationMs + calmMs,
+    signal: either,
+    onEvent: (event) => {
+      events.push(event);
+      output?.write(event);
+      if (events.length % eventsPerUpdate !== 0) return;
+      const done = (systemClock.nowMs() - startMs) / (durationMs + calmMs);
+      progress.update(done, `${events.length} events  ${nemesis.inForce.join('; ')}`);
+    },
+  });
+  try {
+    const hurting = nemesis.run(either).catch((error: unknown) => {
+      failed.abort(error);
+      throw error;
+    });
+    const working = async (): Promise<void> => {
+      await Promise.all([hurting, recorder.run()]);
+      await restartStopped(cluster, cluster.nodes);
+      await cluster.waitForLeader({ signal, timeoutMs: patienceMs });
+      await recorder.finish();
+    };
+    await Promise.all([recorder.observe(), working()]);
+  } finally {
+    await Promise.all(stores.map((store) => store.close()));
+  }
+  const bands = nemesis.happened.map(({ name, atMs, untilMs }) => {
+    return { name, at: recorder.nanoseconds(atMs), until: recorder.nanoseconds(untilMs) };
+  });
+  return { events, bands, shots, recorder, missed: nemesis.missed };
+}
+
+/** Each client is one of its own, with its own session, as if on a thread of its own. */
+function openClients(cluster: Cluster, count: number): Promise<Client[]> {
+  return Promise.all(Array.from({ length: count }, async () => openClient(await cluster.port())));
+}
+
+/** `12,345 ok, 67 fail, 8 info; 9 faults, 1 more skipped (no node matched)`. */
+function summary(events: readonly HistoryEvent[], bands: readonly Band[], missed: number): string {
+  const count = (type: HistoryEvent['type']): number =>
+    events.filter((event) => event.type === type).length;
+  const outcomes = (['ok', 'fail', 'info'] as const).map((type) => `${count(type)} ${type}`);
+  const skipped = missed === 0 ? '' : `, ${missed} more skipped (no node matched)`;
+  const claims = events.filter(({ isSettled }) => isSettled).length;
+  const settled = claims === 0 ? '' : `; ${counted(claims, 'unknown outcome')} settled`;
+  return `${outcomes.join(', ')}; ${counted(bands.length, 'fault')}${skipped}${settled}`;
+}

@@ -1,0 +1,121 @@
+/** `balsa check FILE…`: whether histories are linearizable. */
+
+import { createReadStream } from 'node:fs';
+import { basename } from 'node:path';
+import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
+import { stopwatch } from '../../../benchmarks/harness/stopwatch.js';
+import { orNothing } from '../../cluster/directories/stored-codec.js';
+import { RaftError } from '../../errors.js';
+import { readHistory } from '../../lab/check/history.js';
+import { checkHistory } from '../../lab/check/history-check.js';
+import { withInitialValue } from '../../lab/check/initial-value.js';
+import { type Json, parseJson } from '../../lab/check/json.js';
+import type { Operation } from '../../lab/check/operation.js';
+import type { PageHistory } from '../../lab/check/page/history-page.js';
+import { decimal, type Option, optional, text } from '../../options.js';
+import type { CommandMaker } from '../command.js';
+import { define } from '../definition.js';
+import { refuseEndless } from '../input-file.js';
+import type { Terminal } from '../terminal/terminal.js';
+import {
+  attempt,
+  type CheckedHistory,
+  exitCodeOf,
+  sentence,
+  storyOf,
+  worstOf,
+  writePage,
+} from '../verdict.js';
+
+/** How long a history may be checked, in seconds. */
+export const checkSeconds: Option<number> = decimal({ min: 0.001, max: 1_000_000, default: 60 });
+
+const jsonValue: Option<Json> = {
+  expected: `a value in JSON, such as 0 or '"a"'`,
+  accept: (word) => (typeof word === 'string' ? orNothing(() => parseJson(word)) : undefined),
+};
+
+const options = {
+  timeout: setting('seconds for each history', checkSeconds),
+  initial: setting('the value of every key at the start, by default none', optional(jsonValue)),
+  html: setting('write a page that shows the histories in a browser', optional(text('a file'))),
+};
+
+export const checkCommand: CommandMaker = define({
+  name: 'check',
+  summary: 'check whether histories are linearizable',
+  description:
+    'Reads histories of a store, and says whether each one is linearizable. ' +
+    "A history has one event on each line, or is Jepsen's history of a register in EDN, in " +
+    'JSON or as a log. docs/laboratory.md describes the formats.',
+  words: { '<files...>': 'histories; - is standard input' },
+  options,
+  examples: `
+Examples:
+  balsa check history.jsonl
+  balsa check --timeout 10 runs/*.jsonl
+  balsa check --html page.html history.jsonl
+  balsa check --initial 0 store/latest/history.edn
+
+Each line of the output begins with linearizable, illegal or unknown.
+
+Exit codes:
+  0    all are linearizable
+  1    at least one is illegal
+  2    none is illegal, but a file cannot be read or written
+  3    none is illegal, but at least one is undecided: there was not enough time or
+       memory, or no operation has succeeded`,
+  run,
+});
+
+async function run(
+  { timeout: seconds, initial = null, html }: ValuesOf<typeof options>,
+  terminal: Terminal,
+  files: readonly string[],
+): Promise<number> {
+  const { stdout, signal } = terminal;
+  const codes: number[] = [];
+  const histories: PageHistory[] = [];
+  const names = files.map((file) => basename(file));
+  const isOnly = (name: string): boolean => names.indexOf(name) === names.lastIndexOf(name);
+  const nameOf = (file: string): string => (isOnly(basename(file)) ? basename(file) : file);
+  for (const file of files) {
+    signal.throwIfAborted();
+    const code = await attempt(terminal, ` (${file})`, async () => {
+      const operations = withInitialValue(await read(file), initial);
+      const checked = await check(file, operations, seconds, signal);
+      stdout.write(`${sentence(checked)}\n`);
+      const { result } = checked;
+      if (html !== undefined)
+        histories.push({ name: nameOf(file), result, ...(await storyOf(file)) });
+      return exitCodeOf[result.verdict];
+    });
+    codes.push(code);
+  }
+  if (html !== undefined) codes.push(await attempt(terminal, '', () => writePage(html, histories)));
+  return worstOf(codes);
+}
+
+/** Checks one history; `file` is its name. */
+export async function check(
+  file: string,
+  operations: readonly Operation[],
+  timeoutSeconds: number,
+  signal: AbortSignal,
+): Promise<CheckedHistory> {
+  const elapsed = stopwatch();
+  const result = await checkHistory(operations, { timeoutMs: timeoutSeconds * 1_000, signal });
+  return { file, operations, result, seconds: elapsed().ms / 1_000 };
+}
+
+async function read(file: string): Promise<Operation[]> {
+  try {
+    if (file === '-') return await readHistory(process.stdin);
+    await refuseEndless(file);
+    return await readHistory(createReadStream(file, { highWaterMark: 2 ** 20 }));
+  } catch (error) {
+    if (error instanceof RaftError) throw error;
+    const why = error instanceof Error ? error.message : String(error);
+    throw new RaftError('RAFT_INVALID_HISTORY', `cannot be read: ${why}`, { cause: error });
+  }
+}

@@ -1,0 +1,22 @@
+/** `balsa compile`: makes the bytecode of a node for this version of Node.js. */
+import { RaftError } from '../../errors.js';
+import { writeBytecode } from '../../replica/node/node-script.js';
+import type { CommandMaker } from '../command.js';
+import { define } from '../definition.js';
+
+export const compileCommand: CommandMaker = define({
+  name: 'compile',
+  summary: 'let nodes start faster on this version of Node.js',
+  description:
+    'Compiles the code of a node, and saves the bytecode in the folder of this package. Then ' +
+    'no thread has to compile it. Run it again after an update of balsa or Node.js.',
+  run: async (_options, { stdout }) => {
+    try {
+      stdout.write(`wrote ${writeBytecode()}\n`);
+    } catch (cause) {
+      const advice = 'run this where the package can be changed; balsa also works without it';
+      const message = `the bytecode was not saved: ${(cause as Error).message}; ${advice}`;
+      throw new RaftError('RAFT_STORAGE_FAILED', message, { cause });
+    }
+  },
+});

@@ -1,0 +1,162 @@
+/** `balsa log`: looks into the directories of nodes, checks them, and rebuilds a lost one. */
+
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { setting } from '../../../../benchmarks/harness/benchmark.js';
+import { isRaftError, RaftError } from '../../../errors.js';
+import { flag } from '../../../options.js';
+import { readIdentity } from '../../../storage/directory/identity.js';
+import { refuseNewerFiles } from '../../../storage/directory/newer-files.js';
+import { readOnlyFileSystem } from '../../../storage/file-system/file-system.js';
+import { dataFormat } from '../../../storage/format.js';
+import {
+  inspectLog,
+  type LogLine,
+  type LogSummary,
+  rebuildDirectory,
+  verifyLog,
+} from '../../../storage/index.js';
+import type { KnownDirectory } from '../../../storage/snapshot/backup-file.js';
+import { repairOf } from '../../../storage/storage-error.js';
+import { type CommandMaker, exitCode, failureOf } from '../../command.js';
+import { define } from '../../definition.js';
+import type { Terminal } from '../../terminal/terminal.js';
+import { membershipProblems } from './log-members.js';
+
+const inspectCommand = define({
+  name: 'inspect',
+  summary: 'print every record',
+  description: 'Prints every record of a log. The node may be running.',
+  words: { '<directory>': 'the directory of a node, or of a cluster with all its nodes' },
+  options: { json: setting('print one JSON object on each line', flag(false)) },
+  run: async ({ json }, terminal, directory: string) => {
+    for (const node of nodesIn(directory)) inspect(node, json, terminal);
+  },
+});
+
+const verifyCommand = define({
+  name: 'verify',
+  summary: 'read everything and check it',
+  description:
+    'Reads everything that a node has on disk, and checks it. For the directory of a cluster ' +
+    'it also checks that every node is there. It exits with 1 if a node is lost or damaged, ' +
+    'and names the file and the offset. The nodes may be running.',
+  words: { '<directory>': 'the directory of a node, or of a cluster with all its nodes' },
+  run: async (_options, terminal, directory: string) => verify(directory, terminal),
+});
+
+const rebuildCommand = define({
+  name: 'rebuild',
+  summary: 'rebuild the directory of a lost node',
+  description:
+    'Rebuilds the directory of a node from the directories of all other nodes. The cluster ' +
+    'must be closed. Old files are moved to the folder set-aside-1.',
+  words: {
+    '<directory>': 'the directory of the lost or damaged node',
+    '<others...>': 'the directories of all other nodes',
+  },
+  run: async (_options, { stdout }, directory: string, others: readonly string[]) => {
+    const rebuilt = await rebuildDirectory(directory, others);
+    const { nodeId, source, currentTerm, lastIndex, setAside } = rebuilt;
+    stdout.write(
+      `${directory} is ${nodeId} again: entries up to ${lastIndex} from ${source}, ` +
+        `term ${currentTerm}\n`,
+    );
+    if (setAside !== undefined) stdout.write(`the old files are in ${setAside}\n`);
+  },
+});
+
+export const logCommand: CommandMaker = define({
+  name: 'log',
+  summary: 'inspect, verify or rebuild the log of a node on disk',
+  description: 'Works on the directories of nodes.',
+  commands: [inspectCommand, verifyCommand, rebuildCommand],
+});
+
+/** The directory itself if it is a node's, or else those in it that are. */
+function nodesIn(directory: string): string[] {
+  const nodes = isNode(directory) ? [] : directoriesIn(directory);
+  return nodes.length > 0 ? nodes : [directory];
+}
+
+/**
+ * The directories of the nodes in that of a cluster. Throws `RAFT_INVALID_OPTION` and
+ * `RAFT_STORAGE_NEWER`.
+ */
+export function directoriesIn(dataDir: string): string[] {
+  if (statSync(dataDir, { throwIfNoEntry: false })?.isDirectory() !== true) throw unusable(dataDir);
+  const paths = readdirSync(dataDir).map((name) => join(dataDir, name));
+  refuseNewerFiles(readOnlyFileSystem, paths);
+  return paths.filter(isNode).sort();
+}
+
+function isNode(directory: string): boolean {
+  return existsSync(join(directory, 'identity.json'));
+}
+
+function verify(directory: string, { stdout, stderr }: Terminal): number {
+  const nodes = nodesIn(directory);
+  const isCluster = !nodes.includes(directory);
+  const identified: KnownDirectory[] = [];
+  const problems: unknown[] = [];
+  for (const node of nodes) {
+    try {
+      const identity = readIdentity(readOnlyFileSystem, node);
+      if (identity !== undefined) identified.push({ directory: node, identity });
+      const summary = known(verifyLog(node), node);
+      if (identity === undefined) throw withoutIdentity(node);
+      stdout.write(`${sentence(summary)}\n`);
+    } catch (error) {
+      if (!isCluster || !isRaftError(error)) throw error;
+      problems.push(error);
+    }
+  }
+  const unread = nodes.filter((node) => !identified.some((one) => one.directory === node));
+  if (isCluster) problems.push(...membershipProblems(directory, identified, unread));
+  for (const problem of problems) {
+    stderr.write(`${stderr.colours.red(failureOf(problem).text ?? '')}\n`);
+  }
+  return problems.length === 0 ? exitCode.ok : exitCode.failed;
+}
+
+function withoutIdentity(directory: string): RaftError {
+  const text = `${directory} has a log, but no identity.json. ${repairOf(directory)}`;
+  return new RaftError('RAFT_STORAGE_LOST', text, { details: { directory } });
+}
+
+function inspect(directory: string, json: boolean, { stdout }: Terminal): void {
+  const print = (line: LogLine): void =>
+    stdout.write(`${json ? JSON.stringify(line) : text(line)}\n`);
+  const summary = known(inspectLog(directory, print), directory);
+  stdout.write(`${json ? JSON.stringify(summary) : sentence(summary)}\n`);
+}
+
+function text({ segment, offset, type, fields }: LogLine): string {
+  const values = Object.entries(fields).map(([name, value]) => {
+    return `${name} ${typeof value === 'object' ? JSON.stringify(value) : value}`;
+  });
+  return `${segment}:${String(offset).padEnd(9)} ${type.padEnd(10)} ${values.join(', ')}`;
+}
+
+function sentence({ directory, nodeId, hardState, bounds, segments, ...rest }: LogSummary): string {
+  const { currentTerm, votedFor = 'nobody' } = hardState;
+  const entries = `entries ${bounds.firstIndex} to ${bounds.lastIndex}`;
+  const torn =
+    rest.tornBytes === 0 ? '' : `, ${rest.tornBytes} bytes of an unfinished write at the end`;
+  const { format = dataFormat } = rest;
+  const old = format < dataFormat ? `, data format ${format} (opening it upgrades it)` : '';
+  return (
+    `${directory}: ${nodeId ?? 'a node'}, term ${currentTerm}, vote for ${votedFor}, ${entries}, ` +
+    `snapshot of ${bounds.snapshotIndex}, ${segments} segments${torn}${old}`
+  );
+}
+
+function known(summary: LogSummary | undefined, directory: string): LogSummary {
+  if (summary !== undefined) return summary;
+  throw unusable(directory);
+}
+
+function unusable(directory: string): RaftError {
+  const message = `${directory} contains no log; expected the directory of a node or a cluster`;
+  return new RaftError('RAFT_INVALID_OPTION', message, { details: { option: 'directory' } });
+}

@@ -1,0 +1,215 @@
+/** `balsa migrate`: copies a store to another place, such as a real etcd, and verifies the copy. */
+import { existsSync, statSync } from 'node:fs';
+import { setting, type ValuesOf } from '../../../../benchmarks/harness/benchmark.js';
+import type { LeaseId, Store } from '../../../api/store.js';
+import { Cluster } from '../../../cluster/cluster.js';
+import { openEtcdStore } from '../../../etcd/store.js';
+import { count, counted } from '../../../format/figures.js';
+import { parseDocument } from '../../../lab/text/json-document.js';
+import { flag, invalidOption, optional, text } from '../../../options.js';
+import { type OpenedCluster, openCopy, openInPlace, openRaw } from '../../closed-cluster.js';
+import { type CommandMaker, exitCode } from '../../command.js';
+import { define } from '../../definition.js';
+import { readInput } from '../../input-file.js';
+import { createProgress } from '../../terminal/progress.js';
+import type { Terminal } from '../../terminal/terminal.js';
+import { isOld, nodesIn, snapshotBytesMax } from '../snapshot.js';
+import {
+  type CopyOptions,
+  type CopyResult,
+  type CopySource,
+  copyStore,
+  type Totals,
+  totalsOf,
+} from './store-copy.js';
+
+const optionsFile = optional(text('a JSON file'));
+
+const options = {
+  from: setting('the source', text('a closed cluster, an exported snapshot, or etcd://HOST:PORT')),
+  to: setting('the target', text('a directory, or etcd://HOST:PORT')),
+  dryRun: setting('only say what would be done', flag(false)),
+  replace: setting('make a target that has keys equal to the source', flag(false)),
+  fromOptions: setting('options of openStore for the source', optionsFile),
+  toOptions: setting('options of openStore for the target', optionsFile),
+};
+
+type Flags = ValuesOf<typeof options>;
+
+export const migrateCommand: CommandMaker = define({
+  name: 'migrate',
+  summary: 'copy a store to a real etcd, or back',
+  description:
+    'Copies all keys of one revision, and compares count and digest afterwards. Keys with a ' +
+    'lease keep the time that is left. Programs have to use the same codec as before.',
+  options,
+  examples: `
+A copy that was interrupted goes on with --replace. Nobody else may write to the target meanwhile.
+
+Examples:
+  balsa migrate --from data --to etcd://10.0.0.1:2379,10.0.0.2:2379 --dry-run
+  balsa migrate --from backup.balsa --to data
+  balsa migrate --from data --to etcd://10.0.0.1 --to-options user.json
+    # user.json: { "username": "app", "password": "…", "prefix": "app/" }`,
+  run,
+});
+
+/** Revisions of the source mean nothing in the target. */
+const warning =
+  'revisions begin anew in the target: old fencing tokens and values of since are void there';
+
+async function run(flags: Flags, terminal: Terminal): Promise<number> {
+  const { from, to, dryRun: isDryRun, replace } = flags;
+  const { stdout, stderr } = terminal;
+  const fromOptions = await optionsIn('--from-options', flags.fromOptions);
+  const toOptions = await optionsIn('--to-options', flags.toOptions);
+  await using source = await openSource(flags, fromOptions);
+  if (isEtcd(to) && !isEtcd(from)) await checkKeysFitEtcd(source.store);
+  // The values keep their codec, so the target must have it.
+  const codec = source.store instanceof Cluster ? source.store.options.statedCodec : undefined;
+  await using opened = await openTarget(flags, { ...(codec && { codec }), ...toOptions });
+  const target = opened?.store;
+  if (!replace) await refuseKeys(target);
+  const { copied, found } = await copyAndVerify({ source, target, isDryRun }, terminal);
+  stdout.write(`${summary(flags, copied)}\n`);
+  if (found === undefined) return exitCode.ok;
+  const { digest } = copied.source;
+  if (found.digest === digest) {
+    if (copied.source.keys === 0) stderr.write(`${from} has no keys, so nothing was copied\n`);
+    stdout.write(`verified: both have the same keys and values, digest ${digest}\n`);
+    return exitCode.ok;
+  }
+  const why = 'somebody else writes to it, or the copy has failed';
+  stderr.write(`${to} has digest ${found.digest}, and ${from} has ${digest}: ${why}\n`);
+  return exitCode.failed;
+}
+
+/** Refuses before the first write, so that the target does not get half a copy. */
+async function checkKeysFitEtcd(store: Store): Promise<void> {
+  const foreign = [
+    ['the empty key', { lte: '' }],
+    ['a key that begins with the bytes ff ff ff', { prefix: Uint8Array.of(0xff, 0xff, 0xff) }],
+  ] as const;
+  for (const [what, range] of foreign) {
+    if ((await store.count(range)) === 0) continue;
+    const expected = 'only keys that a store on etcd accepts; move its value to another key';
+    throw invalidOption('--from', `has ${what}`, expected);
+  }
+}
+
+type Stores = Pick<CopyOptions, 'source' | 'target' | 'isDryRun'>;
+
+async function copyAndVerify(
+  stores: Stores,
+  { stderr, signal }: Terminal,
+): Promise<{ readonly copied: CopyResult; readonly found: Totals | undefined }> {
+  using progress = createProgress(stderr);
+  const surroundings = { signal, tell: progress.update };
+  const copied = await copyStore({ ...stores, ...surroundings });
+  const { target, isDryRun } = stores;
+  if (target === undefined || isDryRun) return { copied, found: undefined };
+  return { copied, found: await totalsOf(target, surroundings) };
+}
+
+function summary({ from, to, dryRun }: Flags, copied: CopyResult): string {
+  const { source, revision, set, deleted, same } = copied;
+  const { keys, bytes, leased, keyBytesMax, valueBytesMax } = source;
+  return [
+    `${from}: ${counted(keys, 'key')} at revision ${revision}, ${counted(leased, 'key')} with a ` +
+      `lease, ${count(bytes)} bytes; at most ${keyBytesMax} in a key, ${count(valueBytesMax)} in ` +
+      'a value',
+    `${to}: ${count(set)} ${dryRun ? 'to set' : 'set'}, ${count(deleted)} ` +
+      `${dryRun ? 'to delete' : 'deleted'}, ${count(same)} the same`,
+    dryRun ? `nothing was written; ${warning}` : warning,
+  ].join('\n');
+}
+
+/** `http://…` and `HOST:PORT` match, too. Otherwise balsa would treat them as directories. */
+const isEtcd = (place: string): boolean => /^etcd:|^\w{2,}:\/\/|^[^/]+:\d+$/.test(place);
+
+/** Values are copied as they are, whatever codec programs use. */
+const asTheyAre = { codec: 'bytes' } as const;
+
+async function openSource(flags: Flags, given: object): Promise<CopySource & AsyncDisposable> {
+  const { from, dryRun } = flags;
+  if (isEtcd(from)) {
+    const store = await openEtcdStore(from, { ...given, ...asTheyAre });
+    return { ...closing(store), timeLeftOf: (leaseId) => store.timeLeftOf(leaseId) };
+  }
+  const found = statSync(from, { throwIfNoEntry: false });
+  if (found === undefined) throw invalidOption('--from', `names ${from}`, 'something that exists');
+  // The earlier release must still be able to open the source.
+  const opened = found.isDirectory()
+    ? await openDirectory(from, given, dryRun || isOld(nodesIn(from)) ? openCopy : openInPlace)
+    : await openInPlace({ size: 1, snapshotBytesMax, ...given, restoreFrom: from });
+  if (opened === undefined) {
+    throw invalidOption('--from', `names ${from}`, 'a directory that has a cluster');
+  }
+  const { cluster } = opened;
+  let leases: Promise<ReadonlyMap<LeaseId, number>> | undefined;
+  const timeLeftOf = async (leaseId: LeaseId): Promise<number> => {
+    leases ??= cluster.waitForLeader().then((leader) => cluster.leases(leader));
+    return (await leases).get(leaseId) ?? 0;
+  };
+  return { ...closing(cluster, opened), timeLeftOf };
+}
+
+/** Disposing it closes the store. */
+interface OpenedStore extends AsyncDisposable {
+  readonly store: Store;
+}
+
+function closing(store: Store, owner: AsyncDisposable = store): OpenedStore {
+  return { store, [Symbol.asyncDispose]: async () => await owner[Symbol.asyncDispose]() };
+}
+
+/** A dry run makes no cluster, so it may have no target. */
+async function openTarget(flags: Flags, given: object): Promise<OpenedStore | undefined> {
+  const { to, dryRun, replace } = flags;
+  if (isEtcd(to)) {
+    // A lost member shall not end a long copy.
+    return closing(await openEtcdStore(to, { exactlyOnce: true, ...given, ...asTheyAre }));
+  }
+  const known = existsSync(to) ? nodesIn(to) : [];
+  if (known.length === 0) {
+    return dryRun ? undefined : closing(await openRaw({ ...given, dataDir: to }));
+  }
+  if (!dryRun && !replace && isOld(known)) {
+    // A target that is refused must not be upgraded.
+    await using copy = await openDirectory(to, given, openCopy);
+    await refuseKeys(copy?.cluster);
+  }
+  const opened = await openDirectory(to, given, dryRun ? openCopy : openInPlace);
+  return opened && closing(opened.cluster, opened);
+}
+
+async function refuseKeys(target: Store | undefined): Promise<void> {
+  const keys = (await target?.count()) ?? 0;
+  if (keys === 0) return;
+  const expected = 'an empty one, or --replace, which makes it equal to the source';
+  throw invalidOption('--to', `has ${counted(keys, 'key')}`, expected);
+}
+
+/** The cluster in a directory, if there is one. */
+async function openDirectory(
+  dataDir: string,
+  given: object,
+  open: typeof openCopy,
+): Promise<OpenedCluster | undefined> {
+  const [{ identity } = {}] = nodesIn(dataDir);
+  return identity && (await open({ snapshotBytesMax, ...given, dataDir, nodes: identity.nodes }));
+}
+
+async function optionsIn(option: string, file: string | undefined): Promise<object> {
+  if (file === undefined) return {};
+  const expected = 'a JSON file with one object of options';
+  let options: unknown;
+  try {
+    options = parseDocument(await readInput(file));
+  } catch (cause) {
+    const why = cause instanceof Error ? cause.message : String(cause);
+    throw invalidOption(option, `cannot be read (${file}: ${why})`, expected, cause);
+  }
+  if (typeof options === 'object' && options !== null && !Array.isArray(options)) return options;
+  throw invalidOption(option, `names ${file}, which has no object`, expected);
+}

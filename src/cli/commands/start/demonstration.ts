@@ -1,0 +1,297 @@
+/**
+ * The story that `balsa start` tells: a cluster elects, serves, loses its leader, is cut in two,
+ * heals, and has lost nothing. Everything told was measured; nothing is played back.
+ */
+import { setTimeout as pause } from 'node:timers/promises';
+import {
+  type EndedLeader,
+  endLeader,
+  leaderOf,
+  statusOf,
+} from '../../../../benchmarks/failover.js';
+import { clientHere } from '../../../../benchmarks/harness/load/clients.js';
+import { type LoadLedger, verifyLoad } from '../../../../benchmarks/harness/load/ledger.js';
+import { SteadyLoad } from '../../../../benchmarks/harness/load/steady-load.js';
+import { judge } from '../../../../benchmarks/harness/load/verdict.js';
+import { Windows } from '../../../../benchmarks/harness/load/windows.js';
+import { stopwatch } from '../../../../benchmarks/harness/stopwatch.js';
+import { systemClock } from '../../../clock.js';
+import { type Cluster, createCluster } from '../../../cluster/cluster.js';
+import { type FailedOutcome, isRaftError, RaftError } from '../../../errors.js';
+import { count, counted, micros, ms, seconds } from '../../../format/figures.js';
+import type { NodeId } from '../../../raft/index.js';
+import { showLivePage, untilEnded } from '../../pages/live-page.js';
+import type { Terminal } from '../../terminal/terminal.js';
+import { Narrator } from './narrator.js';
+
+export interface DemonstrationOptions {
+  /** Nodes, 3 to 9. */
+  readonly size: number;
+  /** Default: a random one. */
+  readonly seed?: number | undefined;
+  /** Length of the benchmark at the end. */
+  readonly benchSeconds: number;
+  /**
+   * Whether a browser shows the cluster, until the command is told to end. A cluster that is filmed
+   * is slower, so nothing is measured then.
+   */
+  readonly open: boolean;
+  /** Whether to print JSON lines instead of text. */
+  readonly json: boolean;
+  readonly terminal: Terminal;
+}
+
+/** Writes a second while the leader is lost: enough to catch whatever a fault could lose. */
+const writesPerSecond = 5_000;
+/** How long the load runs before and after a fault. */
+const loadMs = 500;
+/** Time limit of the write that cannot succeed. */
+const isolatedTimeoutMs = 1_000;
+/** More than the story writes: each write has a key of its own, and none can hide another. */
+const storyKeys = 100_000;
+const ghostKey = 'ghost';
+
+/**
+ * Plays the story once, and resolves to whether every write was kept and no rejected one was done.
+ * Rejects with the signal's reason when aborted, its cluster closed.
+ */
+export async function demonstrate(options: DemonstrationOptions): Promise<boolean> {
+  const { size, seed, open, json, terminal } = options;
+  const { signal } = terminal;
+  const say = new Narrator(terminal.stdout, { json });
+  // Programs find nothing but events on standard output.
+  const forPeople = json ? { ...terminal, stdout: terminal.stderr } : terminal;
+  const { bold, dim, green, red } = say.colours;
+  const elapsed = stopwatch();
+  await using cluster = await createCluster({ size, ...(seed === undefined ? {} : { seed }) });
+  signal.throwIfAborted();
+  const startedMs = systemClock.nowMs();
+  const started = { nodes: cluster.nodes, seed: cluster.options.seed, tookMs: elapsed().ms };
+  say.event('cluster-started', started);
+  const how = dim(`(started in ${ms(started.tookMs)}, seed ${started.seed})`);
+  say.line(`${bold(`${size} nodes`)} in one process, each in a thread of its own ${how}`);
+
+  await using _page = open ? await showLivePage(cluster, { port: 0, open }, forPeople) : undefined;
+  const story = new Story(cluster, say, signal);
+  await story.elect(startedMs);
+  await story.serve();
+  const steady = { rate: writesPerSecond, keys: storyKeys, keyPrefix: 'story:' };
+  using load = new SteadyLoad({ ...steady, store: cluster, signal });
+  await story.loseLeader(load);
+  await story.isolateLeader(load);
+  const { ledger } = await load.end();
+  await story.converge();
+  const checked = await story.check(ledger);
+  const measured = open ? nothing : await story.measure(options.benchSeconds);
+  const lost = checked.lost + measured.lost;
+  const { undead } = checked;
+  const isWell = lost === 0 && undead === 0;
+  const judgement = isWell ? green('Nothing was lost') : red(`LOST ${lost}, UNDEAD ${undead}`);
+  const acknowledged = checked.acknowledged + measured.acknowledged;
+  const { elections } = await cluster.metrics();
+  const tookMs = elapsed().ms;
+  say.event('summary', { acknowledged, lost, undead, elections, tookMs });
+  const sums = `${count(acknowledged)} acknowledged writes, ${counted(elections, 'election')}`;
+  say.line(`\n${judgement}: ${sums}, ${seconds(tookMs / 1_000)}.`);
+  if (open) await untilEnded(forPeople);
+  return isWell;
+}
+
+const nothing = { acknowledged: 0, lost: 0 };
+
+/** The chapters. Each can be told once, in this order. */
+class Story {
+  readonly #cluster: Cluster;
+  readonly #signal: AbortSignal;
+  readonly #say: Narrator;
+  /** What the first readers of the story wrote by hand; it has to be there at the end. */
+  readonly #written: Map<string, string> = new Map();
+  #ghost: FailedOutcome | undefined;
+  #chapter = 0;
+
+  constructor(cluster: Cluster, say: Narrator, signal: AbortSignal) {
+    this.#cluster = cluster;
+    this.#signal = signal;
+    this.#say = say;
+  }
+
+  async elect(startedMs: number): Promise<void> {
+    this.#open('An election');
+    const leaderId = await this.#cluster.waitForLeader({ signal: this.#signal });
+    this.#tellLeader(leaderId, startedMs);
+  }
+
+  async serve(): Promise<void> {
+    this.#open('Any node accepts writes and reads');
+    const { nodes } = this.#cluster;
+    for (const [at, word] of ['pear', 'plum'].entries()) {
+      await this.#set(nodeAt(nodes, at), `fruit-${at + 1}`, word);
+      await this.#get(nodeAt(nodes, at + 1), `fruit-${at + 1}`);
+      await this.#get(nodeAt(nodes, at + 2), `fruit-${at + 1}`);
+    }
+  }
+
+  async loseLeader(load: SteadyLoad): Promise<void> {
+    this.#open('The leader dies under load');
+    this.#say.event('load-started', { writesPerSecond });
+    this.#say.row('load', `${count(writesPerSecond)} writes a second from here on`);
+    await pause(loadMs, undefined, { signal: this.#signal });
+    const ended = await endLeader(this.#cluster, load, {
+      signal: this.#signal,
+      onDown: (nodeId) => {
+        this.#say.event('leader-killed', { nodeId, acknowledged: load.acknowledged });
+        this.#say.row('killed', `the thread of ${nodeId}`, soFar(load));
+      },
+      onRestarted: (nodeId, afterMs) => {
+        this.#say.event('node-restarted', { nodeId, afterMs });
+        this.#say.row('back', `${nodeId} runs again`, `after ${ms(afterMs)}`);
+      },
+    });
+    this.#tellElected(ended.successor);
+    this.#tellResumed(ended.resumedAfterMs);
+    await pause(loadMs, undefined, { signal: this.#signal });
+  }
+
+  async isolateLeader(load: SteadyLoad): Promise<void> {
+    this.#open('The leader is cut off');
+    const signal = this.#signal;
+    const { nodeId, term: afterTerm } = await leaderOf(this.#cluster, signal);
+    const others = this.#cluster.nodes.filter((id) => id !== nodeId);
+    const cutMs = systemClock.nowMs();
+    {
+      using _cut = this.#cluster.isolate([nodeId]);
+      this.#say.event('leader-isolated', { nodeId, acknowledged: load.acknowledged });
+      this.#say.row('cut off', `${nodeId} from all others`, soFar(load));
+      const succeeded = Promise.all([
+        load.nextAcknowledged(),
+        this.#cluster.waitForLeader({ signal, among: others, afterTerm }).then((leaderId) => {
+          this.#tellLeader(leaderId, cutMs);
+        }),
+      ]).then(([atMs]) => this.#tellResumed(atMs - cutMs));
+      await Promise.all([this.#refusedSet(nodeId), succeeded]);
+    }
+    this.#say.event('healed');
+    this.#say.row('healed', 'all nodes hear each other');
+    await pause(loadMs, undefined, { signal });
+  }
+
+  async converge(): Promise<void> {
+    this.#open('All nodes agree again');
+    const elapsed = stopwatch();
+    const { lastApplied, digest } = await this.#cluster.waitForConverged({ signal: this.#signal });
+    const { nodes } = this.#cluster;
+    this.#say.event('converged', { nodes, lastApplied, digest, tookMs: elapsed().ms });
+    // People compare only the first digits.
+    const same = `hold the same, digest ${digest.slice(0, 8)}`;
+    this.#say.row('agreed', `${nodes.join(', ')} ${same}`, ms(elapsed().ms));
+  }
+
+  async check(ledger: LoadLedger) {
+    this.#open('Every acknowledged write is read back');
+    const byHand = await this.#cluster.getMany(this.#written.keys());
+    const expected = [...this.#written.values()];
+    const isGhostThere = (await this.#cluster.get(ghostKey)) !== undefined;
+    const load = await verifyLoad(this.#cluster, [ledger], this.#signal);
+    const acknowledged = load.acknowledged + expected.length;
+    const lost = load.lost + expected.filter((value, at) => byHand[at] !== value).length;
+    const isRejected = this.#ghost === 'rejected';
+    const rejected = load.rejected + Number(isRejected);
+    const undead = load.ghosts + Number(isGhostThere && isRejected);
+    const unknown = load.unknown + Number(!isRejected);
+    const unknownDone = load.unknownDone + Number(isGhostThere && !isRejected);
+    this.#say.event('checked', { acknowledged, lost, rejected, undead, unknown, unknownDone });
+    const { red, yellow } = this.#say.colours;
+    const verdict = lost === 0 ? 'all are there' : red(`${count(lost)} LOST`);
+    this.#say.row('read', `${count(acknowledged)} acknowledged writes`, verdict);
+    const refused = `${counted(rejected, 'rejected write')}, ${count(undead)} of them done`;
+    if (rejected > 0) this.#say.row('', undead === 0 ? refused : red(refused));
+    const open = `${counted(unknown, 'unanswered write')}, ${count(unknownDone)} of them done`;
+    if (unknown > 0) this.#say.row('', yellow(open));
+    return { acknowledged, lost, undead };
+  }
+
+  async measure(seconds: number): Promise<{ acknowledged: number; lost: number }> {
+    this.#open('A benchmark');
+    const outstanding = 1_024;
+    const valueBytes = 100;
+    const surroundings = { seed: this.#cluster.options.seed, signal: this.#signal };
+    const load = clientHere(this.#cluster, { outstanding, valueBytes }, surroundings);
+    const windows = new Windows(load);
+    await windows.warmUp(seconds / 3);
+    await windows.measure(seconds);
+    const verified = await judge(this.#cluster, windows.ledgers, this.#signal);
+    const { opsPerSecond, latencyMicros } = windows.summary();
+    const late = { p50Micros: latencyMicros.p50, p99Micros: latencyMicros.p99 };
+    this.#say.event('benchmark', { opsPerSecond, seconds, outstanding, valueBytes, ...late });
+    const sets = `${this.#say.colours.bold(count(opsPerSecond))} committed sets a second`;
+    this.#say.row('measured', sets, `${count(outstanding)} outstanding, ${valueBytes}-byte values`);
+    this.#say.row('', `p50 ${micros(latencyMicros.p50)}, p99 ${micros(latencyMicros.p99)}`);
+    return verified;
+  }
+
+  #open(title: string): void {
+    this.#signal.throwIfAborted();
+    this.#chapter += 1;
+    this.#say.event('chapter', { number: this.#chapter, title });
+    this.#say.line(`\n${this.#say.colours.bold(`${this.#chapter}  ${title}`)}`);
+  }
+
+  #tellLeader(nodeId: NodeId, sinceMs: number): void {
+    const term = statusOf(this.#cluster, nodeId).currentTerm;
+    this.#tellElected({ nodeId, term, afterMs: systemClock.nowMs() - sinceMs });
+  }
+
+  #tellElected({ nodeId, term, afterMs }: EndedLeader['successor']): void {
+    this.#say.event('leader-elected', { nodeId, term, afterMs });
+    this.#say.row('elected', `${nodeId} leads term ${term}`, `after ${ms(afterMs)}`);
+  }
+
+  #tellResumed(afterMs: number): void {
+    this.#say.event('writes-resumed', { afterMs });
+    this.#say.row('writes', 'flow again', `after ${ms(afterMs)}`);
+  }
+
+  async #set(nodeId: NodeId, key: string, value: string): Promise<void> {
+    const elapsed = stopwatch();
+    await this.#cluster.set(key, value, { node: nodeId, signal: this.#signal });
+    this.#written.set(key, value);
+    this.#say.event('written', { nodeId, key, value, tookMs: elapsed().ms });
+    this.#say.row('set', `at ${nodeId}  ${key} = ${JSON.stringify(value)}`, ms(elapsed().ms));
+  }
+
+  async #get(nodeId: NodeId, key: string): Promise<void> {
+    const elapsed = stopwatch();
+    const value = await this.#cluster.get(key, { node: nodeId, signal: this.#signal });
+    this.#say.event('read', { nodeId, key, value, tookMs: elapsed().ms });
+    const found = JSON.stringify(value) ?? 'nothing';
+    this.#say.row('get', `at ${nodeId}  ${key} = ${found}`, ms(elapsed().ms));
+  }
+
+  /** A write at a node that reaches no quorum: all that may come of it is an error. */
+  async #refusedSet(nodeId: NodeId): Promise<void> {
+    const elapsed = stopwatch();
+    const options = { node: nodeId, timeoutMs: isolatedTimeoutMs, signal: this.#signal };
+    const error = await this.#cluster.set(ghostKey, 'boo', options).then(
+      () => undefined,
+      (refused: unknown) => refused,
+    );
+    this.#signal.throwIfAborted();
+    if (error === undefined) {
+      throw new RaftError('RAFT_BROKEN_INVARIANT', `${nodeId} wrote without a quorum`);
+    }
+    if (!isRaftError(error)) throw error;
+    const { code, details } = error;
+    const outcome = details.outcome ?? 'unknown';
+    this.#ghost = outcome;
+    this.#say.event('write-refused', { nodeId, code, outcome, tookMs: elapsed().ms });
+    this.#say.row('set', `at ${nodeId}  not acknowledged: ${code}, ${outcome}`, ms(elapsed().ms));
+  }
+}
+
+function soFar({ acknowledged }: SteadyLoad): string {
+  return `${count(acknowledged)} writes acknowledged so far`;
+}
+
+function nodeAt(nodes: readonly NodeId[], place: number): NodeId {
+  return nodes[place % nodes.length] as NodeId;
+}

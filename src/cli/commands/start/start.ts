@@ -1,0 +1,43 @@
+/** `balsa start`: the demonstration. */
+
+import { setting } from '../../../../benchmarks/harness/benchmark.js';
+import { clusterSeed } from '../../../cluster/options.js';
+import { decimal, flag, optional, whole } from '../../../options.js';
+import { type CommandMaker, exitCode } from '../../command.js';
+import { define } from '../../definition.js';
+import { demonstrate } from './demonstration.js';
+
+const options = {
+  nodes: setting(
+    'nodes of the cluster',
+    whole({ min: 3, max: 9, default: 3, why: 'fewer do not survive their leader' }),
+  ),
+  seconds: setting(
+    'length of the benchmark at the end',
+    decimal({ min: 0.1, max: 60, default: 3 }),
+  ),
+  seed: setting('makes election timeouts repeatable', optional(clusterSeed)),
+  open: setting('show it live in a browser, without the benchmark at the end', flag(false)),
+  json: setting('print events as JSON lines; the last one is the summary', flag(false)),
+};
+
+export const startCommand: CommandMaker = define({
+  name: 'start',
+  summary: 'watch a cluster elect, serve, lose its leader, heal, and be measured',
+  description:
+    'Shows a cluster at work. It elects a leader, and any node accepts writes and reads. Its ' +
+    'leader dies under load, and the next one is cut off. After the cluster has healed, ' +
+    'every acknowledged write is read back, and the speed is measured. Takes about 8 s. ' +
+    'Exits with 1 if a write was lost.',
+  options,
+  examples: `
+Examples:
+  balsa start
+  balsa start --open
+  balsa start --nodes 5 --seconds 1
+  balsa start --json | jq -r .event`,
+  run: async ({ nodes: size, seconds: benchSeconds, seed, open, json }, terminal) => {
+    const isWell = await demonstrate({ size, seed, benchSeconds, open, json, terminal });
+    return isWell ? exitCode.ok : exitCode.failed;
+  },
+});

@@ -1,0 +1,192 @@
+/** What `balsa top` shows, as lines of text. The shots of a film go in. */
+import { ms } from '../../../format/figures.js';
+import { conditionOf, electionText, headline, subline } from '../../../lab/recording/headline.js';
+import type { NodeShot, Shot } from '../../../lab/recording/recording.js';
+import { Projector, type Scene } from '../../../lab/recording/scene.js';
+import type { Output } from '../../terminal/terminal.js';
+
+export interface TopSize {
+  readonly columns: number;
+  readonly rows: number;
+}
+
+type Colours = Output['colours'];
+
+/** A part of a line, and how it is painted. */
+type Part = readonly [text: string, paint?: ((text: string) => string) | undefined];
+
+/** Only the present is shown. So a long film is cut to its end. */
+const shotsMax = 5_000;
+const eventsMax = 50;
+const loadsMax = 60;
+
+/** Marks for those who see no colours. */
+const marks: Readonly<Record<string, string>> = {
+  leader: '*',
+  candidate: '?',
+  'pre-candidate': '?',
+  paused: '=',
+  down: 'x',
+  starting: '+',
+};
+
+export class TopView {
+  readonly #nodes: readonly string[];
+  #film = new Projector();
+  readonly #events: { readonly at: number; readonly text: string }[] = [];
+  readonly #loads: number[] = [];
+
+  constructor(nodes: readonly string[]) {
+    this.#nodes = nodes;
+  }
+
+  /** The scene that is shown. */
+  get scene(): Scene {
+    return this.#film.sceneAt(this.#film.endsAt);
+  }
+
+  add(shots: readonly Shot[]): void {
+    this.#film.add(shots);
+    for (const shot of shots) {
+      const text = eventText(shot);
+      if (text !== undefined) this.#events.push({ at: shot.at, text });
+      if (shot.kind === 'load') this.#loads.push(shot.callsPerSecond);
+    }
+    this.#events.splice(0, this.#events.length - eventsMax);
+    this.#loads.splice(0, this.#loads.length - loadsMax);
+    if (this.#film.shots.length < shotsMax) return;
+    this.#film = new Projector(this.#film.shotsFrom(this.#film.endsAt));
+  }
+
+  /** No line is longer than the terminal is wide, and all fit above `footer`. */
+  lines({ columns, rows }: TopSize, colours: Colours, footer: readonly string[] = []): string[] {
+    const { scene } = this;
+    const room = Math.max(0, rows - footer.length);
+    const upper: (readonly Part[])[] = [
+      [[headline(scene, this.#nodes.length), colours.bold]],
+      ...wrapped(subline(scene).split(' '), { columns }).map((line): Part[] => [
+        [line, scene.faults.size > 0 ? colours.red : colours.dim],
+      ]),
+      [],
+      ...this.#table(scene, columns, colours),
+      [],
+      ...loadLines(scene, this.#loads),
+      [],
+    ];
+    const events = this.#events
+      .slice(-Math.max(0, room - upper.length))
+      .reverse()
+      .map(({ at, text }): Part[] => [[`${(at / 1_000).toFixed(1).padStart(7)} s  `], [text]]);
+    const shown = [...upper, ...(room > upper.length ? events : [])].slice(0, room);
+    return [...shown.map((line) => painted(line, columns)), ...footer];
+  }
+
+  /** A row for each node. If there is room, it ends with the messages to each other node. */
+  #table({ nodes, traffic, faults }: Scene, columns: number, colours: Colours): Part[][] {
+    const head = row(['node', 'role', 'term', 'log', 'commit', 'applied']);
+    const hasLinks = head.length + linkWidth * this.#nodes.length <= columns;
+    const links = hasLinks ? this.#nodes : [];
+    const title: Part[] = [
+      [head + links.map((to) => `to ${to}`.padStart(linkWidth)).join(''), colours.dim],
+    ];
+    const hurt = [...faults.values()];
+    const cell = (from: string, to: string): Part => {
+      const fault = hurt.filter((one) => one.links.some(([a, b]) => a === from && b === to));
+      if (from === to) return ['-'.padStart(linkWidth), colours.dim];
+      if (fault.some(({ isCut }) => isCut)) return ['cut'.padStart(linkWidth), colours.red];
+      const link = traffic.find((one) => one.from === from && one.to === to);
+      const text = `${fault.length > 0 ? '~' : ''}${count(link?.perSecond ?? 0)}`;
+      return [text.padStart(linkWidth), fault.length > 0 ? colours.yellow : undefined];
+    };
+    const rows = this.#nodes.map((id): Part[] => {
+      const node = nodes.get(id);
+      if (node === undefined) return [[row([id, '', '', '', '', ''])]];
+      const { term, lastLogIndex, commitIndex, lastApplied } = node;
+      const condition = conditionOf(node);
+      const role = `${marks[condition] ?? ' '} ${condition}`;
+      const numbers = [term, lastLogIndex, commitIndex, lastApplied].map(String);
+      return [
+        [row([id, role, ...numbers]), paintOf(node, colours)],
+        ...links.map((to) => cell(id, to)),
+      ];
+    });
+    return [title, ...rows];
+  }
+}
+
+const linkWidth = 8;
+const widths = [-6, -16, 6, 9, 9, 9];
+
+/** Words stand to the left, and numbers to the right. */
+function row(cells: readonly string[]): string {
+  const padded = cells.map((cell, place) => {
+    const width = widths[place] ?? 0;
+    return width < 0 ? cell.padEnd(-width) : cell.padStart(width);
+  });
+  return padded.join('');
+}
+
+function paintOf({ role, state }: NodeShot, colours: Colours): Part[1] {
+  if (state === 'down') return colours.red;
+  if (state !== 'running') return colours.yellow;
+  if (role === 'leader') return colours.green;
+  return role === 'follower' ? undefined : colours.yellow;
+}
+
+function loadLines({ load }: Scene, loads: readonly number[]): Part[][] {
+  if (load === undefined) return [[['no calls yet']]];
+  const { callsPerSecond, p50Ms, p99Ms } = load;
+  const time = (value: number | null): string => (value === null ? '-' : ms(value));
+  const latency = `median ${time(p50Ms)}, p99 ${time(p99Ms)}`;
+  return [[[`${count(callsPerSecond)} calls a second, ${latency}`]], [[sparkline(loads)]]];
+}
+
+const bars = '▁▂▃▄▅▆▇█';
+
+/** Each number as a bar, the largest one at full height. */
+function sparkline(numbers: readonly number[]): string {
+  const most = Math.max(1, ...numbers);
+  return numbers.map((one) => bars[Math.round((one / most) * (bars.length - 1))]).join('');
+}
+
+function eventText(shot: Shot): string | undefined {
+  switch (shot.kind) {
+    case 'election':
+      return electionText(shot);
+    case 'fault':
+      return shot.isOver ? `over: ${shot.text}` : shot.text;
+    case 'verdict':
+      return `${shot.verdict}: ${shot.operations} calls ${shot.reason}`.trimEnd();
+    default:
+      return undefined;
+  }
+}
+
+/** Puts as many words on each line as there is room for. */
+export function wrapped(
+  words: readonly string[],
+  { columns, gap = ' ' }: { readonly columns: number; readonly gap?: string },
+): string[] {
+  const lines: string[] = [];
+  for (const word of words) {
+    const longer = `${lines.at(-1)}${gap}${word}`;
+    if (lines.length > 0 && longer.length <= columns) lines[lines.length - 1] = longer;
+    else lines.push(word);
+  }
+  return lines;
+}
+
+/** Cuts a line to the width before it is painted: colours have no width. */
+function painted(parts: readonly Part[], columns: number): string {
+  let room = columns;
+  const texts = parts.map(([text, paint]) => {
+    const shown = text.length <= room ? text : `${text.slice(0, Math.max(0, room - 1))}…`;
+    room = Math.max(0, room - text.length);
+    return paint === undefined || shown === '' ? shown : paint(shown);
+  });
+  return texts.join('').trimEnd();
+}
+
+function count(value: number): string {
+  return Math.round(value).toLocaleString('en');
+}

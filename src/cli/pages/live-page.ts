@@ -1,0 +1,37 @@
+/** The live page of a cluster that a command runs: where it is, and how it ends. */
+import type { Cluster } from '../../cluster/cluster.js';
+import { type Dashboard, dashboard } from '../../lab/live/dashboard.js';
+import type { Terminal } from '../terminal/terminal.js';
+import { openBrowser } from './browser.js';
+
+export interface LivePageOptions {
+  /** 0: a free one. */
+  readonly port: number;
+  /** Whether a browser is to show it. */
+  readonly open: boolean;
+}
+
+/** Serves the page from now on, and says where. */
+export async function showLivePage(
+  cluster: Cluster,
+  { port, open }: LivePageOptions,
+  { stdout }: Pick<Terminal, 'stdout'>,
+): Promise<Dashboard> {
+  const page = await dashboard(cluster, { port, isAlwaysFilming: true });
+  stdout.write(`See the cluster at ${stdout.colours.bold(page.url)}\n`);
+  if (open) {
+    void openBrowser(page.url).then((isOpen) => {
+      if (!isOpen) stdout.write('No browser could be started. Open the address yourself.\n');
+    });
+  }
+  return page;
+}
+
+/** Resolves when the command is told to end. */
+export function untilEnded({ stdout, signal }: Pick<Terminal, 'stdout' | 'signal'>): Promise<void> {
+  stdout.write('Ctrl-C ends it.\n');
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve();
+    else signal.addEventListener('abort', () => resolve(), { once: true });
+  });
+}

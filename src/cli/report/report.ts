@@ -1,0 +1,142 @@
+/** `balsa report`: tests and measures everything, and writes it up for people. */
+import { resolve } from 'node:path';
+import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
+import { describeCommit, describeMachine } from '../../../benchmarks/harness/machine.js';
+import { calendarMs } from '../../clock.js';
+import { clusterSeed, resolveOptions } from '../../cluster/options.js';
+import { invalidValue, oneOf, optional, text } from '../../options.js';
+import { type CommandMaker, exitCode } from '../command.js';
+import { define } from '../definition.js';
+import { tryFile, writeOutput } from '../output-file.js';
+import { createProgress } from '../terminal/progress.js';
+import type { Terminal } from '../terminal/terminal.js';
+import { attempt, worstOf } from '../verdict.js';
+import { version } from '../version.js';
+import type { Chapter, Effort, Experiment } from './chapter.js';
+import { correctness } from './correctness.js';
+import { documentOf } from './document.js';
+import { museum } from './museum.js';
+import { writePdf } from './pdf.js';
+import { scripts } from './scripts.js';
+import { downtime, reelection, speed } from './speed.js';
+
+/** In the order of the report, each with the share of the time that it needs, about. */
+const experiments: Readonly<Record<string, { readonly run: Experiment; readonly share: number }>> =
+  {
+    correctness: { run: correctness, share: 4 },
+    scripts: { run: scripts, share: 3 },
+    reelection: { run: reelection, share: 1 },
+    downtime: { run: downtime, share: 2 },
+    speed: { run: speed, share: 5 },
+    museum: { run: museum, share: 1 },
+  };
+
+const lengths = ['quick', 'standard', 'thorough'] as const;
+
+const efforts: Readonly<Record<(typeof lengths)[number], Effort>> = {
+  quick: { faultSeconds: 1, hasLiveScripts: false, trials: 5, runs: 3, seconds: 0.5, seeds: 10 },
+  standard: { faultSeconds: 4, hasLiveScripts: true, trials: 20, runs: 3, seconds: 2, seeds: 100 },
+  thorough: {
+    ...{ faultSeconds: 60, hasLiveScripts: true, trials: 100, runs: 5, seconds: 10, seeds: 2_000 },
+  },
+};
+
+const options = {
+  length: {
+    help: 'how much to measure: about 2, 6 or 30 minutes',
+    ...oneOf(lengths),
+    default: 'standard' as const,
+  },
+  html: { help: 'where to write the page', ...text('a file'), default: 'balsa-report.html' },
+  pdf: setting('where to write the PDF; by default beside the page', optional(text('a file'))),
+  seed: setting('makes faults and requests repeatable', optional(clusterSeed)),
+};
+
+export const reportCommand: CommandMaker = define({
+  name: 'report',
+  summary: 'test and measure everything, and write a report as HTML and PDF',
+  description:
+    'Tests the store under each kind of fault, runs the scripts of the course, and measures ' +
+    'elections, downtime, throughput and latency. Writes a report with a summary, plots, and ' +
+    'the command of each figure. The PDF is printed by Chromium or Chrome, if one is installed.',
+  words: { '[chapters...]': `some of ${Object.keys(experiments).join(', ')} (default: all)` },
+  options,
+  examples: `
+Examples:
+  balsa report
+  balsa report --length quick
+  balsa report --length thorough --html paper.html
+  balsa report reelection downtime
+
+Exit codes:
+  0    no promise was broken
+  1    a promise was broken; the report says which
+  2    the command line is wrong, or a file cannot be written
+  3    no promise was broken, but a check is undecided`,
+  run,
+});
+
+async function run(
+  { length, html, pdf = pdfBeside(html), seed: given }: ValuesOf<typeof options>,
+  terminal: Terminal,
+  names: readonly string[],
+): Promise<number> {
+  const known = Object.keys(experiments);
+  const stranger = names.find((name) => !known.includes(name));
+  if (stranger !== undefined) {
+    throw invalidValue('chapters', stranger, `some of ${known.join(', ')}`);
+  }
+  if (resolve(pdf) === resolve(html)) throw invalidValue('--pdf', pdf, 'another file than --html');
+  // Found out now: at the end it would cost all the runs.
+  await tryFile('--html', html);
+  await tryFile('--pdf', pdf);
+  const { seed } = resolveOptions(given === undefined ? {} : { seed: given });
+  const chosen = known.filter((name) => names.length === 0 || names.includes(name));
+  const origin = await originOfFigures();
+  const chapters = await write(chosen, { effort: efforts[length], seed, origin }, terminal);
+  const command = ['balsa report', ...names, `--length ${length} --seed ${seed}`].join(' ');
+  const front = { version: version(), atMs: calendarMs(), command, origin };
+  const page = documentOf(chapters, front);
+  await writeOutput('--html', html, page);
+  terminal.stdout.write(`${html} is written\n`);
+  const path = process.env['PATH'] ?? '';
+  const printed = await attempt(terminal, '', () => writePdf(page, { pdf, path }, terminal));
+  const isWell = chapters.every((chapter) => chapter.isWell);
+  const open = chapters.some(({ isOpen }) => isOpen) ? [exitCode.unknown] : [];
+  return worstOf([isWell ? exitCode.ok : exitCode.failed, printed, ...open]);
+}
+
+/** `paper.html` has its PDF in `paper.pdf`. */
+function pdfBeside(html: string): string {
+  return `${html.replace(/\.html?$/i, '')}.pdf`;
+}
+
+/** `AMD EPYC, 2 cores, linux x64, Node.js v20.20.2, commit 1234abcd`. */
+async function originOfFigures(): Promise<string> {
+  const { cpu, cores, system, node } = describeMachine();
+  const commit = await describeCommit();
+  const code = commit === undefined ? `balsa ${version()}` : `commit ${commit}`;
+  return `${cpu}, ${cores} cores, ${system}, Node.js ${node}, ${code}`;
+}
+
+/** Makes the experiments one after the other, because each needs the machine for itself. */
+async function write(
+  names: readonly string[],
+  given: { readonly effort: Effort; readonly seed: number; readonly origin: string },
+  { stderr, signal }: Terminal,
+): Promise<Chapter[]> {
+  using progress = createProgress(stderr);
+  const chosen = names.flatMap((name) => experiments[name] ?? []);
+  const total = chosen.reduce((sum, { share }) => sum + share, 0);
+  const chapters: Chapter[] = [];
+  let before = 0;
+  for (const { run: experiment, share } of chosen) {
+    const began = before;
+    const tell = (done: number, what: string): void =>
+      progress.update((began + share * done) / total, what);
+    chapters.push(await experiment({ ...given, signal, tell }));
+    signal.throwIfAborted();
+    before += share;
+  }
+  return chapters;
+}

@@ -1,0 +1,81 @@
+/** `balsa sim replay`: one seed again, with everything that happens. */
+
+import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
+import { type FilmedRun, filmScenario } from '../../lab/sim/recording/recorded-run.js';
+import { type RunResult, runScenario } from '../../lab/sim/simulation.js';
+import { drawScenario } from '../../lab/sim/swarm/swarm.js';
+import { flag, type Option, whole } from '../../options.js';
+import { type CommandMaker, exitCode } from '../command.js';
+import { define, readWord } from '../definition.js';
+import { tryFile } from '../output-file.js';
+import { pageSetting, writeFilm } from '../pages/recording-page.js';
+import type { Terminal } from '../terminal/terminal.js';
+
+const options = {
+  trace: setting(
+    'print a line for every frame that arrives, every fault and every call',
+    flag(false),
+  ),
+  history: setting('print the history of the clients as JSON lines', flag(false)),
+  scenario: setting('print the cluster, load and faults of the seed as JSON', flag(false)),
+  json: setting('print the result as one JSON object', flag(false)),
+  html: pageSetting,
+};
+
+export const replayCommand: CommandMaker = define({
+  name: 'replay',
+  summary: 'run one seed again',
+  description: 'Runs one seed again, and prints what it broke.',
+  words: { '<seed>': 'the seed' },
+  options,
+  examples: `
+Examples:
+  balsa sim replay 4711 --trace
+  balsa sim replay 4711 --html seed.html
+
+With --history or --scenario, the result goes to standard error:
+  balsa sim replay 4711 --history | balsa check -`,
+  run,
+});
+
+/** `balsa sim` draws seeds up to a thousand times 2^32. */
+export const seedMax: number = 2 ** 42;
+export const seedOption: Option<number> = whole({ min: 0, max: seedMax });
+
+async function run(
+  flags: ValuesOf<typeof options>,
+  { stdout, stderr }: Terminal,
+  word: string,
+): Promise<number> {
+  const seed = readWord(seedOption, 'seed', word);
+  const { html } = flags;
+  if (html !== undefined) await tryFile('--html', html);
+  const scenario = drawScenario(seed);
+  if (flags.scenario) stdout.write(`${JSON.stringify(scenario, undefined, 2)}\n`);
+  const write = (line: string): void => stdout.write(`${line}\n`);
+  const watch = flags.trace ? { trace: write } : {};
+  const { history, verdict, violation, digest, counts } =
+    html === undefined
+      ? await runScenario(scenario, watch)
+      : await filmTo(html, await filmScenario(seed, scenario, watch));
+  if (flags.history) for (const event of history) write(JSON.stringify(event));
+  // A program that reads the output must find nothing else in it.
+  const isForPrograms = flags.history || flags.scenario;
+  const say = (line: string): void => (isForPrograms ? stderr : stdout).write(`${line}\n`);
+  if (flags.json) {
+    write(JSON.stringify({ seed, digest, verdict, counts, violation: violation ?? null }));
+  } else if (violation === undefined) {
+    say(`seed ${seed} broke nothing; its history is ${verdict}; trace ${digest}`);
+  } else {
+    say(`seed ${seed} broke '${violation.invariant}' at ${violation.atMs.toFixed(3)} ms`);
+    say(`  ${violation.text}`);
+    say(`  trace ${digest}`);
+  }
+  if (violation !== undefined) return exitCode.failed;
+  return verdict === 'unknown' ? exitCode.unknown : exitCode.ok;
+}
+
+async function filmTo(file: string, { film, ...result }: FilmedRun): Promise<RunResult> {
+  await writeFilm(file, film);
+  return result;
+}

@@ -1,0 +1,75 @@
+/** `balsa sim shrink`: a failing seed, reduced to what it takes. */
+
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
+import { filmScenario } from '../../lab/sim/recording/recorded-run.js';
+import { testSource, timelineOf } from '../../lab/sim/report.js';
+import { shrinkScenario } from '../../lab/sim/shrink.js';
+import { runScenario } from '../../lab/sim/simulation.js';
+import { drawScenario } from '../../lab/sim/swarm/swarm.js';
+import { text, whole } from '../../options.js';
+import { type CommandMaker, exitCode } from '../command.js';
+import { define, readWord } from '../definition.js';
+import { tryFolder } from '../output-file.js';
+import { writeFilm } from '../pages/recording-page.js';
+import { createProgress } from '../terminal/progress.js';
+import type { Terminal } from '../terminal/terminal.js';
+import { seedOption } from './replay.js';
+
+const options = {
+  runs: setting('most runs to try', whole({ min: 1, max: 1_000_000, default: 2_000 })),
+  out: { help: 'where to write the three files', ...text('a directory'), default: '.' },
+};
+
+export const shrinkCommand: CommandMaker = define({
+  name: 'shrink',
+  summary: 'reduce a failing seed to a small scenario',
+  description:
+    'Removes calls, faults, nodes and time from a failing seed, as long as the same invariant ' +
+    'breaks. Writes the rest as a test for test/lab/sim/, as a timeline, and as a page that ' +
+    'shows the cluster in a browser.',
+  words: { '<seed>': 'the seed' },
+  options,
+  examples: '\nCtrl-C ends the search early, and writes the smallest scenario found so far.',
+  run,
+});
+
+async function run(
+  { runs, out }: ValuesOf<typeof options>,
+  terminal: Terminal,
+  word: string,
+): Promise<number> {
+  const seed = readWord(seedOption, 'seed', word);
+  await tryFolder('--out', out);
+  using progress = createProgress(terminal.stderr);
+  const shrunk = await shrinkScenario(drawScenario(seed), {
+    runsMax: runs,
+    signal: terminal.signal,
+    run: async (scenario) => {
+      // A run blocks the thread, so Ctrl-C is only heard between two runs.
+      await setImmediate();
+      return runScenario(scenario);
+    },
+    onProgress: ({ faults, operations }, spent) => {
+      progress.update(spent / runs, `${faults.length} faults, ${operations.length} calls`);
+    },
+  });
+  if (shrunk === undefined) {
+    terminal.stdout.write(`seed ${seed} broke nothing\n`);
+    return exitCode.ok;
+  }
+  const { scenario, violation } = shrunk;
+  const base = join(out, `seed-${seed}`);
+  await writeFile(`${base}.test.ts`, testSource(seed, scenario, violation));
+  await writeFile(`${base}.timeline.txt`, await timelineOf(seed, scenario));
+  await writeFilm(`${base}.html`, (await filmScenario(seed, scenario)).film);
+  const { nodes, faults, operations, safetyMs } = scenario;
+  terminal.stdout.write(
+    `seed ${seed} broke '${violation.invariant}': ${violation.text}\n` +
+      `${nodes} nodes, ${faults.length} faults, ${operations.length} calls, ${safetyMs} ms are ` +
+      `left after ${shrunk.runs} runs\n${base}.test.ts\n${base}.timeline.txt\n${base}.html\n`,
+  );
+  return exitCode.failed;
+}

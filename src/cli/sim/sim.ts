@@ -1,0 +1,148 @@
+/** `balsa sim`: clusters under virtual time, one a seed, with everything that can go wrong. */
+import { availableParallelism } from 'node:os';
+import { Piscina } from 'piscina';
+import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
+import { builtFile, poolOptions } from '../../built-file.js';
+import { systemClock } from '../../clock.js';
+import type { SeedReport, SeedsTask } from '../../lab/sim/simulation.js';
+import { decimal, flag, type Option, optional, whole } from '../../options.js';
+import { type CommandMaker, exitCode } from '../command.js';
+import { define } from '../definition.js';
+import { createProgress } from '../terminal/progress.js';
+import type { Terminal } from '../terminal/terminal.js';
+import { playbackCommand } from './playback.js';
+import { replayCommand, seedMax } from './replay.js';
+import { shrinkCommand } from './shrink.js';
+import { type Swarm, swarmJson, swarmText } from './summary.js';
+
+export interface SeedRange {
+  readonly first: number;
+  readonly last: number;
+}
+
+const freshSeeds = 300;
+/** Seeds that a thread gets at once: enough to be busy, few enough to end soon. */
+const seedsPerTask = 2;
+
+/** `A..B`, or one seed. */
+const seedRange: Option<SeedRange> = {
+  expected: `two seeds as in 1..1000, from 0 to ${seedMax}`,
+  accept: (word) => {
+    const parts = /^(\d{1,13})(?:\.\.(\d{1,13}))?$/.exec(String(word)) ?? [];
+    const [, first, last = first] = parts;
+    const range = { first: Number(first), last: Number(last) };
+    return range.first <= range.last && range.last <= seedMax ? range : undefined;
+  },
+};
+
+const options = {
+  seeds: setting(`by default ${freshSeeds} new ones`, optional(seedRange)),
+  parallel: setting(
+    'threads',
+    whole({ min: 1, max: 64, default: Math.min(64, availableParallelism()) }),
+  ),
+  minutes: setting('stop after this time', optional(decimal({ min: 0.01, max: 10_000 }))),
+  json: setting('print one JSON object', flag(false)),
+};
+
+type Flags = ValuesOf<typeof options>;
+
+/** How a swarm runs. */
+export interface SwarmLimits {
+  /** Threads. */
+  readonly parallel: number;
+  /** No seed begins after this time. */
+  readonly minutes: number | undefined;
+}
+
+export const simCommand: CommandMaker = define({
+  name: 'sim',
+  summary: 'simulate clusters under faults and check that nothing breaks',
+  description:
+    'Runs real nodes and clients on one thread under virtual time, many times faster than real ' +
+    'time. Each seed draws its own cluster, load and faults. Every turn of a node is checked ' +
+    'against the invariants of Raft. At the end, the history of the clients is checked. The ' +
+    'same seed always gives the same run.',
+  options,
+  examples: `
+Examples:
+  balsa sim
+  balsa sim --seeds 1..10000 --minutes 5
+  balsa sim replay 4711 --trace
+  balsa sim shrink 4711
+
+Exit codes:
+  0    no invariant was broken, and every history is linearizable
+  1    a seed failed; the last line is the command that runs it again
+  2    the command line is wrong
+  3    no invariant was broken, but a history is undecided`,
+  commands: [replayCommand, shrinkCommand, playbackCommand],
+  run,
+});
+
+/** Seeds that nobody has run before, in all likelihood. */
+function freshRange(): SeedRange {
+  const [drawn = 0] = crypto.getRandomValues(new Uint32Array(1));
+  const first = 1_000 * drawn;
+  return { first, last: first + freshSeeds - 1 };
+}
+
+async function run(flags: Flags, { stdout, stderr, signal }: Terminal): Promise<number> {
+  const range = flags.seeds ?? freshRange();
+  if (flags.seeds === undefined) stderr.write(`base seed ${range.first}\n`);
+  const report = await runSwarm(range, flags, { stderr, signal });
+  stdout.write(flags.json ? swarmJson(report, range) : swarmText(report, stdout.colours));
+  if (report.failure !== undefined) return exitCode.failed;
+  return report.undecided === 0 && report.seeds > 0 ? exitCode.ok : exitCode.unknown;
+}
+
+/** Runs the seeds of a range until one breaks something. */
+export async function runSwarm(
+  range: SeedRange,
+  flags: SwarmLimits,
+  { stderr, signal }: Pick<Terminal, 'stderr' | 'signal'>,
+): Promise<Swarm> {
+  const startedMs = systemClock.nowMs();
+  const deadlineMs = startedMs + (flags.minutes ?? Number.POSITIVE_INFINITY) * 60_000;
+  const sums: Record<string, number> = {};
+  const reached: Record<string, number> = {};
+  let [seeds, undecided, next] = [0, 0, range.first];
+  let failure: SeedReport | undefined;
+  await using pool = createPool(flags.parallel);
+  using progress = createProgress(stderr);
+  const isOver = (): boolean =>
+    signal.aborted || next > range.last || systemClock.nowMs() >= deadlineMs;
+  const work = async (): Promise<void> => {
+    // After a violation no further seed is begun; what runs may still find an earlier one.
+    while (failure === undefined && !isOver()) {
+      const count = Math.min(seedsPerTask, range.last - next + 1);
+      const task: SeedsTask = { firstSeed: next, count };
+      next += count;
+      const reports: SeedReport[] = await pool.run(task, { signal });
+      for (const report of reports) {
+        const { reached: what, ...counts } = report.counts;
+        addTo(sums, counts);
+        addTo(reached, what);
+        seeds += 1;
+        if (report.violation === undefined) undecided += report.verdict === 'unknown' ? 1 : 0;
+        else if (failure === undefined || report.seed < failure.seed) failure = report;
+      }
+      const share = (next - range.first) / (range.last - range.first + 1);
+      progress.update(share, `${seeds} seeds, ${sums['elections']} elections`);
+    }
+  };
+  await Promise.all(Array.from({ length: flags.parallel }, work));
+  const seconds = (systemClock.nowMs() - startedMs) / 1_000;
+  return { seeds, sums, reached, undecided, seconds, failure };
+}
+
+/** Adds each number to the one of the same name. */
+function addTo(sums: Record<string, number>, counts: Readonly<Record<string, number>>): void {
+  for (const [name, count] of Object.entries(counts)) sums[name] = (sums[name] ?? 0) + count;
+}
+
+function createPool(parallel: number): Piscina & AsyncDisposable {
+  const options = poolOptions(builtFile('workers/simulate.js'));
+  const pool = new Piscina({ ...options, minThreads: parallel, maxThreads: parallel });
+  return Object.assign(pool, { [Symbol.asyncDispose]: () => pool.destroy() });
+}

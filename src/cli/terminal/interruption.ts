@@ -1,0 +1,66 @@
+/**
+ * Ends a command from outside: by a signal, or because nobody reads what it writes.
+ *
+ * The first time is a request: the signal aborts, the command closes its cluster. The second time,
+ * or when closing takes too long, the process ends at once, and its threads with it. Either way
+ * `exit` is emitted last, which removes the temporary directories (`ScratchDirectory`).
+ */
+import { constants } from 'node:os';
+import { type Clock, systemClock } from '../../clock.js';
+import { exitCode } from '../command.js';
+
+/** Closing a cluster ends its threads one after the other; it has never needed a second. */
+const closeLimitMs = 5_000;
+
+/** They end a process that does not listen. SIGKILL cannot be heard; SIGPROF is for profilers. */
+const signals: readonly NodeJS.Signals[] = [
+  ...(['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'] as const),
+  ...(['SIGALRM', 'SIGUSR2', 'SIGVTALRM', 'SIGXCPU'] as const),
+];
+
+export class Interruption implements Disposable {
+  readonly #abort = new AbortController();
+  readonly #clock: Clock;
+  #exitCode: number | undefined;
+
+  constructor(clock: Clock = systemClock) {
+    this.#clock = clock;
+    for (const name of signals) process.on(name, this.#onSignal);
+    for (const stream of [process.stdout, process.stderr]) {
+      // Stays: a write may fail after the command has ended, too.
+      stream.on('error', (error: NodeJS.ErrnoException) => this.#onStreamError(error));
+    }
+  }
+
+  get signal(): AbortSignal {
+    return this.#abort.signal;
+  }
+
+  /** The exit code of the first interruption; `undefined` while there was none. */
+  get exitCode(): number | undefined {
+    return this.#exitCode;
+  }
+
+  [Symbol.dispose](): void {
+    for (const name of signals) process.off(name, this.#onSignal);
+  }
+
+  readonly #onSignal = (name: NodeJS.Signals): void => {
+    // As a shell counts.
+    const code = 128 + constants.signals[name];
+    if (this.#exitCode !== undefined) process.exit(code);
+    this.#interrupt(code, `ended by ${name}`);
+  };
+
+  #onStreamError(error: NodeJS.ErrnoException): void {
+    // `balsa … | head` has read what it wanted: that is no failure.
+    const code = error.code === 'EPIPE' ? exitCode.ok : exitCode.failed;
+    if (this.#exitCode === undefined) this.#interrupt(code, `cannot write: ${error.message}`);
+  }
+
+  #interrupt(code: number, why: string): void {
+    this.#exitCode = code;
+    this.#clock.setTimer(closeLimitMs, () => process.exit(code), { keepsAlive: false });
+    this.#abort.abort(new Error(why));
+  }
+}

@@ -1,0 +1,239 @@
+/**
+ * Where the calls of one tick become a batch.
+ *
+ * A call is encoded at once, into the open batch of its route. The batch goes when the tick ends:
+ * `process.nextTick` runs after the whole cascade of promise continuations, so all calls that
+ * follow from the answers of one turn travel together. The batch goes earlier when it is full, or
+ * when a call has other options. So batches leave in the order of their calls.
+ */
+import { tracingChannel } from 'node:diagnostics_channel';
+import { keyText } from '../api/key-range.js';
+import type { Key } from '../api/store.js';
+import { failureOf } from '../api/write-outcome.js';
+import { invalidOption } from '../options.js';
+import { BatchWriter } from '../protocol/batch-writer.js';
+import { batchHeaderBytes, op, opName } from '../protocol/command.js';
+import { commandsMaxOf } from '../protocol/custom-machine.js';
+import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
+import type { Value } from '../protocol/value.js';
+import { Batch, type BatchTerms, type Reject, type Resolve } from './batch.js';
+import { overloaded, stopped, tooLarge } from './failure.js';
+import type { Requests } from './requests.js';
+
+// The executor runs within `new Promise`. One executor for all saves a closure for each call.
+const ignore = (): void => {};
+let lastResolve: Resolve = ignore;
+let lastReject: Reject = ignore;
+const keepSettlers = (resolve: Resolve, reject: Reject): void => {
+  lastResolve = resolve;
+  lastReject = reject;
+};
+
+/** Subscribers are told of each call that is sent, and how it ends. */
+const calls = tracingChannel<unknown, { readonly operation: string; readonly key?: string }>(
+  'balsa:call',
+);
+
+/** The writes of a client, or its reads. A call that is refused leaves no trace. */
+export class Gathering {
+  /** The terms of calls without options. */
+  readonly terms: BatchTerms;
+  readonly #writer: BatchWriter;
+  readonly #requests: Requests;
+  readonly #whenTickEnds: (callback: () => void) => void;
+  readonly #batchMax: number;
+  /** The results of this many commands for a custom machine surely fit into one answer. */
+  readonly #commandsMax: number;
+  /** Where the batch begins in the body: reads have a header of their own before it. */
+  readonly #start: number;
+  readonly #bodyBytesMax: number;
+  #batch: Batch | undefined;
+  #isEncoding = false;
+
+  constructor(requests: Requests, whenTickEnds: (callback: () => void) => void, terms: BatchTerms) {
+    const { batchMax, batchBytesMax } = requests.limits;
+    this.terms = terms;
+    this.#requests = requests;
+    this.#whenTickEnds = whenTickEnds;
+    this.#batchMax = batchMax;
+    this.#commandsMax = Math.min(batchMax, commandsMaxOf(batchBytesMax));
+    this.#start = terms.isRead ? readHeaderBytes : 0;
+    this.#bodyBytesMax = this.#start + batchBytesMax;
+    this.#writer = new BatchWriter(requests.limits);
+  }
+
+  /**
+   * Adds a call of one command to the open batch, if that has the same terms. `code` is one of
+   * `op`, and `numbers` are its terms.
+   */
+  add<T>(
+    terms: BatchTerms,
+    code: number,
+    key: Key,
+    value?: Value,
+    numbers?: readonly number[],
+  ): Promise<T> {
+    this.#open(terms);
+    this.#isEncoding = true;
+    try {
+      while (!this.#writer.add(code, key, value, numbers)) this.#grow();
+    } finally {
+      this.#isEncoding = false;
+    }
+    return this.#added(code, key);
+  }
+
+  /** The same, for a command that has another form. */
+  addBy<T>(terms: BatchTerms, code: number, encode: (writer: BatchWriter) => boolean): Promise<T> {
+    this.#open(terms);
+    this.#isEncoding = true;
+    try {
+      while (!encode(this.#writer)) this.#grow();
+    } finally {
+      this.#isEncoding = false;
+    }
+    return this.#added(code, '');
+  }
+
+  /**
+   * Adds one call that is a batch of its own. `encode` writes its commands, and returns false if
+   * there is no room.
+   */
+  addWhole<T>(terms: BatchTerms, encode: (writer: BatchWriter) => boolean): Promise<T> {
+    this.#admit();
+    this.seal();
+    this.#open(terms);
+    this.#isEncoding = true;
+    try {
+      while (!encode(this.#writer)) this.#grow();
+      const promise = this.#promise<T>(op.atomic);
+      if (!calls.hasSubscribers) return promise;
+      return traced(promise, terms.isRead ? 'getMany' : 'commit');
+    } finally {
+      this.#isEncoding = false;
+      if (this.#batch) this.#batch.isWhole = true;
+      // Without a promise in it, the batch is dropped.
+      this.seal();
+    }
+  }
+
+  /** Sends the open batch, unless it is empty. */
+  readonly seal = (): void => {
+    const batch = this.#batch;
+    const { pool } = this.#requests;
+    this.#batch = undefined;
+    // They would keep the result of the last call alive.
+    lastResolve = ignore;
+    lastReject = ignore;
+    if (batch === undefined) return;
+    if (batch.codes.length === 0) {
+      pool.give(batch.memory);
+      return;
+    }
+    batch.commands = this.#writer.count;
+    batch.byteLength = this.#writer.finish(unstamped);
+    if (batch.terms.isRead) writeReadHeader(batch);
+    // The writer would keep the memory of a long batch alive.
+    if (batch.memory.length >= this.#bodyBytesMax) this.#writer.reset(idle);
+    pool.fit(batch);
+    this.#requests.submit(batch);
+  };
+
+  /** Rejects the calls of the open batch, which is no longer sent. */
+  reject(reason: unknown): void {
+    const batch = this.#batch;
+    this.#batch = undefined;
+    if (batch === undefined) return;
+    this.#requests.pendingCalls -= batch.codes.length;
+    for (const reject of batch.rejects) reject(failureOf(reason, batch.failedOutcome));
+  }
+
+  #admit(): void {
+    const { pendingCalls, limits } = this.#requests;
+    if (this.#isEncoding) {
+      throw invalidOption('value', 'called the client while it was read', 'one that does not');
+    }
+    if (pendingCalls >= limits.outstandingMax) throw overloaded(limits.outstandingMax);
+  }
+
+  /** Opens a batch that this call may join. */
+  #open(terms: BatchTerms): void {
+    this.#admit();
+    const batch = this.#batch;
+    if (batch !== undefined && (batch.terms === terms || areEqual(batch.terms, terms))) return;
+    this.seal();
+    this.#begin(terms, this.#requests.pool.take());
+  }
+
+  #begin(terms: BatchTerms, memory: Buffer): void {
+    const sinceMs = terms.sinceMs ?? this.#requests.clock.nowMs();
+    this.#batch = new Batch(terms, memory, sinceMs + terms.timeoutMs);
+    this.#writer.reset(memory, this.#start, Math.min(memory.length, this.#bodyBytesMax));
+    this.#whenTickEnds(this.seal);
+  }
+
+  /**
+   * Makes room for a command that did not fit: in the next batch, or in one of the largest size.
+   */
+  #grow(): void {
+    const batch = this.#batch;
+    if (batch === undefined) throw stopped('rejected');
+    const { pool, limits } = this.#requests;
+    const isEmpty = batch.codes.length === 0;
+    if (isEmpty && batch.memory.length >= this.#bodyBytesMax) {
+      throw tooLarge(limits.batchBytesMax);
+    }
+    this.seal();
+    this.#begin(batch.terms, isEmpty ? Buffer.allocUnsafeSlow(this.#bodyBytesMax) : pool.take());
+  }
+
+  #added<T>(code: number, key: Key): Promise<T> {
+    const promise = this.#promise<T>(code);
+    const batchMax = code === op.command ? this.#commandsMax : this.#batchMax;
+    if (this.#writer.count >= batchMax) this.seal();
+    if (!calls.hasSubscribers) return promise;
+    return traced(promise, opName(code), typeof key === 'string' ? key : keyText(key));
+  }
+
+  #promise<T>(code: number): Promise<T> {
+    const batch = this.#batch;
+    // Encoding the value may have run code that stopped the client.
+    if (batch === undefined) throw stopped('rejected');
+    const promise = new Promise<T>(keepSettlers as (resolve: (value: T) => void) => void);
+    batch.codes.push(code);
+    if (code !== op.set) batch.isOfSets = false;
+    batch.resolves.push(lastResolve);
+    batch.rejects.push(lastReject);
+    this.#requests.pendingCalls += 1;
+    return promise;
+  }
+}
+
+/** This is not a closure in the calls themselves, which would cost each call an allocation. */
+function traced<T>(promise: Promise<T>, operation: string, key?: string): Promise<T> {
+  const context = key === undefined ? { operation } : { operation, key };
+  return calls.tracePromise(() => promise, context);
+}
+
+/** Tells subscribers that changes for watches have arrived. */
+export function traceReport(): void {
+  if (calls.hasSubscribers) void traced(Promise.resolve(), 'changes', '');
+}
+
+const idle = Buffer.alloc(batchHeaderBytes);
+
+/** The session and the request id are stamped when the batch is sent. */
+const unstamped = { clientId: 0, firstSerial: 0, lowestSerial: 0 };
+
+function writeReadHeader({ memory, terms }: Batch): void {
+  memory.writeUInt32LE(consistencyCode[terms.consistency], 0);
+  memory.writeUInt32LE(0, 4);
+}
+
+function areEqual(a: BatchTerms, b: BatchTerms): boolean {
+  // A write with a number of its own travels alone.
+  if (a.serial !== undefined || b.serial !== undefined) return false;
+  const isSameWay = a.route === b.route && a.consistency === b.consistency;
+  const isSameLimit = a.timeoutMs === b.timeoutMs && a.sinceMs === b.sinceMs;
+  return isSameWay && isSameLimit && a.signal === b.signal;
+}

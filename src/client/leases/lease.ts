@@ -1,0 +1,101 @@
+/** A lease and a lock of a store in this process, as their holder sees them. */
+import type { Lease, LeaseId, Lock } from '../../api/store.js';
+
+interface HoldingParts {
+  /** Asks the nodes to end it. */
+  readonly release: () => Promise<unknown>;
+  /** Called once, when the thread stops relying on it. */
+  readonly onEnd: () => void;
+}
+
+/** What a lease and a lock have in common: something that a thread holds until it ends. */
+export class Holding {
+  readonly release: HoldingParts['release'];
+  readonly #onEnd: HoldingParts['onEnd'];
+  /** Made on demand: most holders never look at it. */
+  #controller: AbortController | undefined;
+  #closing: Promise<void> | undefined;
+
+  constructor({ release, onEnd }: HoldingParts) {
+    this.release = release;
+    this.#onEnd = onEnd;
+  }
+
+  get hasEnded(): boolean {
+    return this.#closing !== undefined;
+  }
+
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.hasEnded) this.#controller.abort();
+    return this.#controller.signal;
+  }
+
+  /** Ends it here, and then on the nodes. */
+  close(): Promise<void> {
+    // The holder hears of the end before the next holder begins.
+    return this.#end(async () => void (await this.release()));
+  }
+
+  /** Ends it here only: the nodes do not have it. */
+  lose(): void {
+    void this.#end(() => Promise.resolve());
+  }
+
+  #end(atNodes: () => Promise<void>): Promise<void> {
+    if (this.#closing !== undefined) return this.#closing;
+    // The write leaves this thread only after the listeners of the signal have run.
+    this.#closing = Promise.resolve().then(atNodes);
+    this.#onEnd();
+    this.#controller?.abort();
+    return this.#closing;
+  }
+}
+
+export class ThreadLease implements Lease {
+  readonly id: LeaseId;
+  readonly ttlMs: number;
+  readonly #holding: Holding;
+
+  constructor(id: LeaseId, ttlMs: number, holding: Holding) {
+    this.id = id;
+    this.ttlMs = ttlMs;
+    this.#holding = holding;
+  }
+
+  get signal(): AbortSignal {
+    return this.#holding.signal;
+  }
+
+  close(): Promise<void> {
+    return this.#holding.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+}
+
+export class ThreadLock implements Lock {
+  readonly name: string;
+  readonly token: number;
+  readonly #holding: Holding;
+
+  constructor(name: string, token: number, holding: Holding) {
+    this.name = name;
+    this.token = token;
+    this.#holding = holding;
+  }
+
+  get signal(): AbortSignal {
+    return this.#holding.signal;
+  }
+
+  release(): Promise<void> {
+    return this.#holding.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.release();
+  }
+}

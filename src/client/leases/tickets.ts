@@ -1,0 +1,187 @@
+/**
+ * The leases of a thread, and its places in the lines of locks. Each has a ticket: a number by
+ * which the thread can end it, even if the answer to its opening was lost.
+ *
+ *     open ──> waiting ──> held ──> ended        the leader tells of each step, unasked
+ *
+ * Nobody else ends a ticket while its thread lives. So every end is repeated until it is answered.
+ */
+
+import { failureOf, outcomeSaidBy } from '../../api/write-outcome.js';
+import type { Clock, Timer } from '../../clock.js';
+import { isRaftError, type Settled } from '../../errors.js';
+import type { ByteRange } from '../../protocol/bytes.js';
+import { op } from '../../protocol/command.js';
+import { outcome } from '../../protocol/outcome.js';
+import { readNews, type TicketNews, type TicketState, ticketState } from '../../protocol/ticket.js';
+import type { CommandAnswer } from '../answers.js';
+import type { ClientCore } from '../core.js';
+
+/** After this time a request that must not be lost is made again. */
+const againMs = 1_000;
+/** News may be lost. So a thread asks after this time while it waits, and while it only holds. */
+const askMs = { waiting: 1_000, holding: 5_000 } as const;
+
+/** Tickets in one question. It fits into the smallest entry. */
+const askedMax = 128;
+
+/** A place in the line of a lock. */
+interface Place {
+  /** 0 until a node has confirmed it. */
+  token: number;
+  state: TicketState;
+  readonly onNews: (news: TicketNews) => void;
+}
+
+export class Tickets {
+  readonly #core: ClientCore;
+  readonly #clock: Clock;
+  readonly #places = new Map<number, Place>();
+  #last = 0;
+  #held = 0;
+  #timer: Timer | undefined;
+  #isAsking = false;
+
+  constructor(core: ClientCore, clock: Clock) {
+    this.#core = core;
+    this.#clock = clock;
+    core.requests.onLockNews = (body) => this.hear(body);
+    core.requests.onLeaderChange = () => void this.#ask();
+  }
+
+  take(): number {
+    this.#last += 1;
+    return this.#last;
+  }
+
+  /** Passes on each step of a ticket for a lock, until its end or `forget`. */
+  follow(ticket: number, onNews: Place['onNews']): void {
+    this.#places.set(ticket, { token: 0, state: ticketState.waiting, onNews });
+  }
+
+  forget(ticket: number): void {
+    if (this.#places.get(ticket)?.state === ticketState.held) this.#held -= 1;
+    this.#places.delete(ticket);
+    if (this.#places.size === 0) this.#plan();
+  }
+
+  /** Reads what a node says. It may come twice, late, or out of order. */
+  hear(body: ByteRange): void {
+    const wasWaiting = this.#isWaiting;
+    for (const news of readNews(body)) this.#note(news);
+    if (this.#timer === undefined || wasWaiting !== this.#isWaiting) this.#plan();
+  }
+
+  /** The client has stopped. */
+  stop(): void {
+    for (const ticket of [...this.#places.keys()])
+      this.#note({ ticket, token: 0, state: ticketState.ended });
+  }
+
+  /** Ends a ticket. If this attempt fails, others follow by themselves. */
+  async release(ticket: number): Promise<Settled> {
+    const { writes, owner } = this.#core;
+    try {
+      const terms = [ticket];
+      const answer = await writes.add<CommandAnswer>(
+        writes.terms,
+        op.release,
+        owner,
+        undefined,
+        terms,
+      );
+      return { done: true, revision: answer.revision };
+    } catch (error) {
+      this.#later(() => void this.release(ticket).catch(() => undefined));
+      // Whatever became of this attempt, a later one may end the ticket.
+      throw failureOf(error, 'unknown', () => this.release(ticket));
+    }
+  }
+
+  /** Resolves when a write that has failed can no longer be done. True if it may have been done. */
+  async settle(error: unknown): Promise<boolean> {
+    if (outcomeSaidBy(error) !== 'unknown' || !isRaftError(error)) return false;
+    while (!this.#core.isStopped) {
+      try {
+        return (await error.settle()).done;
+      } catch (failure) {
+        if (isRaftError(failure, 'RAFT_SESSION_EXPIRED')) return true;
+        await new Promise<void>((resolve) => this.#later(resolve));
+      }
+    }
+    return false;
+  }
+
+  #later(callback: () => void): void {
+    const unlessStopped = (): void => void (this.#core.isStopped || callback());
+    this.#clock.setTimer(againMs, unlessStopped, { keepsAlive: false });
+  }
+
+  get #isWaiting(): boolean {
+    return this.#places.size > this.#held;
+  }
+
+  #note(news: TicketNews): void {
+    const place = this.#places.get(news.ticket);
+    if (place === undefined) return;
+    place.token = news.token;
+    if (news.state <= place.state) return;
+    if (news.state === ticketState.ended) this.forget(news.ticket);
+    else this.#held += 1;
+    place.state = news.state;
+    place.onNews(news);
+  }
+
+  /** Sets the timer for the next question. Only a thread that waits stays alive for it. */
+  #plan(): void {
+    this.#timer?.[Symbol.dispose]();
+    this.#timer = undefined;
+    if (this.#places.size === 0 || this.#core.isStopped) return;
+    const keepsAlive = this.#isWaiting;
+    const delayMs = keepsAlive ? askMs.waiting : askMs.holding;
+    this.#timer = this.#clock.setTimer(delayMs, () => void this.#ask(), { keepsAlive });
+  }
+
+  async #ask(): Promise<void> {
+    if (this.#places.size === 0 || this.#core.isStopped || this.#isAsking) return;
+    this.#isAsking = true;
+    try {
+      const tickets: number[] = [];
+      let differs = true;
+      for (const ticket of this.#places.keys()) {
+        if (tickets.push(ticket) < askedMax) continue;
+        differs = await this.#askAbout(tickets.splice(0));
+        if (!differs) break;
+      }
+      if (differs && tickets.length > 0) await this.#askAbout(tickets);
+    } catch {
+      // The next question follows.
+    }
+    this.#isAsking = false;
+    this.#plan();
+  }
+
+  /** False if the node counts as many tickets as this thread does. Then no other has changed. */
+  async #askAbout(tickets: readonly number[]): Promise<boolean> {
+    const { reads, owner } = this.#core;
+    const terms = { ...reads.terms, consistency: 'stale' } as const;
+    const numbers = [this.#places.size, this.#held, ...tickets];
+    const answer = await reads.add<CommandAnswer>(terms, op.tickets, owner, undefined, numbers);
+    if (answer.outcome === outcome.ok) this.#compare(tickets, answer);
+    return answer.outcome === outcome.ok;
+  }
+
+  /** A ticket that a node lacks has ended, if that node has applied the revision of its token. */
+  #compare(tickets: readonly number[], { bytes, revision }: CommandAnswer): void {
+    const known = new Set<number>();
+    for (const news of readNews({ bytes, start: 0, end: bytes.length })) {
+      known.add(news.ticket);
+      this.#note(news);
+    }
+    for (const ticket of tickets) {
+      const token = this.#places.get(ticket)?.token ?? 0;
+      const hasEnded = token !== 0 && token <= revision && !known.has(ticket);
+      if (hasEnded) this.#note({ ticket, token, state: ticketState.ended });
+    }
+  }
+}

@@ -1,0 +1,205 @@
+/**
+ * Tells all nodes which history the readers of this client still need. Any node may be the next
+ * leader, so each one keeps it (`replica/watches/history-holds.ts`).
+ *
+ * A hold that asks for more goes out at once. One that asks for less goes out a little later, so a
+ * stream of short scans costs a few frames a second, and not six for each scan.
+ */
+
+import { onAbort } from '../../api/call-deadline.js';
+import type { Clock, Timer } from '../../clock.js';
+import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
+import type { Routing } from '../routing.js';
+import type { ClientRoom } from '../sender.js';
+
+/** Keeps history for one reader, until it is disposed. */
+export interface Hold extends Disposable {
+  /**
+   * The reader has learnt its revision, and now waits for the program. From now on the signals end
+   * the hold, too. So does the garbage collector, if the program drops the reader.
+   */
+  keep(revision: number, signals: readonly AbortSignal[]): void;
+}
+
+export interface HoldParts {
+  readonly room: ClientRoom;
+  readonly routing: Routing;
+  readonly clock: Clock;
+  /** A revision that the store has reached. */
+  readonly newestRevision: () => number;
+  /** The watches need nothing up to this revision; infinite if there are none. */
+  readonly watched: () => number;
+  /** Absent where the garbage collector must not influence a run. */
+  readonly collector: FinalizationRegistry<Disposable> | undefined;
+}
+
+interface Reader extends Disposable {
+  revision: number;
+  /** If not, it will read this revision or a later one. */
+  isExact: boolean;
+  listeners: readonly Disposable[] | undefined;
+}
+
+type Keep = (hold: Hold, reader: Reader, revision: number, signals: readonly AbortSignal[]) => void;
+
+/** A node hears so much later that history is no longer needed. */
+const releaseMs = 20;
+/** A frame that may have been lost is sent again after this time. */
+const repeatMs = 250;
+/** Revisions that a frame names. A lower bound stands for all later ones. */
+const revisionsMax = 24;
+
+const none = Number.POSITIVE_INFINITY;
+
+export class Holds {
+  readonly #parts: HoldParts;
+  readonly #readers = new Set<Reader>();
+  /** What the nodes were told last, and the revision from which that surely keeps everything. */
+  #body: Buffer = bodyOf(none, []);
+  #keptFrom = none;
+  #serial = 0;
+  /** The life of each node that surely has `#body`. */
+  readonly #told: number[];
+  #timer: { readonly timer: Timer; readonly delayMs: number } | undefined;
+  #isClosed = false;
+
+  constructor(parts: HoldParts) {
+    this.#parts = parts;
+    this.#told = parts.routing.ids.map(() => 0);
+  }
+
+  /** Scans and transactions that hold history. */
+  get size(): number {
+    return this.#readers.size;
+  }
+
+  /** Holds a revision; 0 stands for the one that the next read will see. */
+  take(revision: number): Hold {
+    const reader: Reader = {
+      revision: revision || this.#parts.newestRevision(),
+      isExact: revision !== 0,
+      listeners: undefined,
+      [Symbol.dispose]: () => this.#end(reader),
+    };
+    this.#readers.add(reader);
+    this.need(reader.revision);
+    return new ReaderHold(reader, this.#keep);
+  }
+
+  /** A reader or a watch has begun to need what follows this revision. */
+  need(revision: number): void {
+    if (revision < this.#keptFrom) this.#send(this.#wanted(revision));
+    this.release();
+  }
+
+  /** Less may be needed than the nodes keep. */
+  release(): void {
+    this.#updateIn(releaseMs);
+  }
+
+  /** A node has restarted, and keeps all its history until it gets an answer. */
+  answer(slot: number): void {
+    this.#told[slot] = 0;
+    this.#tell();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.timer[Symbol.dispose]();
+    this.#readers.clear();
+  }
+
+  readonly #keep: Keep = (hold, reader, revision, signals) => {
+    if (reader.listeners !== undefined || !this.#readers.has(reader)) return;
+    reader.revision = revision;
+    reader.isExact = true;
+    this.need(revision);
+    this.#parts.collector?.register(hold, reader, reader);
+    reader.listeners = listen(signals, reader);
+    if (signals.some(({ aborted }) => aborted)) this.#end(reader);
+  };
+
+  #end(reader: Reader): void {
+    if (this.#readers.delete(reader)) this.release();
+    if (reader.listeners === undefined) return;
+    this.#parts.collector?.unregister(reader);
+    for (const listener of reader.listeners) listener[Symbol.dispose]();
+  }
+
+  /** `fresh` is a revision that new readers may need. */
+  #wanted(fresh: number = none): Buffer {
+    let lowerBound = Math.min(fresh, this.#parts.watched());
+    const exact = new Set<number>();
+    for (const { revision, isExact } of this.#readers) {
+      if (isExact) exact.add(revision);
+      else lowerBound = Math.min(lowerBound, revision);
+    }
+    const revisions = [...exact].sort((a, b) => a - b);
+    // Only the lower bound is sure to stay: a node drops a revision that its history has passed.
+    this.#keptFrom = Math.min(lowerBound, revisions[revisionsMax] ?? none);
+    return bodyOf(this.#keptFrom, revisions.slice(0, revisionsMax));
+  }
+
+  #send(body: Buffer): void {
+    if (!body.subarray(8).equals(this.#body.subarray(8))) {
+      this.#body = body;
+      this.#told.fill(0);
+    }
+    this.#tell();
+  }
+
+  #tell(): void {
+    const { room, routing } = this.#parts;
+    if (this.#isClosed) return;
+    this.#serial += 1;
+    this.#body.writeDoubleLE(this.#serial, 0);
+    for (const [slot, life] of this.#told.entries()) {
+      if (!routing.isAlive(slot) || life === routing.incarnation(slot)) continue;
+      const link = room.link(routing.node(slot).actor);
+      const isSent = link?.send('control', clientFrame.hold, this.#body, 0);
+      if (isSent && link?.isDetoured === false) this.#told[slot] = link.destinationIncarnation;
+      else this.#updateIn(repeatMs);
+    }
+  }
+
+  #updateIn(delayMs: number): void {
+    if (this.#isClosed || (this.#timer?.delayMs ?? none) <= delayMs) return;
+    this.#timer?.timer[Symbol.dispose]();
+    const update = (): void => {
+      this.#timer = undefined;
+      this.#send(this.#wanted());
+    };
+    const timer = this.#parts.clock.setTimer(delayMs, update, { keepsAlive: false });
+    this.#timer = { timer, delayMs };
+  }
+}
+
+/** Only the reader refers to it, so the garbage collector can tell when that was dropped. */
+class ReaderHold implements Hold {
+  readonly #reader: Reader;
+  readonly #keep: Keep;
+
+  constructor(reader: Reader, keep: Keep) {
+    this.#reader = reader;
+    this.#keep = keep;
+  }
+
+  keep(revision: number, signals: readonly AbortSignal[]): void {
+    this.#keep(this, this.#reader, revision, signals);
+  }
+
+  [Symbol.dispose](): void {
+    this.#reader[Symbol.dispose]();
+  }
+}
+
+function listen(signals: readonly AbortSignal[], reader: Reader): Disposable[] {
+  return signals.map((signal) => onAbort(signal, () => reader[Symbol.dispose]()));
+}
+
+function bodyOf(lowerBound: number, revisions: readonly number[]): Buffer {
+  const body = Buffer.alloc(holdHeaderBytes + 8 * revisions.length);
+  let at = body.writeDoubleLE(lowerBound, 8);
+  for (const revision of revisions) at = body.writeDoubleLE(revision, at);
+  return body;
+}

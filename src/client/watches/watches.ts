@@ -1,0 +1,195 @@
+/** The watches of a client, and the history that its readers hold at the nodes. */
+import type { Frame } from '../../actor/mailbox/mailbox.js';
+import { codecs } from '../../api/codec.js';
+import { compacted } from '../../api/refusal.js';
+import { nextTick } from '../../clock.js';
+import type { KeySpan } from '../../protocol/batch-writer.js';
+import { bufferOf } from '../../protocol/bytes.js';
+import { EntryReader } from '../../protocol/entry.js';
+import { clientFrame } from '../../protocol/frames.js';
+import { topicOf } from '../../protocol/ordered-channel.js';
+import type { ReportHead } from '../../protocol/watch-message.js';
+import type { StoreReader } from '../../store/reader.js';
+import { Batch, type BatchTerms } from '../batch.js';
+import { traceReport } from '../batcher.js';
+import { majorityLost, nodeDown, stopped } from '../failure.js';
+import type { Background, ClientSetup, Requests } from '../requests.js';
+import { Backlog, type BacklogMemory } from './backlog.js';
+import { Holds } from './history-holds.js';
+import { ClientWatch } from './watch.js';
+import { type TableParts, WatchTable } from './watch-table.js';
+
+export interface WatchTerms {
+  readonly span: KeySpan;
+  /** Default: changes that begin after this call. */
+  readonly since: number | undefined;
+  /** The only node to ask. */
+  readonly pin: number | undefined;
+  /** They end the watch with their reason. */
+  readonly signals: readonly AbortSignal[];
+}
+
+export interface WatchesParts {
+  readonly setup: ClientSetup;
+  readonly requests: Requests;
+  readonly reader: StoreReader | undefined;
+  /** The terms of a read. A watch fails in the same words. */
+  readonly readTerms: BatchTerms;
+}
+
+/** What may arrive in one turn, before even the quickest program can read it. */
+const arrivalBytesMax = 2 ** 21;
+/** The time between two questions to a node that is behind. */
+const askAgainMs = 20;
+
+export class ClientWatches implements Background {
+  readonly holds: Holds;
+  readonly #parts: WatchesParts;
+  readonly #tableParts: TableParts;
+  /** By the only node that they ask; `undefined` stands for the leader. */
+  readonly #tables = new Map<number | undefined, WatchTable>();
+  /** Those that are in a table, and those that have ended with changes left to read. */
+  readonly #watches = new Set<ClientWatch>();
+  readonly #memory: BacklogMemory = { byteLength: 0, reader: new EntryReader() };
+  readonly #collector: FinalizationRegistry<Disposable> | undefined;
+  #lagBytesMax = 0;
+  #lastId = 0;
+  #lastLinkId = 0;
+  /** The newest revision of the store when `next` last had to wait. */
+  #awaitedRevision = 0;
+  #askedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: WatchesParts) {
+    const { setup, requests } = parts;
+    const { room, whenTickEnds = nextTick } = setup;
+    const { routing, clock, limits } = requests;
+    this.#parts = parts;
+    // A caller with its own ticks wants a run that can be repeated.
+    if (setup.whenTickEnds === undefined) this.#collector = new FinalizationRegistry(dispose);
+    this.holds = new Holds({
+      room,
+      routing,
+      clock,
+      newestRevision: () => this.#newestRevision,
+      watched: () => Math.min(...Array.from(this.#tables.values(), ({ floor }) => floor)),
+      collector: this.#collector,
+    });
+    this.#tableParts = {
+      room,
+      routing,
+      clock,
+      whenTickEnds,
+      partBytesMax: limits.batchBytesMax,
+      holds: this.holds,
+      nextLinkId: () => ++this.#lastLinkId,
+      onWaiting: (table) => this.#wait(table),
+      onReport: (head, hasChanges) => this.#reported(head, hasChanges),
+      onForget: (watch) => {
+        this.#watches.delete(watch);
+        this.#collector?.unregister(watch);
+      },
+      failureOf: (pin) => this.#failureOf(pin),
+    };
+  }
+
+  /** Watches, scans and transactions that have not ended. */
+  get size(): number {
+    return this.#watches.size + this.holds.size;
+  }
+
+  /** Begins a watch. It ends by itself when `iterator` is garbage. */
+  open({ span, since, pin, signals }: WatchTerms, iterator: object): ClientWatch {
+    for (const signal of signals) signal.throwIfAborted();
+    const table = this.#tables.get(pin) ?? new WatchTable(this.#tableParts, pin);
+    this.#tables.set(pin, table);
+    this.#lastId += 1;
+    const watch = new ClientWatch({
+      id: this.#lastId,
+      since: since ?? this.#newestRevision,
+      start: bufferOf(span.start).toString('latin1'),
+      end: span.end && bufferOf(span.end).toString('latin1'),
+      codec: codecs[this.#parts.requests.limits.codec],
+      backlog: new Backlog(this.#memory),
+      owner: table,
+    });
+    this.#watches.add(watch);
+    this.#collector?.register(iterator, watch, watch);
+    watch.listen(signals);
+    table.add(watch);
+    return watch;
+  }
+
+  receive(slot: number, frame: Frame): void {
+    if (frame.kind === clientFrame.hold) this.holds.answer(slot);
+    else this.#tables.get(topicOf(frame) === 0 ? undefined : slot)?.receive(slot, frame);
+  }
+
+  review(): void {
+    for (const table of this.#tables.values()) table.review();
+  }
+
+  pursue(nowMs: number): boolean {
+    const revision = Math.max(this.#awaitedRevision, this.#parts.requests.newestRevision);
+    const behind = [...this.#tables.values()].filter((table) => table.isBehind(revision));
+    if (behind.length > 0 && nowMs - this.#askedAtMs >= askAgainMs) {
+      this.#askedAtMs = nowMs;
+      for (const table of behind) table.askForReport();
+    }
+    return behind.length > 0;
+  }
+
+  close(): void {
+    const reason = stopped('rejected');
+    this.holds.close();
+    for (const watch of this.#watches) watch.abort(reason);
+    for (const table of this.#tables.values()) table.close();
+    this.#tables.clear();
+  }
+
+  /** Every change that begins later has a higher revision. */
+  get #newestRevision(): number {
+    const { reader, requests } = this.#parts;
+    return reader?.newestRevision ?? requests.newestRevision;
+  }
+
+  /** The process must live until the changes that have happened are read. */
+  #wait(table: WatchTable): void {
+    const { requests } = this.#parts;
+    this.#awaitedRevision = this.#newestRevision;
+    if (table.isBehind(this.#awaitedRevision)) requests.passSoon();
+  }
+
+  #reported(head: ReportHead, hasChanges: boolean): void {
+    const { requests } = this.#parts;
+    requests.newestRevision = Math.max(requests.newestRevision, head.covered);
+    if (hasChanges) traceReport();
+    // The node may have forgotten a huge revision that a backlog still has.
+    const isLong = this.#memory.byteLength > arrivalBytesMax;
+    this.#lagBytesMax = Math.max(head.lagBytesMax, isLong ? this.#lagBytesMax : 0);
+    if (this.#memory.byteLength > this.#lagBytesMax + arrivalBytesMax) this.#shed(head);
+  }
+
+  /** Ends the watches that lag most. It makes some room, so that it is not needed again at once. */
+  #shed({ oldest }: ReportHead): void {
+    const lagging = [...this.#watches].filter(({ backlog }) => backlog.hasRevision);
+    lagging.sort((a, b) => b.backlog.byteLength - a.backlog.byteLength);
+    for (const watch of lagging) {
+      if (this.#memory.byteLength <= this.#lagBytesMax * 0.875 + arrivalBytesMax) return;
+      const { firstRevision } = watch.backlog;
+      watch.abort(compacted(firstRevision - 1, Math.max(oldest, firstRevision)));
+    }
+  }
+
+  #failureOf(pin: number | undefined): unknown {
+    const { setup, requests, readTerms } = this.#parts;
+    const { routing } = requests;
+    const read = new Batch(readTerms, Buffer.alloc(0), 0);
+    if (pin !== undefined) return nodeDown(read, routing.node(pin).id);
+    const lost = setup.failures?.lostMajority();
+    return lost?.length === routing.ids.length ? majorityLost(read, lost) : undefined;
+  }
+}
+
+function dispose(ended: Disposable): void {
+  ended[Symbol.dispose]();
+}

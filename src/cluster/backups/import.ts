@@ -1,0 +1,47 @@
+/** `Cluster.importSnapshot`: checks that an export fits the cluster, and has it imported. */
+import { resolve } from 'node:path';
+import type { Client } from '../../client/client.js';
+import { isRaftError, RaftError } from '../../errors.js';
+import { type ImportedSnapshot, importState } from '../../legacy/import/import-snapshot.js';
+import { checkOption, checkOptions, text, whole } from '../../options.js';
+import { checkCodec, checkMachines } from '../../storage/directory/identity.js';
+import { waitOptions } from '../../waiting.js';
+import type { ResolvedOptions } from '../options.js';
+import type { BackupOptions } from './backup.js';
+import { openBackup } from './restore.js';
+
+export type { ImportedSnapshot };
+
+const importOptions = { ...waitOptions, timeoutMs: whole({ min: 1, default: 60_000 }) };
+
+export async function importSnapshot(
+  { client, options: cluster }: { readonly client: Client; readonly options: ResolvedOptions },
+  file: string,
+  options: BackupOptions,
+): Promise<ImportedSnapshot> {
+  const path = resolve(checkOption(text('the path of a file'), 'path', file));
+  const { timeoutMs, signal } = checkOptions(importOptions, options);
+  using backup = await openBackup(path, 'path').catch((error: unknown) => {
+    // This call tells a file that cannot be read by the code of the storage.
+    const { cause } = error as Error;
+    throw isRaftError(cause, 'RAFT_STORAGE_FAILED') ? cause : error;
+  });
+  const { machines, codec } = backup.words;
+  checkCodec(codec, cluster.codec, path);
+  // Both have the same places. Only the nodes know the names of their machines.
+  const own = Object.keys(cluster.machines).map((place) => [place, machines[place] ?? '']);
+  checkMachines(machines, Object.fromEntries(own), path);
+  const missing = Object.keys(cluster.machines).find((place) => !Object.hasOwn(machines, place));
+  if (missing !== undefined) throw lacksMachine(path, missing);
+  const { storeBytesMax: snapshotBytesMax, valueBytesMax } = cluster;
+  const limits = { snapshotBytesMax, valueBytesMax, timeoutMs, signal };
+  const index = await importState({ machines, parts: backup.parts() }, { client, ...limits });
+  return { index, byteLength: backup.byteLength };
+}
+
+function lacksMachine(path: string, place: string): RaftError {
+  const which = place === '' ? 'the stateMachine' : `the state machine '${place}'`;
+  return new RaftError('RAFT_WRONG_MACHINE', `${path} has no state for ${which} of this cluster`, {
+    details: { outcome: 'rejected' },
+  });
+}

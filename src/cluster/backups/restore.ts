@@ -1,0 +1,153 @@
+/** A new cluster that begins with the state of a backup. */
+import { isRaftError, RaftError } from '../../errors.js';
+import { readableImage } from '../../legacy/format-2-snapshot.js';
+import { invalidOption } from '../../options.js';
+import { corruptImage, PieceCursor } from '../../protocol/snapshot-format.js';
+import { lockDirectories } from '../../storage/directory/directory-lock.js';
+import {
+  checkCodec,
+  checkMachines,
+  type Identity,
+  leadingNodes,
+} from '../../storage/directory/identity.js';
+import { refuseNewerFiles } from '../../storage/directory/newer-files.js';
+import {
+  assertNew,
+  fillStorages,
+  type NewCluster,
+  restoreDirectories,
+} from '../../storage/directory/restore.js';
+import {
+  type FileSystem,
+  nodeFileSystem,
+  readOnlyFileSystem,
+} from '../../storage/file-system/file-system.js';
+import { dataFormat } from '../../storage/format.js';
+import { type MemoryStorageBuffers, openMemoryStorage } from '../../storage/index.js';
+import { BackupReader, type BackupState } from '../../storage/snapshot/backup-file.js';
+import { snapshotBytesFor } from '../../store/capacity.js';
+import { readHeader } from '../../store/state-machine.js';
+import { type Candidate, isKnown, look, resume } from '../directories/given-directory.js';
+import { inTurns } from '../directories/in-turns.js';
+import { replaceNodes } from '../directories/upgrade.js';
+import type { ResolvedOptions } from '../options.js';
+
+/** The header of an image is not longer than this. */
+const headerBytesMax = 1024;
+
+/**
+ * Puts the state of `restoreFrom` where the nodes will find it: into their directories, or into
+ * their memory. It checks the whole file before it makes anything.
+ */
+export async function restoreCluster(
+  { restoreFrom = '', ...options }: ResolvedOptions,
+  memories: readonly MemoryStorageBuffers[],
+): Promise<void> {
+  const { dataDir, newClusterId, storeBytesMax, machines, statedCodec } = options;
+  using backup = await openBackup(restoreFrom);
+  checkCodec(backup.words.codec, statedCodec, restoreFrom);
+  // Only the nodes load the machines and know their own names.
+  const own = Object.keys(machines).map((place) => [place, backup.words.machines[place] ?? '']);
+  checkMachines(backup.words.machines, Object.fromEntries(own), restoreFrom);
+  // An export is longer than its store. If it is a little too large, the store opens full.
+  const sessionBytes = Math.ceil(storeBytesMax / 4);
+  if (backup.byteLength > snapshotBytesFor(storeBytesMax, { sessionBytes })) {
+    const expected = `at least ${backup.byteLength}, the bytes of the state to restore`;
+    throw invalidOption('storeBytesMax', `is ${storeBytesMax}`, expected);
+  }
+  const state = { ...backup, words: { ...backup.words, codec: statedCodec } };
+  if (dataDir) await foundFrom(state, { clusterId: newClusterId, directories: dataDir });
+  else await inTurns(() => fillStorages(backup, memories.map(openMemoryStorage)));
+}
+
+/**
+ * Makes the directories of a new cluster. Rejects as `restoreDirectories` throws, and with
+ * `RAFT_STORAGE_LOCKED` if a cluster uses one of them.
+ */
+export async function foundFrom(backup: BackupState, cluster: NewCluster): Promise<void> {
+  const directories = Object.values(cluster.directories);
+  refuseNewerFiles(readOnlyFileSystem, directories);
+  for (const directory of directories) assertNew(nodeFileSystem, directory);
+  using _locks = await lockDirectories(directories);
+  await inTurns((fileSystem) => restoreDirectories(backup, cluster, { fileSystem }));
+}
+
+/**
+ * Replaces the state of a closed cluster by that of a backup. After a crash the cluster has one of
+ * the two states, on all nodes. The caller locks the directories, and `in-turns.ts` runs it.
+ */
+export function* replaceFrom(
+  fs: FileSystem,
+  { name, words, parts }: BackupState,
+  { clusterId, directories, segmentBytes }: NewCluster & { readonly segmentBytes?: number },
+): Generator<void> {
+  refuseNewerFiles(fs, Object.values(directories));
+  const lookAtAll = (): Candidate[] =>
+    Object.entries(directories).map(([nodeId, directory]) => look(fs, { nodeId, directory }));
+  for (const node of lookAtAll()) yield* resume(fs, node, lookAtAll());
+  const nodes = lookAtAll();
+  const [known] = leadingNodes(nodes.filter(isKnown));
+  const cluster = {
+    format: dataFormat,
+    clusterId,
+    nodes: Object.keys(directories),
+    ...words,
+    ...(known && { formerClusterId: known.identity.clusterId }),
+  };
+  const replacements = nodes.map(({ nodeId, directory, identity: former }) => {
+    const identity: Identity = { ...cluster, nodeId, state: 'founded' };
+    return { directory, former, identity, segmentBytes };
+  });
+  const state = { currentTerm: name.term, last: name, snapshot: { name, parts } };
+  yield* replaceNodes(fs, replacements, { ...state, entries: () => [] });
+}
+
+/**
+ * Opens a backup of any format, and reads all of it once. `option` names where the path came from.
+ *
+ * Rejects with `RAFT_INVALID_OPTION` if the file cannot be opened, with `RAFT_SNAPSHOT_FOREIGN`,
+ * `RAFT_SNAPSHOT_NEWER` and `RAFT_STORAGE_CORRUPT`.
+ */
+export async function openBackup(
+  file: string,
+  option = 'restoreFrom',
+): Promise<BackupState & Disposable> {
+  const reader = openFile(file, option);
+  const close = (): void => reader[Symbol.dispose]();
+  try {
+    const image = readableImage(reader);
+    let byteLength = 0;
+    await inTurns(function* () {
+      for (const bytes of image.parts()) {
+        if (byteLength === 0) checkBeginning(bytes);
+        byteLength += bytes.length;
+        yield;
+      }
+    });
+    if (byteLength === 0) throw corruptImage('it has no beginning');
+    const { name, words } = reader;
+    return { name, words, byteLength, parts: () => image.parts(), [Symbol.dispose]: close };
+  } catch (error) {
+    close();
+    throw error;
+  }
+}
+
+function checkBeginning(bytes: Uint8Array): void {
+  const cursor = new PieceCursor();
+  cursor.add(bytes.subarray(0, headerBytesMax));
+  if (!readHeader(cursor)) throw corruptImage('it has no beginning');
+}
+
+function openFile(file: string, option: string): BackupReader {
+  try {
+    return new BackupReader(readOnlyFileSystem, file);
+  } catch (error) {
+    if (!isRaftError(error, 'RAFT_STORAGE_FAILED')) throw error;
+    const { message } = error.cause as Error;
+    throw new RaftError('RAFT_INVALID_OPTION', `${file} cannot be read: ${message}`, {
+      cause: error,
+      details: { outcome: 'rejected', option },
+    });
+  }
+}

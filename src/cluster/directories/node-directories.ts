@@ -1,0 +1,347 @@
+/**
+ * The directories of a cluster's nodes. This locks them, founds the cluster when they are new,
+ * upgrades them when they are old, and compares them, so that no node begins anew while the others
+ * remember the cluster.
+ */
+
+import { isRaftError, RaftError } from '../../errors.js';
+import type { NodeId } from '../../raft/index.js';
+import { lockDirectories } from '../../storage/directory/directory-lock.js';
+import { Footprint } from '../../storage/directory/footprint.js';
+import {
+  checkCodec,
+  checkMachines,
+  directoryIdOf,
+  type Identity,
+  leadingNodes,
+  readIdentity,
+  type StoredCodec,
+  writeIdentity,
+} from '../../storage/directory/identity.js';
+import { refuseNewerFiles } from '../../storage/directory/newer-files.js';
+import { discardStaged } from '../../storage/directory/replacement.js';
+import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
+import { dataFormat } from '../../storage/format.js';
+import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
+import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
+import { storageFailure } from '../../storage/storage-error.js';
+import { type Candidate, isKnown, listOf, look, objectionTo, resume } from './given-directory.js';
+import { inTurns } from './in-turns.js';
+import { isCodecOf, orNothing, recordedCodec } from './stored-codec.js';
+import {
+  catchUp,
+  failureOf,
+  hasMissedUpgrade,
+  type UpgradeOptions,
+  upgradeNodes,
+} from './upgrade.js';
+
+/** A node's directory, and why the node cannot use it, if so. */
+export interface NodeDirectory {
+  readonly directory: string;
+  /** The number that marks the files of this directory. */
+  readonly directoryId: number;
+  readonly refusal: RaftError | undefined;
+}
+
+export interface NodeDirectoryOptions {
+  /** Where each node keeps its files. */
+  readonly directories: Readonly<Record<NodeId, string>>;
+  /** The name of a cluster that is founded now, drawn at random. */
+  readonly newClusterId: string;
+  /** The options for new logs. */
+  readonly storage?: Partial<FileStorageOptions>;
+  /** The codec that the values have. Absent: any will do, and none is recorded. */
+  readonly codec?: StoredCodec | undefined;
+  /** Whether the codec is only the default. Then it is recorded only in a new cluster. */
+  readonly isDefaultCodec?: boolean;
+  /** The places of the custom state machines. Default: none. */
+  readonly machinePlaces?: readonly string[];
+  /** Whether a backup is put into the directories before they are opened. Default: false. */
+  readonly isRestored?: boolean;
+  /** How a log of data format 1 is read. Absent: its nodes are refused. */
+  readonly upgrade?: Omit<UpgradeOptions, 'segmentBytes'>;
+}
+
+/** All directories of one cluster, held by this process until `close`. */
+export class NodeDirectories {
+  readonly #options: NodeDirectoryOptions;
+  readonly #names: readonly NodeId[];
+  readonly #nodes = new Map<NodeId, NodeDirectory>();
+  readonly #locks = new Map<NodeId, Disposable>();
+  readonly #taking = new Map<NodeId, Promise<void>>();
+  /** Why a directory could not be locked, or not be brought up to date. */
+  readonly #failures = new Map<NodeId, unknown>();
+  #clusterId = '';
+  #codec: StoredCodec | undefined;
+  #footprint: Footprint | undefined;
+  #isRefused = false;
+
+  constructor(options: NodeDirectoryOptions) {
+    this.#options = options;
+    this.#names = Object.keys(options.directories);
+  }
+
+  /** The codec that the directories record. */
+  get codec(): StoredCodec | undefined {
+    return this.#codec;
+  }
+
+  /** Remembers what is on disk before anything is written, for `refuse`. */
+  noteFootprint(): void {
+    const { directories, newClusterId } = this.#options;
+    this.#footprint = new Footprint(Object.values(directories), newClusterId);
+  }
+
+  /** The cluster does not start, because of this error. `close` takes back what was written. */
+  refuse(error: unknown): void {
+    // The holder of the lock may be founding a cluster in these directories.
+    this.#isRefused = !isRaftError(error, 'RAFT_STORAGE_LOCKED');
+  }
+
+  /**
+   * Locks all directories, and founds the cluster if there is none.
+   *
+   * Rejects with `RAFT_STORAGE_NEWER` if a later release wrote a file, with `RAFT_STORAGE_LOCKED`
+   * if another process uses a directory, with `RAFT_INVALID_OPTION` if the cluster has other nodes
+   * or another codec, and with the first refusal if no majority of the nodes can be served.
+   */
+  async open(): Promise<void> {
+    // A lock is a change, too.
+    refuseNewerFiles(readOnlyFileSystem, Object.values(this.#options.directories));
+    const found = Object.entries(this.#options.directories).map(
+      ([nodeId, directory]): Candidate => {
+        const identity = orNothing(() => readIdentity(readOnlyFileSystem, directory));
+        return { nodeId, directory, identity, refusal: undefined };
+      },
+    );
+    const known = found.filter(isKnown);
+    this.#checkNodes(leadingNodes(known));
+    // A missing directory is made only when nobody else has the others.
+    for (const { nodeId } of [...known, ...found.filter((node) => !isKnown(node))]) {
+      await this.#take(nodeId);
+      const failure = this.#failures.get(nodeId);
+      if (isRaftError(failure, 'RAFT_STORAGE_LOCKED')) throw failure;
+    }
+    await inTurns((fs) => this.admitAll(fs));
+  }
+
+  /** Checks the directory of a node that is down again: somebody may have repaired it. */
+  async retry(nodeId: NodeId): Promise<void> {
+    refuseNewerFiles(readOnlyFileSystem, [this.#options.directories[nodeId] ?? '']);
+    const admit = (): Promise<void> => inTurns((fs) => this.#admitAgain(fs, nodeId));
+    // Two attempts at once would lock each other out.
+    const taking = this.#taking.get(nodeId) ?? this.#take(nodeId).then(admit);
+    this.#taking.set(nodeId, taking);
+    await taking.finally(() => this.#taking.delete(nodeId));
+  }
+
+  of(nodeId: NodeId): NodeDirectory | undefined {
+    return this.#nodes.get(nodeId);
+  }
+
+  async close(): Promise<void> {
+    await Promise.allSettled(this.#taking.values());
+    const footprint = this.#isRefused ? this.#footprint : undefined;
+    if (this.#locks.size === this.#names.length) {
+      footprint?.removeFiles(this.#options.isRestored ? 'restoring' : 'founding');
+      footprint?.restoreIdentities();
+    }
+    for (const lock of this.#locks.values()) lock[Symbol.dispose]();
+    this.#locks.clear();
+    footprint?.removeDirectories();
+  }
+
+  /**
+   * Locks a directory anew. Another one may have its path by now, which the old lock does not
+   * cover.
+   */
+  async #take(nodeId: NodeId): Promise<void> {
+    const directory = this.#options.directories[nodeId] ?? '';
+    this.#locks.get(nodeId)?.[Symbol.dispose]();
+    this.#locks.delete(nodeId);
+    this.#failures.delete(nodeId);
+    try {
+      this.#locks.set(nodeId, await lockDirectories([directory]));
+    } catch (error) {
+      this.#failures.set(nodeId, error);
+    }
+  }
+
+  /** Does what `open` does, but locks nothing. */
+  *admitAll(fs: FileSystem): Generator<unknown> {
+    refuseNewerFiles(fs, Object.values(this.#options.directories));
+    for (const nodeId of this.#names) yield* this.#resume(fs, nodeId);
+    let nodes = leadingNodes(this.#lookAtAll(fs).filter(isKnown));
+    if (nodes.length === 0) {
+      yield* this.#found(fs, this.#lookAtAll(fs));
+      return;
+    }
+    this.#checkOptions(nodes);
+    const { upgrade, storage } = this.#options;
+    if (upgrade && nodes.some(({ identity }) => identity.format1Log !== undefined)) {
+      const sizes = { size: this.#names.length, segmentBytes: storage?.segmentBytes };
+      const own = nodes.filter((node) => !objectionTo(node, node.identity.clusterId, this.#names));
+      yield* upgradeNodes(fs, own, { ...upgrade, ...sizes });
+      nodes = leadingNodes(this.#lookAtAll(fs).filter(isKnown));
+    }
+    this.#clusterId = nodes[0]?.identity.clusterId ?? '';
+    this.#codec = recordedCodec(nodes) ?? this.#provenCodec(fs, nodes);
+    for (const nodeId of this.#names) yield* this.#catchUp(fs, nodeId);
+    const candidates = this.#lookAtAll(fs).map((candidate) => this.#judge(candidate));
+    const refusals = candidates.flatMap(({ refusal }) => refusal ?? []);
+    if (2 * refusals.length >= this.#names.length) {
+      // The nodes of format 1 are refused only because of the others.
+      throw refusals.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? refusals[0];
+    }
+    for (const candidate of candidates) yield* this.#admit(fs, candidate);
+  }
+
+  *#admitAgain(fs: FileSystem, nodeId: NodeId): Generator<void> {
+    yield* this.#resume(fs, nodeId);
+    yield* this.#catchUp(fs, nodeId);
+    yield* this.#admit(fs, this.#judge(this.#look(fs, nodeId)));
+  }
+
+  #look(fs: FileSystem, nodeId: NodeId): Candidate {
+    const directory = this.#options.directories[nodeId] ?? '';
+    return look(fs, { nodeId, directory }, this.#failures.get(nodeId));
+  }
+
+  #lookAtAll(fs: FileSystem): Candidate[] {
+    return this.#names.map((nodeId) => this.#look(fs, nodeId));
+  }
+
+  /** Throws unless the options fit the cluster of these nodes. */
+  #checkOptions(nodes: readonly KnownDirectory[]): void {
+    const { codec, machinePlaces = [] } = this.#options;
+    this.#checkNodes(nodes);
+    for (const { directory, identity } of nodes) {
+      checkCodec(identity.codec, codec, directory);
+      if (identity.format1Log === undefined) continue;
+      // Only the nodes load the machines and know their own names.
+      const own = machinePlaces.map((place) => [place, identity.machines?.[place] ?? '']);
+      checkMachines(identity.machines, Object.fromEntries(own), directory);
+    }
+  }
+
+  #checkNodes([known]: readonly KnownDirectory[]): void {
+    if (known === undefined || listOf(known.identity.nodes) === listOf(this.#names)) return;
+    throw otherNodes(this.#names, known);
+  }
+
+  #provenCodec(fs: FileSystem, nodes: readonly KnownDirectory[]): StoredCodec | undefined {
+    const { codec, isDefaultCodec } = this.#options;
+    if (codec === undefined || isDefaultCodec) return undefined;
+    return nodes.every((node) => isCodecOf(fs, node, codec)) ? codec : undefined;
+  }
+
+  /** Ends a replacement of files that was interrupted. An error concerns this node only. */
+  *#resume(fs: FileSystem, nodeId: NodeId): Generator<void> {
+    if (this.#failures.has(nodeId)) return;
+    const failure = yield* failureOf(resume(fs, this.#look(fs, nodeId), this.#lookAtAll(fs)));
+    if (failure !== undefined) this.#failures.set(nodeId, failure);
+  }
+
+  /** Upgrades a node that has missed the upgrade of the others. An error concerns it only. */
+  *#catchUp(fs: FileSystem, nodeId: NodeId): Generator<void> {
+    const node = this.#look(fs, nodeId);
+    if (!isKnown(node) || node.identity.nodeId !== nodeId) return;
+    const upgraded = this.#lookAtAll(fs)
+      .filter(isKnown)
+      .filter(({ identity }) => identity.clusterId === this.#clusterId)
+      .filter(({ identity }) => hasMissedUpgrade(node.identity, identity));
+    if (upgraded.length === 0) return;
+    const failure = yield* failureOf(catchUp(fs, node, upgraded, this.#options.storage ?? {}));
+    if (failure !== undefined) this.#failures.set(nodeId, failure);
+  }
+
+  /** Founds a new cluster. Every directory is marked before the first one counts as founded. */
+  *#found(fs: FileSystem, candidates: readonly Candidate[]): Generator<void> {
+    // An unreadable directory may belong to an earlier cluster.
+    for (const { refusal } of candidates) if (refusal !== undefined) throw refusal;
+    const unfinished = candidates.find(({ identity }) => identity?.state === 'restoring');
+    if (unfinished !== undefined) throw interruptedRestore(unfinished.directory);
+    const known = candidates.find(isKnown)?.identity;
+    const clusterId = known?.clusterId ?? this.#options.newClusterId;
+    const { codec } = this.#options;
+    this.#clusterId = clusterId;
+    this.#codec = codec;
+    const identityOf = (nodeId: NodeId, state: Identity['state']): Identity => {
+      return { format: dataFormat, clusterId, nodeId, nodes: this.#names, state, codec };
+    };
+    for (const { nodeId, directory } of candidates) {
+      writeIdentity(fs, directory, identityOf(nodeId, 'founding'));
+      const directoryId = directoryIdOf(clusterId, nodeId);
+      const options = { directory, directoryId, logBytesMax: 2 ** 22 };
+      openFileStorage({ ...options, ...this.#options.storage, fileSystem: fs }).close();
+      yield* untilDurable(directory);
+      this.#nodes.set(nodeId, { directory, directoryId, refusal: undefined });
+    }
+    for (const { nodeId, directory } of candidates) {
+      writeIdentity(fs, directory, identityOf(nodeId, 'founded'));
+      yield* untilDurable(directory);
+    }
+  }
+
+  #judge(candidate: Candidate): Candidate {
+    const refusal =
+      candidate.refusal ??
+      objectionTo(candidate, this.#clusterId, this.#names) ??
+      (candidate.identity?.format1Log && notUpgraded(candidate.directory));
+    return { ...candidate, refusal };
+  }
+
+  *#admit(fs: FileSystem, { nodeId, directory, identity, refusal }: Candidate): Generator<void> {
+    const codec = this.#codec;
+    if (refusal === undefined && identity !== undefined) {
+      // The node goes on with its old files, so staged ones would fall behind.
+      yield* untilDurable(directory, discardStaged(fs, directory));
+      // Founding may have been interrupted between two nodes, when all directories were complete.
+      if (identity.state !== 'founded' || identity.codec !== codec) {
+        writeIdentity(fs, directory, { ...identity, state: 'founded', codec });
+        yield* untilDurable(directory);
+      }
+    }
+    const directoryId = directoryIdOf(this.#clusterId, nodeId);
+    this.#nodes.set(nodeId, { directory, directoryId, refusal });
+  }
+}
+
+function* untilDurable(directory: string, steps: Iterable<void> = [undefined]): Generator<void> {
+  try {
+    for (const _ of steps) yield;
+  } catch (error) {
+    throw storageFailure(error, 'founding its cluster', directory);
+  }
+}
+
+function otherNodes(nodes: readonly NodeId[], known: KnownDirectory): RaftError {
+  const founded = `${known.directory} has ${listOf(known.identity.nodes)}`;
+  return new RaftError(
+    'RAFT_INVALID_OPTION',
+    `nodes is ${nodes.join(', ')}; the cluster in ${founded}. ` +
+      'Leave `size` and `nodes` out to open it. ' +
+      'To change its size, run `balsa snapshot export`, and then `balsa snapshot import ' +
+      `--nodes ${nodes.length}\` with a new directory`,
+    { details: { option: 'nodes' } },
+  );
+}
+
+function interruptedRestore(directory: string): RaftError {
+  return new RaftError(
+    'RAFT_INVALID_OPTION',
+    `${directory} has a part of a backup: its restore was interrupted; expected \`restoreFrom\` ` +
+      'once more, or other directories',
+    { details: { option: 'dataDir', directory } },
+  );
+}
+
+function notUpgraded(directory: string): RaftError {
+  return new RaftError(
+    'RAFT_STORAGE_FAILED',
+    `${directory} has a log of data format 1. Open the cluster again, with the directories of a ` +
+      'majority of its nodes, to upgrade it',
+    { details: { directory } },
+  );
+}

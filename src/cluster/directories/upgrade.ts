@@ -1,0 +1,155 @@
+/**
+ * Gives all nodes of a cluster new files, after an upgrade from data format 1 or for an import.
+ *
+ *     every node: stage ──> every node: mark ──> every node: commit
+ *
+ * `storage/directory/replacement.ts` has the steps of one node. The mark is the old identity in the
+ * present format. Until the first mark, the earlier release still opens the cluster. It never runs
+ * a marked node, so the staged files cannot fall behind. The first commit decides: after a crash,
+ * the other nodes follow it.
+ *
+ * `in-turns.ts` runs the generators of this file.
+ */
+import { type ConversionOptions, convertFormat1 } from '../../legacy/format-1-log.js';
+import type { Machine } from '../../protocol/custom-machine.js';
+import { checkMachines, type Identity, writeIdentity } from '../../storage/directory/identity.js';
+import {
+  commit,
+  discardStaged,
+  type Replacement,
+  stage,
+} from '../../storage/directory/replacement.js';
+import type { FileSystem } from '../../storage/file-system/file-system.js';
+import { dataFormat } from '../../storage/format.js';
+import { mostUpToDate, type NodeContents, readContents } from '../../storage/node-contents.js';
+import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
+import { storageFailure, withRepair } from '../../storage/storage-error.js';
+
+export interface UpgradeOptions extends Omit<ConversionOptions, 'isStore' | 'isMixed'> {
+  readonly segmentBytes?: number | undefined;
+}
+
+/** `former` is the identity that a node has now, if it can be read. */
+export type NodeReplacement = Replacement & { readonly former: Identity | undefined };
+
+/** Throws `RAFT_STORAGE_FAILED`. An error while it stages leaves all directories as they were. */
+export function* replaceNodes(
+  fs: FileSystem,
+  nodes: readonly NodeReplacement[],
+  contents: NodeContents,
+): Generator<void> {
+  try {
+    for (const node of nodes) yield* at(node.directory, stage(fs, node, contents));
+  } catch (error) {
+    for (const { directory } of nodes) yield* failureOf(discardStaged(fs, directory));
+    throw error;
+  }
+  for (const { directory, former } of nodes) {
+    if (former !== undefined && former.format < dataFormat) {
+      yield* at(directory, mark(fs, directory, former));
+    }
+  }
+  for (const { directory } of nodes) yield* at(directory, commit(fs, directory));
+}
+
+function* mark(fs: FileSystem, directory: string, identity: Identity): Generator<void> {
+  writeIdentity(fs, directory, identity);
+  yield;
+}
+
+/**
+ * Upgrades the nodes of a cluster of format 1 whose files can be read. `size` counts all nodes.
+ * Without a majority of them it changes nothing, and throws the first damage if there is any.
+ *
+ * A majority has every committed entry, so its most up-to-date log has all of them (§5.4.1). Every
+ * node gets that log, as if its owner had been elected. One source is needed because format 1 has
+ * no revisions: nodes with different snapshots would count different ones.
+ */
+export function* upgradeNodes(
+  fs: FileSystem,
+  nodes: readonly KnownDirectory[],
+  { size, ...options }: UpgradeOptions & { readonly size: number },
+): Generator<unknown> {
+  const readable: (KnownDirectory & { readonly contents: NodeContents })[] = [];
+  let damage: unknown;
+  for (const node of nodes) {
+    try {
+      readable.push({ ...node, contents: readContents(fs, node.directory, node.identity) });
+    } catch (error) {
+      damage ??= withRepair(error, node.directory);
+    }
+    yield;
+  }
+  if (2 * readable.length <= size) {
+    if (damage !== undefined) throw damage;
+    return;
+  }
+  const source = mostUpToDate(readable);
+  const { format1Log = { isStore: true, isMixed: true }, ...kept } = source.identity;
+  const loadMachine = async (): Promise<Machine> => {
+    const machine = await options.loadMachine();
+    checkMachines({ '': kept.machines?.[''] ?? '' }, { '': machine.name ?? '' }, source.directory);
+    return machine;
+  };
+  const conversion = convertFormat1(source.contents, { ...options, ...format1Log, loadMachine });
+  const converted = yield* at(source.directory, conversion);
+  const { last, snapshot } = source.contents;
+  // Equal ids mean equal files, so two attempts that began with the same log fit together.
+  const clusterId = [kept.clusterId, snapshot?.name.index ?? 0, last.index, last.term].join('-');
+  const replacements = readable.map(({ directory, identity: former }) => ({
+    directory,
+    former,
+    identity: { ...kept, clusterId, nodeId: former.nodeId, formerClusterId: kept.clusterId },
+    segmentBytes: options.segmentBytes,
+  }));
+  const currentTerm = Math.max(...readable.map(({ contents }) => contents.currentTerm));
+  yield* replaceNodes(fs, replacements, { ...converted, currentTerm });
+}
+
+/** Whether a node was away or damaged while the cluster of `upgraded` was upgraded. */
+export function hasMissedUpgrade(identity: Identity, upgraded: Identity): boolean {
+  const isOld = identity.format < dataFormat || identity.format1Log !== undefined;
+  return isOld && identity.clusterId === upgraded.formerClusterId;
+}
+
+/**
+ * Gives such a node a copy of the log of an upgraded one, which may be running. That is safe: every
+ * upgraded node has all that was committed in format 1, and this node has never voted among them.
+ */
+export function* catchUp(
+  fs: FileSystem,
+  { directory, identity: former }: KnownDirectory,
+  upgraded: readonly KnownDirectory[],
+  { segmentBytes }: Pick<UpgradeOptions, 'segmentBytes'>,
+): Generator<void> {
+  function* copy(source: KnownDirectory): Generator<void> {
+    const contents = readContents(fs, source.directory, source.identity);
+    const identity = { ...source.identity, nodeId: former.nodeId };
+    yield* at(directory, stage(fs, { directory, identity, segmentBytes }, contents));
+  }
+  let failure: unknown;
+  for (const source of upgraded) {
+    failure = yield* failureOf(copy(source));
+    if (failure === undefined) return yield* at(directory, commit(fs, directory));
+  }
+  yield* failureOf(discardStaged(fs, directory));
+  throw failure;
+}
+
+/** Runs steps to their end or to an error, and returns the error. */
+export function* failureOf(steps: Generator<void>): Generator<void, unknown> {
+  try {
+    yield* steps;
+    return undefined;
+  } catch (error) {
+    return error;
+  }
+}
+
+function* at<Y, T>(directory: string, steps: Generator<Y, T>): Generator<Y, T> {
+  try {
+    return yield* steps;
+  } catch (error) {
+    throw storageFailure(error, 'replacing its files', directory);
+  }
+}

@@ -1,0 +1,402 @@
+/**
+ * The network faults of a live cluster: it installs them in the router and reports them as events.
+ */
+
+import { throwUncaught } from '../../actor/actor.js';
+import { envelopeBytes, writeEnvelope } from '../../actor/mailbox/envelope.js';
+import type { Frame } from '../../actor/mailbox/mailbox.js';
+import { supervisorId } from '../../actor/space.js';
+import type { Supervisor } from '../../actor/supervisor/supervisor.js';
+import type { Clock } from '../../clock.js';
+import { RaftError } from '../../errors.js';
+import {
+  type Installed,
+  type PartitionMode,
+  type PartitionOptions,
+  partitionOptions,
+  type ReleaseOptions,
+} from '../../network/installed.js';
+import type { Link, TrafficCounters } from '../../network/link.js';
+import { cutLinks, isolate, type PartitionShape } from '../../network/partition.js';
+import { Router } from '../../network/router.js';
+import type { Direction, Ends, LinkOptions, Participants, Rule } from '../../network/rule.js';
+import { isRole, resolve, type Selector } from '../../network/selector.js';
+import { checkOption, checkOptions, type OptionTable, text } from '../../options.js';
+import { Prng } from '../../prng.js';
+import type { NodeId } from '../../raft/index.js';
+import { type MessageRecord, recordOf } from '../../replica/records/message-record.js';
+import { frameOfRecord } from '../../replica/records/record-frame.js';
+import { decodeMessage, frameName } from '../../replica/wire.js';
+import type { ResolvedOptions } from '../options.js';
+import type { Roster } from '../roster.js';
+import {
+  checkCut,
+  checkLinkScope,
+  checkRuleScope,
+  refuseNobody,
+  withPresentKinds,
+} from './fault-scope.js';
+import { SlowMotion } from './slow-motion.js';
+
+/**
+ * A network fault that is in force. Disposing it heals it and delivers the messages that it held.
+ */
+export interface Fault extends Disposable {
+  readonly name: string;
+  readonly effect: FaultEffect;
+  readonly isInstalled: boolean;
+  /** Heals it; `deliver: false` drops the messages that it held. */
+  release(options?: ReleaseOptions): void;
+}
+
+/** What a fault does, in the words of the verb that installed it. Roles are replaced by nodes. */
+export type FaultEffect =
+  | { readonly kind: 'partition'; readonly links: readonly Link[]; readonly mode: PartitionMode }
+  | { readonly kind: 'link'; readonly options: LinkOptions }
+  | { readonly kind: 'rule'; readonly rule: Rule };
+
+/** A message between two nodes that a partition or a rule holds back. */
+export interface HeldMessage {
+  readonly source: NodeId;
+  readonly destination: NodeId;
+  /** The content of the message, decoded at each access. */
+  readonly record: MessageRecord;
+}
+
+/** A message between two nodes whose link has a fault or is in slow motion. */
+export interface SeenMessage extends HeldMessage {
+  /** What rules call it: `append-entries`. */
+  readonly kind: string;
+  readonly byteLength: number;
+  /** When it was sent, in monotonic ms. */
+  readonly at: number;
+  /** When it arrives if no fault begins or ends meanwhile. Absent: it is lost or held. */
+  readonly arrivesAt: number | undefined;
+}
+
+/** A message that was written by hand. */
+export interface InjectedMessage extends MessageRecord {
+  /** The node that the message claims to come from. */
+  readonly source: NodeId;
+  readonly destination: NodeId;
+}
+
+const messageOptions: OptionTable<InjectedMessage> = {
+  source: text('the name of a node'),
+  destination: text('the name of a node'),
+  type: text('the type of a message'),
+  fields: {
+    expected: 'an object with the fields of the message',
+    accept: (fields) =>
+      isObject(fields) ? { ...(fields as InjectedMessage['fields']) } : undefined,
+  },
+};
+
+export interface NetworkFaultsOptions {
+  readonly supervisor: Supervisor;
+  readonly roster: Roster;
+  readonly clock: Clock;
+  readonly options: ResolvedOptions;
+  /** The current leader, for selectors that are resolved when the fault happens. */
+  readonly leaderId: () => NodeId | undefined;
+  readonly onInstalled: (name: string) => void;
+  readonly onHealed: (name: string) => void;
+}
+
+export class NetworkFaults implements Disposable {
+  readonly #options: NetworkFaultsOptions;
+  readonly #router: Router;
+  readonly #prng: Prng;
+  readonly #faults = new Set<Fault>();
+  readonly #viewers = new Set<(message: SeenMessage) => void>();
+  readonly #slowMotion: SlowMotion;
+
+  constructor(options: NetworkFaultsOptions) {
+    const { supervisor, roster, clock } = options;
+    const { seed } = options.options;
+    this.#options = options;
+    this.#prng = new Prng(seed).fork('selectors');
+    this.#router = new Router({
+      nodes: roster.nodes.map(({ id }) => id),
+      seed,
+      clock,
+      ports: {
+        linkTo: (actor) => supervisor.linkTo(actor),
+        linkMemory: (from, to) => supervisor.linkMemory(from, to),
+      },
+      endOf: (actor) => roster.endOf(actor),
+      actors: () => roster.ends(),
+      kindOf: frameName,
+      contentOf: (frame) =>
+        decodeMessage(frame, roster.endOf(frame.source), roster.endOf(frame.destination)),
+    });
+    this.#slowMotion = new SlowMotion(
+      this.#router.network,
+      supervisor.space.clock,
+      options.options,
+    );
+    supervisor.onRouted = (frame) => {
+      const arrivesAt = this.#router.route(frame);
+      if (this.#viewers.size > 0) this.#show(frame, arrivesAt);
+    };
+  }
+
+  /** The faults that are in force, oldest first. */
+  get all(): readonly Fault[] {
+    return [...this.#faults];
+  }
+
+  addClient(actor: number): void {
+    this.#router.network.addEnd(this.#options.roster.addClient(actor), 'clients');
+  }
+
+  removeClient(actor: number): void {
+    const name = this.#options.roster.removeClient(actor);
+    if (name !== undefined) this.#router.network.removeEnd(name);
+  }
+
+  /** The nodes that a selector means at this moment. */
+  resolve(who: Selector): NodeId[] {
+    return resolve(who, this.#context);
+  }
+
+  /** The same for a verb that hurts nodes. It refuses an empty list. */
+  victims(who: Selector): NodeId[] {
+    refuseNobody('selector', who);
+    return this.resolve(who);
+  }
+
+  /** `standardName` is the name of a partition whose options have none. */
+  partition(shape: PartitionShape, options: PartitionOptions = {}, standardName?: string): Fault {
+    const { mode } = checkOptions(partitionOptions, options, 'partition');
+    const links = this.#linksCutBy(shape);
+    checkCut(shape, links, this.#options.roster.nodes.length);
+    const name = options.name ?? standardName ?? `partition ${shape.kind}`;
+    const installed = this.#router.network.partition(links, { mode, name });
+    return this.#install(name, installed, { kind: 'partition', links, mode });
+  }
+
+  link(given: LinkOptions): Fault {
+    const options = this.#withoutRoles('link', given);
+    checkLinkScope(options, this.#ends);
+    return this.#install('link', this.#router.network.link(guarded(options)), {
+      kind: 'link',
+      options,
+    });
+  }
+
+  rule(given: Rule): Fault {
+    const rule = this.#withoutRoles('rule', given);
+    checkRuleScope(rule, this.#ends);
+    const installed = this.#router.network.install(guarded(rule));
+    return this.#install(installed.name, installed, { kind: 'rule', rule });
+  }
+
+  heal(options?: ReleaseOptions): void {
+    const healed = [...this.#faults];
+    this.#router.network.heal(options);
+    this.#slowMotion.renew();
+    this.#faults.clear();
+    this.#keepWatch();
+    for (const { name } of healed) this.#options.onHealed(name);
+  }
+
+  get hopMs(): number {
+    return this.#slowMotion.hopMs;
+  }
+
+  set hopMs(hopMs: number) {
+    this.#slowMotion.hopMs = hopMs;
+    this.#keepWatch();
+  }
+
+  onMessage(viewer: (message: SeenMessage) => void): Disposable {
+    // The same function may be given twice.
+    const own = (message: SeenMessage): void => viewer(message);
+    this.#viewers.add(own);
+    return { [Symbol.dispose]: () => void this.#viewers.delete(own) };
+  }
+
+  /** The messages that are held back between nodes, oldest first. */
+  held(): HeldMessage[] {
+    const { roster } = this.#options;
+    const frames = this.#router
+      .held()
+      .filter(({ source, destination }) => roster.isNode(source) && roster.isNode(destination));
+    return frames.map((frame) => this.#messageOf(frame));
+  }
+
+  #show(frame: Frame, arrivesAt: number | undefined): void {
+    const { roster, clock } = this.#options;
+    if (!roster.isNode(frame.source) || !roster.isNode(frame.destination)) return;
+    const byteLength = frame.end - frame.start;
+    const details = { kind: frameName(frame.kind), byteLength, at: clock.nowMs(), arrivesAt };
+    const message = this.#messageOf(frame, details);
+    for (const viewer of this.#viewers) viewer(message);
+  }
+
+  #messageOf<Details>(frame: Frame, details?: Details): HeldMessage & Details {
+    const { roster } = this.#options;
+    return {
+      ...(details as Details),
+      source: roster.endOf(frame.source),
+      destination: roster.endOf(frame.destination),
+      get record(): MessageRecord {
+        return recordOf(frame) ?? { type: `kind ${frame.kind}`, fields: {} };
+      },
+    };
+  }
+
+  /**
+   * Puts a message into a node's mailbox, past every rule and partition. Returns false, and does
+   * nothing, for a type that nodes do not know, and for a node that is down.
+   *
+   * Throws `RAFT_UNKNOWN_NODE`, `RAFT_INVALID_OPTION` for invalid fields, and `RAFT_OVERLOADED`
+   * when the mailbox is full.
+   */
+  inject(message: InjectedMessage): boolean {
+    const { source, destination, ...record } = checkOptions(messageOptions, message, 'message');
+    const { roster, supervisor } = this.#options;
+    const [from, to] = [roster.node(source).actor, roster.node(destination).actor];
+    const bare = frameOfRecord(record);
+    const destinationIncarnation = supervisor.space.incarnation(to);
+    const link = supervisor.linkTo(to);
+    if (bare === undefined || link === undefined || destinationIncarnation === 0) return false;
+    const memory = new ArrayBuffer(envelopeBytes + bare.body.length);
+    const bytes = Buffer.from(memory);
+    writeEnvelope(new Int32Array(memory, 0, envelopeBytes >> 2), 0, {
+      source: from,
+      destination: to,
+      sourceIncarnation: supervisor.space.incarnation(from),
+      destinationIncarnation,
+      kind: bare.kind,
+      // No sender waits for an answer, and the source never uses this id.
+      correlationId: 0,
+    });
+    bytes.set(bare.body, envelopeBytes);
+    if (link.forward(bare.lane, bytes)) return true;
+    throw new RaftError('RAFT_OVERLOADED', `the mailbox of ${destination} is full`, {
+      details: { outcome: 'rejected', nodeId: destination },
+    });
+  }
+
+  /** What happened to routed frames, over all links. */
+  get totals(): TrafficCounters {
+    return this.#router.network.totals();
+  }
+
+  [Symbol.dispose](): void {
+    this.#options.supervisor.onRouted = undefined;
+    this.#router[Symbol.dispose]();
+  }
+
+  get #context(): { nodes: readonly NodeId[]; leaderId: NodeId | undefined; prng: Prng } {
+    const { roster, leaderId } = this.#options;
+    return {
+      nodes: roster.nodes.map(({ id }) => id),
+      leaderId: leaderId(),
+      prng: this.#prng,
+    };
+  }
+
+  get #ends(): Participants {
+    const { roster } = this.#options;
+    const nodes = new Set(roster.nodes.map(({ id }) => id));
+    return { nodes, clients: new Set([...roster.ends().keys()].filter((id) => !nodes.has(id))) };
+  }
+
+  /** A client can be isolated, too. All other shapes are made of nodes. */
+  #linksCutBy(shape: PartitionShape): Link[] {
+    const accept = (): Link[] => {
+      if (!isObject(shape) || shape.kind !== 'isolate') return cutLinks(shape, this.#context);
+      const { nodes, clients } = this.#ends;
+      const named = [shape.nodes].flat();
+      const lonely = named.filter((id) => clients.has(id));
+      const others = lonely.length === 0 ? shape.nodes : named.filter((id) => !clients.has(id));
+      const links = cutLinks({ ...shape, nodes: others }, this.#context);
+      return [...links, ...isolate([...nodes], lonely)];
+    };
+    return checkOption({ expected: 'an object with a kind', accept }, 'partition', shape);
+  }
+
+  /** Replaces roles in a rule by the nodes that have them now. */
+  #withoutRoles<T extends Pick<Rule, 'between' | 'kinds'>>(name: string, given: T): T {
+    const accept = (rule: unknown): T => withPresentKinds(this.#resolveRoles(rule as T));
+    return checkOption({ expected: 'an object with options', accept }, name, given);
+  }
+
+  #resolveRoles<T extends Pick<Rule, 'between'>>(rule: T): T {
+    const between = rule?.between;
+    if (!isObject(between) || !isDirection(between)) return rule;
+    const { from, to } = between;
+    return {
+      ...rule,
+      between: {
+        ...between,
+        ...(from === undefined ? {} : { from: this.#endsOf(from) }),
+        ...(to === undefined ? {} : { to: this.#endsOf(to) }),
+      },
+    };
+  }
+
+  #endsOf(ends: Ends): Ends {
+    const list = typeof ends === 'string' ? [ends] : ends;
+    if (!Array.isArray(list) || !list.some(isRole)) return ends;
+    const ids = list.flatMap((end) => (isRole(end) ? this.resolve(end) : [end]));
+    // A single node has no followers, and no link to another node either.
+    return ids.length > 0 ? ids : 'nodes';
+  }
+
+  #install(name: string, installed: Installed, effect: FaultEffect): Fault {
+    const release = (options?: ReleaseOptions): void => {
+      if (!installed.isInstalled) return;
+      installed.release(options);
+      if (!this.#faults.delete(fault)) return;
+      this.#keepWatch();
+      this.#options.onHealed(name);
+    };
+    const fault: Fault = {
+      name,
+      effect,
+      get isInstalled() {
+        return installed.isInstalled;
+      },
+      release,
+      [Symbol.dispose]: () => release(),
+    };
+    this.#faults.add(fault);
+    this.#keepWatch();
+    this.#options.onInstalled(name);
+    return fault;
+  }
+
+  /** While a fault is in force, and in slow motion, the nodes do not rest. */
+  #keepWatch(): void {
+    const isOdd = this.#faults.size > 0 || this.hopMs > 0;
+    this.#options.supervisor.space.setWaiting(supervisorId, isOdd);
+  }
+}
+
+/** An error of a `content` function is reported as uncaught. It must not stop the router. */
+function guarded<T extends Pick<Rule, 'content'>>(rule: T): T {
+  // The network refuses whatever is not a rule.
+  const isMeant = isObject(rule) ? rule.content : undefined;
+  if (typeof isMeant !== 'function') return rule;
+  const content = (message: unknown): boolean => {
+    try {
+      return isMeant(message);
+    } catch (error) {
+      throwUncaught(error);
+      return false;
+    }
+  };
+  return { ...rule, content };
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null;
+}
+
+function isDirection(between: NonNullable<Rule['between']>): between is Direction {
+  return !Array.isArray(between);
+}

@@ -1,0 +1,77 @@
+/** Opens connections to one address. */
+import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
+import { invalidOption } from '../../options.js';
+import type { Certificates } from '../options.js';
+import { type GrpcLine, LocalLine, SwitchingLine } from '../transport/line.js';
+import type { Target } from '../transport/protocol.js';
+import type { GrpcPackage } from './grpc.js';
+
+const channelOptions = {
+  // An answer may hold many large values.
+  'grpc.max_receive_message_length': -1,
+  // The waits between two attempts to connect. The defaults reach two minutes.
+  'grpc.initial_reconnect_backoff_ms': 100,
+  'grpc.max_reconnect_backoff_ms': 1_000,
+  // Finds connections that are dead but were never closed. etcd allows a ping every 5 s.
+  'grpc.keepalive_time_ms': 10_000,
+  'grpc.keepalive_timeout_ms': 5_000,
+  // Each client is a connection of its own.
+  'grpc.use_local_subchannel_pool': 1,
+  // A record in the DNS could tell grpc-js to repeat writes.
+  'grpc.service_config_disable_resolution': 1,
+  // If a name has several addresses, the next connection may reach another one.
+  'grpc.service_config':
+    '{"loadBalancingConfig":[{"pick_first":{"shuffleAddressList":true}}],"methodConfig":[]}',
+};
+
+/** Where grpc-js looks for a proxy, in this order. */
+const proxyVariables = ['grpc_proxy', 'https_proxy', 'http_proxy'];
+
+export class Dialer {
+  /** What an error says about HTTP proxies. It leaves the URL out, which may hold a password. */
+  readonly proxyNote: string | undefined;
+  readonly #grpc: GrpcPackage;
+  readonly #target: Target;
+  readonly #credentials: ChannelCredentials;
+  readonly #options: ChannelOptions;
+
+  /** Throws `RAFT_INVALID_OPTION` for credentials that cannot be used. */
+  constructor(grpc: GrpcPackage, address: string, options: Omit<Target, 'address'>) {
+    const { credentials: given, httpProxy } = options;
+    // grpc-js sends the host as the name of the server, and newer versions of Node.js refuse an IP
+    // address there. So another name is sent, and the certificate is checked against the host.
+    const host = address.replace(/^\[|\]?:\d+$/g, '');
+    const isIp = process.getBuiltinModule('node:net').isIP(host) > 0;
+    const name = given && isIp ? { 'grpc.ssl_target_name_override': 'etcd.invalid' } : {};
+    this.#grpc = grpc;
+    this.#target = { address, credentials: given, httpProxy };
+    this.#credentials = given ? tlsOf(grpc, host, given) : grpc.credentials.createInsecure();
+    this.#options = { ...channelOptions, ...name, 'grpc.enable_http_proxy': Number(httpProxy) };
+    const variable = proxyVariables.find((one) => process.env[one]);
+    const use = httpProxy ? 'is used, unless no_proxy names the host' : 'needs httpProxy: true';
+    this.proxyNote = variable && `the proxy in ${variable} ${use}`;
+  }
+
+  /** It connects with its first request. */
+  dial(): GrpcLine {
+    return new SwitchingLine(this.dialHere(), this.#target);
+  }
+
+  /** The same, always in this thread. */
+  dialHere(): LocalLine {
+    const { address } = this.#target;
+    return new LocalLine(new this.#grpc.Client(address, this.#credentials, this.#options));
+  }
+}
+
+function tlsOf(grpc: GrpcPackage, host: string, given: Certificates): ChannelCredentials {
+  const { checkServerIdentity } = process.getBuiltinModule('node:tls');
+  try {
+    return grpc.credentials.createSsl(given.rootCertificate, given.privateKey, given.certChain, {
+      checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
+    });
+  } catch (cause) {
+    const expected = 'a certChain and the privateKey that belongs to it';
+    throw invalidOption('credentials', `cannot be used (${cause})`, expected, cause);
+  }
+}

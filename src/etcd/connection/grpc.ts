@@ -1,0 +1,38 @@
+/** The package `@grpc/grpc-js`, which only a store on etcd needs. So it is loaded late. */
+import type * as Grpc from '@grpc/grpc-js';
+import { builtFile } from '../../built-file.js';
+import { RaftError } from '../../errors.js';
+import { chooseThread, needsThread } from '../transport/line.js';
+
+export type GrpcPackage = typeof Grpc;
+
+/** Loads the package. Rejects with `RAFT_GRPC_MISSING` if it is not installed. */
+export async function loadGrpc(
+  load: () => Promise<GrpcPackage> = importGrpc,
+): Promise<GrpcPackage> {
+  needsThread();
+  try {
+    return await load();
+  } catch (error) {
+    const why = error instanceof Error ? (error.message.split('\n')[0] ?? '') : String(error);
+    throw new RaftError(
+      'RAFT_GRPC_MISSING',
+      'a store on etcd needs the optional package @grpc/grpc-js, which cannot be loaded; ' +
+        `npm install @grpc/grpc-js (${why})`,
+      { cause: error },
+    );
+  }
+}
+
+async function importGrpc(): Promise<GrpcPackage> {
+  // Bundlers accept a package that is not installed if it is imported within `try`.
+  try {
+    return await import('@grpc/grpc-js');
+  } catch (error) {
+    // In Jest, files cannot use `import()`.
+    if (!String(Object(error).code).startsWith('ERR_VM_DYNAMIC_IMPORT')) throw error;
+    // What is required here belongs to the main context, and refuses callbacks of another one.
+    chooseThread();
+    return process.getBuiltinModule('node:module').createRequire(builtFile('.'))('@grpc/grpc-js');
+  }
+}

@@ -1,0 +1,198 @@
+/** One address of the URL: a member of etcd, or a proxy or load balancer before several. */
+import type { Metadata } from '@grpc/grpc-js';
+import { Ending, onAbort } from '../../api/call-deadline.js';
+import type { Clock } from '../../clock.js';
+import { answerIn, type FailureMeaning, meaningOf } from '../failure.js';
+import type { ResolvedEtcdOptions } from '../options.js';
+import {
+  type Given,
+  keyMethods,
+  type MethodName,
+  methods,
+  type Received,
+  type RequestOf,
+  type ResponseOf,
+} from '../protobuf/messages.js';
+import { decode, encode } from '../protobuf/wire.js';
+import type { Ended, GrpcLine, GrpcStream } from '../transport/line.js';
+import { WatchPool } from '../watches/watch-pool.js';
+import { Dialer } from './dialer.js';
+import type { GrpcPackage } from './grpc.js';
+import { Login } from './login.js';
+
+export interface CallTerms {
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** etcd checks a password slowly, on purpose. */
+const loginTimeoutMs = 10_000;
+/** A connection is replaced at this age at the earliest. It doubles while nothing is answered. */
+const redialMsMin = 250;
+const redialMsMax = 8_000;
+
+export class EtcdMember {
+  /** `HOST:PORT` */
+  readonly address: string;
+  /** What etcd calls it; known once it has answered. */
+  id: string | undefined;
+  readonly login: Login;
+  readonly watches: WatchPool;
+  readonly #clock: Clock;
+  readonly #dialer: Dialer;
+  readonly #calls = new Set<{ cancel(): void }>();
+  #client: GrpcLine;
+  #dialedAtMs: number;
+  #redialMs = redialMsMin;
+  #isClosed = false;
+
+  constructor(clock: Clock, grpc: GrpcPackage, address: string, options: ResolvedEtcdOptions) {
+    this.address = address;
+    this.#clock = clock;
+    this.#dialer = new Dialer(grpc, address, options);
+    this.#client = this.#dialer.dial();
+    this.#dialedAtMs = clock.nowMs();
+    this.watches = new WatchPool(clock, this.#dialer);
+    this.login = new Login(grpc, options, (user, metadata) => {
+      return this.#send('authenticate', user, { timeoutMs: loginTimeoutMs }, metadata);
+    });
+  }
+
+  /** Whether a request would be sent at once. */
+  get isConnected(): boolean {
+    return this.#client.isConnected;
+  }
+
+  /** Whether a request need not wait for `prepare`. */
+  get isReady(): boolean {
+    return !this.login.isNeeded && this.isConnected;
+  }
+
+  /**
+   * Logs in and connects. If this fails, it is certain that the request which waits was not sent.
+   * The failure of the request itself could not prove that. Rejects as `call` does.
+   */
+  async prepare({ timeoutMs, signal }: CallTerms): Promise<void> {
+    const late = (): Error => new Error('Deadline exceeded after a login');
+    using ending = new Ending({ clock: this.#clock, signals: [signal], timeoutMs, late });
+    if (this.login.isNeeded) await Promise.race([this.login.ready(), ending.reached]);
+    if (this.isConnected) return;
+    await this.call('status', {}, { timeoutMs, signal }).catch((failure) => {
+      if (!this.isConnected) throw failure;
+    });
+  }
+
+  /** Rejects with what grpc-js says, which `explain` understands. */
+  call<Method extends MethodName>(
+    method: Method,
+    request: RequestOf<Method>,
+    terms: CallTerms,
+  ): Promise<ResponseOf<Method>> {
+    return this.#send(method, request, terms, this.login.metadata);
+  }
+
+  explain(failure: unknown): FailureMeaning {
+    const proxyNote = this.isConnected ? undefined : this.#dialer.proxyNote;
+    const meaning = meaningOf({ address: this.address, proxyNote }, failure);
+    // Authentication was enabled after the login. The next attempt has a token.
+    const willLogIn = answerIn(failure) === 'noUser' && this.login.hasUser;
+    return willLogIn ? { ...meaning, isFinal: false } : meaning;
+  }
+
+  /**
+   * Takes a new connection, which a load balancer may lead to another member. Requests that are
+   * under way go on.
+   */
+  redial(): void {
+    const nowMs = this.#clock.nowMs();
+    if (this.#isClosed || nowMs < this.#dialedAtMs + this.#redialMs) return;
+    this.#client.close();
+    this.#client = this.#dialer.dial();
+    this.#dialedAtMs = nowMs;
+    this.#redialMs = Math.min(2 * this.#redialMs, redialMsMax);
+    this.login.giveUp();
+  }
+
+  /** Ends all calls and watches that are under way. */
+  cancel(): void {
+    for (const call of this.#calls) call.cancel();
+    this.watches.close();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.cancel();
+    this.#client.close();
+  }
+
+  async #send<Method extends MethodName>(
+    method: Method,
+    request: RequestOf<Method>,
+    { timeoutMs, signal }: CallTerms,
+    metadata: Metadata,
+  ): Promise<ResponseOf<Method>> {
+    const [path, requestName, responseName] = methods[method];
+    const bytes = encode(requestName, request as object);
+    const { leases } = request as Given<'Renewals'>;
+    const terms = { path, metadata, timeoutMs };
+    const received = await new Promise<Buffer>((resolve, reject) => {
+      const ended: Ended = (failure, answer) => {
+        this.#calls.delete(call);
+        listener?.[Symbol.dispose]();
+        if (answer) resolve(answer);
+        else reject(this.#failed(failure, metadata, bytes));
+      };
+      const client = this.#client;
+      const call = leases
+        ? renew(client.stream(terms), leases, ended)
+        : client.call(terms, bytes, ended);
+      this.#calls.add(call);
+      const listener = signal && onAbort(signal, () => call.cancel());
+    });
+    const answer = decode(responseName, received) as ResponseOf<Method>;
+    // An empty message would read as a transaction whose conditions have failed.
+    if (keyMethods.has(method) && answer.header === undefined) {
+      throw new Error('the answer is not from etcd: it has no header');
+    }
+    this.#redialMs = redialMsMin;
+    return answer;
+  }
+
+  #failed(failure: unknown, metadata: Metadata, request: Buffer): unknown {
+    const answer = answerIn(failure);
+    if (answer === 'badToken' || answer === 'noUser') this.login.expire(metadata);
+    if (answer !== undefined) this.#redialMs = redialMsMin;
+    return Object.assign(failure ?? new Error('no answer'), { requestBytes: request.length });
+  }
+}
+
+/**
+ * Renews leases on one stream, and ends with all answers as `Renewed`. The stream stays open until
+ * they have come: `etcd grpc-proxy` drops what it was asked as soon as the client has finished.
+ */
+function renew(
+  stream: GrpcStream,
+  requests: readonly Given<'LeaseRequest'>[],
+  ended: Ended,
+): { cancel(): void } {
+  const leases: Received<'LeaseResponse'>[] = [];
+  let isOver = false;
+  const end: Ended = (failure, answer) => {
+    if (isOver) return;
+    isOver = true;
+    stream.end();
+    ended(failure, answer);
+  };
+  stream.on('data', (answer: Buffer) => {
+    try {
+      if (leases.push(decode('LeaseResponse', answer)) < requests.length) return;
+      end(undefined, encode('Renewed', { header: leases[0]?.header, leases }));
+    } catch (failure) {
+      end(failure);
+    }
+  });
+  stream.on('error', end);
+  stream.on('end', () => end(new Error('the stream has ended without an answer')));
+  for (const request of requests) stream.write(encode('LeaseRequest', request));
+  return stream;
+}

@@ -1,0 +1,122 @@
+/** Operations of the store as a transaction of etcd. */
+import type { StoreOperation } from '../../api/operation.js';
+import type { LeaseId } from '../../api/store.js';
+import { numberAt, numberLike } from '../../protocol/number.js';
+import type { EtcdSpan, KeySpace } from '../key-space.js';
+import type { Given } from '../protobuf/messages.js';
+
+export type OperationOf<Kind extends StoreOperation['kind']> = Extract<
+  StoreOperation,
+  { readonly kind: Kind }
+>;
+
+/** What is known of a key that is to be incremented. */
+export interface Counter {
+  /** Encoded; `undefined` for a key that does not exist. */
+  readonly value: Uint8Array | undefined;
+  /** 0 for a key that does not exist. */
+  readonly revision: number;
+}
+
+/** What an increment comes to. etcd cannot add, so it gets the sum. */
+export interface Sum {
+  readonly key: Uint8Array;
+  /** Of the key, before. */
+  readonly revision: number;
+  readonly total: number;
+  /** The total, encoded. */
+  readonly value: Uint8Array;
+}
+
+/** `undefined` if the key has another value than a number. */
+export function sumOf(
+  { key, by }: OperationOf<'increment'>,
+  { value, revision }: Counter,
+  isText: boolean,
+): Sum | undefined {
+  const bytes = Buffer.from(value ?? []);
+  const number = value ? numberAt(bytes, 0, bytes.length) : 0;
+  if (number === undefined || !Number.isFinite(number + by)) return undefined;
+  const total = number + by;
+  const like = value ? bytes[0] : isText ? digit : undefined;
+  return { key, revision, total, value: numberLike(like, total) };
+}
+
+/** Programs in other languages write numbers as text. */
+const digit = 0x30;
+
+export interface RequestTerms {
+  readonly space: KeySpace;
+  /** For each increment, in order. */
+  readonly sums: readonly Sum[];
+  /** The leases of keys that end after a time, by that time in ms. */
+  readonly leases: ReadonlyMap<number, LeaseId>;
+}
+
+export interface EtcdTransaction {
+  readonly compare: readonly Given<'Compare'>[];
+  readonly success: readonly Given<'RequestOp'>[];
+  readonly failure: readonly Given<'RequestOp'>[];
+}
+
+/**
+ * All operations or nothing. If a check fails, or a number that is to be incremented has changed,
+ * the answer has these keys as they are.
+ */
+export function transactionOf(
+  operations: readonly StoreOperation[],
+  { space, sums, leases }: RequestTerms,
+): EtcdTransaction {
+  const checks = operations.filter((one) => one.kind === 'check');
+  const checked = [...checks, ...sums].map(({ key, revision }) => {
+    return { key: space.inside(key), revision };
+  });
+  const left = [...sums];
+  return {
+    compare: checked.map(({ key, revision }) => revisionIs(key, revision)),
+    success: operations
+      .filter((one) => one.kind !== 'check')
+      .map((one) => {
+        if (one.kind === 'delete') return { deleteRange: space.span(one.span) };
+        const key = space.inside(one.key);
+        if (one.kind === 'set') {
+          const lease = one.leaseId ?? leases.get(one.ttlMs ?? 0);
+          return { put: { key, value: one.value, lease } };
+        }
+        const { value, revision } = left.shift() as Sum;
+        if (revision > 0) return { put: { key, value, ignoreLease: true } };
+        return { put: { key, value, lease: leases.get(one.ttlMs ?? 0) } };
+      }),
+    failure: checked.map(({ key }) => ({ range: { key } })),
+  };
+}
+
+/** What a comparison looks at. */
+const target = { createRevision: 1, modRevision: 2, value: 3 } as const;
+const result = { less: 2, notEqual: 3 } as const;
+
+/** Revision 0 stands for a key that does not exist. */
+export function revisionIs(key: Uint8Array, revision: number): Given<'Compare'> {
+  return { target: target.modRevision, key, modRevision: revision };
+}
+
+/** Revision 0 stands for a key that does not exist. */
+export function createdAt(key: Uint8Array, revision: number): Given<'Compare'> {
+  return { target: target.createRevision, key, createRevision: revision };
+}
+
+/** Holds if no key of the span was created after the revision. */
+export function createdUpTo(span: EtcdSpan, revision: number): Given<'Compare'> {
+  const createRevision = revision + 1;
+  return { ...span, target: target.createRevision, result: result.less, createRevision };
+}
+
+/** Fails if the span has no keys. */
+export function noValueIsEmpty(span: EtcdSpan): Given<'Compare'> {
+  return { ...span, target: target.value, result: result.notEqual };
+}
+
+/** Fails if the key does not exist. */
+export function valueIs(key: Uint8Array, expected: Uint8Array): Given<'Compare'> {
+  return { target: target.value, key, value: expected };
+}

@@ -1,0 +1,104 @@
+/**
+ * Renews the leases of a store. Those with the same time are renewed in groups, each on one
+ * stream. A stream for each of some thousand waiters would take all the time of the thread.
+ */
+
+import type { CheckedCall } from '../../api/call-options.js';
+import type { LeaseId } from '../../api/store.js';
+import type { Clock, Timer } from '../../clock.js';
+import { isRaftError } from '../../errors.js';
+import type { Given, Received } from '../protobuf/messages.js';
+
+/** A lease is renewed when this part of its time has passed, or earlier. */
+const renewalShare = 1 / 3;
+/** The least time for a renewal. The event loop may have been busy until the lease had ended. */
+const renewalTimeoutMs = 1_000;
+/**
+ * grpc-js sends one message of a stream in each turn of the event loop, and turns may be long. So a
+ * group has one lease for each second of their time, up to this many.
+ */
+const groupMax = 16;
+
+export interface Renewable {
+  readonly id: LeaseId;
+  readonly ttlMs: number;
+  /** It does not end before. */
+  endMs: number;
+  /** It has ended, or nobody knows whether it still lives. */
+  readonly lose: () => void;
+}
+
+type Renew = (request: Given<'Renewals'>, call: CheckedCall) => Promise<Received<'Renewed'>>;
+
+interface Group {
+  readonly ttlMs: number;
+  readonly leases: Set<Renewable>;
+  /** Aborted when the last lease has left. */
+  readonly ending: AbortController;
+  timer: Timer | undefined;
+}
+
+export class Renewals {
+  readonly #clock: Clock;
+  readonly #send: Renew;
+  /** The group that new leases join, by their time. */
+  readonly #open = new Map<number, Group>();
+
+  constructor(clock: Clock, send: Renew) {
+    this.#clock = clock;
+    this.#send = send;
+  }
+
+  /** Renews a lease until the result is disposed of. */
+  add(lease: Renewable): Disposable {
+    const open = this.#open.get(lease.ttlMs);
+    const sizeMax = Math.min(groupMax, lease.ttlMs / 1_000);
+    const group = open && open.leases.size < sizeMax ? open : this.#newGroup(lease.ttlMs);
+    group.leases.add(lease);
+    return {
+      [Symbol.dispose]: () => {
+        group.leases.delete(lease);
+        if (group.leases.size > 0) return;
+        group.timer?.[Symbol.dispose]();
+        group.ending.abort();
+        if (this.#open.get(group.ttlMs) === group) this.#open.delete(group.ttlMs);
+      },
+    };
+  }
+
+  #newGroup(ttlMs: number): Group {
+    const ending = new AbortController();
+    const group: Group = { ttlMs, leases: new Set(), ending, timer: undefined };
+    this.#open.set(ttlMs, group);
+    this.#plan(group, ttlMs * renewalShare);
+    return group;
+  }
+
+  #plan(group: Group, delayMs: number): void {
+    if (group.ending.signal.aborted) return;
+    const renew = (): void => void this.#renew(group);
+    group.timer = this.#clock.setTimer(delayMs, renew, { keepsAlive: false });
+  }
+
+  async #renew(group: Group): Promise<void> {
+    const leases = [...group.leases];
+    const beganMs = this.#clock.nowMs();
+    const firstEndMs = Math.min(...leases.map(({ endMs }) => endMs));
+    const timeoutMs = Math.max(renewalTimeoutMs, firstEndMs - beganMs);
+    const call = { timeoutMs, signal: group.ending.signal, node: undefined };
+    try {
+      const answer = await this.#send({ leases: leases.map(({ id }) => ({ id })) }, call);
+      const times = new Map(answer.leases.map(({ id, ttl }) => [id, ttl]));
+      for (const lease of leases) {
+        lease.endMs = beganMs + (times.get(lease.id) ?? 0) * 1_000;
+        if (lease.endMs <= beganMs) lease.lose();
+      }
+      this.#plan(group, Math.max(0, beganMs + group.ttlMs * renewalShare - this.#clock.nowMs()));
+    } catch (error) {
+      // Younger leases have time for another attempt.
+      const lastMs = isRaftError(error, 'RAFT_TIMEOUT') ? beganMs + timeoutMs : Infinity;
+      for (const lease of leases) if (lease.endMs <= lastMs + renewalTimeoutMs) lease.lose();
+      this.#plan(group, 0);
+    }
+  }
+}

@@ -1,0 +1,94 @@
+/** Reads a page of a range, in either order, or counts its keys. Lock keys are left out. */
+
+import type { CheckedRange, ReadCall } from '../../api/call-options.js';
+import type { Page, PageQuery } from '../../api/operation.js';
+import type { Connection } from '../connection/connection.js';
+import { entryOf, keyOf, type Reading } from '../entry.js';
+import { despiteCompaction, type RangeReader } from '../locks/lock-keys.js';
+import { countWithoutLocks, type PageRequest, pageWithoutLocks } from '../locks/range-filter.js';
+import type { Received } from '../protobuf/messages.js';
+import { ReverseReader } from './reverse-reader.js';
+
+/** Bytes of a page of entries, as far as the last page tells how long entries are. */
+const pageBytesMax = 4 * 2 ** 20;
+const pageKeysMax = 1_000;
+
+export class PageReader {
+  readonly #connection: Connection;
+  readonly #reading: Reading;
+  /** All pages of one range are read with the same call. */
+  readonly #reverseReaders = new WeakMap<ReadCall, ReverseReader>();
+  #entryBytes = 2 ** 16;
+
+  constructor(connection: Connection, reading: Reading) {
+    this.#connection = connection;
+    this.#reading = reading;
+  }
+
+  async read(query: PageQuery, call: ReadCall & Partial<CheckedRange>): Promise<Page> {
+    const { revision, what } = query;
+    const { space } = this.#reading;
+    const fitting = what === 'entries' ? Math.ceil(pageBytesMax / this.#entryBytes) : pageKeysMax;
+    const request = {
+      ...space.span(query),
+      limit: Math.min(query.limit, fitting),
+      revision,
+      serializable: call.consistency === 'stale',
+      keysOnly: what === 'keys',
+      countOnly: what === 'count',
+    };
+    const hidesLocks = space.hidesLocksIn(request);
+    if (hidesLocks && what === 'count') {
+      const limit = call.limit ?? Number.MAX_SAFE_INTEGER;
+      const counted = await countWithoutLocks(this.#readFor(call), { ...request, limit });
+      return { ...counted, entries: [], hasMore: false };
+    }
+    const { header, kvs, more, count } = await (hidesLocks
+      ? this.#withoutLocks(request, query, call, fitting)
+      : this.#page(request, query, call, fitting));
+    if (what === 'entries' && kvs.length > 1) {
+      const bytes = kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+      this.#entryBytes = Math.max(1, bytes / kvs.length);
+    }
+    const entries = kvs.map((kv) =>
+      what === 'keys' ? keyOf(kv, space) : entryOf(kv, this.#reading),
+    );
+    return { revision: revision || (header?.revision ?? 0), entries, hasMore: more, count };
+  }
+
+  #withoutLocks(
+    request: PageRequest,
+    query: PageQuery,
+    call: ReadCall,
+    fitting: number,
+  ): Promise<Received<'RangeResponse'>> {
+    const source = {
+      page: (next: PageRequest) => this.#page(next, query, call, fitting),
+      read: this.#readFor(call),
+      isReverse: query.isReverse,
+      limitMax: Math.min(fitting, pageKeysMax),
+    };
+    if (query.revision > 0) return pageWithoutLocks(source, request);
+    return despiteCompaction(() => {
+      this.#reverseReaders.delete(call);
+      return pageWithoutLocks(source, request);
+    });
+  }
+
+  #page(
+    request: PageRequest,
+    { isReverse }: PageQuery,
+    call: ReadCall,
+    fitting: number,
+  ): Promise<Received<'RangeResponse'>> {
+    if (!isReverse) return this.#connection.call('range', request, call);
+    const reader = this.#reverseReaders.get(call) ?? new ReverseReader(this.#connection);
+    this.#reverseReaders.set(call, reader);
+    return reader.read(request, call, fitting);
+  }
+
+  #readFor(call: ReadCall): RangeReader {
+    const serializable = call.consistency === 'stale';
+    return (request) => this.#connection.call('range', { ...request, serializable }, call);
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * The connections for the watches at one address, and the timer that finds those that hang.
+ *
+ * Watches do not share the connection of the calls: proxies allow about 100 streams on each, and
+ * calls would wait behind them. Time is counted in ticks, so a busy event loop blames no member.
+ */
+import type { Metadata } from '@grpc/grpc-js';
+import type { Clock, Timer } from '../../clock.js';
+import type { Dialer } from '../connection/dialer.js';
+import { type Given, methods } from '../protobuf/messages.js';
+import type { GrpcLine } from '../transport/line.js';
+import { WatchStream } from './watch-stream.js';
+
+/** Streams on one connection. HTTP/2 recommends that servers allow no fewer (RFC 9113 §6.5.2). */
+const streamsMax = 100;
+const tickMs = 400;
+/** Pings of one connection in each tick. They go to the streams that were silent longest. */
+const pingsMax = 2;
+/** Ticks that a request may stay without an answer, unless the watch has stalled before. */
+const patienceTicks = 3;
+/** Each stall in a row adds to that, up to this many. */
+const stallsMax = 8;
+/** Many watches that begin at once keep etcd busy. It gets one more tick for so many of them. */
+const openingsPerTick = 50;
+
+export class WatchPool {
+  readonly #clock: Clock;
+  readonly #dialer: Dialer;
+  readonly #connections = new Map<GrpcLine, Set<WatchStream>>();
+  /** They take no new stream. */
+  readonly #retired = new WeakSet<GrpcLine>();
+  #timer: Timer | undefined;
+  /** Ticks that the present burst of new watches has been given. */
+  #burstTicks = 0;
+
+  constructor(clock: Clock, dialer: Dialer) {
+    this.#clock = clock;
+    this.#dialer = dialer;
+  }
+
+  /** `stalls`: how many streams of this watch have stalled in a row. */
+  open(create: Given<'WatchCreateRequest'>, metadata: Metadata, stalls: number): WatchStream {
+    const [client, streams] = this.#withRoom();
+    const duplex = client.stream({ path: methods.watch[0], metadata });
+    const stream = new WatchStream(duplex, create, stalls);
+    streams.add(stream);
+    duplex.on('status', () => streams.delete(stream));
+    this.#timer ??= this.#nextTick();
+    return stream;
+  }
+
+  /** The next watches get new connections, which a load balancer may lead to another member. */
+  redial(): void {
+    for (const [client, streams] of this.#connections) {
+      if ([...streams].every(({ isOver }) => isOver)) this.#drop(client);
+      else this.#retired.add(client);
+    }
+  }
+
+  /** Ends all streams. */
+  close(): void {
+    for (const client of this.#connections.keys()) this.#drop(client);
+    this.#timer?.[Symbol.dispose]();
+    this.#timer = undefined;
+  }
+
+  #withRoom(): readonly [GrpcLine, Set<WatchStream>] {
+    for (const [client, streams] of this.#connections) {
+      if (streams.size < streamsMax && !this.#retired.has(client)) return [client, streams];
+    }
+    const made = [this.#dialer.dial(), new Set<WatchStream>()] as const;
+    this.#connections.set(...made);
+    return made;
+  }
+
+  #nextTick(): Timer {
+    return this.#clock.setTimer(tickMs, () => this.#tick(), { keepsAlive: false });
+  }
+
+  #tick(): void {
+    const all = [...this.#connections.values()].flatMap((streams) => [...streams]);
+    const owedTicks = Math.floor(all.filter(({ isOpening }) => isOpening).length / openingsPerTick);
+    this.#burstTicks = owedTicks > 0 ? this.#burstTicks + 1 : 0;
+    const isBurst = owedTicks > 0 && this.#burstTicks <= owedTicks;
+    for (const [client, streams] of this.#connections) {
+      const open = [...streams].filter(({ isOver }) => !isOver);
+      // One connection stays for the next watch.
+      if (open.length === 0 && this.#connections.size > 1) this.#drop(client);
+      else if (!isBurst) this.#check(client, open);
+    }
+    this.#timer = all.length > 0 ? this.#nextTick() : undefined;
+  }
+
+  #check(client: GrpcLine, streams: readonly WatchStream[]): void {
+    for (const stream of streams) stream.tick();
+    const asking = streams.filter(({ isAsking }) => isAsking);
+    if (asking.some((stream) => stream.silentTicks >= patienceOf(stream))) {
+      // The others have no answer either, most likely. They need not find that out one by one.
+      for (const stream of asking) stream.hasStalled = true;
+      this.#drop(client);
+      return;
+    }
+    const silent = streams.filter(({ isAsking }) => !isAsking);
+    silent.sort((a, b) => b.silentTicks - a.silentTicks);
+    for (const stream of silent.slice(0, pingsMax)) stream.ping();
+  }
+
+  #drop(client: GrpcLine): void {
+    const failure = new Error('Deadline exceeded after a ping');
+    for (const stream of this.#connections.get(client) ?? []) stream.end(failure);
+    this.#connections.delete(client);
+    client.close();
+  }
+}
+
+/** The answer to a ping may wait behind a large response. Nothing comes before the first answer. */
+function patienceOf({ stalls, isOpening }: WatchStream): number {
+  const counted = Math.min(stalls, stallsMax);
+  return isOpening ? patienceTicks + Math.floor(counted / 2) : patienceTicks * 2 ** counted;
+}

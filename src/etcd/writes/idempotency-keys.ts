@@ -1,0 +1,160 @@
+/**
+ * Writes that etcd does once, however often they are sent.
+ *
+ * Each write also sets a mark: a key of its own, which no other write under way uses. The write
+ * requires that the mark has not changed since its last use.
+ *
+ *     if   mark is at revision 7, and the conditions of the write hold
+ *     then write, and set the mark       now it is at revision 9: a repeat finds that, and stops
+ *     else read the mark
+ *
+ * All marks hang on one lease. When it ends, so do they, and writes that are still under way fail
+ * because the lease is gone. `mark-use.ts` settles a write, and says when its mark is free again.
+ */
+import type { CheckedCall } from '../../api/call-options.js';
+import { sleep } from '../../clock.js';
+import type { Connection } from '../connection/connection.js';
+import { type EtcdTransaction, revisionIs } from '../connection/request.js';
+import { answerIn } from '../failure.js';
+import type { KeySpace } from '../key-space.js';
+import { EtcdLease, grantLease } from '../leases/lease.js';
+import type { Received } from '../protobuf/messages.js';
+import type { WriteFate } from './attempts.js';
+import { type MarkSession, MarkUse, type WriteMark } from './idempotency-key-use.js';
+
+/** How long the marks outlive a program that ends without closing its store. */
+const sessionTtlMs = 60_000;
+
+/** The answer to a write. If it was lost, only the revision of the write is known. */
+export interface MarkedAnswer {
+  readonly succeeded: boolean;
+  readonly revision: number;
+  readonly responses: readonly Partial<Received<'ResponseOp'>>[] | undefined;
+}
+
+export class Marks {
+  readonly #connection: Connection;
+  readonly #space: KeySpace;
+  #session: MarkSession | undefined;
+  /** Resolves when the first request for a lease has ended, even if it failed. */
+  #opening: Promise<void> | undefined;
+
+  constructor(connection: Connection, space: KeySpace) {
+    this.#connection = connection;
+    this.#space = space;
+  }
+
+  /** Does a transaction once. `rest` gives the call with the time that is left for it. */
+  async write(
+    transaction: EtcdTransaction,
+    rest: () => CheckedCall,
+    fate: WriteFate,
+  ): Promise<MarkedAnswer> {
+    fate.isRepeatable = true;
+    for (;;) {
+      const mark = await this.#take(rest());
+      const answer = await this.#writeWith(mark, transaction, rest, fate);
+      if (answer) return answer;
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#session?.lease.close();
+  }
+
+  async #take(call: CheckedCall): Promise<WriteMark> {
+    const session = this.#session ?? (await this.#open(call));
+    const mark = session.free.pop();
+    if (mark) return mark;
+    session.count += 1;
+    const key = this.#space.ownKey(`${session.lease.id}/${session.count}`);
+    return { key, session, revision: 0 };
+  }
+
+  /**
+   * The first write requests the lease. That request may fail or hang, because it has the signal
+   * and time limit of that write. So each other write waits for at most half of its own time limit.
+   * If there is still no lease, it requests one. Unused leases expire.
+   */
+  async #open(call: CheckedCall): Promise<MarkSession> {
+    const until = this.#opening;
+    if (until === undefined) {
+      const granting = this.#grant(call);
+      this.#opening = Promise.allSettled([granting]).then(() => {
+        this.#opening = undefined;
+      });
+      return await granting;
+    }
+    const { signal, timeoutMs } = call;
+    const rest = this.#connection.restOf(call);
+    await sleep(this.#connection.clock, timeoutMs / 2, signal ? { signal, until } : { until });
+    return this.#session ?? (await this.#grant(rest()));
+  }
+
+  async #grant(call: CheckedCall): Promise<MarkSession> {
+    const grant = await grantLease(this.#connection, { ...call, ttlMs: sessionTtlMs });
+    if (this.#session) return this.#session;
+    const lease = new EtcdLease(this.#connection, grant);
+    // Writes that are under way may still use the lease. It may even live on.
+    lease.signal.addEventListener('abort', () => {
+      this.#session = undefined;
+    });
+    this.#session = { lease, free: [], count: 0 };
+    return this.#session;
+  }
+
+  /** Resolves to `undefined` if nothing was done, and the mark is of no use any more. */
+  async #writeWith(
+    mark: WriteMark,
+    { compare, success, failure }: EtcdTransaction,
+    rest: () => CheckedCall,
+    fate: WriteFate,
+  ): Promise<MarkedAnswer | undefined> {
+    const { key, session } = mark;
+    const request = {
+      compare: [revisionIs(key, mark.revision), ...compare],
+      success: [...success, { put: { key, lease: session.lease.id } }],
+      failure: [{ range: { key } }, ...failure],
+    };
+    const use = new MarkUse(this.#connection, mark, fate);
+    fate.settle = () => use.settle();
+    let answer: Received<'TxnResponse'>;
+    try {
+      answer = await this.#connection.call('txn', request, rest(), fate);
+    } catch (error) {
+      if (fate.isInDoubt) throw error;
+      use.free(mark.revision);
+      if (answerIn(error) !== 'leaseNotFound' || (await use.isAlive(rest()))) throw error;
+      // It has ended in etcd already.
+      session.lease.close().catch(() => undefined);
+      return undefined;
+    }
+    const { succeeded, responses } = answer;
+    const revision = answer.header?.revision ?? 0;
+    if (succeeded) {
+      use.free(revision);
+      return { succeeded, revision, responses };
+    }
+    const found = responses[0]?.range?.kvs[0];
+    const foundRevision = found?.modRevision ?? 0;
+    if (foundRevision > mark.revision) {
+      // An earlier attempt was done, or a proxy has sent this one twice.
+      use.free(foundRevision);
+      return { succeeded: true, revision: foundRevision, responses: undefined };
+    }
+    fate.ended('none');
+    if (fate.isInDoubt) {
+      // An earlier attempt may still come, and find that the conditions hold.
+      const settled = await use.settle(rest());
+      if (settled.revision)
+        return { succeeded: true, revision: settled.revision, responses: undefined };
+    } else if (foundRevision < mark.revision) {
+      // The lease has ended, or etcd was restored. The other marks are no better.
+      session.free.length = 0;
+      return undefined;
+    } else {
+      use.free(mark.revision);
+    }
+    return { succeeded, revision, responses: responses.slice(1) };
+  }
+}

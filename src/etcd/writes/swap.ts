@@ -1,0 +1,66 @@
+/** `cas` on etcd. etcd compares bytes, but one value may be stored in more than one encoding. */
+
+import type { CheckedCall } from '../../api/call-options.js';
+import { type Codec, codecs } from '../../api/codec.js';
+import { isSameValue } from '../../protocol/value.js';
+import type { Connection } from '../connection/connection.js';
+import { revisionIs, valueIs } from '../connection/request.js';
+import type { Given, Received } from '../protobuf/messages.js';
+import { withFate } from './attempts.js';
+import type { Writer } from './writer.js';
+
+/** A longer expected value is compared here. Beside the new one, it may not fit in a request. */
+const comparedBytesMax = 2 ** 14;
+
+export interface SwapTerms {
+  readonly connection: Connection;
+  readonly writer: Writer;
+  readonly codec: Codec;
+}
+
+/** The values are encoded. `undefined` stands for a key that does not exist. */
+export interface Swap {
+  readonly key: Uint8Array;
+  readonly expected: Uint8Array | undefined;
+  readonly value: Uint8Array | undefined;
+}
+
+export interface Swapped {
+  readonly succeeded: boolean;
+  readonly revision: number;
+  /** What is there instead of the expected value. */
+  readonly found: Received<'KeyValue'> | undefined;
+}
+
+export function compareAndSwap(
+  { connection, writer, codec }: SwapTerms,
+  { key, expected, value }: Swap,
+  call: CheckedCall,
+): Promise<Swapped> {
+  const rest = connection.restOf(call);
+  const success = [value ? { put: { key, value } } : { deleteRange: { key } }];
+  const isExpected = (stored: Uint8Array): boolean => {
+    if (expected === undefined) return false;
+    if (codec === codecs.balsa) return isSameValue(stored, expected);
+    return Buffer.compare(stored, expected) === 0;
+  };
+  const read = async (): Promise<Swapped> => {
+    const { header, kvs } = await connection.call('range', { key }, rest());
+    return { succeeded: false, revision: header?.revision ?? 0, found: kvs[0] };
+  };
+  return withFate(async (fate) => {
+    const swapIf = async (condition: Given<'Compare'>): Promise<Swapped> => {
+      const transaction = { compare: [condition], success, failure: [{ range: { key } }] };
+      const { succeeded, revision, responses } = await writer.send(transaction, rest, fate);
+      return { succeeded, revision, found: succeeded ? undefined : responses?.[0]?.range?.kvs[0] };
+    };
+    let result =
+      expected && expected.length > comparedBytesMax
+        ? await read()
+        : await swapIf(expected ? valueIs(key, expected) : revisionIs(key, 0));
+    while (result.found && isExpected(result.found.value)) {
+      result = await swapIf(revisionIs(key, result.found.modRevision));
+    }
+    return result;
+  });
+}

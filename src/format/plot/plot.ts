@@ -1,0 +1,210 @@
+/**
+ * Draws a plot as SVG text: rows with marks on one axis, and the spread of each mark as a line.
+ *
+ *     one set at a time     ●──    ◆────         ■──       a row with three series
+ *     64 sets at a time         ●──     ◆──  ■────
+ *                       10 µs    100 µs     1 ms
+ *
+ * This is a module of our own because the libraries for plots need a DOM, or are many times as
+ * large. A series differs from the others by its shape, not only by its colour. Values stand beside
+ * their marks. Screen readers read all of them.
+ */
+import { Markup, markup } from '../markup.js';
+import { apart, digitWidth } from './plot-labels.js';
+import { plotStyle } from './plot-style.js';
+import { type Scale, type ScaleKind, scaleOf } from './scale.js';
+
+/** What a mark shows: the median, and the smallest and the largest value. */
+export interface PlotMark {
+  readonly median: number;
+  readonly min: number;
+  readonly max: number;
+  /** Default: the median. */
+  readonly text?: string;
+}
+
+export interface PlotRow {
+  readonly label: string;
+  /** By series. */
+  readonly marks: Readonly<Record<string, PlotMark>>;
+}
+
+export interface Plot {
+  /** Kebab-case: the file, and part of the ids. */
+  readonly name: string;
+  readonly title: string;
+  readonly scale: ScaleKind;
+  /** A value as text. */
+  readonly show: (value: number) => string;
+  readonly rows: readonly PlotRow[];
+}
+
+/** Widths, in pixels. The text keeps its size where a page shows a plot as wide as it is. */
+export const plotWidth = { wide: 720, narrow: 350 } as const;
+
+/** A plot in a file of its own. The note is the last line, such as where the figures come from. */
+export function plotFile(plot: Plot, note: string): string {
+  return `${drawPlot(plot, plotWidth.wide, note)}\n`;
+}
+
+/** A plot for a page that has `plotStyle`, or with a note one that stands alone. */
+export function drawPlot(plot: Plot, width: number, note?: string): Markup {
+  const frame = frameOf(plot, width);
+  const { seriesNames, top, bottom } = frame;
+  const height = bottom + (note === undefined ? 30 : 54);
+  const id = `${plot.name}-${width}`;
+  return markup`<svg class="plot" xmlns="http://www.w3.org/2000/svg" width="${width}" \
+height="${height}" viewBox="0 0 ${width} ${height}" role="img" \
+aria-labelledby="${id}-title ${id}-text">
+<title id="${id}-title">${plot.title}</title>
+<desc id="${id}-text">${plot.rows.map(sentenceOf(plot)).join(' ')}</desc>
+${note === undefined ? '' : new Markup(`<style>${plotStyle}</style>\n`)}\
+<rect class="paper" width="${width}" height="${height}" rx="6"/>
+<text class="title" x="${margin}" y="24">${plot.title}</text>
+${seriesNames.length > 1 ? legend(seriesNames) : ''}\
+${grid(frame, plot.show)}
+${plot.rows.map((row, place) => rowMarkup(plot, frame, { row, y: top + place * frame.step }))}\
+${note === undefined ? '' : text(note, { x: margin, y: height - 12, kind: 'faint' })}</svg>`;
+}
+
+/** Where everything stands. */
+interface Frame {
+  readonly seriesNames: readonly string[];
+  readonly areBars: boolean;
+  /** Whether the labels stand above their rows, not beside them. */
+  readonly isNarrow: boolean;
+  readonly left: number;
+  readonly right: number;
+  readonly top: number;
+  readonly bottom: number;
+  /** From one row to the next. */
+  readonly step: number;
+  readonly scale: Scale;
+}
+
+const margin = 14;
+/** A generous guess: there is no font here to measure with. */
+const letterWidth = 7.4;
+
+function frameOf({ rows, scale: kind, show }: Plot, width: number): Frame {
+  const marks = rows.flatMap((row) => Object.values(row.marks));
+  const seriesNames = [...new Set(rows.flatMap((row) => Object.keys(row.marks)))];
+  const areBars = seriesNames.length === 1 && kind === 'linear';
+  const isNarrow = width < 500;
+  const labelWidth = letterWidth * Math.max(...rows.map(({ label }) => label.length)) + 10;
+  const valueWidth = digitWidth * Math.max(...marks.map((mark) => textOf(mark, show).length));
+  const step = (areBars ? 26 : 40) + (isNarrow ? 18 : 0);
+  const top = seriesNames.length > 1 ? 62 : 40;
+  return {
+    ...{ seriesNames, areBars, isNarrow, step, top },
+    left: margin + (isNarrow ? 0 : labelWidth) + (areBars ? 0 : valueWidth / 2),
+    right: width - margin - (areBars ? valueWidth + 6 : valueWidth / 2),
+    bottom: top + rows.length * step,
+    scale: scaleOf(
+      kind,
+      marks.flatMap(({ min, max }) => [min, max]),
+    ),
+  };
+}
+
+function textOf({ text: own, median }: PlotMark, show: Plot['show']): string {
+  return own ?? show(median);
+}
+
+/** `one set at a time: p50 102 µs, p99 544 µs.` */
+function sentenceOf({ show }: Plot): (row: PlotRow) => string {
+  return ({ label, marks }) => {
+    const parts = Object.entries(marks).map(([name, mark]) => `${name} ${textOf(mark, show)}`);
+    return `${label}: ${parts.join(', ')}.`;
+  };
+}
+
+interface Place {
+  readonly x: number;
+  readonly y: number;
+  readonly anchor?: 'start' | 'middle' | 'end';
+  readonly kind?: 'label' | 'value' | 'faint';
+}
+
+function text(content: string, { x, y, anchor = 'start', kind = 'label' }: Place): Markup {
+  return markup`<text x="${round(x)}" y="${round(y)}" text-anchor="${anchor}" class="${kind}">\
+${content}</text>\n`;
+}
+
+function legend(names: readonly string[]): Markup {
+  let x = margin + 5;
+  const entries = names.map((name, series) => {
+    const at = x;
+    x += 30 + name.length * letterWidth;
+    return [shape(series, at, 44), text(name, { x: at + 12, y: 48 })];
+  });
+  return markup`${entries}`;
+}
+
+function grid({ scale, left, right, top, bottom }: Frame, show: Plot['show']): Markup {
+  const lines = scale.ticks.map((tick) => {
+    const x = round(left + scale.at(tick) * (right - left));
+    // `1.00 ms` says no more than `1 ms` on an axis.
+    const label = show(tick).replace(/\.0+(?!\d)/, '');
+    return [
+      markup`<line class="grid" x1="${x}" y1="${top}" x2="${x}" y2="${bottom}"/>`,
+      text(label, { x, y: bottom + 17, anchor: 'middle', kind: 'faint' }),
+    ];
+  });
+  return markup`${lines}`;
+}
+
+function rowMarkup(
+  { show }: Plot,
+  frame: Frame,
+  { row, y }: { readonly row: PlotRow; readonly y: number },
+): Markup {
+  const { seriesNames, scale, left, right, areBars, isNarrow, step } = frame;
+  const at = (value: number): number => round(left + scale.at(value) * (right - left));
+  const middle = y + step - (areBars ? 13 : 12);
+  const marks = seriesNames.flatMap((name, series) => {
+    const mark = row.marks[name];
+    return mark === undefined
+      ? []
+      : { series, mark, x: at(mark.median), label: textOf(mark, show) };
+  });
+  const labelY = isNarrow ? y + 14 : middle + 4;
+  const drawn = marks.map(({ series, mark, x }) => [
+    areBars
+      ? markup`<rect class="s0" x="${left}" y="${middle - 8}" \
+width="${round(x - left)}" height="16"/>`
+      : '',
+    spread(mark, { series: areBars ? undefined : series, at, y: middle }),
+    areBars ? '' : shape(series, x, middle),
+  ]);
+  const values = areBars
+    ? marks.map(({ mark, label }) =>
+        text(label, { x: at(mark.max) + 6, y: middle + 4, kind: 'value' }),
+      )
+    : apart(marks, { left, right }).map(({ x, label }) =>
+        text(label, { x, y: middle - 10, anchor: 'middle', kind: 'value' }),
+      );
+  return markup`${text(row.label, { x: margin, y: labelY })}${drawn}${values}`;
+}
+
+/** The line from the smallest value to the largest, if they differ. */
+function spread(
+  { min, max }: PlotMark,
+  { series, at, y }: { series: number | undefined; at: (value: number) => number; y: number },
+): Markup | string {
+  if (min === max) return '';
+  const kind = series === undefined ? 'faint' : `s${series}`;
+  return markup`<line class="${kind}" x1="${at(min)}" y1="${y}" x2="${at(max)}" y2="${y}"/>`;
+}
+
+/** A circle, a diamond, a square, a triangle. */
+function shape(series: number, x: number, y: number): Markup {
+  const paths = ['M-5 0a5 5 0 1 0 10 0a5 5 0 1 0-10 0', 'M-6 0L0-6L6 0L0 6', 'M-4.5-4.5h9v9h-9'];
+  const path = paths[series] ?? 'M-6 5L0-6L6 5';
+  const place = `translate(${round(x)} ${round(y)})`;
+  return markup`<path class="s${series}" transform="${place}" d="${path}z"/>\n`;
+}
+
+function round(value: number): number {
+  return Math.round(value * 10) / 10;
+}

@@ -1,0 +1,95 @@
+/** Checks one key: from its problem in numbers to a verdict in numbers. */
+import { never, stuckAfter } from '../entry-list.js';
+import { type SearchLimits, type SearchResult, search } from '../search.js';
+import { absent } from '../values.js';
+import { knownAt, none, type RegisterProblem } from './register-problem.js';
+import { RegisterSpace } from './register-space.js';
+
+/**
+ * The result for one key. Operations are numbers in the history of the key, as in
+ * `RegisterProblem.sources`; see `PartResult`.
+ */
+interface RegisterResult extends SearchResult {
+  readonly stuck: readonly number[];
+}
+
+/** Checks one key within limits. */
+export function checkRegister(problem: RegisterProblem, limits: SearchLimits): RegisterResult {
+  const { verdict, exhausted, order, stuck } = numbersOf(problem, limits);
+  const sourceOf = (operation: number): number => problem.sources[operation] as number;
+  return { verdict, exhausted, order: order.map(sourceOf), stuck: stuck.map(sourceOf) };
+}
+
+/** The same, with the numbers that operations have in the problem. */
+function numbersOf(problem: RegisterProblem, limits: SearchLimits): RegisterResult {
+  const found = searchOrSee(problem, limits);
+  if (found.verdict === 'linearizable') return { ...found, stuck: [] };
+  if (found.verdict === 'illegal') {
+    const explained = explain(problem, limits);
+    if (explained !== undefined) return { ...found, ...explained };
+  }
+  return { ...found, stuck: stuckAfter(problem, problem.required, found.order) };
+}
+
+/** Time to find out where an illegal history went wrong. */
+const explainMs = 5_000;
+
+/**
+ * Finds the return at which a history became illegal, by bisection, and a linearization of
+ * everything before it. `undefined` if that takes too long.
+ */
+function explain(
+  problem: RegisterProblem,
+  limits: SearchLimits,
+): Pick<RegisterResult, 'order' | 'stuck'> | undefined {
+  const { required, returns, sources } = problem;
+  const { clock, deadlineMs } = limits;
+  const within = { ...limits, deadlineMs: Math.min(deadlineMs, clock.nowMs() + explainMs) };
+  const byReturn = Array.from({ length: required }, (_, operation) => operation).sort(
+    (a, b) => (returns[a] as number) - (returns[b] as number),
+  );
+  const numbers = new Map(Array.from(sources, (source, operation) => [source, operation]));
+  let order = new Int32Array(0);
+  // The history is linearizable up to return number `legal`, and illegal from number `illegal` on.
+  let legal = 0;
+  let illegal = required;
+  while (illegal - legal > 1) {
+    const middle = (legal + illegal) >> 1;
+    const beginning = knownAt(problem, returns[byReturn[middle - 1] as number] as number);
+    const found = searchOrSee(beginning, within);
+    if (found.verdict === 'unknown') return undefined;
+    if (found.verdict === 'illegal') {
+      illegal = middle;
+    } else {
+      legal = middle;
+      const sourceOf = (operation: number): number => beginning.sources[operation] as number;
+      order = found.order.map((operation) => numbers.get(sourceOf(operation)) as number);
+    }
+  }
+  return { order, stuck: [byReturn[illegal - 1] as number] };
+}
+
+function searchOrSee(problem: RegisterProblem, limits: SearchLimits): SearchResult {
+  if (!isAnyTooEarly(problem)) return search(new RegisterSpace(problem), limits);
+  return { verdict: 'illegal', exhausted: undefined, order: new Int32Array(0) };
+}
+
+/**
+ * Whether an operation returned before anybody began to write the value that it needs. Then the
+ * history is illegal, and no search is needed.
+ */
+function isAnyTooEarly(problem: RegisterProblem): boolean {
+  const { calls, returns, required, values, needs, writes } = problem;
+  const firstCalls = new Int32Array(values).fill(never);
+  firstCalls[absent] = -1;
+  for (const [operation, value] of writes.entries()) {
+    if (value === none) continue;
+    firstCalls[value] = Math.min(firstCalls[value] as number, calls[operation] as number);
+  }
+  for (let operation = 0; operation < required; operation++) {
+    const value = needs[operation] as number;
+    if (value === none) continue;
+    if ((firstCalls[value] as number) > (returns[operation] as number)) return true;
+  }
+  return false;
+}

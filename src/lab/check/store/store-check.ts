@@ -1,0 +1,68 @@
+/** Checks the history of a whole store, and says in words what is wrong with it. */
+import { stuckAfter } from '../entry-list.js';
+import { fullLabelOf, placeOf } from '../label.js';
+import type { Operation } from '../operation.js';
+import { findContradiction, joinRepeats } from '../repeats.js';
+import { type Exhausted, type SearchLimits, search, type Verdict } from '../search.js';
+import type { Act } from './store-acts.js';
+import { type StoreProblem, storeProblem } from './store-problem.js';
+import { StoreSpace } from './store-space.js';
+
+/** The result for a whole store. Operations are places in its history; see `PartResult`. */
+export interface StoreResult {
+  readonly verdict: Verdict;
+  readonly exhausted: Exhausted | undefined;
+  readonly order: readonly number[];
+  readonly stuck: readonly number[];
+  readonly reason: string | undefined;
+}
+
+export function checkStore(operations: readonly Operation[], limits: SearchLimits): StoreResult {
+  const contradiction = findContradiction(operations);
+  if (contradiction !== undefined) {
+    const { call, reason } = contradiction;
+    const stuck = [operations.indexOf(call)];
+    return { verdict: 'illegal', exhausted: undefined, order: [], stuck, reason };
+  }
+  const calls = joinRepeats(operations);
+  const problem = storeProblem([...calls.keys()]);
+  const space = new StoreSpace(problem);
+  const { verdict, exhausted, order } = search(space, limits);
+  const numbers = new Map(operations.map((operation, at) => [operation, at]));
+  const numberOf = ({ operation }: Act): number =>
+    numbers.get(calls.get(operation) ?? operation) ?? -1;
+  const acts = Array.from(order, (act) => problem.acts[act] as Act);
+  const found = { verdict, exhausted, order: acts.map(numberOf) };
+  if (verdict === 'linearizable') return { ...found, stuck: [], reason: undefined };
+  const { act, reason } = blame(problem, space, order);
+  return { ...found, stuck: [numberOf(act)], reason };
+}
+
+/** The act that cannot follow these, and why. */
+function blame(
+  problem: StoreProblem,
+  space: StoreSpace,
+  order: Int32Array,
+): { readonly act: Act; readonly reason: string } {
+  const { acts, marks, required } = problem;
+  const [urgent = 0] = stuckAfter(problem, required, order);
+  const state = order.reduce((before, act) => space.step(before, act), space.initial);
+  const mark = marks[space.nextMark(state)];
+  const act = acts[urgent] as Act;
+  if (act.revision === undefined || mark === undefined || mark.act === urgent) {
+    return { act, reason: space.complaint(state, urgent) };
+  }
+  // Its turn has not come: something with an earlier revision is in the way.
+  const earlier = acts[mark.act];
+  if (earlier === undefined) {
+    const [sight] = mark.sights.filter(({ revision }) => revision === mark.revision);
+    const keys = sight?.entries.map(({ seen }) => seen.key).join(', ');
+    const reason = `no operation can have changed ${keys} at revision ${mark.revision}`;
+    return { act: acts.find(({ operation }) => operation === sight?.operation) ?? act, reason };
+  }
+  const isOpen = (problem.calls[mark.act] as number) < (problem.returns[urgent] as number);
+  if (isOpen) return { act: earlier, reason: space.complaint(state, mark.act) };
+  const other = `'${fullLabelOf(earlier.operation)}' ${placeOf(earlier.operation)}`;
+  const times = `it has revision ${act.revision}, but ended before ${other} began`;
+  return { act, reason: `${times}, which has revision ${earlier.revision}` };
+}

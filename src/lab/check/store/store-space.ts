@@ -1,0 +1,319 @@
+/**
+ * Which act may take effect next in the history of a whole store.
+ *
+ * The marks of `store-problem.ts` give the order away, so there is hardly anything to search:
+ *
+ * 1. An act that only reads goes first as soon as it fits: it changes nothing.
+ * 2. Of the acts that know their revision, the one of the next mark follows.
+ * 3. An empty mark is taken by a write without a revision that did what others have seen there.
+ * 4. Other writes without a revision may happen at any time, but not where somebody looked at their
+ *    keys and saw nothing.
+ */
+import { EntryList, never } from '../entry-list.js';
+import { groupBy } from '../groups.js';
+import { fullLabelOf, placeOf } from '../label.js';
+import type { SearchSpace } from '../search.js';
+import type { Act } from './store-acts.js';
+import {
+  type KeyNumbers,
+  type Moment,
+  type Performed,
+  StoreModel,
+  writtenKeys,
+} from './store-model.js';
+import { type Mark, mayWrite, type StoreProblem, surelyWrites } from './store-problem.js';
+
+interface State {
+  readonly contents: number;
+  /** The mark that comes next. */
+  readonly next: number;
+  /** The last revision that an act took at its mark. */
+  readonly taken: number;
+  /** Writes without a revision since the last mark. */
+  readonly since: number;
+}
+
+const impossible = -1;
+
+/** An empty store has revision 1. */
+const firstRevision = 2;
+
+export class StoreSpace implements SearchSpace {
+  readonly count: number;
+  readonly required: number;
+  readonly initial: number;
+  readonly #problem: StoreProblem;
+  readonly #model: StoreModel;
+  readonly #list: EntryList;
+  readonly #states: State[] = [];
+  readonly #numbers = new Map<string, number>();
+  readonly #isEager: readonly boolean[];
+  readonly #isPlaced: Uint8Array;
+  #firstReturn: number = never;
+  /** The acts that may have done nothing, by invocation, and those that may write a key. */
+  readonly #doubtful: readonly number[];
+  readonly #doubtfulByKey = new Map<number, number[]>();
+  /** What each of them does, as text. */
+  readonly #kinds: ReadonlyMap<number, string>;
+  /** All keys that they may write lie in here. */
+  readonly #doubts: KeyNumbers;
+  /** The last mark up to which a watch has seen every change of every key; -1 for none. */
+  readonly #certain: number;
+  /** By mark, what the store contained before it. */
+  readonly #contentsBefore: number[] = [];
+  /** By act, the state in which it was tried last, and what came of it. */
+  readonly #tried: Int32Array;
+  readonly #results: Int32Array;
+
+  constructor(problem: StoreProblem) {
+    const { acts, required, names, values } = problem;
+    this.#problem = problem;
+    this.count = acts.length;
+    this.required = required;
+    this.#model = new StoreModel(names, values);
+    this.#list = new EntryList(problem, required);
+    this.#isEager = acts.map((act) => !mayWrite(act) || /lock$/.test(act.operation.op));
+    this.#isPlaced = new Uint8Array(acts.length);
+    this.#doubtful = acts.flatMap(({ isOptional }, act) => (isOptional ? act : []));
+    this.#kinds = new Map(this.#doubtful.map((act) => [act, JSON.stringify(acts[act]?.steps)]));
+    for (const act of this.#doubtful) {
+      for (const key of writtenKeys(acts[act]?.steps ?? [])) {
+        const others = this.#doubtfulByKey.get(key);
+        if (others === undefined) this.#doubtfulByKey.set(key, [act]);
+        else others.push(act);
+      }
+    }
+    const keys = [...this.#doubtfulByKey.keys()].sort((a, b) => a - b);
+    this.#doubts = { first: keys[0] ?? 0, end: (keys.at(-1) ?? -1) + 1 };
+    const all = { first: 0, end: problem.keys };
+    const unseen = problem.marks.findIndex((_, next) => !this.#isWatched(next, all));
+    this.#certain = unseen < 0 ? problem.marks.length - 1 : unseen - 1;
+    this.#tried = new Int32Array(acts.length).fill(-1);
+    this.#results = new Int32Array(acts.length);
+    this.initial = this.#numberOf({
+      contents: this.#model.empty,
+      next: 0,
+      taken: 0,
+      since: 0,
+    });
+  }
+
+  step(state: number, act: number): number {
+    if (this.#tried[act] !== state) {
+      this.#results[act] = this.#try(state, act);
+      this.#tried[act] = state;
+    }
+    return this.#results[act] as number;
+  }
+
+  lift(act: number): void {
+    this.#isPlaced[act] = 1;
+    if (act < this.required) this.#list.lift(act);
+  }
+
+  unlift(act: number): void {
+    this.#isPlaced[act] = 0;
+    if (act < this.required) this.#list.unlift(act);
+  }
+
+  moves(state: number): readonly number[] {
+    this.#firstReturn = this.#list.gather();
+    const free = this.#free(state);
+    return free === undefined ? this.#list.open.filter((act) => this.#fits(state, act)) : [free];
+  }
+
+  /** Writes of unknown outcome that may have been done by now. */
+  lastMoves(state: number): readonly number[] {
+    this.#firstReturn = this.#list.gather();
+    if (this.#free(state) !== undefined) return [];
+    const { calls } = this.#problem;
+    const kinds = new Set<string | undefined>();
+    const doubts = this.#unknown(this.nextMark(state)).filter((act) => {
+      const isDue = this.#isPlaced[act] === 0 && (calls[act] as number) < this.#firstReturn;
+      // Some operations are alike. The one that began first is placed first.
+      if (!isDue || kinds.has(this.#kinds.get(act))) return false;
+      kinds.add(this.#kinds.get(act));
+      return this.#fits(state, act);
+    });
+    const stuck = this.#list.open.filter((act) => !this.#fits(state, act));
+    const helps = (act: number): boolean => {
+      const after = this.step(state, act);
+      return stuck.some((other) => this.#try(after, other) !== impossible);
+    };
+    const groups = groupBy(doubts, helps);
+    return [...(groups.get(true) ?? []), ...(groups.get(false) ?? [])];
+  }
+
+  /**
+   * Up to a mark, a watch has seen every change. So what the store contained is certain, whatever
+   * the order of acts was, and an act that does not fit now would not fit in another order.
+   */
+  isHopeless(state: number): boolean {
+    const next = this.nextMark(state);
+    const mark = this.#problem.marks[next];
+    const firstReturn = this.#list.gather();
+    if (next > this.#certain || mark?.act === impossible || firstReturn === never) return false;
+    const urgent = this.#list.operationAt(firstReturn);
+    if (this.#fits(state, urgent)) return false;
+    const isOpen = mark !== undefined && (this.#problem.calls[mark.act] as number) < firstReturn;
+    if (isOpen) return !this.#fits(state, mark.act);
+    const act = this.#problem.acts[urgent] as Act;
+    return act.revision !== undefined || (!mayWrite(act) && !this.#hasFitted(urgent, next));
+  }
+
+  /** Whether an act that only reads fits between two marks before which it need not have ended. */
+  #hasFitted(act: number, next: number): boolean {
+    const { acts, marks, calls, returns } = this.#problem;
+    const { steps } = acts[act] as Act;
+    for (let place = next; place >= 0; place -= 1) {
+      const contents = this.#contentsBefore[place] ?? this.#model.empty;
+      if (this.#model.perform(contents, steps, this.#between(place))) return true;
+      const before = marks[place - 1]?.act ?? impossible;
+      if (before !== impossible && (returns[before] as number) < (calls[act] as number)) break;
+    }
+    return false;
+  }
+
+  /** The place of the mark that comes next. */
+  nextMark(state: number): number {
+    return (this.#states[state] as State).next;
+  }
+
+  /** Why an act is impossible in a state, in words. */
+  complaint(number: number, act: number): string {
+    const { marks, acts } = this.#problem;
+    const { contents, next, taken } = this.#states[number] as State;
+    const { steps, revision } = acts[act] as Act;
+    const wrong = this.#model.complaint(contents, steps);
+    const words = (other: Act | undefined): string =>
+      other === undefined ? '' : `'${fullLabelOf(other.operation)}' ${placeOf(other.operation)}`;
+    if (wrong !== undefined) {
+      const at = wrong.key === undefined ? 0 : this.#model.revisionOf(contents, wrong.key);
+      const writer = marks.find((mark) => mark.revision === at && at > 0)?.act ?? impossible;
+      return writer === impossible ? wrong.text : `${wrong.text}, after ${words(acts[writer])}`;
+    }
+    if (revision !== undefined && revision === taken) {
+      const owner = marks.find((mark) => mark.revision === revision)?.act ?? impossible;
+      return `revision ${revision} belongs to ${words(acts[owner])}`;
+    }
+    const moment = revision === undefined ? this.#between(next) : { from: revision, to: revision };
+    const effect = this.#model.perform(contents, steps, moment);
+    const witness = marks[next]?.sights.find((sight) => {
+      return effect && !this.#isAsSeen({ ...(marks[next] as Mark), sights: [sight] }, effect);
+    });
+    if (witness === undefined) return 'no order explains it';
+    const { operation } = witness;
+    return `'${fullLabelOf(operation)}' ${placeOf(operation)} saw something else`;
+  }
+
+  /** An act that can go first, because it changes nothing for the others. */
+  #free(state: number): number | undefined {
+    const last = this.#problem.marks[this.nextMark(state) - 1]?.revision;
+    return this.#list.open.find((act) => {
+      // A read has seen the whole revision, so no later write may take that revision.
+      const { revision = last, endsAt } = this.#problem.acts[act] as Act;
+      // Its revision is taken, so it has deleted nothing.
+      if (endsAt !== undefined && endsAt === last) return this.#fits(state, act);
+      return this.#isEager[act] === true && revision === last && this.#fits(state, act);
+    });
+  }
+
+  #fits(state: number, act: number): boolean {
+    return this.step(state, act) !== impossible;
+  }
+
+  #unknown(next: number): readonly number[] {
+    if (!this.#isWatched(next, this.#doubts)) return this.#doubtful;
+    // All that happened was seen, so such a write can only be what an empty mark stands for.
+    const mark = this.#problem.marks[next];
+    if (mark?.act !== impossible) return [];
+    const seen = mark.sights.find(({ revision }) => revision === mark.revision)?.entries[0];
+    return this.#doubtfulByKey.get(seen?.key ?? impossible) ?? [];
+  }
+
+  #try(number: number, act: number): number {
+    const state = this.#states[number] as State;
+    const { contents, next } = state;
+    const { steps, revision, endsAt } = this.#problem.acts[act] as Act;
+    const mark = this.#problem.marks[next];
+    if (revision !== undefined) {
+      if (mark?.act !== act) return impossible;
+      return this.#pass(state, mark, this.#model.perform(contents, steps, momentOf(mark)));
+    }
+    if (mark?.act === impossible && (endsAt ?? mark.revision) === mark.revision) {
+      const filling = this.#model.perform(contents, steps, momentOf(mark));
+      const after = filling?.changed.length ? this.#pass(state, mark, filling) : impossible;
+      if (after !== impossible) return after;
+    }
+    const between = this.#between(next);
+    const effect = this.#model.perform(contents, steps, between);
+    if (effect === undefined) return impossible;
+    const after = { ...state, contents: effect.contents };
+    const changed = effect.changed.filter((key) => key < this.#problem.keys);
+    const earliest = changed.length === 0 ? between.from - 1 : between.from;
+    if (endsAt !== undefined && (endsAt < earliest || endsAt > between.to)) return impossible;
+    if (changed.length === 0) return act < this.required ? this.#numberOf(after) : impossible;
+    const isSeen = (key: number): boolean => this.#isWatched(next, { first: key, end: key + 1 });
+    if (between.from + state.since > between.to || changed.some(isSeen)) return impossible;
+    return this.#numberOf({ ...after, since: state.since + 1 });
+  }
+
+  /** The revisions that are free before a mark. */
+  #between(next: number): Moment {
+    const { acts, marks } = this.#problem;
+    const { revision: before = firstRevision - 1 } = marks[next - 1] ?? {};
+    const { revision: after = Number.POSITIVE_INFINITY, act = impossible } = marks[next] ?? {};
+    const isTaken = act === impossible || surelyWrites(acts[act] as Act);
+    return { from: before + 1, to: isTaken ? after - 1 : after };
+  }
+
+  /** The state after an act took or saw the revision of a mark. */
+  #pass({ next, taken }: State, mark: Mark, effect: Performed | undefined): number {
+    if (effect === undefined) return impossible;
+    const { contents, changed } = effect;
+    const isWrite = changed.length > 0;
+    if (isWrite && (taken === mark.revision || !this.#isAsSeen(mark, { contents, changed }))) {
+      return impossible;
+    }
+    const last = isWrite ? mark.revision : taken;
+    return this.#numberOf({ contents, next: next + 1, taken: last, since: 0 });
+  }
+
+  /** Whether all who saw the revision of a mark saw these changes. */
+  #isAsSeen({ revision, sights }: Mark, { contents, changed }: Performed): boolean {
+    return sights.every(({ span, revision: at, entries }) => {
+      const seen = changed.filter((key) => span.first <= key && key < span.end);
+      const told = at === revision ? entries : [];
+      return (
+        seen.length === told.length &&
+        told.every((entry, place) => {
+          return entry.key === seen[place] && this.#model.matches(contents, entry);
+        })
+      );
+    });
+  }
+
+  /** Whether somebody saw that no key of a span changed between the last mark and the next one. */
+  #isWatched(next: number, { first, end }: KeyNumbers): boolean {
+    const { marks } = this.#problem;
+    const last = marks[next - 1]?.revision ?? firstRevision - 1;
+    const sights = marks[next]?.sights ?? [];
+    return sights.some(
+      ({ since, span }) => since <= last && span.first <= first && end <= span.end,
+    );
+  }
+
+  #numberOf(state: State): number {
+    const text = `${state.contents} ${state.next} ${state.taken} ${state.since}`;
+    const known = this.#numbers.get(text);
+    if (known !== undefined) return known;
+    this.#numbers.set(text, this.#states.length);
+    this.#states.push(state);
+    this.#contentsBefore[state.next] = state.contents;
+    return this.#states.length - 1;
+  }
+}
+
+function momentOf({ revision }: Mark): Moment {
+  return { from: revision, to: revision };
+}

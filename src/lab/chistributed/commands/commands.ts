@@ -1,0 +1,130 @@
+/** The commands of a script: who knows each of them, its options, and what it does. */
+
+import { PythonError } from '../python.js';
+import type { Run } from '../run.js';
+import { sendMessage } from './message.js';
+import {
+  createPartition,
+  delay,
+  drop,
+  failNode,
+  recoverNode,
+  removePartition,
+  showPartitions,
+  showQueue,
+} from './network-commands.js';
+import { crash, pause, restart, resume, showLeader, showStatus, start } from './node-commands.js';
+import type { OptionSpec, ParsedOptions } from './options.js';
+
+type Act = (run: Run, options: ParsedOptions) => unknown;
+type ActOnText = (run: Run, text: string) => unknown;
+
+export type Command = {
+  /** False for those of `balsa chi` alone. Scripts that are meant for both do without them. */
+  readonly isOfTool: boolean;
+} & (
+  | { readonly options: readonly OptionSpec[]; readonly act: Act }
+  /** It takes the rest of the line as it is. */
+  | { readonly options?: undefined; readonly act: ActOnText }
+);
+
+const nodeId: OptionSpec = { short: '-n', long: '--node_id', takes: 'text' };
+const key: OptionSpec = { short: '-k', long: '--key', takes: 'text' };
+const value: OptionSpec = { short: '-v', long: '--value', takes: 'text' };
+const time: OptionSpec = { short: '-t', long: '--time', takes: 'number' };
+const rate: OptionSpec = { short: '-r', long: '--rate', takes: 'number' };
+const seed: OptionSpec = { short: '-s', long: '--seed', takes: 'number' };
+const wait: OptionSpec = { long: '--wait', takes: 'nothing' };
+const noWait: OptionSpec = { long: '--no-wait', takes: 'nothing' };
+const deliver: OptionSpec = { short: '-d', long: '--deliver', takes: 'nothing' };
+const name: OptionSpec = { short: '-n', long: '--name', takes: 'text' };
+const side1: OptionSpec = { short: '-p', long: '--partition', takes: 'text' };
+const side2: OptionSpec = { short: '-2', long: '--partition2', takes: 'text' };
+const verbose: OptionSpec = { short: '-v', long: '--verbose', takes: 'nothing' };
+const failedToo: OptionSpec = { short: '-f', long: '--include-failed-nodes', takes: 'nothing' };
+
+export const commands: ReadonlyMap<string, Command> = new Map([
+  ['start', both([nodeId, noWait], start)],
+  ['get', both([nodeId, key, wait], (run, options) => request(run, 'get', options))],
+  ['set', both([nodeId, key, value, wait], (run, options) => request(run, 'set', options))],
+  ['wait', both([time], sleep)],
+  ['fail_node', both([nodeId], failNode)],
+  ['recover_node', both([nodeId, deliver], recoverNode)],
+  ['create_partition', both([name, side1, side2], createPartition)],
+  ['remove_partition', both([name, deliver], removePartition)],
+  ['show_queue', both([verbose], showQueue)],
+  ['show_partitions', both([failedToo], showPartitions)],
+  ['crash', ours([nodeId], crash)],
+  ['restart', ours([nodeId], restart)],
+  ['pause', ours([nodeId], pause)],
+  ['resume', ours([nodeId], resume)],
+  ['delay', ours([nodeId, time], delay)],
+  ['drop', ours([nodeId, rate], drop)],
+  ['leader', ours([wait], showLeader)],
+  ['status', ours([], showStatus)],
+  ['seed', ours([seed], showSeed)],
+  ['send_msg', onText(sendMessage)],
+  ['load', onText((run, file) => run.script.load(file, { isRelative: false }))],
+  ['_relative_load', onText((run, file) => run.script.load(file, { isRelative: true }))],
+  ['quit', onText(quit)],
+]);
+
+/** Commands of the tool that would run foreign programs. They are refused by name. */
+export const refusedCommands: ReadonlySet<string> = new Set(['shell', 'edit', 'py', 'pyscript']);
+
+function both(options: readonly OptionSpec[], act: Act): Command {
+  return { isOfTool: true, options, act };
+}
+
+function ours(options: readonly OptionSpec[], act: Act): Command {
+  return { isOfTool: false, options, act };
+}
+
+function onText(act: ActOnText): Command {
+  return { isOfTool: true, act };
+}
+
+function quit(run: Run): void {
+  run.ended = 'quit';
+}
+
+async function request(run: Run, kind: 'get' | 'set', options: ParsedOptions): Promise<void> {
+  const node = run.nodeOf(options);
+  if (node === undefined) return;
+  const [key, value] = [options.texts.get('key') ?? null, options.texts.get('value') ?? null];
+  await run.requests.send(node, { kind, key, value }, { wait: options.flags.has('wait') });
+}
+
+/** The longest sleep that Python takes, in s; above it is an OverflowError. */
+const sleepSecondsMax = 2 ** 63 / 1e9;
+
+async function sleep(run: Run, { numbers }: ParsedOptions): Promise<void> {
+  const seconds = numbers.get('time');
+  if (seconds === undefined) {
+    const text = "'NoneType' object cannot be interpreted as an integer";
+    throw new PythonError('TypeError', text);
+  }
+  if (Number.isNaN(seconds)) {
+    throw new PythonError('ValueError', 'Invalid value NaN (not a number)');
+  }
+  if (Math.abs(seconds) > sleepSecondsMax) {
+    throw new PythonError('OverflowError', 'timestamp out of range for platform time_t');
+  }
+  if (seconds < 0) throw new PythonError('ValueError', 'sleep length must be non-negative');
+  await run.pause(seconds * 1_000);
+}
+
+const seedMax = 2 ** 32 - 1;
+
+/** Prints the seed, or sets it. */
+async function showSeed(run: Run, { numbers }: ParsedOptions): Promise<void> {
+  const wanted = numbers.get('seed');
+  if (wanted === undefined) {
+    const cluster = await run.open();
+    run.printer.line(`Seed: ${cluster.options.seed}`);
+  } else if (!(Number.isInteger(wanted) && wanted >= 0 && wanted <= seedMax)) {
+    run.printer.error(`seed needs -s N, a whole number from 0 to ${seedMax}`);
+  } else if (!run.reseed(wanted)) {
+    run.printer.error('seed comes too late: the cluster has its seed by now');
+  }
+}

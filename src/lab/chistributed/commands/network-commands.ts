@@ -1,0 +1,168 @@
+/** The commands that cut the network, and look at what is held back. */
+import { symmetric } from '../../../network/partition.js';
+import { chistributedException, PythonError, pythonLiteral, pythonText } from '../python.js';
+import type { Run } from '../run.js';
+import type { ParsedOptions } from './options.js';
+
+const failurePrefix = '#fail-';
+
+/** Cuts a node off from all others. */
+export async function failNode(run: Run, options: ParsedOptions): Promise<void> {
+  const node = run.nodeOf(options);
+  if (node === undefined) return;
+  const { id, state } = node;
+  if (state === 'partitioned') {
+    run.printer.excuse();
+    throw chistributedException(`Node ${id} is already in a failed state`);
+  }
+  if (state !== 'running') {
+    throw chistributedException(`Node ${id} cannot be failed because it is not running`);
+  }
+  const name = `${failurePrefix}${id}#`;
+  if (run.partitions.has(name)) {
+    throw chistributedException(`There is already a partition with this name: ${name}`);
+  }
+  await cut(run, name, [id], othersThan(run, [id]));
+  node.state = 'partitioned';
+}
+
+/** Ends what `fail_node` did. */
+export async function recoverNode(run: Run, options: ParsedOptions): Promise<void> {
+  const node = run.nodeOf(options);
+  if (node === undefined) return;
+  const { id, state } = node;
+  if (state !== 'partitioned') {
+    run.printer.excuse();
+    throw chistributedException(`Node ${id} is not in a failed state`);
+  }
+  const name = `${failurePrefix}${id}#`;
+  if (!heal(run, name, options)) throw chistributedException(`No such partition: ${name}`);
+  node.state = 'running';
+}
+
+export async function createPartition(run: Run, { texts }: ParsedOptions): Promise<void> {
+  const name = texts.get('name') ?? null;
+  if (run.partitions.has(name)) {
+    run.printer.refusal(`There is already a partition with this name: ${pythonText(name)}`);
+    return;
+  }
+  const side1 = texts.get('partition')?.split(',');
+  if (side1 === undefined) {
+    throw new PythonError('AttributeError', "'NoneType' object has no attribute 'split'");
+  }
+  const partition2 = texts.get('partition2') ?? '';
+  const side2 = partition2 === '' ? othersThan(run, side1) : partition2.split(',');
+  const unknown = [...side1, ...side2].find((id) => !run.nodes.has(id));
+  if (unknown !== undefined) {
+    run.printer.refusal(`No such node: ${unknown}`);
+    return;
+  }
+  const isCut = side1.some((one) => side2.some((other) => other !== one));
+  if (!isCut) run.printer.shortfall('the partition cuts no link');
+  await cut(run, name, side1, side2);
+}
+
+export function removePartition(run: Run, options: ParsedOptions): void {
+  const name = options.texts.get('name') ?? null;
+  if (heal(run, name, options)) return;
+  run.printer.refusal(`There is no partition with this name: ${pythonText(name)}`);
+}
+
+export function showPartitions(run: Run, { flags }: ParsedOptions): void {
+  for (const [name, { side1, side2 }] of run.partitions) {
+    if (name === null) {
+      const text = "'NoneType' object has no attribute 'startswith'";
+      throw new PythonError('AttributeError', text);
+    }
+    if (name.startsWith(failurePrefix) && !flags.has('include-failed-nodes')) continue;
+    run.printer.line(`Partition '${name}'`);
+    run.printer.line(`  Nodes 1: ${side1.join(', ')}`);
+    run.printer.line(`  Nodes 2: ${side2.join(', ')}`);
+  }
+}
+
+/** The newest message first. */
+export function showQueue(run: Run, { flags }: ParsedOptions): void {
+  const held = run.cluster?.held() ?? [];
+  if (held.length === 0) run.printer.line('No messages in message queue.');
+  for (const { source, destination, record } of held.toReversed()) {
+    const { type, fields } = record;
+    run.printer.line(`${source} -> ${destination}: ${type}`);
+    if (!flags.has('verbose')) continue;
+    const message = { type, destination, source, ...fields };
+    run.printer.lines([pythonLiteral(message), '']);
+  }
+}
+
+/** Messages take so much longer from now on. */
+export async function delay(run: Run, options: ParsedOptions): Promise<void> {
+  const seconds = options.numbers.get('time') ?? Number.NaN;
+  if (seconds >= 0 && seconds <= delaySecondsMax) {
+    await changeLinks(run, options, 'delayMs', seconds * 1_000);
+  } else {
+    run.printer.error(`delay needs -t SECONDS from 0 to ${delaySecondsMax}; 0 ends it`);
+  }
+}
+
+/** This share of the messages is lost from now on. */
+export async function drop(run: Run, options: ParsedOptions): Promise<void> {
+  const rate = options.numbers.get('rate') ?? 1;
+  if (rate >= 0 && rate <= 1) await changeLinks(run, options, 'lossRate', rate);
+  else run.printer.error('drop needs -r RATE from 0 to 1; 0 ends it');
+}
+
+/** A day: a message that takes longer never comes. */
+const delaySecondsMax = 86_400;
+
+/**
+ * Changes the links between all nodes, or those of one. It replaces what the same command did to
+ * them before; 0 ends it.
+ */
+async function changeLinks(
+  run: Run,
+  options: ParsedOptions,
+  effect: 'delayMs' | 'lossRate',
+  value: number,
+): Promise<void> {
+  const node = options.texts.has('node_id') ? run.nodeOf(options) : undefined;
+  if (options.texts.has('node_id') && node === undefined) return;
+  const cluster = await run.open();
+  const where = `${effect} ${node?.id ?? '#all#'}`;
+  run.linkFaults.get(where)?.release();
+  run.linkFaults.delete(where);
+  if (value === 0) return;
+  const between = node ? ({ from: [node.id], to: 'nodes', bothWays: true } as const) : 'nodes';
+  run.linkFaults.set(where, cluster.link({ [effect]: value, between }));
+}
+
+/** The name must be free. A node that a side names twice counts once. */
+async function cut(
+  run: Run,
+  name: string | null,
+  nodes1: readonly string[],
+  nodes2: readonly string[],
+): Promise<void> {
+  const [side1, side2] = [[...new Set(nodes1)], [...new Set(nodes2)]];
+  const shape = { kind: 'symmetric', groups: [side1, side2] } as const;
+  const cluster = await run.open();
+  // The tool accepts a partition that separates nothing. A cluster refuses it.
+  const inForce =
+    symmetric(shape.groups).length === 0
+      ? { release: () => {} }
+      : cluster.partition(shape, { mode: 'hold', name: name ?? 'None' });
+  run.partitions.set(name, { side1, side2, inForce });
+}
+
+/**
+ * Of the messages held, each one that this partition separates is delivered or dropped, whatever
+ * other partitions say of it (6.2). False for a name that no partition has.
+ */
+function heal(run: Run, name: string | null, { flags }: ParsedOptions): boolean {
+  const named = run.partitions.get(name);
+  named?.inForce.release({ deliver: flags.has('deliver') });
+  return run.partitions.delete(name);
+}
+
+function othersThan(run: Run, ids: readonly string[]): string[] {
+  return [...run.nodes.keys()].filter((id) => !ids.includes(id));
+}

@@ -1,0 +1,125 @@
+/** The commands that start and end nodes. */
+import type { NodeReport } from '../../faults/nemesis.js';
+import type { ChiNode, Run } from '../run.js';
+import type { ScriptCluster } from '../runtime.js';
+import type { ParsedOptions } from './options.js';
+
+export async function start(run: Run, options: ParsedOptions): Promise<void> {
+  const node = run.nodeOf(options);
+  if (node === undefined) return;
+  if (node.starting !== undefined || run.isAlive(node.id)) {
+    const what = node.starting === undefined ? 'running' : 'starting';
+    run.printer.line(`Node ${node.id} is already ${what}`);
+    return;
+  }
+  const up = bringUp(run, node);
+  if (options.flags.has('no-wait')) void noteIfLate(run, node, up);
+  else await awaitUp(run, node, up);
+}
+
+/** Ends the node if it runs, and starts it. One that is cut off stays so. */
+export async function restart(run: Run, options: ParsedOptions): Promise<void> {
+  const node = run.nodeOf(options);
+  if (node === undefined) return;
+  await node.starting;
+  const isCutOff = node.state === 'partitioned';
+  await awaitUp(run, node, bringUp(run, node));
+  if (isCutOff && node.state === 'running') node.state = 'partitioned';
+}
+
+/** Ends the node. One that is cut off stays so. */
+export async function crash(run: Run, options: ParsedOptions): Promise<void> {
+  const node = await toRunning(run, options, (cluster, ids) => {
+    return cluster.crash(ids, { restart: false });
+  });
+  if (node?.state === 'running') node.state = 'crashed';
+}
+
+export async function pause(run: Run, options: ParsedOptions): Promise<void> {
+  await toRunning(run, options, (cluster, ids) => cluster.pause(ids));
+}
+
+export async function resume(run: Run, options: ParsedOptions): Promise<void> {
+  await toRunning(run, options, (cluster, ids) => cluster.resume(ids));
+}
+
+/** Does something to the node that `-n` names, and resolves to it; prints why if it cannot. */
+async function toRunning(
+  run: Run,
+  options: ParsedOptions,
+  act: (cluster: ScriptCluster, ids: readonly string[]) => unknown,
+): Promise<ChiNode | undefined> {
+  const node = run.nodeOf(options);
+  if (node === undefined) return undefined;
+  if (!run.isAlive(node.id)) {
+    run.printer.refusal(`Node ${node.id} is not running`);
+    return undefined;
+  }
+  await act(await run.open(), [node.id]);
+  return node;
+}
+
+/** Sets the states of a start. Resolves, never rejects, when the node is up or dead. */
+function bringUp(run: Run, node: ChiNode): Promise<void> {
+  const startIt = async (): Promise<void> => {
+    try {
+      await (await run.open()).restart([node.id]);
+      node.state = 'running';
+    } catch (error) {
+      node.state = 'crashed';
+      const reason = error instanceof Error ? error.message : String(error);
+      run.printer.warning(`Node ${node.id} has crashed (${reason})`);
+    }
+    node.starting = undefined;
+  };
+  node.state = 'starting';
+  node.starting = startIt();
+  return node.starting;
+}
+
+/** A node that dies while it starts ends the run. */
+async function awaitUp(run: Run, node: ChiNode, up: Promise<void>): Promise<void> {
+  await noteIfLate(run, node, up);
+  const { printer } = run;
+  if (node.state === 'failed') printer.line(`Node ${node.id} is running but in a failed state`);
+  if (node.state !== 'crashed') return;
+  printer.lines([`Node ${node.id} crashed on startup`, 'Cannot continue. Exiting.']);
+  run.ended = 'node-crashed';
+}
+
+async function noteIfLate(run: Run, node: ChiNode, up: Promise<void>): Promise<void> {
+  const { signal, startLimitMs } = run.options;
+  if ((await run.pause(startLimitMs, up)) || signal.aborted) return;
+  node.state = 'failed';
+  run.printer.warning(`Node ${node.id} was not up within ${startLimitMs / 1_000} s`);
+}
+
+/** How often a wait for a leader looks, in ms. */
+const lookEveryMs = 10;
+
+export async function showLeader(run: Run, { flags }: ParsedOptions): Promise<void> {
+  const { runtime, signal, waitLimitMs } = run.options;
+  const deadlineMs = runtime.clock.nowMs() + waitLimitMs;
+  let leader = leaderOf(run);
+  while (flags.has('wait') && leader === undefined && !signal.aborted) {
+    if (runtime.clock.nowMs() >= deadlineMs) break;
+    await run.pause(lookEveryMs);
+    leader = leaderOf(run);
+  }
+  run.printer.line(`Leader: ${leader ? `${leader.id} (term ${leader.currentTerm})` : 'None'}`);
+}
+
+function leaderOf({ cluster }: Run): NodeReport | undefined {
+  const status = cluster?.status();
+  return status?.nodes.find(({ id }) => id === status.leaderId);
+}
+
+export function showStatus({ cluster, printer }: Run): void {
+  if (cluster === undefined) printer.line('No node was started.');
+  for (const { id, state, role, currentTerm, commitIndex, lastApplied } of cluster?.status()
+    .nodes ?? []) {
+    const shown = state === 'running' || state === 'paused' ? `${state}, ${role}` : state;
+    const log = `term ${currentTerm}, committed ${commitIndex}, applied ${lastApplied}`;
+    printer.line(`${id}: ${shown}, ${log}`);
+  }
+}

@@ -1,0 +1,230 @@
+/**
+ * Carries out the orders of the live page. It remembers which faults it has made, and takes them
+ * back when nobody looks any longer: a program must not suffer from a page that was closed.
+ */
+import type { Cluster } from '../../cluster/cluster.js';
+import type { Fault } from '../../cluster/faults/network-faults.js';
+import { assertNever, RaftError } from '../../errors.js';
+import type { LinkOptions } from '../../network/rule.js';
+import type { DiskFaults } from '../../storage/file-system/faulty.js';
+import type { Order, OrderResult } from '../recording/live.js';
+import type { Studio } from './broadcaster.js';
+import { LiveClients } from './clients.js';
+import { Console } from './console.js';
+import { type FaultInForce, faultsOf, nameOfFault } from './faults-in-force.js';
+import { type NodeOrder, readOrder } from './orders.js';
+
+type OrderOf<Name> = Extract<Order, { readonly order: Name }>;
+
+const disks: Readonly<Record<OrderOf<'disk'>['fault'], DiskFaults>> = {
+  full: { fullChance: 1 },
+  failing: { errorChance: 1 },
+  slow: { stallChance: 1, stallMs: 20 },
+  sound: {},
+};
+
+const lossRate = 0.3;
+/** How much longer messages take on a slow link. In slow motion it is one hop more. */
+const delayMs = 50;
+/** How long a node may take to get the leadership. */
+const patienceMs = 10_000;
+
+export class Hands implements AsyncDisposable {
+  readonly #cluster: Cluster;
+  readonly #studio: Studio;
+  readonly #clients: LiveClients;
+  readonly #console: Console;
+  readonly #ending = new AbortController();
+  /** The names of the faults that were ordered here. */
+  readonly #own = new Set<string>();
+  /** The starts that are under way, by node. */
+  readonly #starts = new Map<string, Promise<unknown>>();
+  #slowMotion: Disposable | undefined;
+
+  constructor(cluster: Cluster, studio: Studio) {
+    this.#cluster = cluster;
+    this.#studio = studio;
+    this.#clients = new LiveClients(cluster);
+    this.#console = new Console(cluster, (client, text) => {
+      const now = studio.nowMs;
+      studio.add({ kind: 'call', client, text, begunAt: now, outcome: 'ok' });
+    });
+  }
+
+  /** Never rejects because of an order that cannot be carried out: the result says why. */
+  async carryOut(given: unknown): Promise<OrderResult> {
+    try {
+      const text = await this.#do(readOrder(given, this.#cluster.nodes));
+      return { isDone: true, text };
+    } catch (error) {
+      // Even a defect must not end the program that has this cluster. The page shows it.
+      return { isDone: false, text: error instanceof Error ? error.message : String(error) };
+    }
+  }
+
+  /** Takes back everything that was ordered here. The cluster goes on as it was. */
+  async letGo(): Promise<void> {
+    this.#console[Symbol.dispose]();
+    this.#slowMotion?.[Symbol.dispose]();
+    this.#slowMotion = undefined;
+    const own = [...this.#own].filter((fault) => this.#faults.has(fault));
+    this.#own.clear();
+    await Promise.allSettled(own.map((fault) => this.#heal(fault)));
+    await this.#clients[Symbol.asyncDispose]();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#ending.abort();
+    await this.letGo();
+  }
+
+  #do(order: Order): Promise<string> | string {
+    switch (order.order) {
+      case 'pause':
+      case 'resume':
+      case 'crash':
+      case 'restart':
+      case 'isolate':
+      case 'lead':
+        return this.#doTo(order.node, order.order);
+      case 'link':
+        return this.#change(order);
+      case 'disk':
+        return this.#failDisk(order);
+      case 'heal':
+        return order.fault === undefined ? this.#healAll() : this.#heal(order.fault);
+      case 'pace':
+        return this.#setPace(order.hopMs);
+      case 'call':
+        return this.#console.run(order.node, order.line);
+      case 'load':
+        if (order.isOn) this.#clients.start();
+        else this.#clients.stop();
+        return order.isOn ? 'Clients read and write.' : 'The clients have stopped.';
+      case 'check':
+        return this.#check();
+      default:
+        return assertNever(order);
+    }
+  }
+
+  async #doTo(node: string, order: NodeOrder): Promise<string> {
+    const cluster = this.#cluster;
+    switch (order) {
+      case 'pause':
+        await cluster.pause([node]);
+        return this.#tell(`pause ${node}`);
+      case 'resume':
+        cluster.resume([node]);
+        return `${node} goes on.`;
+      case 'crash':
+        await cluster.crash([node], { restart: false });
+        return this.#tell(`crash ${node}`);
+      case 'restart':
+        await this.#restart(node);
+        return `${node} runs again.`;
+      case 'isolate':
+        return this.#tell(nameOfFault(cluster.isolate([node])));
+      case 'lead': {
+        const { signal } = this.#ending;
+        await cluster.transferLeadership(node, { timeoutMs: patienceMs, signal });
+        return `${node} leads.`;
+      }
+      default:
+        return assertNever(order);
+    }
+  }
+
+  /** Joins a start that is under way, because a second start would stop the first one. */
+  #restart(node: string): Promise<unknown> {
+    const start =
+      this.#starts.get(node) ??
+      this.#cluster.restart([node]).finally(() => this.#starts.delete(node));
+    this.#starts.set(node, start);
+    return start;
+  }
+
+  #change({ between, fault }: OrderOf<'link'>): string {
+    return this.#tell(nameOfFault(this.#installOn(between, fault)));
+  }
+
+  #installOn([a, b]: OrderOf<'link'>['between'], fault: OrderOf<'link'>['fault']): Fault {
+    const links = [
+      { source: a, destination: b },
+      { source: b, destination: a },
+    ];
+    if (fault === 'cut') return this.#cluster.partition({ kind: 'links', links });
+    const effect: LinkOptions =
+      fault === 'lossy' ? { lossRate } : { delayMs: delayMs + this.#cluster.hopMs };
+    return this.#cluster.link({ between: links, ...effect });
+  }
+
+  async #failDisk({ node, fault }: OrderOf<'disk'>): Promise<string> {
+    if (this.#cluster.options.dataDir === undefined) {
+      throw new RaftError(
+        'RAFT_INVALID_OPTION',
+        `${node} keeps its data in memory. It has no disk.`,
+      );
+    }
+    if (fault === 'sound') return this.#heal(`disk ${node}`);
+    await this.#cluster.disk([node], disks[fault]);
+    return this.#tell(`disk ${node}`);
+  }
+
+  /** Says what is wrong now, and remembers who did it. */
+  #tell(fault: string): string {
+    this.#own.add(fault);
+    const { text = 'done' } = this.#faults.get(fault) ?? {};
+    return `${text}.`;
+  }
+
+  get #faults(): ReadonlyMap<string, FaultInForce> {
+    return faultsOf(this.#cluster.faults, this.#cluster.status().nodes);
+  }
+
+  async #heal(name: string): Promise<string> {
+    const fault = this.#cluster.faults.find((each) => nameOfFault(each) === name);
+    if (fault !== undefined) {
+      fault.release();
+      return 'Healed.';
+    }
+    const [, what, node = ''] = /^(pause|crash|disk) (.*)$/s.exec(name) ?? [];
+    if (!this.#cluster.nodes.includes(node)) return 'It is over already.';
+    if (what === 'pause') return this.#doTo(node, 'resume');
+    if (what === 'crash') return this.#doTo(node, 'restart');
+    const { state } = this.#cluster.status().nodes.find(({ id }) => id === node) ?? {};
+    // A node that has stopped because of its disk gets a sound one when it starts.
+    if (state === 'down') return this.#doTo(node, 'restart');
+    await this.#cluster.disk([node], {});
+    return `the disk of ${node} is sound.`;
+  }
+
+  async #healAll(): Promise<string> {
+    this.#cluster.heal();
+    const rest = [...this.#faults.keys()];
+    const healed = await Promise.allSettled(rest.map((fault) => this.#heal(fault)));
+    for (const result of healed) if (result.status === 'rejected') throw result.reason;
+    return 'All faults are healed.';
+  }
+
+  #setPace(hopMs: number): string {
+    const before = this.#slowMotion;
+    this.#slowMotion = this.#cluster.slowMotion({ hopMs });
+    before?.[Symbol.dispose]();
+    return hopMs === 0 ? 'The cluster runs in real time.' : `Each message takes ${hopMs} ms.`;
+  }
+
+  async #check(): Promise<string> {
+    const judgement = await this.#clients.check(this.#ending.signal);
+    if (judgement === undefined) {
+      throw new RaftError(
+        'RAFT_INVALID_OPTION',
+        'No clients have read or written. Start them first.',
+      );
+    }
+    const { sinceMs, ...verdict } = judgement;
+    const since = Math.max(0, sinceMs - this.#studio.startedMs);
+    this.#studio.add({ kind: 'verdict', ...verdict, since });
+    return `${verdict.verdict}: ${verdict.operations} operations`;
+  }
+}

@@ -1,0 +1,59 @@
+/** Says in a sentence or two what the picture of a cluster shows. */
+import type { ElectionShot, NodeShot } from './recording.js';
+import type { Scene } from './scene.js';
+
+/** Who leads, or why nobody does. */
+export function headline({ nodes }: Scene, count: number): string {
+  const running = [...nodes.values()].filter(({ state }) => state === 'running');
+  const [leader] = leadersOf(nodes);
+  if (leader !== undefined) return `${leader.id} leads term ${leader.term}.`;
+  if (running.length === 0) return 'No node runs.';
+  if (running.length <= count / 2) {
+    return `Nobody leads: only ${running.length} of ${count} nodes run.`;
+  }
+  const asking = running.filter(({ role }) => role !== 'follower').map(({ id }) => id);
+  if (asking.length === 0) return 'Nobody leads.';
+  return `Nobody leads. ${listed(asking)} ${asking.length === 1 ? 'asks' : 'ask'} for votes.`;
+}
+
+/** What is not as it should be, or else how far the cluster is. */
+export function subline({ nodes, faults }: Scene): string {
+  const [, ...deposed] = leadersOf(nodes);
+  const wrong = [...faults.values()].map(({ text }) => text);
+  const others = deposed.map(({ id, term }) => `${id} still believes that it leads term ${term}`);
+  const sentences = [...others, ...wrong.slice(0, 2)].map((text) => `${text}.`);
+  if (wrong.length === 3) sentences.push('1 more fault.');
+  if (wrong.length > 3) sentences.push(`${wrong.length - 2} more faults.`);
+  const committed = Math.max(0, ...[...nodes.values()].map(({ commitIndex }) => commitIndex));
+  const isOne = committed === 1;
+  const progress = `${entriesText(committed)} ${isOne ? 'is' : 'are'} committed.`;
+  return sentences.length === 0 ? progress : sentences.join(' ');
+}
+
+/** `1 entry`, `1,200 entries`. */
+export function entriesText(count: number): string {
+  return count === 1 ? '1 entry' : `${count.toLocaleString('en')} entries`;
+}
+
+/** The nodes that believe that they lead, the newest term first. */
+export function leadersOf(nodes: Scene['nodes']): readonly NodeShot[] {
+  return [...nodes.values()]
+    .filter(({ role, state }) => role === 'leader' && (state === 'running' || state === 'paused'))
+    .sort((a, b) => b.term - a.term);
+}
+
+/** What a person sees first of a node: its role, if it runs. */
+export function conditionOf({ state, role }: NodeShot): string {
+  return state === 'running' ? role : state;
+}
+
+export function electionText({ id, term, step }: ElectionShot): string {
+  if (step === 'campaigned') return `${id} asks for votes in term ${term}`;
+  if (step === 'won') return `${id} leads term ${term}`;
+  return `${id} no longer leads`;
+}
+
+function listed(names: readonly string[]): string {
+  const last = names.at(-1) ?? '';
+  return names.length < 2 ? last : `${names.slice(0, -1).join(', ')} and ${last}`;
+}

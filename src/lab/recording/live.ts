@@ -1,0 +1,50 @@
+/**
+ * How the page of a live cluster and its server talk.
+ *
+ *     GET  /?token=T       the page; its element `data` holds a `PageData`
+ *     GET  /film?token=T   an event stream: each event is a JSON array of shots, at first all that
+ *                          the server remembers
+ *     POST /order?token=T  an `Order` as JSON; the response is an `OrderResult`
+ */
+import type { Film } from './recording.js';
+
+/** What the page finds in its element `data`. */
+export interface PageData {
+  /** Complete, or the beginning of a live one. */
+  readonly film: Film;
+  /** Whether the page is connected to a cluster that can be given orders. */
+  readonly isLive: boolean;
+}
+
+/** What a person can ask of a live cluster. */
+export type Order =
+  | {
+      readonly order: 'pause' | 'resume' | 'crash' | 'restart' | 'isolate' | 'lead';
+      readonly node: string;
+    }
+  /** Both directions. `slow` and `lossy` leave the link usable. */
+  | {
+      readonly order: 'link';
+      readonly between: readonly [string, string];
+      readonly fault: 'cut' | 'slow' | 'lossy';
+    }
+  | {
+      readonly order: 'disk';
+      readonly node: string;
+      readonly fault: 'full' | 'failing' | 'slow' | 'sound';
+    }
+  /** Ends one fault, as `FaultShot.fault` names it. Without a name: all, and every node runs. */
+  | { readonly order: 'heal'; readonly fault?: string }
+  | { readonly order: 'pace'; readonly hopMs: number }
+  /** A line of the console at a node: `set x 1`. Changes that a watch sees come as calls. */
+  | { readonly order: 'call'; readonly node: string; readonly line: string }
+  /** Clients that read and write all the time, so that there is something to see and to check. */
+  | { readonly order: 'load'; readonly isOn: boolean }
+  /** Checks the last minute. The verdict comes as a shot. */
+  | { readonly order: 'check' };
+
+export interface OrderResult {
+  readonly isDone: boolean;
+  /** What to tell the person: the answer of a call, or why the order was refused. */
+  readonly text: string;
+}

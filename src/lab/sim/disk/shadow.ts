@@ -1,0 +1,138 @@
+/**
+ * A summary of what a storage must find again: term, vote, the bounds of the log and the terms of
+ * its entries. It follows the rules of `Storage`, and holds no payloads.
+ */
+import type { Entry, HardState } from '../../../raft/index.js';
+import type { SnapshotName, StorageResult, StoredLog } from '../../../storage/index.js';
+import type { Mirror, Write } from './storage-incarnation.js';
+
+export class Shadow implements Mirror {
+  hardState: HardState = { currentTerm: 0 };
+  snapshotIndex = 0;
+  snapshotTerm = 0;
+  #firstIndex = 1;
+  /** Of entries `firstIndex - 1` and on. */
+  #terms: number[] = [0];
+
+  /** What a storage or another shadow holds. */
+  static of(log: Omit<StoredLog, 'headers' | 'payload'>): Shadow {
+    const shadow = new Shadow();
+    shadow.hardState = log.hardState;
+    shadow.snapshotIndex = log.snapshotIndex;
+    shadow.snapshotTerm = log.snapshotTerm;
+    shadow.#firstIndex = log.firstIndex;
+    shadow.#terms = [log.termAt(log.firstIndex - 1) ?? 0];
+    for (let index = log.firstIndex; index <= log.lastIndex; index += 1) {
+      shadow.#terms.push(log.termAt(index) ?? 0);
+    }
+    return shadow;
+  }
+
+  get firstIndex(): number {
+    return this.#firstIndex;
+  }
+
+  get lastIndex(): number {
+    return this.#firstIndex + this.#terms.length - 2;
+  }
+
+  termAt(index: number): number | undefined {
+    return this.#terms[index - this.#firstIndex + 1];
+  }
+
+  saveHardState(hardState: HardState): void {
+    this.hardState = hardState;
+  }
+
+  append(entries: readonly Entry[]): StorageResult {
+    for (const { index, term } of entries) {
+      this.#terms.length = index - this.#firstIndex + 1;
+      this.#terms.push(term);
+    }
+    return 'ok';
+  }
+
+  trim(index: number): void {
+    const last = Math.min(index, this.snapshotIndex);
+    if (last < this.#firstIndex) return;
+    this.#terms.splice(0, last + 1 - this.#firstIndex);
+    this.#firstIndex = last + 1;
+  }
+
+  saveSnapshot({ index, term }: SnapshotName): StorageResult {
+    if (index <= this.snapshotIndex) return 'ok';
+    if (this.termAt(index) !== term) {
+      this.#firstIndex = index + 1;
+      this.#terms = [term];
+    }
+    this.snapshotIndex = index;
+    this.snapshotTerm = term;
+    return 'ok';
+  }
+
+  /**
+   * How another shadow differs from this one; `undefined` if it does not. `mayFallBack`: its
+   * snapshot may be older, because the newest one may be damaged.
+   */
+  departureOf(other: Shadow, mayFallBack: boolean): string | undefined {
+    const { currentTerm, votedFor } = this.hardState;
+    const found = other.hardState;
+    if (found.currentTerm !== currentTerm || found.votedFor !== votedFor) {
+      const vote = `${found.votedFor ?? 'nobody'}, not ${currentTerm}, ${votedFor ?? 'nobody'}`;
+      return `term ${found.currentTerm} and a vote for ${vote}`;
+    }
+    if (other.lastIndex !== this.lastIndex) {
+      return `a log that ends at ${other.lastIndex}, not ${this.lastIndex}`;
+    }
+    const isOlder = other.snapshotIndex < this.snapshotIndex && mayFallBack;
+    if (other.snapshotIndex !== this.snapshotIndex && !isOlder) {
+      return `the snapshot of ${other.snapshotIndex}, not of ${this.snapshotIndex}`;
+    }
+    const from = Math.max(other.#firstIndex, this.#firstIndex) - 1;
+    for (let index = from; index <= this.lastIndex; index += 1) {
+      const [is, was] = [other.termAt(index), this.termAt(index)];
+      if (is !== was) return `term ${is} for entry ${index}, not ${was}`;
+    }
+    return undefined;
+  }
+}
+
+/** How many syncs are remembered. */
+const lookBackMax = 4;
+
+/** What is durable now, and what the last few syncs have changed. */
+export class ShadowHistory {
+  readonly now: Shadow = new Shadow();
+  /** As it was before all of `#syncs`. */
+  readonly #past = new Shadow();
+  /** What each sync made durable, oldest first. The last one is under way. */
+  readonly #syncs: Write[][] = [[]];
+
+  /** Something has become durable. */
+  write(write: Write): void {
+    write(this.now);
+    this.#syncs.at(-1)?.push(write);
+  }
+
+  /** A sync is done. What comes now belongs to the next one. */
+  endSync(): void {
+    if (this.#syncs.at(-1)?.length === 0) return;
+    this.#syncs.push([]);
+    if (this.#syncs.length <= lookBackMax + 1) return;
+    for (const write of this.#syncs.shift() ?? []) write(this.#past);
+  }
+
+  /** Whether this is what was durable at some time before the end of the last `count` syncs. */
+  wasLately(found: Shadow, count: number): boolean {
+    const kept = Math.max(0, this.#syncs.length - 1 - count);
+    const state = Shadow.of(this.#past);
+    for (const write of this.#syncs.slice(0, kept).flat()) write(state);
+    const later = this.#syncs.slice(kept).flat();
+    const isThis = (): boolean => state.departureOf(found, true) === undefined;
+    if (isThis()) return true;
+    return later.some((write) => {
+      write(state);
+      return isThis();
+    });
+  }
+}

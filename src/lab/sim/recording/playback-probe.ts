@@ -1,0 +1,103 @@
+/**
+ * Films a playback. Tapes tell when a node received a message. When it was sent follows from the
+ * turn in which the sender, played back, sends it again.
+ */
+import type { Frame } from '../../../actor/mailbox/mailbox.js';
+import type { ActorId } from '../../../actor/space.js';
+import type { BootedReplica } from '../../../replica/boot.js';
+import type { BeginRecord } from '../../../replica/input-log/input-log.js';
+import type { StoredLog } from '../../../storage/storage.js';
+import type { Film, Shot } from '../../recording/recording.js';
+import { Camera, wordsOf } from './probe.js';
+
+/** A turn of a node that was played back. */
+export interface PlayedTurn {
+  readonly atMs: number;
+  readonly id: string;
+  readonly life: BootedReplica;
+  readonly log: StoredLog;
+  readonly received: readonly Frame[];
+  readonly sent: readonly Frame[];
+}
+
+/** The line of a receiver may stand before that of the sender, but not by more than this. */
+const slackMs = 50;
+
+export class TapeCamera {
+  readonly #camera = new Camera();
+  readonly #names = new Map<ActorId, string>();
+  readonly #arrivals: { readonly at: number; readonly name: string }[] = [];
+  /** When each living node did its last turn. */
+  readonly #turnedAt = new Map<string, number>();
+  #zeroMs: number | undefined;
+
+  /** A life begins. The one before has ended without a word, if its thread was killed. */
+  begin({ atMs, record }: BeginRecord): void {
+    this.#zeroMs ??= atMs;
+    for (const { id, actor } of record.members) this.#names.set(actor, id);
+    this.#bury(record.self.id);
+  }
+
+  turned({ atMs, id, life, log, received, sent }: PlayedTurn): void {
+    const at = this.#at(atMs);
+    this.#turnedAt.set(id, at);
+    this.#camera.look(at, { id, state: 'running', life, log });
+    for (const frame of sent) {
+      const ends = this.#endsOf(frame);
+      if (ends !== undefined) this.#camera.sent(at, nameOf(frame, ends), frame, ends);
+    }
+    for (const frame of received) {
+      const ends = this.#endsOf(frame);
+      if (ends !== undefined) this.#arrivals.push({ at, name: nameOf(frame, ends) });
+    }
+    this.#deliver(at - slackMs);
+  }
+
+  /** The node was closed, with the whole cluster: it is shown as it was. */
+  end(id: string): void {
+    this.#turnedAt.delete(id);
+  }
+
+  /** `seen`: what the tapes cannot know, such as faults and calls, in ms of the same clock. */
+  finish(title: string, seen: readonly Shot[]): Film {
+    this.#deliver(Number.POSITIVE_INFINITY);
+    for (const id of [...this.#turnedAt.keys()]) this.#bury(id);
+    for (const shot of seen) this.#camera.add(this.#shifted(shot));
+    return this.#camera.finish(title, [...this.#names.values()]);
+  }
+
+  #shifted(shot: Shot): Shot {
+    const at = this.#at(shot.at);
+    if (shot.kind === 'call') return { ...shot, at, begunAt: this.#at(shot.begunAt) };
+    return shot.kind === 'verdict' ? { ...shot, at, since: this.#at(shot.since) } : { ...shot, at };
+  }
+
+  #at(atMs: number): number {
+    return atMs - (this.#zeroMs ?? 0);
+  }
+
+  #bury(id: string): void {
+    const at = this.#turnedAt.get(id);
+    this.#turnedAt.delete(id);
+    if (at === undefined) return;
+    this.#camera.look(at, { id, state: 'down', life: undefined, log: undefined });
+  }
+
+  #deliver(untilMs: number): void {
+    const later = this.#arrivals.findIndex(({ at }) => at > untilMs);
+    const due = this.#arrivals.splice(0, later < 0 ? this.#arrivals.length : later);
+    for (const { at, name } of due) this.#camera.arrived(at, name);
+  }
+
+  /** `undefined` if one end is a client. */
+  #endsOf({ source, destination }: Frame): readonly [string, string] | undefined {
+    const [from, to] = [this.#names.get(source), this.#names.get(destination)];
+    return from === undefined || to === undefined ? undefined : [from, to];
+  }
+}
+
+/** The same for a message when it is sent and when it arrives. */
+function nameOf(frame: Frame, [from, to]: readonly [string, string]): string {
+  const { type, text } = wordsOf(frame, from, to);
+  return `${from} ${to} ${type} ${frame.correlationId} ${text}`;
+}

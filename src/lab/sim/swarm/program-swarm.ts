@@ -1,0 +1,126 @@
+/**
+ * The seeds in which programs use the store as applications do: in bursts, with large values, with
+ * many deadlines, up to its limit, on a host whose calendar jumps and whose process restarts.
+ *
+ * Most of them scale the limits of the store down, so that a few kilobytes reach them.
+ */
+import type { Prng } from '../../../prng.js';
+import type { FaultSpec, PlannedFault } from '../../faults/fault.js';
+import type { PlannedProgram, Scenario, ScenarioOptions } from '../scenario.js';
+
+type Kind = PlannedProgram['kind'];
+type Load = Omit<PlannedProgram, 'kind'>;
+type Size = 'small' | 'large' | 'full';
+
+const sizes: readonly Size[] = ['small', 'small', 'small', 'small', 'small', 'large', 'full'];
+
+const [kibibyte, mebibyte] = [2 ** 10, 2 ** 20];
+const dayMs = 86_400_000;
+
+const small: Readonly<Partial<Record<Kind, (prng: Prng) => Load>>> = {
+  feed: (prng) => ({ count: prng.pick([4, 30]), valueBytes: prng.pick([0, 900]), pauseMs: 400 }),
+  deadlines: (prng) => ({ count: prng.pick([3, 20, 60]), valueBytes: 0, pauseMs: 400 }),
+  payments: (prng) => ({ count: prng.pick([3, 20]), valueBytes: 0, pauseMs: 200 }),
+  sweeps: (prng) => ({ count: prng.pick([8, 40]), valueBytes: 0, pauseMs: 600 }),
+  polls: (prng) => ({ count: prng.pick([4, 40]), valueBytes: 0, pauseMs: 400 }),
+  locks: (prng) => ({ count: prng.pick([2, 20]), valueBytes: 0, pauseMs: 400 }),
+  queue: (prng) => ({ count: prng.pick([3, 10]), valueBytes: 0, pauseMs: 400 }),
+};
+
+/** A page of a scan has 256 KiB, whatever the options are. */
+const large: readonly PlannedProgram[] = [
+  { kind: 'feed', count: 10, valueBytes: 120 * kibibyte, pauseMs: 1_000 },
+  { kind: 'table', count: 16, valueBytes: 48 * kibibyte, pauseMs: 1_000 },
+];
+
+const largeOptions = {
+  entryBytesMax: 128 * kibibyte,
+  logBytesMax: 8 * mebibyte,
+  checkpointBytes: 2 * mebibyte,
+  bulkBytes: mebibyte,
+  requestTimeoutMs: 3_000,
+} as const satisfies Partial<ScenarioOptions>;
+
+/** What a node needs of its disk before it takes any data. */
+const diskBytesMin = 3.25 * mebibyte;
+/** These change the length of files in a way that a disk with a size does not count. */
+const uncounted = ['power-loss', 'rot', 'disk'];
+
+/** Large values cost time, so their runs are short. */
+const largeMsMax = 2_500;
+
+/** Replaces the calls of a scenario by programs. */
+export function drawPrograms(prng: Prng, plain: Scenario): Scenario {
+  const { isObserved: _observed, ...scenario } = plain;
+  const size = prng.pick(sizes);
+  const isLarge = size === 'large';
+  const safetyMs = isLarge ? Math.min(largeMsMax, plain.safetyMs) : plain.safetyMs;
+  const options = drawLimits(prng.fork('limits'), plain.options, size);
+  // All threads of a process have one monotonic clock. Only the calendar can be wrong.
+  const unfit = ['clock-jump', ...(options.disk?.freeBytes ? uncounted : [])];
+  const kept = plain.faults.filter(({ at, fault }) => at < safetyMs && !unfit.includes(fault.kind));
+  const faults = [
+    // Ordinary use has to work without any fault of the network, too.
+    ...(prng.chance(0.3) ? [] : kept),
+    ...drawHostFaults(prng.fork('host'), safetyMs, options),
+  ];
+  return {
+    ...scenario,
+    options,
+    clockRates: plain.clockRates.map(() => 1),
+    faults: faults.sort((one, other) => one.at - other.at),
+    clients: Math.max(2, plain.clients),
+    operations: [],
+    programs: drawKinds(prng.fork('kinds'), size),
+    safetyMs,
+  };
+}
+
+function drawKinds(prng: Prng, size: Size): PlannedProgram[] {
+  if (size === 'large') return [prng.pick(large)];
+  if (size === 'full') {
+    return [{ kind: 'filling', count: 20, valueBytes: prng.pick([200, 2_000]), pauseMs: 200 }];
+  }
+  const kinds = prng.shuffle(Object.entries(small)).slice(0, prng.int(1, 3));
+  return kinds.map(([kind, draw]) => ({ kind: kind as Kind, ...draw(prng.fork(kind)) }));
+}
+
+function drawLimits(prng: Prng, options: ScenarioOptions, size: Size): ScenarioOptions {
+  const store = { historyBytes: prng.pick([0, 4 * kibibyte, 64 * kibibyte]) };
+  const scaled = { ...options, store, applyStepsMax: prng.pick([1, 3, 10, 4_096]) };
+  const roomy = { ...scaled, keptAnswerBytes: 128 * kibibyte };
+  if (size === 'small') return roomy;
+  if (size === 'full') {
+    const bytes = prng.pick([16, 64]) * kibibyte;
+    if (options.disk === undefined || prng.chance(0.3)) return { ...roomy, storeBytesMax: bytes };
+    return { ...roomy, disk: { ...options.disk, freeBytes: diskBytesMin + 4 * bytes } };
+  }
+  const disk = options.disk && { disk: { segmentBytes: mebibyte } };
+  return { ...scaled, ...largeOptions, ...disk };
+}
+
+const hostFamilies: readonly ((prng: Prng) => FaultSpec)[] = [
+  (prng) => ({
+    kind: 'calendar-jump',
+    byMs: prng.pick([-1, 1]) * prng.pick([300, 5_000, 2 * dayMs, 400 * dayMs]),
+  }),
+  (prng) => ({ kind: 'process-exit', isReboot: prng.chance(0.3) }),
+  (prng) => ({ kind: 'thread-exit', client: prng.int(1, 2) }),
+  () => ({ kind: 'transfer', to: 'random follower' }),
+];
+
+/** Another program fills the disk for a while. */
+function drawFullDisk(prng: Prng): FaultSpec {
+  const faults = { freeBytes: prng.pick([0, 0, 100 * kibibyte]) };
+  return { kind: 'disk', nodes: prng.pick(['all', 'all', 'leader', 'minority']), faults };
+}
+
+function drawHostFaults(prng: Prng, safetyMs: number, { disk }: ScenarioOptions): PlannedFault[] {
+  return [...hostFamilies, ...(disk ? [drawFullDisk] : [])].flatMap((family, place) => {
+    const stream = prng.fork(place);
+    return Array.from({ length: stream.chance(0.5) ? stream.int(1, 4) : 0 }, () => {
+      const at = stream.int(0, safetyMs);
+      return { at, until: at + stream.int(1, stream.pick([50, 1_000])), fault: family(stream) };
+    });
+  });
+}

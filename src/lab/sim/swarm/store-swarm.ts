@@ -1,0 +1,43 @@
+/** What the clients of a swarm do if they use all verbs of the store. */
+import type { Prng } from '../../../prng.js';
+import type { PlannedOperation } from '../scenario.js';
+
+export interface StoreLoad {
+  readonly nodes: number;
+  readonly clients: number;
+  readonly safetyMs: number;
+  /** Whether keys may end after a time: only if no clock is wrong. */
+  readonly hasTime: boolean;
+}
+
+const mixes = {
+  transactions: ['transaction', 'transaction', 'get', 'get', 'entries', 'increment', 'delete'],
+  watches: ['watch', 'watch', 'watch', 'set', 'transaction', 'delete'],
+  locks: ['lock', 'unlock', 'unlock', 'get', 'set'],
+  times: ['set', 'set', 'get', 'get', 'get', 'entries'],
+  all: [
+    ...['get', 'get', 'set', 'cas', 'delete', 'increment', 'entries', 'transaction'],
+    ...['watch', 'lock', 'unlock'],
+  ],
+} as const as Readonly<Record<string, readonly PlannedOperation['op'][]>>;
+
+export function drawStoreOperations(prng: Prng, load: StoreLoad): PlannedOperation[] {
+  const { nodes, clients, safetyMs, hasTime } = load;
+  const mix = mixes[prng.pick(Object.keys(mixes))] ?? [];
+  const processes = prng.pick([2, 4, 8]) * clients;
+  const keys = Array.from({ length: prng.int(2, 5) }, (_, place) => `k${place + 1}`);
+  const operations = Array.from({ length: prng.int(40, 600) }, (_, place): PlannedOperation => {
+    const stream = prng.fork(place);
+    const op = stream.pick(mix);
+    // A sum has a key of its own: other values are no numbers to add to.
+    const key = op === 'increment' ? 'sum' : stream.pick(keys);
+    const base = { process: stream.int(0, processes - 1), at: stream.int(0, safetyMs), op, key };
+    const ttl = hasTime && stream.chance(0.5) ? { ttlMs: stream.int(1, 800) } : {};
+    const node = stream.chance(0.3) ? { node: `n${stream.int(1, nodes)}` } : {};
+    if (op === 'get') return { ...base, ...(stream.chance(0.6) ? { peek: true } : node) };
+    if (op === 'transaction') return { ...base, other: stream.pick(keys), value: place + 1 };
+    if (op === 'set') return { ...base, value: place + 1, ...ttl, ...node };
+    return op === 'cas' ? { ...base, value: place + 1, ...node } : base;
+  });
+  return operations.sort((one, other) => one.at - other.at);
+}

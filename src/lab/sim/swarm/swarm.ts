@@ -1,0 +1,266 @@
+/**
+ * The swarm: every seed draws a cluster, a load and a mix of faults of its own.
+ *
+ * Many runs with a few kinds of faults each find more than one run with all kinds (swarm testing).
+ * So each seed first draws which kinds it has, and then how many faults. Each part of a scenario
+ * has its own random stream, so a new part leaves all others as they are.
+ */
+
+import { Prng } from '../../../prng.js';
+import type { FaultSpec, PlannedFault } from '../../faults/fault.js';
+import { drawLink, drawPartition, faultKinds, oneWayShapes, shapes } from '../../faults/kinds.js';
+import type { PlannedOperation, Scenario, ScenarioOptions } from '../scenario.js';
+import { drawAbsences, drawDiskFaults, drawStorage, hasSmallLog } from './disk-swarm.js';
+import { drawOutcomes } from './outcome-swarm.js';
+import { drawPrograms } from './program-swarm.js';
+import { drawStoreOperations } from './store-swarm.js';
+
+/** What a family of faults may look like; changes of members will be one more. */
+type Family = (prng: Prng, draft: Draft) => FaultSpec;
+
+interface Draft {
+  readonly nodes: number;
+  readonly options: ScenarioOptions;
+  readonly readsByLease: boolean;
+}
+
+/** Multiples of this seed run programs instead of planned calls. */
+const programsEvery = 5;
+
+const sizes = [1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7];
+
+/** The scenario of a seed, a safe integer. */
+export function drawScenario(seed: number): Scenario {
+  const prng = new Prng(seed);
+  const plain = drawPlainScenario(seed);
+  if (seed % programsEvery === 0) return drawPrograms(prng.fork('programs'), plain);
+  // In half of the other runs, too, the nodes pause within an entry.
+  const applyStepsMax = prng.fork('steps').pick([1, 2, 4_096, 4_096]);
+  const options = { ...plain.options, applyStepsMax };
+  return drawOutcomes(prng.fork('outcomes'), { ...plain, options });
+}
+
+/** The same with plain calls: none is interrupted, repeated or settled. */
+export function drawPlainScenario(seed: number): Scenario {
+  const prng = new Prng(seed).fork('scenario');
+  const shape = prng.fork('shape');
+  const nodes = shape.pick(sizes);
+  const clients = shape.int(1, 3);
+  const safetyMs = shape.int(1_500, 8_000);
+  const options = drawStorage(prng.fork('storage'), drawOptions(prng.fork('options')));
+  // Leases rely on clocks, so in runs with lease reads the clocks stay within the allowed drift.
+  const readsByLease = options.checkQuorum && shape.chance(0.5);
+  const draft: Draft = { nodes, options, readsByLease };
+  const disks = options.disk
+    ? drawDiskFaults(prng.fork('disks'), { nodes, safetyMs })
+    : { faults: [], doomed: [] };
+  const absences = hasSmallLog(options) ? drawAbsences(prng.fork('absences'), safetyMs) : [];
+  const faults = [
+    ...drawFaults(prng.fork('faults'), draft, safetyMs),
+    ...disks.faults,
+    ...absences,
+  ];
+  const clockRates = drawClockRates(prng.fork('clocks'), draft);
+  const store = prng.fork('store');
+  const isObserved = store.chance(0.3);
+  const isRight = clockRates.every((rate) => rate === 1);
+  const hasTime = isRight && !faults.some(({ fault }) => fault.kind === 'clock-jump');
+  const load = { ...draft, clients, safetyMs, hasTime };
+  return {
+    seed,
+    nodes,
+    clients,
+    options,
+    clockRates,
+    faults: faults.sort((one, other) => one.at - other.at),
+    operations: isObserved
+      ? drawStoreOperations(store, load)
+      : drawOperations(prng.fork('operations'), load),
+    ...(isObserved ? { isObserved } : {}),
+    safetyMs,
+    // If a minority may be lost for good, no other node may be absent.
+    absent: disks.doomed.length > 0 ? [] : drawAbsent(prng.fork('absent'), nodes),
+    livenessMs: 20_000 + 4 * options.requestTimeoutMs,
+  };
+}
+
+/** In one run of four the cluster has to come to rest without a minority first. */
+function drawAbsent(prng: Prng, nodes: number): string[] {
+  if (!prng.chance(0.25)) return [];
+  const all = Array.from({ length: nodes }, (_, place) => `n${place + 1}`);
+  return prng.shuffle(all).slice(0, prng.int(0, Math.ceil(nodes / 2) - 1));
+}
+
+function drawOptions(prng: Prng): ScenarioOptions {
+  const tickMs = prng.pick([2, 5, 10, 20]);
+  const heartbeatTicks = prng.int(2, 5);
+  const electionTicksMin = heartbeatTicks * prng.int(2, 4);
+  const entryBytesMax = 4096;
+  const logBytesMax = prng.pick([2 ** 17, 2 ** 19]);
+  const isDelayed = prng.chance(0.5);
+  // §5.6: broadcast time is far below the election timeout, or no leader lasts; faults may break
+  // that, a cluster at rest may not.
+  const electionMs = electionTicksMin * tickMs;
+  const latencyMaxMs = Math.min(prng.pick([0.1, 1, 5]), electionMs / 20);
+  const syncMaxMs = Math.min(prng.pick([1, 5, 30]), electionMs / 10);
+  return {
+    tickMs,
+    heartbeatTicks,
+    electionTicksMin,
+    electionTicksMax: Math.ceil(electionTicksMin * prng.pick([1.5, 2, 3])),
+    preVote: prng.chance(0.7),
+    checkQuorum: prng.chance(0.75),
+    leaseDriftTicks: prng.int(0, 2),
+    entryBytesMax,
+    logBytesMax,
+    checkpointBytes: prng.pick([512, 2048, 8192, logBytesMax / 4]),
+    inflightEntriesMax: prng.pick([1, 2, 8, 1024]),
+    sessionsMax: prng.pick([2, 4, 1000]),
+    serialWindowMax: prng.pick([4, 16, 256]),
+    forwardsMax: prng.pick([2, 1024]),
+    requestTimeoutMs: prng.pick([100, 400, 1500, 3000]),
+    controlBytes: prng.pick([256, 2 ** 10, 2 ** 16]),
+    bulkBytes: prng.pick([2 ** 14, 2 ** 16]),
+    answerBytes: prng.pick([64, 2 ** 16]),
+    latencyMs: { minMs: 0.02, maxMs: Math.max(0.05, latencyMaxMs) },
+    ...(isDelayed ? { syncMs: { minMs: 0, maxMs: syncMaxMs } } : {}),
+  };
+}
+
+function drawClockRates(prng: Prng, { nodes, options, readsByLease }: Draft): number[] {
+  const isSkewed = prng.chance(0.5);
+  // Two clocks may differ by so much that an election timeout differs by the drift allowed.
+  const driftMax = options.leaseDriftTicks / options.electionTicksMin / 2.5;
+  const spread = readsByLease ? Math.min(driftMax, 0.2) : 0.3;
+  return Array.from({ length: nodes }, () => {
+    const share = 2 * prng.next() - 1;
+    return isSkewed ? 1 + spread * share : 1;
+  });
+}
+
+const { loss, delay, duplication, reordering, corruption, pause, crash } = faultKinds;
+
+const families: Readonly<Record<string, Family>> = {
+  partition: (prng) => drawPartition(prng, [...shapes, ...oneWayShapes]),
+  loss,
+  delay,
+  duplication,
+  reordering,
+  storm: (prng) =>
+    drawLink(prng, {
+      lossRate: 0.1,
+      duplicateRate: 0.2,
+      reorderRate: 0.3,
+      reorderWithinMs: prng.pick([5, 50, 400]),
+      delayMs: { kind: 'uniform', minMs: 0, maxMs: prng.pick([5, 40]) },
+    }),
+  corruption,
+  bandwidth: (prng) => drawLink(prng, { bytesPerSecond: prng.pick([5_000, 50_000]) }),
+  pause,
+  crash,
+  stall: (prng) => ({ kind: 'stall', client: prng.int(0, 2) }),
+  clock: (prng, { readsByLease }) => ({
+    kind: 'clock-jump',
+    nodes: prng.pick(['random', 'leader', 'all']),
+    // A clock that goes back would give a lease more time than there is: none does on threads.
+    byMs: prng.pick(readsByLease ? [50, 500, 60_000] : [-200, 50, 500, 60_000]),
+  }),
+  disk: (prng) => ({
+    kind: 'slow-disk',
+    nodes: prng.pick(['random', 'leader', 'minority', 'all']),
+    byMs: prng.pick([10, 60, 300]),
+  }),
+  transfer: (prng) => ({ kind: 'transfer', to: prng.pick(['random follower', 'random']) }),
+  campaign: (prng) => ({ kind: 'campaign', nodes: prng.pick(['random', 'followers']) }),
+};
+
+function drawFaults(prng: Prng, draft: Draft, safetyMs: number): PlannedFault[] {
+  const names = Object.keys(families).filter((name) => name !== 'disk' || draft.options.syncMs);
+  // Most runs have faults that change the leader. Without them logs hardly ever differ.
+  const usual = names.filter((name) => ['partition', 'crash', 'pause'].includes(name));
+  // One run in sixteen has no fault at all.
+  if (prng.chance(1 / 16)) return [];
+  const chosen = prng.shuffle(names).slice(0, prng.int(1, 5));
+  if (prng.chance(0.8)) chosen.push(prng.pick(usual), prng.pick(usual));
+  const count = prng.int(2, 4 + Math.ceil(safetyMs / 150));
+  const longestMs = prng.pick([200, 1_000, 3_000]);
+  const faults = Array.from({ length: count }, (_, place): PlannedFault => {
+    const stream = prng.fork(place);
+    const family = families[stream.pick(chosen)] as Family;
+    const at = stream.int(0, safetyMs);
+    return { at, until: at + stream.int(1, longestMs), fault: family(stream, draft) };
+  });
+  if (prng.chance(0.4)) faults.push(...drawSuccessions(prng.fork('successions'), safetyMs));
+  return faults.sort((one, other) => one.at - other.at);
+}
+
+/**
+ * A leader is cut off and still accepts writes. When it comes back, its successor dies. The next
+ * leader decides between two histories.
+ */
+function drawSuccessions(prng: Prng, safetyMs: number): PlannedFault[] {
+  return Array.from({ length: prng.int(1, 6) }, (): PlannedFault[] => {
+    const at = prng.int(0, safetyMs);
+    const backMs = at + prng.int(50, 1_200);
+    const isolate = { kind: 'partition', shape: { kind: 'isolate', nodes: 'leader' } } as const;
+    const crashMs = Math.max(at, backMs - prng.int(0, 40));
+    const kind = prng.pick(['crash', 'pause'] as const);
+    if (prng.chance(0.3)) {
+      // A leader that is handing over is cut off before it can hear of its successor.
+      const cutMs = at + prng.int(0, 6);
+      return [
+        { at, until: at + 1, fault: { kind: 'transfer', to: 'random follower' } },
+        { at: cutMs, until: backMs, fault: { ...isolate, mode: 'drop' } },
+      ];
+    }
+    return [
+      { at, until: backMs, fault: { ...isolate, mode: prng.pick(['drop', 'hold']) } },
+      { at: crashMs, until: crashMs + prng.int(50, 800), fault: { kind, nodes: 'leader' } },
+    ];
+  }).flat();
+}
+
+interface LoadDraft extends Draft {
+  readonly clients: number;
+  readonly safetyMs: number;
+}
+
+function drawOperations(prng: Prng, draft: LoadDraft): PlannedOperation[] {
+  // One key that all nodes read while it changes: a stale read shows within milliseconds.
+  const isDense = prng.chance(0.25);
+  const processes = (isDense ? 8 : prng.pick([1, 2, 4, 16])) * draft.clients;
+  const count = isDense ? prng.int(500, 1_200) : prng.int(40, 600);
+  const keyCount = isDense ? 1 : prng.int(1, 5);
+  const keys = Array.from({ length: keyCount }, (_, place) => `k${place + 1}`);
+  const mix = isDense ? 'watching' : prng.pick(['balanced', 'writes', 'reads', 'swaps'] as const);
+  const paddings = hasSmallLog(draft.options) ? [0, 300, 900, 900, 900] : [0, 0, 0, 40, 900];
+  const padding = isDense ? 0 : prng.pick(paddings);
+  const pinnedRate = isDense ? 0.8 : prng.pick([0, 0.5, 0.5]);
+  const operations = Array.from({ length: count }, (_, place): PlannedOperation => {
+    const stream = prng.fork(place);
+    const op = stream.pick(mixes[mix]);
+    const written = padding === 0 ? place + 1 : `${place + 1} ${'x'.repeat(padding)}`;
+    // Some cas delete the key.
+    const value = op === 'cas' && place % 8 === 0 ? null : written;
+    const wantsNode = stream.chance(isDense && op !== 'get' ? 0 : pinnedRate);
+    const wantsLease = draft.readsByLease && stream.chance(isDense ? 0.8 : 0.5);
+    return {
+      process: stream.int(0, processes - 1),
+      at: stream.int(0, draft.safetyMs),
+      op,
+      key: stream.pick(keys),
+      ...(op === 'set' || op === 'cas' ? { value } : {}),
+      ...(wantsNode ? { node: `n${stream.int(1, draft.nodes)}` } : {}),
+      ...(op === 'get' && wantsLease ? { consistency: 'lease' as const } : {}),
+    };
+  });
+  return operations.sort((one, other) => one.at - other.at);
+}
+
+const mixes = {
+  balanced: ['get', 'get', 'set', 'cas', 'delete'],
+  writes: ['set', 'set', 'set', 'get', 'delete'],
+  reads: ['get', 'get', 'get', 'get', 'set'],
+  swaps: ['cas', 'cas', 'cas', 'get', 'set'],
+  watching: ['get', 'get', 'get', 'set'],
+} as const satisfies Record<string, readonly PlannedOperation['op'][]>;

@@ -1,0 +1,107 @@
+/**
+ * Turns a state image of data format 1 into one of format 2, which all later formats read.
+ *
+ * Format 1 has no revisions, so all keys get the same one, as if one write had set them. Its
+ * sessions are left out: they have no names, and their clients ended with their process.
+ */
+import { numbersAsBytes } from '../protocol/answer.js';
+import { entryBytes, writeEntry } from '../protocol/entry.js';
+import { PieceBuffer, pieceBytes, valuePieces } from '../protocol/snapshot-format.js';
+import {
+  type ImageSource,
+  isFormat1Image,
+  isUndefined,
+  readFormat1Image,
+} from './format-1-snapshot.js';
+
+/** The version in the header of an image of format 2. */
+const version = 6;
+/** The revision of the first write to an empty store. */
+const revision = 2;
+
+/** An image of any format as one that a node can read. */
+export function readableImage(source: ImageSource): ImageSource {
+  return isFormat1Image(source) ? convertedImage(source) : source;
+}
+
+/** The result is made when it is first read, and kept in memory. */
+export function convertedImage(source: ImageSource): ImageSource {
+  let pieces: readonly Uint8Array[] | undefined;
+  return { parts: () => (pieces ??= Array.from(convert(source), (bytes) => Buffer.from(bytes))) };
+}
+
+function* convert(source: ImageSource): Generator<Uint8Array, void> {
+  const entries = new Entries();
+  let isStore = true;
+  for (const part of readFormat1Image(source)) {
+    if (part.kind === 'header') {
+      isStore = part.isStore;
+      yield* valuePieces(headOf(isStore ? [] : ['']));
+    } else if (part.kind === 'machine') {
+      for (const bytes of valuePieces([part.bytes])) if (bytes.length > 0) yield bytes;
+    } else if (part.kind === 'record' && !isUndefined(part.value)) {
+      entries.add(part.key, part.value);
+    }
+  }
+  if (!isStore) yield* valuePieces([null]);
+  yield* entries.inOrder();
+}
+
+/**
+ * Format 1 has its keys in the order of their hashes. A node loads sorted ones five times as fast,
+ * and has a time limit for its start.
+ */
+class Entries {
+  /** One character for each byte, so the texts have the order of the bytes. */
+  readonly #keys: string[] = [];
+  /** For each key: its chunk, and where its entry starts and ends there. */
+  readonly #places: number[] = [];
+  readonly #chunks: PieceBuffer[] = [new PieceBuffer()];
+
+  add(key: Buffer, value: Buffer): void {
+    if (!this.#chunks.at(-1)?.fits(entryBytes(key.length, value.length))) {
+      this.#chunks.push(new PieceBuffer());
+    }
+    const chunk = this.#chunks.at(-1) as PieceBuffer;
+    const start = chunk.at;
+    add(chunk, key, value, { createRevision: revision, version: 1 });
+    this.#keys.push(key.toString('latin1'));
+    this.#places.push(this.#chunks.length - 1, start, chunk.at);
+  }
+
+  *inOrder(): Generator<Uint8Array, void> {
+    const keys = this.#keys;
+    const places = this.#places;
+    const order = Array.from(keys.keys()).sort((a, b) =>
+      (keys[a] ?? '') < (keys[b] ?? '') ? -1 : 1,
+    );
+    const piece = new PieceBuffer();
+    for (const number of order) {
+      const [chunk = 0, start = 0, end = 0] = places.slice(3 * number, 3 * number + 3);
+      piece.reserve(end - start);
+      piece.at += this.#chunks[chunk]?.bytes.copy(piece.bytes, piece.at, start, end) ?? 0;
+      if (piece.at >= pieceBytes) yield piece.take();
+    }
+    // The last entry has no key and no version. Its value counts the others.
+    add(piece, Buffer.alloc(0), numbersAsBytes(keys.length), { createRevision: 0, version: 0 });
+    yield piece.take();
+  }
+}
+
+function headOf(machines: readonly string[]): object[] {
+  return [
+    { version, sessions: 0, lastClientId: 0, nowMs: 0, term: 0 },
+    { revision, from: revision, compacted: 0, lastLeaseId: 0, leases: 0, machines },
+  ];
+}
+
+function add(
+  piece: PieceBuffer,
+  key: Buffer,
+  value: Buffer,
+  { createRevision, version }: { readonly createRevision: number; readonly version: number },
+): void {
+  piece.reserve(entryBytes(key.length, value.length));
+  const head = { valueBytes: value.length, revision, createRevision, version, leaseId: 0 };
+  writeEntry(piece, { bytes: key, start: 0, end: key.length }, head, { bytes: value, start: 0 });
+}

@@ -1,0 +1,188 @@
+/**
+ * What a leader does for the time and the leases of its store. It writes its clock into every
+ * batch, and so all nodes agree on when a lease or a key ends (`store/store-time.ts`).
+ *
+ *     it begins to lead                    its first batch says which run it is, and the calendar
+ *     something ends while nobody writes   the leader proposes a batch without commands
+ *     a thread has ended                   the leader ends the leases and locks of that thread
+ */
+import type { ActorId } from '../../actor/space.js';
+import { BatchWriter } from '../../protocol/batch-writer.js';
+import type { ByteRange } from '../../protocol/bytes.js';
+import { op } from '../../protocol/command.js';
+import { overdueMs } from '../../protocol/entry.js';
+import { ownerOf } from '../../protocol/frames.js';
+import type { StoreStateMachine } from '../../store/store-state-machine.js';
+
+/** A leader may hear of a client so much later than it gets the client's first command. */
+const newsMs = 1_000;
+/** Threads that one batch ends. It fits into the smallest entry. */
+const ownersMax = 16;
+/** More than a command without its key needs, and than the header of its batch. */
+const commandBytes = 96;
+
+export interface LeaseKeeperOptions {
+  readonly machine: StoreStateMachine;
+  /** Names this run of the cluster. Threads of other runs are gone. */
+  readonly run: string;
+  /** When this life of the node began, on the monotonic clock that all nodes of the run share. */
+  readonly startedAtMs: number;
+  /** The calendar minus that clock when the run began. Default 0. */
+  readonly calendarOffsetMs?: number;
+  readonly tickMs: number;
+}
+
+export class LeaseKeeper {
+  readonly #options: LeaseKeeperOptions;
+  readonly #writer = new BatchWriter();
+  /** The newest end for which a batch was proposed. */
+  #calledMs = Number.NEGATIVE_INFINITY;
+  /** Reads wait until the store has this time. */
+  #awaitedMs = Number.NEGATIVE_INFINITY;
+  /** Whether a thread may have ended since the owners were looked at. */
+  #mayBeOrphaned = true;
+  #ownersAdded = 0;
+  /** The newest life of each client that this node has heard of. */
+  readonly #clients = new Map<
+    ActorId,
+    { readonly incarnation: number; readonly isOver: boolean }
+  >();
+  /** Threads that it has not heard of, and the tick at which each is given up. */
+  #strange = new Map<string, number>();
+  /** Threads whose end it has proposed. */
+  #ended = new Set<string>();
+  #nextLook = Number.POSITIVE_INFINITY;
+
+  constructor(options: LeaseKeeperOptions) {
+    this.#options = options;
+  }
+
+  /** The time that the leader writes into the log, `ticks` after its life began. */
+  timeMs(ticks: number): number {
+    return this.#options.startedAtMs + ticks * this.#options.tickMs;
+  }
+
+  /** The store has not counted the time in which it was closed, and something may have ended. */
+  get isBehind(): boolean {
+    const { machine, run } = this.#options;
+    return machine.time.run !== run && (machine.leases.size > 0 || machine.nextEndMs < Infinity);
+  }
+
+  /** This leader has proposed an end long after its time, such as after a freeze. Reads wait. */
+  get isLate(): boolean {
+    return this.#options.machine.nowMs < this.#awaitedMs;
+  }
+
+  /** What has to come before all other batches of a leader. */
+  clockBatch(ticks: number): ByteRange {
+    const { run, calendarOffsetMs = 0 } = this.#options;
+    return this.#batchOf(op.clock, [run], [this.timeMs(ticks), calendarOffsetMs]);
+  }
+
+  clientCame(actor: ActorId, incarnation: number): void {
+    this.#clients.set(actor, { incarnation, isOver: false });
+  }
+
+  clientLeft(actor: ActorId): void {
+    const incarnation = this.#clients.get(actor)?.incarnation ?? 0;
+    this.#clients.set(actor, { incarnation, isOver: true });
+    this.#mayBeOrphaned = true;
+  }
+
+  /** Whether this life of a client is known to have ended. */
+  hasLeft(actor: ActorId, incarnation: number): boolean {
+    const client = this.#clients.get(actor);
+    if (client === undefined) return false;
+    return (
+      client.incarnation > incarnation || (client.incarnation === incarnation && client.isOver)
+    );
+  }
+
+  /** This node leads from now on, or a batch of this keeper was refused. */
+  look(): void {
+    this.#mayBeOrphaned = true;
+    this.#ended.clear();
+    this.#awaitedMs = Number.NEGATIVE_INFINITY;
+    this.#calledMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** After how many ticks something is due. */
+  dueTicks(ticks: number): number {
+    if (this.#mustLook(ticks)) return 1;
+    const lookTicks = this.#nextLook - ticks;
+    const { nextEndMs, time } = this.#options.machine;
+    if (nextEndMs <= this.#calledMs || this.isBehind) return lookTicks;
+    const endTicks = Math.ceil((nextEndMs - time.at(this.timeMs(ticks))) / this.#options.tickMs);
+    return Math.max(1, Math.min(endTicks, lookTicks));
+  }
+
+  /** A batch that is due now; `undefined` if there is none. The leader proposes it. */
+  batch(ticks: number): ByteRange | undefined {
+    const { nextEndMs, time } = this.#options.machine;
+    if (this.isBehind) {
+      const isFirst = this.#mayBeOrphaned;
+      this.#mayBeOrphaned = false;
+      return isFirst ? this.#batchOf(op.leave, []) : undefined;
+    }
+    const nowMs = nextEndMs === Infinity ? 0 : time.at(this.timeMs(ticks));
+    const isOver = nextEndMs > this.#calledMs && nextEndMs <= nowMs;
+    if (isOver) this.#calledMs = nowMs;
+    if (isOver && nextEndMs + overdueMs < nowMs && !this.isLate) this.#awaitedMs = nowMs;
+    const orphans = this.#mustLook(ticks) ? this.#orphans(ticks) : undefined;
+    return isOver || orphans?.length ? this.#batchOf(op.leave, orphans ?? []) : undefined;
+  }
+
+  /** A batch with a command for each key. */
+  #batchOf(code: number, keys: readonly string[], terms?: readonly number[]): ByteRange {
+    const room = keys.reduce((sum, key) => sum + commandBytes + Buffer.byteLength(key), 0);
+    const bytes = Buffer.alloc(commandBytes + room);
+    this.#writer.reset(bytes);
+    for (const key of keys) this.#writer.add(code, key, undefined, terms);
+    const end = this.#writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
+    return { bytes, start: 0, end };
+  }
+
+  #mustLook(ticks: number): boolean {
+    const { ownersAdded } = this.#options.machine.leases;
+    const hasNew = ownersAdded !== this.#ownersAdded && !this.isBehind;
+    return this.#mayBeOrphaned || hasNew || ticks >= this.#nextLook;
+  }
+
+  /** Threads that have ended, and still have leases. */
+  #orphans(ticks: number): string[] {
+    const { leases } = this.#options.machine;
+    const [strange, ended] = [this.#strange, this.#ended];
+    // A late command may have given a lease to a thread whose end was applied.
+    if (leases.ownersAdded !== this.#ownersAdded) ended.clear();
+    this.#strange = new Map();
+    this.#ended = new Set();
+    this.#nextLook = Number.POSITIVE_INFINITY;
+    this.#mayBeOrphaned = false;
+    this.#ownersAdded = leases.ownersAdded;
+    const orphans: string[] = [];
+    for (const owner of leases.owners) {
+      if (!ended.has(owner)) {
+        if (!this.#hasEnded(owner, ticks, strange)) continue;
+        this.#mayBeOrphaned ||= orphans.length === ownersMax;
+        if (orphans.length === ownersMax) continue;
+        orphans.push(owner);
+      }
+      this.#ended.add(owner);
+    }
+    return orphans;
+  }
+
+  #hasEnded(owner: string, ticks: number, strange: ReadonlyMap<string, number>): boolean {
+    const { ownersRun, actor, incarnation } = ownerOf(owner);
+    const client = ownersRun === this.#options.run ? this.#clients.get(actor) : undefined;
+    if (client !== undefined && client.incarnation >= incarnation) {
+      return client.isOver || client.incarnation !== incarnation;
+    }
+    // The news of a client goes another way than its commands, and may be slower.
+    const end = strange.get(owner) ?? ticks + Math.ceil(newsMs / this.#options.tickMs);
+    if (ticks >= end) return true;
+    this.#strange.set(owner, end);
+    this.#nextLook = Math.min(this.#nextLook, end);
+    return false;
+  }
+}

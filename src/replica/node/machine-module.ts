@@ -1,0 +1,50 @@
+/** Loads the module of a custom machine in the thread of a node, and makes the machine. */
+import { RaftError } from '../../errors.js';
+import { describe } from '../../options.js';
+import { messageWithFlag } from '../../permission.js';
+import type { Machine, MachineFactory } from '../../protocol/custom-machine.js';
+
+/** Replaces `import()`. It is defined only in the script of a node (`node-script.ts`). */
+declare const importModule: ((url: string) => Promise<unknown>) | undefined;
+
+interface MachineModule {
+  readonly createStateMachine?: unknown;
+}
+
+const methods = ['apply', 'query', 'snapshot', 'restore'] as const;
+
+/** Rejects with `RAFT_MACHINE_FAILED` if the module, its factory or the machine is not right. */
+export async function loadMachine(url: string): Promise<Machine> {
+  const machine = make(url, await factoryOf(url)) as Partial<Machine> | null | undefined;
+  const lacking = methods.find((method) => typeof machine?.[method] !== 'function');
+  if (lacking !== undefined) throw failed(`the machine of ${url} has no method ${lacking}`);
+  const name: unknown = machine?.name;
+  if (name === undefined || (typeof name === 'string' && name !== '')) return machine as Machine;
+  throw failed(`the name of the machine of ${url} is ${describe(name)}; expected a text`);
+}
+
+async function factoryOf(url: string): Promise<MachineFactory> {
+  let module: MachineModule & { readonly default?: MachineModule | null };
+  try {
+    const loading = typeof importModule === 'function' ? importModule(url) : import(url);
+    module = (await loading) as typeof module;
+  } catch (cause) {
+    throw failed(`${url} cannot be loaded: ${messageWithFlag(cause)}`, cause);
+  }
+  // Node.js does not find the names in all CommonJS that is made of TypeScript.
+  const createStateMachine = module.createStateMachine ?? module.default?.createStateMachine;
+  if (typeof createStateMachine === 'function') return createStateMachine as MachineFactory;
+  throw failed(`${url} exports no function createStateMachine`);
+}
+
+function make(url: string, createStateMachine: MachineFactory): unknown {
+  try {
+    return createStateMachine();
+  } catch (cause) {
+    throw failed(`createStateMachine of ${url} threw: ${messageWithFlag(cause)}`, cause);
+  }
+}
+
+function failed(message: string, cause?: unknown): RaftError {
+  return new RaftError('RAFT_MACHINE_FAILED', message, cause === undefined ? {} : { cause });
+}

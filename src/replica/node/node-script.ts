@@ -1,0 +1,94 @@
+/**
+ * The code of a node as one script, and the bytecode that V8 makes of it.
+ *
+ * Each thread has to compile what it runs, and that takes a third of the start of a node. So the
+ * build and `balsa compile` leave the bytecode in a file beside the script:
+ *
+ *     | u32 checksum of script and bytecode | bytecode |
+ *
+ * Bytecode fits only one version of Node.js. A thread that finds none compiles the script itself.
+ */
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { setFlagsFromString } from 'node:v8';
+import { Script } from 'node:vm';
+import { crc32 } from 'node:zlib';
+import { builtFile } from '../../built-file.js';
+import type * as node from './node.js';
+
+const scriptName = 'replica-script.js';
+const checksumBytes = 4;
+
+/** Runs the script in this thread. Bytecode cannot use `import()`, so the caller lends its own. */
+export function loadNode(importModule: (url: string) => Promise<unknown>): typeof node {
+  const module = { exports: {} as typeof node };
+  const script = process.sourceMapsEnabled ? openMappedScript() : openScript();
+  script.runInThisContext()(module, process.getBuiltinModule, importModule);
+  return module.exports;
+}
+
+/**
+ * Compiles the script so that stack traces lead to its sources.
+ *
+ * Node.js looks for the source map of a module and of evaluated code, but not of a `Script`. So an
+ * empty function names the script and its map. Bytecode is not used: its stack traces have the path
+ * at which it was made, and Node.js finds no map for that.
+ */
+function openMappedScript(): Script {
+  const filename = scriptPath();
+  const { href } = pathToFileURL(filename);
+  try {
+    // In parts, so that no tool takes this text for the comment of this file.
+    new Function(['', `sourceURL=${href}`, `sourceMappingURL=${scriptName}.map`].join('\n//# '));
+  } catch {
+    // The process forbids code from strings. Then stack traces name lines of the script.
+  }
+  return new Script(readFileSync(filename, 'utf8'), { filename });
+}
+
+/** Compiles the script. `cachedDataRejected` of the result is false if V8 used the bytecode. */
+export function openScript(filename: string = scriptPath()): Script {
+  const source = readFileSync(filename);
+  return new Script(source.toString(), { filename, cachedData: readBytecode(filename, source) });
+}
+
+/** Returns the path of the new file. It changes a V8 flag, so call it while no worker runs. */
+export function writeBytecode(filename: string = scriptPath()): string {
+  const source = readFileSync(filename);
+  // Without this flag, V8 compiles a function only at its first call.
+  setFlagsFromString('--no-lazy');
+  const script = new Script(source.toString(), { filename });
+  setFlagsFromString('--lazy');
+  const bytecode = script.createCachedData();
+  const checksum = Buffer.alloc(checksumBytes);
+  checksum.writeUInt32LE(crc32(bytecode, crc32(source)));
+  const path = bytecodePath(filename);
+  const partPath = `${path}.${process.pid}`;
+  try {
+    writeFileSync(partPath, Buffer.concat([checksum, bytecode]));
+    renameSync(partPath, path);
+  } finally {
+    rmSync(partPath, { force: true });
+  }
+  return path;
+}
+
+/** V8 compares only the length of the script, and damaged bytecode can crash the process. */
+function readBytecode(filename: string, source: Buffer): Buffer | undefined {
+  try {
+    const file = readFileSync(bytecodePath(filename));
+    const bytecode = file.subarray(checksumBytes);
+    return file.readUInt32LE() === crc32(bytecode, crc32(source)) ? bytecode : undefined;
+  } catch {
+    // Without the file, the start only takes longer.
+    return undefined;
+  }
+}
+
+export function scriptPath(): string {
+  return fileURLToPath(builtFile(`workers/${scriptName}`));
+}
+
+function bytecodePath(filename: string): string {
+  return `${filename}.${process.version}-${process.platform}-${process.arch}.bytecode`;
+}

@@ -1,0 +1,423 @@
+/**
+ * A node as an actor: what its worker thread runs. It opens the storage that its predecessor left,
+ * and joins mailbox, time and replica.
+ */
+
+import type { ActorContext, Behavior } from '../../actor/actor.js';
+import { runActor } from '../../actor/actor.js';
+import { nodeDown } from '../../actor/failure.js';
+import type { Frame } from '../../actor/mailbox/mailbox.js';
+import { actorRef } from '../../actor/messages/message.js';
+import { supervisorId } from '../../actor/space.js';
+import { nextTurn, systemClock } from '../../clock.js';
+import { type ErrorRecord, isRaftError, RaftError } from '../../errors.js';
+import type { Machine } from '../../protocol/custom-machine.js';
+import type { Raft, Ready } from '../../raft/index.js';
+import type { MachineNames } from '../../storage/directory/identity.js';
+import type { DiskFaults } from '../../storage/file-system/faulty.js';
+import { nodeFileSystem } from '../../storage/file-system/file-system.js';
+import { QueuedFileSystem, readAhead } from '../../storage/file-system/queued-file-system.js';
+import type { Storage } from '../../storage/storage.js';
+import { storageFailure } from '../../storage/storage-error.js';
+import { MachineHost } from '../../store/machine-host.js';
+import type { Work } from '../../store/work.js';
+import { type BootedReplica, bootReplica, type ReplicaRecord } from '../boot.js';
+import type { Exchange } from '../channel.js';
+import { GaugeBoard } from '../gauges.js';
+import { imageOf, Tape } from '../input-log/input-log.js';
+import { openTapeFile, tapeName } from '../input-log/input-log-file.js';
+import { type LogTail, tailOf } from '../log-tail.js';
+import {
+  type ExportedSnapshot,
+  SnapshotOrder,
+  type SnapshotOrderOptions,
+} from '../snapshots/export-job.js';
+import type { RoomNotice } from '../usage-monitor.js';
+import { loadMachine } from './machine-module.js';
+import {
+  isStorageFailure,
+  type OpenedStorage,
+  openNodeStorage,
+  type StorageRecord,
+} from './node-storage.js';
+import { packRefusal, RefusedNode, type StorageNotice } from './refused-node.js';
+import { Timekeeper } from './timekeeper.js';
+import { type TurnReport, TurnWatch } from './turn-meter.js';
+
+/** What a node is started with. Structured-cloneable. */
+export interface NodeRecord extends ReplicaRecord, StorageRecord {
+  readonly gauges: SharedArrayBuffer;
+  /** The cluster is new, and this node is the one that campaigns at once. */
+  readonly isFirst?: boolean;
+  /** Where a tape of each life goes. Default: none is made. */
+  readonly recordTo?: TapeDestination;
+  /** The URLs of the modules with custom state machines, by their place in the cluster. */
+  readonly machines: Readonly<Record<string, string>>;
+  /** Where the store keeps its keys. */
+  readonly memory: SharedArrayBuffer;
+}
+
+export interface TapeDestination {
+  readonly directory: string;
+  /** What all tapes of one cluster have in common. */
+  readonly run: string;
+}
+
+/** What a node tells its supervisor when role, leader or term changed. */
+export interface LeadershipNotice extends NonNullable<Ready['leadership']> {
+  readonly kind: 'leadership';
+  readonly nodeId: string;
+}
+
+/** What the supervisor's side understands. */
+export type ClusterHandlers = {
+  readonly leadership: (notice: LeadershipNotice) => void;
+  readonly storage: (notice: StorageNotice) => void;
+  readonly 'store-nearly-full': (notice: RoomNotice) => void;
+};
+
+/** What the cluster can call in a node. */
+export interface NodeControl {
+  inspect(): Promise<{ lastApplied: number; digest: string; keys: number }>;
+  /** Pieces with pairs of numbers: a lease, and the ms until it ends. */
+  leases(): Promise<Float64Array[]>;
+  /** The last entries of the log, at most so many. */
+  logTail(entriesMax: number): LogTail;
+  transferLeadership(to: string): ReturnType<Raft['transferLeadership']>;
+  /** See `Raft.leaderEnded`. */
+  leaderEnded(term: number, campaigns: boolean): void;
+  /** What kept the node busy since the last call. The first call starts the measurement. */
+  turns(): TurnReport;
+  /** Why the node does not serve, if its storage or its state machine could not be opened. */
+  refusal(): ErrorRecord | undefined;
+  /** Writes the state to a file; rejects with `RAFT_STORAGE_FAILED`. */
+  exportSnapshot(order: SnapshotOrderOptions): Promise<ExportedSnapshot>;
+  /** Gives up the file that goes to this path: nobody waits for it. */
+  cancelExport(partPath: string): void;
+  /** Makes the disk of this node fail like this from now on; false if it has none. */
+  failDisk(faults: DiskFaults): boolean;
+}
+
+/** Ends only with the thread. */
+export function runNode(): Promise<void> {
+  return runActor<NodeRecord>(startNode);
+}
+
+/** Makes a node in whatever thread it is to live. */
+export async function startNode(context: ActorContext<NodeRecord>): Promise<Behavior> {
+  const { storage, isShared } = context.data;
+  if (isShared && storage.kind === 'file') await readAhead(storage.options.directory);
+  const urls = Object.entries(context.data.machines);
+  if (urls.length === 0) return openNode(context, new Map());
+  const loading = urls.map(async ([place, url]) => [place, await loadMachine(url)] as const);
+  return Promise.all(loading).then(
+    (machines) => openNode(context, new Map(machines)),
+    (error: unknown) => new RefusedNode(context, packRefusal(error)),
+  );
+}
+
+/** The custom state machines of a node, by their place in the cluster. */
+type Machines = ReadonlyMap<string, Machine>;
+
+/**
+ * A node whose storage or state machine cannot be opened lives on to say so, and does nothing else.
+ */
+function openNode(context: ActorContext<NodeRecord>, machines: Machines): Behavior {
+  // A node on a shared thread can be killed while it starts. Its next life may own the storage now.
+  if (context.space.incarnation(context.id) !== context.incarnation) return { turn: () => false };
+  try {
+    return new Node(context, machines);
+  } catch (error) {
+    if (mustRefuse(error)) return new RefusedNode(context, packRefusal(error));
+    throw error;
+  }
+}
+
+/** A node that closes takes no longer than this to save its state. */
+const savingMsMax = 250;
+
+/** True for an error that starting the thread again would not mend. */
+function mustRefuse(error: unknown): boolean {
+  return isStorageFailure(error) || isRaftError(error, 'RAFT_MACHINE_FAILED');
+}
+
+class Node implements Behavior {
+  readonly #context: ActorContext<NodeRecord>;
+  readonly #names: MachineNames;
+  readonly #booted: BootedReplica;
+  readonly #tape: Tape | undefined;
+  readonly #board: GaugeBoard;
+  readonly #time: Timekeeper;
+  readonly #opened: OpenedStorage;
+  /** What the disk has done since the last turn. */
+  readonly #late: (() => void)[] = [];
+  /** On a shared thread, each running export has a queue. The key is its `partPath`. */
+  readonly #exports = new Map<string, QueuedFileSystem>();
+  #isAbandoned = false;
+  #watch: TurnWatch | undefined;
+  /** Takes over when the storage or a custom state machine has failed. */
+  #refused: RefusedNode | undefined;
+
+  constructor(context: ActorContext<NodeRecord>, machines: Machines) {
+    const { self, members, gauges, tickMs } = context.data;
+    this.#context = context;
+    this.#names = Object.fromEntries(Array.from(machines, ([at, { name }]) => [at, name ?? '']));
+    const opened = openNodeStorage(context.data, this.#names, (work) => {
+      this.#late.push(work);
+      context.wake();
+    });
+    this.#opened = opened;
+    this.#tape = openTape(context);
+    this.#booted = this.#boot(opened.storage, machines);
+    this.#board = new GaugeBoard(
+      gauges,
+      members.map(({ id }) => id),
+    );
+    // Until now the gauges show the previous life, which may have led.
+    this.#board.write(this.#booted.replica.gauges);
+    const { replica, startedAtMs: sinceMs } = this.#booted;
+    const { space } = context;
+    this.#time = new Timekeeper({
+      replica,
+      clock: space.clock,
+      tickMs,
+      sinceMs,
+      space,
+      self,
+      members,
+    });
+    // The others may not run yet. They will find the vote request when they start.
+    if (context.data.isFirst && context.incarnation === 1) this.control.leaderEnded(0, true);
+  }
+
+  turn(): boolean {
+    if (this.#refused) return this.#refused.turn();
+    try {
+      return this.#watch === undefined ? this.#work() : this.#workWatched(this.#watch);
+    } catch (error) {
+      if (!mustRefuse(error)) throw error;
+      this.#refuse(error);
+      return true;
+    }
+  }
+
+  dueMs(): number {
+    return this.#refused ? Number.POSITIVE_INFINITY : this.#time.dueMs();
+  }
+
+  #workWatched(watch: TurnWatch): boolean {
+    const { replica } = this.#booted;
+    const wasSaving = replica.isSaving;
+    watch.begin();
+    const beganMs = systemClock.nowMs();
+    const hasMore = this.#work();
+    watch.note(systemClock.nowMs() - beganMs, wasSaving || replica.isSaving);
+    return hasMore;
+  }
+
+  #work(): boolean {
+    const { mailbox } = this.#context;
+    if (this.#late.length > 0) for (const work of this.#late.splice(0)) work();
+    const time = this.#time.turn(() => mailbox.drain(this.#receive));
+    mailbox.release();
+    this.#tape?.turn(time, this.#booted);
+    this.#board.write(this.#booted.replica.gauges);
+    return time.hasMore;
+  }
+
+  readonly #receive = (frame: Frame): void => {
+    if (this.#context.messenger.accept(frame)) return;
+    const { lateTicks } = this.#time;
+    this.#tape?.frame(frame, lateTicks);
+    this.#booted.replica.receive(frame, lateTicks);
+  };
+
+  readonly control: NodeControl & Record<string, (...args: never[]) => unknown> = {
+    inspect: () => this.#inPieces(this.#booted.replica.inspect()),
+    leases: () => this.#inPieces(this.#booted.machine.timesLeft()),
+    logTail: (entriesMax: number) => tailOf(this.#opened.storage.log, entriesMax),
+    turns: () => {
+      this.#watch ??= new TurnWatch();
+      return this.#watch.take();
+    },
+    refusal: () => undefined,
+    failDisk: (faults: DiskFaults) => {
+      if (this.#opened.disk === undefined) return false;
+      this.#opened.disk.faults = faults;
+      return true;
+    },
+    exportSnapshot: (options: SnapshotOrderOptions) => this.#export(options),
+    cancelExport: (partPath: string) => {
+      const reason = new RaftError('RAFT_TIMEOUT', 'nobody waits any longer for this snapshot');
+      // If the partial file is missing, the export has either not begun or already renamed it.
+      // After the rename, the export must finish.
+      if (nodeFileSystem.exists(partPath)) this.#cancelExport(partPath, reason);
+      else this.#booted.replica.cancelOrder(partPath, reason);
+    },
+    transferLeadership: (to: string) => {
+      const result = this.#booted.raft.transferLeadership(to);
+      this.#tape?.call({ kind: 'transfer', to });
+      this.#context.wake();
+      return result;
+    },
+    leaderEnded: (term: number, campaigns: boolean) => {
+      this.#booted.raft.leaderEnded(term, { campaigns });
+      this.#tape?.call({ kind: 'leader-ended', term, campaigns });
+      this.#context.wake();
+    },
+  };
+
+  linkAttached(peer: number): void {
+    const incarnation = this.#context.space.incarnation(peer);
+    this.#booted.replica.attachClient(peer, incarnation);
+    this.#tape?.call({ kind: 'attach', peer, incarnation });
+  }
+
+  linkDetached(peer: number): void {
+    this.#booted.replica.detachClient(peer);
+    this.#tape?.call({ kind: 'detach', peer });
+  }
+
+  async close(): Promise<void> {
+    this.#watch?.close();
+    if (this.#refused !== undefined) return;
+    if (this.#opened.disk !== undefined) await this.#saveState();
+    if (this.#isAbandoned) return;
+    try {
+      this.#booted.replica.close();
+      this.#tape?.end();
+      await this.#opened.queue?.flush();
+    } catch (error) {
+      if (this.#isAbandoned) return;
+      // Files may have been removed since the last write. Somebody must hear of it.
+      const failure = storageFailure(error, 'closing its log', this.#context.data.self.id);
+      this.#refused = new RefusedNode(this.#context, packRefusal(failure));
+    }
+  }
+
+  async abandon(): Promise<void> {
+    this.#watch?.close();
+    this.#isAbandoned = true;
+    const queues = [this.#opened.queue, ...this.#exports.values()];
+    const reason = nodeDown(this.#context.data.self.id);
+    for (const partPath of this.#exports.keys()) this.#cancelExport(partPath, reason);
+    this.#opened.queue?.drop();
+    this.#opened.storage.abandon?.();
+    for (const queue of queues) await queue?.settled();
+  }
+
+  /** A large state is read a piece at a time, between the turns. */
+  async #inPieces<Result>(work: Work<Result>): Promise<Result> {
+    for (let step = work.next(); ; step = work.next()) {
+      if (step.done) return step.value;
+      await nextTurn();
+      if (this.#isAbandoned || this.#refused) throw nodeDown(this.#context.data.self.id);
+    }
+  }
+
+  async #export(options: SnapshotOrderOptions): Promise<ExportedSnapshot> {
+    const { recordTo, isShared } = this.#context.data;
+    if (recordTo !== undefined) throw notOnTape();
+    const queue = isShared ? new QueuedFileSystem() : undefined;
+    if (queue) this.#exports.set(options.partPath, queue);
+    const words = { machines: this.#names, codec: options.codec };
+    const order = new SnapshotOrder(queue ?? nodeFileSystem, words, options);
+    this.#booted.replica.order(order);
+    this.#context.wake();
+    try {
+      return await order.done.finally(() => queue?.flush());
+    } catch (error) {
+      throw storageFailure(error, 'exporting a snapshot', options.path);
+    } finally {
+      this.#exports.delete(options.partPath);
+    }
+  }
+
+  #cancelExport(partPath: string, reason: Error): void {
+    this.#exports.get(partPath)?.drop(reason);
+    this.#booted.replica.cancelOrder(partPath, reason);
+  }
+
+  /** The next life reads a saved state; what is only in the log it has to apply again. */
+  async #saveState(): Promise<void> {
+    const endMs = systemClock.nowMs() + savingMsMax;
+    try {
+      while (this.#booted.replica.prepareClose() && systemClock.nowMs() < endMs) {
+        // The thread does other work until the disk has caught up.
+        await this.#opened.queue?.settled();
+        if (this.#isAbandoned) return;
+      }
+    } catch (error) {
+      // Nothing is lost: the log has all of it.
+      if (!mustRefuse(error)) throw error;
+    }
+  }
+
+  /** Disk or machine failed. Who waits is told that the outcome is open; nobody else is served. */
+  #refuse(error: unknown): void {
+    this.#context.mailbox.release();
+    this.#booted.replica.close();
+    this.#refused = new RefusedNode(this.#context, packRefusal(error));
+  }
+
+  #boot(storage: Storage, machines: Machines): BootedReplica {
+    const { data, incarnation, mailbox, space } = this.#context;
+    const clients = Array.from(
+      this.#context.peers(),
+      (peer) => [peer, space.incarnation(peer)] as const,
+    );
+    const image = this.#tape && imageOf(storage);
+    const { logBytesMax, entryBytesMax, entriesMax, snapshotBytesMax } = storage.usage;
+    const sizes = { logBytesMax, entryBytesMax, entriesMax, snapshotBytesMax };
+    const exchange: Exchange = {
+      channel: (to) => this.#context.link(to),
+      hold: (source) => mailbox.hold(source),
+      unhold: (source) => mailbox.unhold(source),
+      wake: (to) => this.#context.space.ring(to),
+    };
+    const booted = bootReplica(data, {
+      incarnation,
+      nowMs: () => space.clock.nowMs(),
+      storage,
+      exchange: this.#tape?.exchange(exchange) ?? exchange,
+      clients,
+      onLeadership: (leadership) => this.#announce(leadership),
+      onWarning: (notice) => this.#context.tell(actorRef<ClusterHandlers>(supervisorId), notice),
+      onDurable: () => this.#context.wake(),
+      machines: new Map(Array.from(machines, ([at, machine]) => [at, new MachineHost(machine)])),
+      memory: data.memory,
+    });
+    if (image === undefined) return booted;
+    const { self, members, seed, raft, store, limits, tickMs, calendarOffsetMs = 0 } = data;
+    const common = { self, members, seed, raft, store, limits };
+    const record: ReplicaRecord = {
+      ...common,
+      tickMs,
+      calendarOffsetMs,
+      startedAtMs: booted.startedAtMs,
+      run: data.run,
+    };
+    const run = data.recordTo?.run ?? '';
+    this.#tape?.begin({ run, record, incarnation, clients, sizes, image });
+    return booted;
+  }
+
+  #announce(leadership: NonNullable<Ready['leadership']>): void {
+    const nodeId = this.#context.data.self.id;
+    const notice: LeadershipNotice = { kind: 'leadership', nodeId, ...leadership };
+    this.#context.tell(actorRef<ClusterHandlers>(supervisorId), notice);
+  }
+}
+
+function openTape({ data, incarnation }: ActorContext<NodeRecord>): Tape | undefined {
+  if (data.recordTo === undefined) return undefined;
+  const write = openTapeFile(data.recordTo.directory, tapeName(data.self.id, incarnation));
+  return new Tape(write, () => systemClock.nowMs());
+}
+
+/** Tapes do not record exports. An export can delay a checkpoint, so playback would differ. */
+function notOnTape(): RaftError {
+  return new RaftError('RAFT_INVALID_OPTION', 'a cluster that makes tapes exports no snapshots', {
+    details: { option: 'recordTo' },
+  });
+}

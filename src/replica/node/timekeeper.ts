@@ -1,0 +1,100 @@
+/**
+ * The time of a node: how much has passed, and when the node needs a turn even if no frame comes.
+ *
+ * It is the same on a thread and in the simulator. So is the decision to rest: a node sleeps
+ * without a deadline if its core wants none and nobody waits (`raft/quiescence.ts`).
+ */
+import type { ActorId, Space } from '../../actor/space.js';
+import type { Clock } from '../../clock.js';
+import type { Member, Replica } from '../replica.js';
+
+export interface TimekeeperOptions {
+  readonly replica: Replica;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  /** The unit of the core's timers, in ms. */
+  readonly tickMs: number;
+  /** When the ticks of the replica began. Default: now. */
+  readonly sinceMs?: number;
+  readonly space: Space;
+  readonly self: Member;
+  /** All nodes, this one included. */
+  readonly members: readonly Member[];
+}
+
+/** What a turn knew about time: see `Replica.tick`. */
+export interface TurnTime {
+  readonly ticks: number;
+  readonly isAwaited: boolean;
+  /** The node wanted another turn at once. */
+  readonly hasMore: boolean;
+}
+
+export class Timekeeper {
+  readonly #options: TimekeeperOptions;
+  readonly #ticks: TickCounter;
+  readonly #actors: readonly ActorId[];
+
+  constructor(options: TimekeeperOptions) {
+    const { clock, tickMs, members } = options;
+    this.#options = options;
+    this.#ticks = new TickCounter(tickMs, options.sinceMs ?? clock.nowMs());
+    this.#actors = members.map(({ actor }) => actor);
+  }
+
+  /**
+   * Does a turn: the clock first, then the mail, then what is due. So a heartbeat in the mail
+   * prevents a timeout in the same turn. `drain` must pass `lateTicks` with each frame.
+   */
+  turn(drain: () => unknown): TurnTime {
+    const { replica, clock, space, self } = this.#options;
+    const ticks = this.#ticks.take(clock.nowMs());
+    const isAwaited = ticks > 0 && space.isAwaited(self.actor, this.#actors);
+    if (ticks > 0) replica.tick(ticks, { isAwaited });
+    drain();
+    return { ticks, isAwaited, hasMore: replica.flush() };
+  }
+
+  /** The ticks that have passed since this turn began. A thread can stall at any point. */
+  get lateTicks(): number {
+    return this.#ticks.passed(this.#options.clock.nowMs());
+  }
+
+  /**
+   * When the node needs its next turn, in ms of its clock. Infinity: it rests. Call this only when
+   * the node can be woken, because somebody may begin to wait at once.
+   */
+  dueMs(): number {
+    const { replica, space, self } = this.#options;
+    const { dueTicks } = replica;
+    if (dueTicks < Number.POSITIVE_INFINITY) return this.#ticks.dueMs(dueTicks);
+    return space.mayRest(self.actor, this.#actors) ? dueTicks : this.#ticks.dueMs(1);
+  }
+}
+
+/** Counts whole ticks on a clock. The rest of a tick counts for the next one. */
+export class TickCounter {
+  readonly #tickMs: number;
+  #tickedMs: number;
+
+  constructor(tickMs: number, nowMs: number) {
+    this.#tickMs = tickMs;
+    this.#tickedMs = nowMs;
+  }
+
+  /** When this number of ticks will have passed. */
+  dueMs(ticks: number): number {
+    return this.#tickedMs + ticks * this.#tickMs;
+  }
+
+  /** Full ticks since the last `take` that returned any. */
+  passed(nowMs: number): number {
+    return Math.max(0, Math.floor((nowMs - this.#tickedMs) / this.#tickMs));
+  }
+
+  /** Returns the same, and starts to count again from there. */
+  take(nowMs: number): number {
+    const elapsedTicks = this.passed(nowMs);
+    this.#tickedMs += elapsedTicks * this.#tickMs;
+    return elapsedTicks;
+  }
+}

@@ -1,0 +1,180 @@
+/**
+ * The way back from a record (`message-record.ts`) to the frame between nodes that says the same:
+ * for messages that somebody writes by hand.
+ */
+import type { Lane } from '../../actor/mailbox/link.js';
+import { RaftError } from '../../errors.js';
+import { BatchWriter } from '../../protocol/batch-writer.js';
+import { batchHeaderBytes, op as opCode } from '../../protocol/command.js';
+import { clientFrame } from '../../protocol/frames.js';
+import { valueByteLength } from '../../protocol/value.js';
+import type { Entry, Message, MessageKind } from '../../raft/message.js';
+import type { Channel } from '../channel.js';
+import { encodeMessage, fieldsOf } from '../wire.js';
+import {
+  type MessageRecord,
+  type RecordFields,
+  type RecordValue,
+  recordField,
+  recordType,
+} from './message-record.js';
+
+/** A frame without its envelope. */
+export interface BareFrame {
+  readonly lane: Lane;
+  readonly kind: number;
+  readonly correlationId: number;
+  readonly body: Uint8Array;
+}
+
+/**
+ * The frame of a record; `undefined` for a type that nodes do not know, and would pass over.
+ *
+ * Fields that are absent are 0, false or empty; `term` has to be there. Throws
+ * `RAFT_INVALID_OPTION` for a field that is missing or of the wrong kind.
+ */
+export function frameOfRecord({ type, fields }: MessageRecord): BareFrame | undefined {
+  if (type === 'redirectSet') {
+    const kind = clientFrame.redirectWrite;
+    const body = batch(redirectedCommands(fields));
+    return { lane: 'bulk', kind, correlationId: numberOf(fields, 'id', 0), body };
+  }
+  const kind = kindOf(type, fields);
+  return kind && encoded(messageOf(kind, fields));
+}
+
+const kindsByType = new Map(
+  (Object.keys(fieldsOf) as MessageKind[]).map((kind) => [recordType(kind), kind]),
+);
+
+function kindOf(type: string, fields: RecordFields): MessageKind | undefined {
+  const kind = kindsByType.get(type);
+  if (kind === 'append-entries' && !Object.hasOwn(fields, 'prevLogIndex')) return 'heartbeat';
+  if (kind === 'append-entries-response' && !Object.hasOwn(fields, 'matchIndex')) {
+    return 'heartbeat-response';
+  }
+  return kind;
+}
+
+function messageOf(kind: MessageKind, fields: RecordFields): Message {
+  const message: Record<string, unknown> = { kind, term: numberOf(fields, 'term') };
+  for (const { name, type } of fieldsOf[kind]) {
+    const key = recordField(kind, name);
+    if (type === 'boolean') message[name] = flagOf(fields, key);
+    else if (type === 'number' || Object.hasOwn(fields, key)) {
+      message[name] = numberOf(fields, key, 0);
+    }
+  }
+  if (kind === 'append-entries') {
+    const firstIndex = numberOf(fields, 'prevLogIndex') + 1;
+    message['entries'] = listOf(fields, 'entries').map((entry, at) =>
+      entryOf(entry, firstIndex + at),
+    );
+  } else if (kind === 'install-snapshot') {
+    const { data = '' } = fields;
+    if (typeof data !== 'string') throw invalid('data', data, 'bytes in base64');
+    message['bytes'] = Buffer.from(data, 'base64');
+    message['isLast'] = flagOf(fields, 'done');
+  }
+  return message as unknown as Message;
+}
+
+function entryOf(entry: RecordValue, index: number): Entry {
+  const fields = objectOf(entry, 'an entry');
+  const term = numberOf(fields, 'term');
+  if (fields['kind'] === 'noop') {
+    return { index, term, kind: 'noop', byteLength: 0, payload: Buffer.alloc(0) };
+  }
+  const payload = batch(listOf(fields, 'commands'));
+  return { index, term, kind: 'command', byteLength: payload.length, payload };
+}
+
+/** One command may stand in the fields themselves, as the course project has it. */
+function redirectedCommands(fields: RecordFields): readonly RecordValue[] {
+  const commands = listOf(fields, 'commands');
+  if (commands.length > 0) return commands;
+  return [{ op: 'set', key: fields['key'] ?? null, value: fields['value'] ?? null }];
+}
+
+/** Commands as one client batch without a session. */
+function batch(commands: readonly RecordValue[]): Buffer {
+  const bounds = commands.map((command) => {
+    const { key = '', value = null } = objectOf(command, 'a command');
+    return 24 + 3 * String(key).length + valueByteLength(value);
+  });
+  const bytes = Buffer.alloc(batchHeaderBytes + bounds.reduce((sum, bound) => sum + bound, 8));
+  const writer = new BatchWriter();
+  writer.reset(bytes);
+  for (const command of commands) {
+    const { op, key, value = null } = objectOf(command, 'a command');
+    if (typeof key !== 'string') throw invalid('key', key, 'a string');
+    if (op === 'set') writer.set(key, value);
+    else if (op === 'delete') writer.add(opCode.delete, key);
+    else throw invalid('op', op, "'set' or 'delete'");
+  }
+  const stamp = { clientId: 0, firstSerial: 0, lowestSerial: 0 };
+  return bytes.subarray(0, writer.finish(stamp));
+}
+
+/** Encodes as a node does when it sends, into memory of its own. */
+function encoded(message: Message): BareFrame {
+  const entries = message.kind === 'append-entries' ? message.entries : [];
+  const entryAt = (index: number): Entry | undefined => entries.find((one) => one.index === index);
+  let frame: BareFrame | undefined;
+  let body = Buffer.alloc(0);
+  const channel: Channel = {
+    get bytes() {
+      return body;
+    },
+    offset: 0,
+    refusal: 'full',
+    begin: (lane, kind, byteLength) => {
+      body = Buffer.alloc(byteLength);
+      frame = { lane, kind, correlationId: 0, body };
+      return true;
+    },
+    end: () => {},
+  };
+  encodeMessage(channel, message, {
+    snapshotPart: () => (message.kind === 'install-snapshot' ? message : undefined),
+    termAt: (index) => entryAt(index)?.term,
+    payload: (index) => {
+      const bytes = Buffer.from(entryAt(index)?.payload ?? []);
+      return { bytes, start: 0, end: bytes.length };
+    },
+  });
+  if (frame === undefined) throw invalid('entries', 'of several lengths', 'consecutive');
+  return frame;
+}
+
+function numberOf(fields: RecordFields, name: string, otherwise?: number): number {
+  const value = Object.hasOwn(fields, name) ? fields[name] : otherwise;
+  if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
+  throw invalid(name, value, 'a whole number');
+}
+
+function flagOf(fields: RecordFields, name: string): boolean {
+  const value = Object.hasOwn(fields, name) ? fields[name] : false;
+  if (typeof value === 'boolean') return value;
+  throw invalid(name, value, 'true or false');
+}
+
+function listOf(fields: RecordFields, name: string): readonly RecordValue[] {
+  const value: unknown = Object.hasOwn(fields, name) ? fields[name] : [];
+  if (Array.isArray(value)) return value;
+  throw invalid(name, value, 'a list');
+}
+
+function objectOf(value: RecordValue, what: string): RecordFields {
+  if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
+    return value as RecordFields;
+  }
+  throw invalid(what, value, 'an object');
+}
+
+function invalid(field: string, value: unknown, expected: string): RaftError {
+  const found = value === undefined ? 'missing' : JSON.stringify(value);
+  return new RaftError('RAFT_INVALID_OPTION', `${field} is ${found}; expected ${expected}`, {
+    details: { option: field },
+  });
+}

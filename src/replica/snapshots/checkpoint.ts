@@ -1,0 +1,394 @@
+/**
+ * Checkpoint: saves the state from time to time, a piece in each turn, and trims the part of the
+ * log that nobody needs any more.
+ *
+ *      1, 2, …       trimmed │ trailing log, for followers that lag │ not in a snapshot yet
+ *                                                            snapshotIndex
+ */
+
+import type { StateImage } from '../../protocol/snapshot-format.js';
+import type { SnapshotSink, StorageResult } from '../../storage/storage.js';
+import { keyPaddingBytes } from '../../store/capacity.js';
+import type { ReplicaParts } from '../replica.js';
+import type { SnapshotOrder } from './export-job.js';
+
+/**
+ * Room that is kept free in the log: in entries of the largest size, in rows, and as a share of the
+ * reserve on the disk. Commands that add data leave room for those that free it, and those for the
+ * delete of a range. A proposal leaves more room than a follower that stores it: equal logs may
+ * take different room, and what was proposed must fit everywhere. The no-op of a new leader must
+ * always fit.
+ */
+const reserves = {
+  add: { entryBytes: 8, entries: 2048, disk: 1 },
+  free: { entryBytes: 7, entries: 1792, disk: 0.5 },
+  propose: { entryBytes: 6, entries: 1536, disk: 0.25 },
+  store: { entryBytes: 3, entries: 1024, disk: 0.125 },
+} as const;
+
+/** A state that is being saved. */
+interface Saving {
+  readonly index: number;
+  readonly term: number;
+  /** Undefined if this is only an export. An export must work when the node's disk is full. */
+  sink: SnapshotSink | undefined;
+  readonly image: StateImage;
+  readonly orders: readonly SnapshotOrder[];
+  /** The value of `#bytesSince` when saving began. */
+  readonly bytesBefore: number;
+  /** The bytes of the log when saving began, and those that the snapshot will probably have. */
+  readonly logBytes: number;
+  readonly expectedBytes: number;
+  byteLength: number;
+}
+
+/** A log of this size is read and applied in a few ms. */
+const hastenBytes = 2 ** 20;
+/** Most pieces that one turn saves: each takes up to a few ms. */
+const piecesMax = 4;
+/** What a snapshot takes on a disk beside its keys, if its sessions are few. */
+const snapshotHeadBytes = 2 ** 14;
+/** Ticks to wait after a snapshot that found no room, and after one that was to make room. */
+const pauseTicks = { failure: 50, relief: 10, measure: 100 } as const;
+/** A snapshot is not worth writing for less room on the disk than this. */
+const reliefBytesMin = 2 ** 16;
+/** A state that has lost most of its bytes, and at least so many, is saved at once. */
+const shrunkBytesMin = 2 ** 23;
+
+export class Checkpoint {
+  /** While this is true, the state is saved whenever that frees some of the disk. */
+  isShortOfDisk = false;
+  readonly #parts: ReplicaParts;
+  /** What of the log proposals may fill: all but the reserve. */
+  readonly #room: { readonly bytes: number; readonly entries: number };
+  #bytesSince = 0;
+  #entriesSince = 0;
+  #saving: Saving | undefined;
+  #orders: SnapshotOrder[] = [];
+  /** Bytes that a follower has accepted in this turn. They are not stored yet. */
+  #unstoredBytes = 0;
+  /** The same, as they will be on a disk. */
+  #unwrittenBytes = 0;
+  /** When the last checkpoint ended, and whether it found no room. */
+  #endedAtTick = Number.NEGATIVE_INFINITY;
+  #hasFailed = false;
+  /** Entries that were applied since the last attempt began. */
+  #entriesSinceTry = 0;
+  #mustMeasure = false;
+  /** The largest that the state has been since the last checkpoint began. */
+  #peakBytes = 0;
+
+  constructor(parts: ReplicaParts) {
+    this.#parts = parts;
+    const { logBytesMax, entriesMax } = parts.storage.usage;
+    const { entryBytesMax } = parts.limits;
+    const reserve = reserves.add;
+    this.#room = {
+      bytes: Math.max(entryBytesMax, logBytesMax - reserve.entryBytes * entryBytesMax),
+      entries: Math.max(1, entriesMax - reserve.entries),
+    };
+  }
+
+  /** Whether the log can take `byteLength` more and still has the reserve for this purpose. */
+  hasRoomFor(byteLength: number, purpose: keyof typeof reserves): boolean {
+    const { storage, limits } = this.#parts;
+    const { logBytes, logBytesMax, entries, entriesMax } = storage.usage;
+    const reserve = reserves[purpose];
+    const unstoredBytes = this.#unstoredBytes + byteLength;
+    const bytesWanted = logBytes + unstoredBytes + reserve.entryBytes * limits.entryBytesMax;
+    if (bytesWanted > logBytesMax || entries + reserve.entries > entriesMax) return false;
+    if (purpose === 'add' && this.#isOutrun(logBytes)) return false;
+    const { disk } = storage;
+    const diskBytes = this.#unwrittenBytes + byteLength;
+    if (disk && !disk.reserveLog(diskBytes + reserve.disk * disk.reserveBytes)) return false;
+    if (purpose !== 'store') return true;
+    this.#unstoredBytes = unstoredBytes;
+    // A record on the disk is longer than the header of its entry in a frame.
+    this.#unwrittenBytes = diskBytes + Math.min(byteLength, 2 ** 15);
+    return true;
+  }
+
+  /** All that was accepted is in the log now. */
+  noteStored(): void {
+    this.#unstoredBytes = 0;
+    this.#unwrittenBytes = 0;
+  }
+
+  /**
+   * Whether the log fills faster than a large state is saved. Many short waits for the writers are
+   * better than a long one at a full log.
+   */
+  #isOutrun(logBytes: number): boolean {
+    const saving = this.#saving;
+    if (saving?.sink === undefined || saving.expectedBytes < this.#room.bytes / 2) return false;
+    const share = 0.1 + (0.9 * saving.byteLength) / saving.expectedBytes;
+    return logBytes - saving.logBytes > share * (this.#room.bytes - saving.logBytes);
+  }
+
+  /** About how long a snapshot of the present state would be. */
+  get snapshotBytes(): number {
+    const { byteLength, size } = this.#parts.machine;
+    return byteLength + keyPaddingBytes * size + snapshotHeadBytes;
+  }
+
+  /** Bytes that the checkpoint under way has written. */
+  get savedBytes(): number {
+    return this.#saving?.sink === undefined ? 0 : this.#saving.byteLength;
+  }
+
+  /** Whether a checkpoint is freeing some of the disk, or is about to. */
+  get isRelieving(): boolean {
+    if (this.#parts.storage.disk?.isFreeing) return true;
+    return this.#saving?.sink !== undefined || (!this.#hasFailed && this.#wouldRelieve());
+  }
+
+  /**
+   * Only a snapshot tells the size of a custom machine. So one is due when the commands since the
+   * last one may have filled the store, or emptied a full one. True until it begins.
+   */
+  measure(storeBytesMax: number): boolean {
+    const { machine } = this.#parts;
+    this.#peakBytes = Math.max(this.#peakBytes, this.snapshotBytes);
+    const bytesLeft = storeBytesMax - machine.byteLength;
+    this.#mustMeasure = machine.unmeasuredBytes > Math.max(0, bytesLeft / 2);
+    return this.#mustMeasure;
+  }
+
+  /** Whether the state is being saved. */
+  get isSaving(): boolean {
+    return this.#saving !== undefined;
+  }
+
+  /** An entry was applied. */
+  note(byteLength: number): void {
+    this.#bytesSince += byteLength;
+    this.#entriesSince += 1;
+    this.#entriesSinceTry += 1;
+  }
+
+  /** The state was replaced by a snapshot that the leader sent. */
+  forget(): void {
+    this.#saving?.sink?.abandon();
+    this.#giveUp();
+    this.#bytesSince = 0;
+    this.#entriesSince = 0;
+  }
+
+  /** Queues an export. It starts once `minIndex` is applied. */
+  order(order: SnapshotOrder): void {
+    this.#orders.push(order);
+  }
+
+  /** Nobody waits any longer for these orders. */
+  cancelOrders(reason: Error, isMeant: (order: SnapshotOrder) => boolean = () => true): void {
+    for (const order of [...this.#orders, ...(this.#saving?.orders ?? [])]) {
+      if (isMeant(order)) order.fail(reason);
+    }
+    this.#orders = this.#orders.filter((order) => !isMeant(order));
+  }
+
+  /** Does a piece of the work that is due at `lastApplied`; true when there is more. */
+  step(lastApplied: number): boolean {
+    const { raft, storage } = this.#parts;
+    // A snapshot on its way to a follower is kept while newer ones are taken. If each of them made
+    // the transfer start again, a follower of a node with a short log might never catch up.
+    storage.snapshots.keep(raft.transfer);
+    if (this.#saving === undefined && (this.#isDue() || this.#isOrdered(lastApplied))) {
+      this.#begin(lastApplied, this.#isDue() ? 'checkpoint' : 'export');
+    }
+    if (this.#saving === undefined) return false;
+    if (this.#write(this.#saving)) return true;
+    // Asks for another turn if an export or a checkpoint is now due.
+    return this.#isOrdered(lastApplied) || this.#isDue();
+  }
+
+  /**
+   * As `step`, but without waiting until a checkpoint is due: for a node that is about to close, so
+   * that its next life need not apply a long log.
+   */
+  hasten(lastApplied: number): boolean {
+    if (this.#saving === undefined && this.#isWorthHastening()) {
+      this.#begin(lastApplied, 'checkpoint');
+    }
+    if (this.#saving === undefined) return false;
+    if (this.#write(this.#saving) || this.#isWorthHastening()) return true;
+    this.#trimTo(this.#parts.storage.disk?.isScarce ? lastApplied : 0);
+    return false;
+  }
+
+  #isWorthHastening(): boolean {
+    if (this.#hasFailed && this.#entriesSinceTry === 0) return false;
+    const isLong = this.#bytesSince >= hastenBytes && this.#fitsOnDisk();
+    return isLong || (this.isShortOfDisk && this.#wouldRelieve());
+  }
+
+  /**
+   * Trims entries that are in a snapshot and that all followers hold. A log that fills more than a
+   * quarter of the room is trimmed further: a follower that lags behind that gets a snapshot. So
+   * does one that lags for some ticks while the disk is short of room.
+   */
+  trim(): void {
+    const { raft } = this.#parts;
+    const isUrgent = this.isShortOfDisk && this.#hasWaited(pauseTicks.relief);
+    const index = isUrgent ? raft.commitIndex : this.#trailingIndex();
+    this.#trimTo(Math.min(Math.max(raft.replicatedByAll, index), this.#neededIndex()));
+  }
+
+  #trimTo(indexMax: number): void {
+    const { raft, storage } = this.#parts;
+    const index = Math.min(storage.log.snapshotIndex, raft.stableIndex, indexMax);
+    if (index < storage.log.firstIndex) return;
+    storage.trim(index);
+    raft.compact(index);
+  }
+
+  #trailingIndex(): number {
+    const { raft, storage } = this.#parts;
+    const room = this.#room;
+    const byCount = storage.log.lastIndex - Math.floor(room.entries / 4);
+    return Math.max(raft.indexLeaving(Math.floor(room.bytes / 4)), byCount);
+  }
+
+  /** A follower that gets a snapshot needs the entries behind it next; kept while there is room. */
+  #neededIndex(): number {
+    const { transfer } = this.#parts.raft;
+    return transfer === undefined || this.#isCrowded ? Number.POSITIVE_INFINITY : transfer.index;
+  }
+
+  get #isCrowded(): boolean {
+    const { storage } = this.#parts;
+    const room = this.#room;
+    const { logBytes, entries } = storage.usage;
+    return logBytes > room.bytes / 2 || entries > room.entries / 2;
+  }
+
+  #isDue(): boolean {
+    if (this.#hasFailed) {
+      // Others may make room on a disk. In memory, only a smaller state helps.
+      const mayWork = this.#entriesSinceTry > 0 || this.#parts.storage.disk !== undefined;
+      if (!mayWork || !this.#hasWaited(pauseTicks.failure)) return false;
+    }
+    if (this.#isLogLong() || (this.#mustMeasure && this.#mayMeasure())) return this.#fitsOnDisk();
+    const { disk } = this.#parts.storage;
+    if (disk === undefined || !this.#hasWaited(pauseTicks.relief)) return false;
+    const { snapshotBytes } = this;
+    const hasShrunk = this.#peakBytes > 4 * snapshotBytes + shrunkBytesMin;
+    // What a snapshot would free must not take most of the room that is left beside it.
+    const isWasting = disk.isScarce && disk.replacedBytes > disk.freeBytes;
+    return (this.isShortOfDisk || hasShrunk || isWasting) && this.#wouldRelieve();
+  }
+
+  /** A large state is measured less often: each MiB waits for a tick. */
+  #mayMeasure(): boolean {
+    return this.#hasWaited(Math.min(pauseTicks.measure, this.snapshotBytes / 2 ** 20));
+  }
+
+  #hasWaited(ticks: number): boolean {
+    return this.#parts.raft.ticks >= this.#endedAtTick + ticks;
+  }
+
+  #fitsOnDisk(): boolean {
+    const { disk } = this.#parts.storage;
+    return disk?.isScarce !== true || (!disk.isFreeing && disk.makeRoom(this.snapshotBytes));
+  }
+
+  /** Whether a snapshot has room, and is shorter than the files that it replaces. */
+  #wouldRelieve(): boolean {
+    const { disk } = this.#parts.storage;
+    if (disk === undefined || this.#entriesSince === 0) return false;
+    const share = this.isShortOfDisk ? 1 / 16 : 1;
+    const gainMin = Math.max(reliefBytesMin, share * this.snapshotBytes);
+    return disk.replacedBytes - this.snapshotBytes >= gainMin && this.#fitsOnDisk();
+  }
+
+  /**
+   * The larger the state, the longer saving takes. So a state larger than the interval is saved
+   * less often, and the work for each applied byte stays constant. A log that fills up cannot wait:
+   * once it is full, nothing is applied that would make a checkpoint due.
+   */
+  #isLogLong(): boolean {
+    const { raft, storage, limits } = this.#parts;
+    const room = this.#room;
+    const relieves = this.#bytesSince >= room.bytes / 8 || this.#entriesSince >= room.entries / 8;
+    if (!relieves && this.#bytesSince < limits.checkpointBytes) return false;
+    const patience = Math.min(2 * storage.usage.snapshotBytes, room.bytes / 4);
+    const isDue =
+      this.#bytesSince >= Math.max(limits.checkpointBytes, patience) ||
+      this.#entriesSince >= room.entries / 4;
+    // While a snapshot is under way to a follower, a new one needs room beside it.
+    return this.#isCrowded ? relieves : isDue && raft.transfer === undefined;
+  }
+
+  #isOrdered(lastApplied: number): boolean {
+    for (const { options } of this.#orders) if (options.minIndex <= lastApplied) return true;
+    return false;
+  }
+
+  #begin(index: number, purpose: 'checkpoint' | 'export'): void {
+    const { storage, machine, limits } = this.#parts;
+    const term = storage.log.termAt(index) ?? 0;
+    const sink = purpose === 'checkpoint' ? storage.beginSnapshot({ index, term }) : undefined;
+    if (sink !== undefined) {
+      this.#entriesSinceTry = 0;
+      this.#mustMeasure = false;
+      this.#peakBytes = 0;
+    }
+    const orders = this.#orders.filter(({ options }) => options.minIndex <= index);
+    this.#orders = this.#orders.filter((order) => !orders.includes(order));
+    const { logBytes, snapshotBytesMax } = storage.usage;
+    const bytesMax = Math.min(snapshotBytesMax, limits.storeBytesMax ?? snapshotBytesMax);
+    // A disk that is short of room gets no old changes.
+    const image = machine.snapshot(sink && this.isShortOfDisk ? 0 : bytesMax);
+    const sizes = { logBytes, expectedBytes: this.snapshotBytes, byteLength: 0 };
+    this.#saving = { index, term, sink, image, orders, bytesBefore: this.#bytesSince, ...sizes };
+    for (const order of orders) order.begin({ index, term });
+  }
+
+  #write(saving: Saving): boolean {
+    const { image } = saving;
+    if (saving.sink?.isAbandoned) return this.#giveUp();
+    const appliedBytes = this.#bytesSince - saving.bytesBefore;
+    // Saves as many bytes as were applied meanwhile: else the log could fill up before the end.
+    for (let pieces = 1; ; pieces += 1) {
+      const piece = image.next();
+      if (piece === undefined) break;
+      saving.byteLength += piece.byteLength;
+      // Without room the state is not saved. Nothing is lost: the log keeps it. Exports go on.
+      if (saving.sink?.write(piece) === 'full') {
+        saving.sink = undefined;
+        this.#conclude(saving, 'full');
+        if (saving.orders.length === 0) return this.#end();
+      }
+      for (const order of saving.orders) order.write(piece);
+      if (saving.byteLength >= appliedBytes || pieces === piecesMax) return true;
+    }
+    const { index, term, orders, sink } = saving;
+    if (sink !== undefined) this.#conclude(saving, sink.finish());
+    for (const order of orders) order.finish({ index, term });
+    this.#end();
+    this.trim();
+    return false;
+  }
+
+  #conclude({ index, term, bytesBefore }: Saving, result: StorageResult): void {
+    const { raft } = this.#parts;
+    this.#endedAtTick = raft.ticks;
+    this.#hasFailed = result === 'full';
+    if (this.#hasFailed) return;
+    this.#bytesSince -= bytesBefore;
+    this.#entriesSince = this.#entriesSinceTry;
+    raft.snapshotTaken(index, term);
+  }
+
+  /** Another snapshot has taken the place of this one. Its orders get the next one. */
+  #giveUp(): false {
+    this.#orders.push(...(this.#saving?.orders ?? []));
+    return this.#end();
+  }
+
+  #end(): false {
+    this.#saving?.image.close();
+    this.#saving = undefined;
+    return false;
+  }
+}

@@ -1,0 +1,55 @@
+/** How a stored snapshot, or one that the leader sends, becomes the state of a node. */
+import { bytesOf, type StateIntake } from '../../protocol/snapshot-format.js';
+import type { Storage } from '../../storage/storage.js';
+import { reserveStoreMemory } from '../../store/memory/memory.js';
+import type { StateMachine } from '../../store/state-machine.js';
+import { StoreStateMachine } from '../../store/store-state-machine.js';
+import type { ReplicaParts } from '../replica.js';
+
+/** Bytes of a snapshot that are read at once. */
+const restoreBytes = 2 ** 20;
+
+/** Reads piece by piece: a large snapshot never fills the memory beside the state made of it. */
+export function restoreSnapshot(storage: Storage, machine: StateMachine): void {
+  const { snapshotIndex: index, snapshotTerm: term } = storage.log;
+  const name = { index, term };
+  const intake = machine.restore();
+  for (let offset = 0, isLast = false; !isLast; ) {
+    const part = storage.snapshots.part(name, offset, restoreBytes);
+    if (part === undefined) throw new Error(`the snapshot of entry ${name.index} is not there`);
+    intake.write(part.bytes);
+    offset += part.bytes.byteLength;
+    isLast = part.isLast;
+  }
+  intake.finish();
+}
+
+/**
+ * Reads the snapshot that the leader sends. Call `finish` when the storage has all of it.
+ *
+ * The new state grows beside the old one. If the memory cannot hold both, the node drops the old
+ * one at the end, and reads the new one from its storage. That takes one long turn, but nobody can
+ * count on a node that lags so far.
+ */
+export function intakeFor({ machine, storage }: ReplicaParts): StateIntake {
+  const { memory } = machine.records;
+  let intake: StateIntake | undefined = machine.restore();
+  return {
+    write: (bytes) => {
+      if (intake !== undefined && memory.wideBytes < memory.shared.maxByteLength / 3) {
+        // Beginning anew frees what has arrived.
+        machine.restore();
+        intake = undefined;
+      }
+      intake?.write(bytes);
+    },
+    finish: () => {
+      if (intake !== undefined) return intake.finish();
+      const empty = new StoreStateMachine({}, { memory: reserveStoreMemory(2 ** 20) });
+      const clearing = machine.restore();
+      clearing.write(bytesOf(empty.snapshot()));
+      clearing.finish();
+      restoreSnapshot(storage, machine);
+    },
+  };
+}

@@ -1,0 +1,160 @@
+/**
+ * How full a node is: its store, its memory and its disk. It warns early, makes room on its disk,
+ * and tells the other nodes when it is short of room. The leader acts on that (`admission.ts`).
+ */
+import type { NodeId } from '../raft/index.js';
+import type { DiskRoom } from '../storage/storage.js';
+import { storeBytesDefault } from '../store/capacity.js';
+import type { ReplicaOptions } from './replica.js';
+import type { Checkpoint } from './snapshots/checkpoint.js';
+
+/** What a node lacks. `relief`: room on its disk, which a snapshot may be about to make. */
+export const shortage = { none: 0, relief: 1, disk: 2, memory: 3 } as const;
+export type Shortage = (typeof shortage)[keyof typeof shortage];
+
+/** What can be full: the bytes of the store, its keys, and the memory and the disk of a node. */
+export type Resource = 'bytes' | 'keys' | 'memory' | 'disk';
+
+/** A resource has reached 80 %. */
+export interface RoomWarning {
+  readonly resource: Resource;
+  /** How much of it is in use. At 1, new data is refused. */
+  readonly usedRatio: number;
+}
+
+/** What a node tells its supervisor of it. */
+export interface RoomNotice extends RoomWarning {
+  readonly kind: 'store-nearly-full';
+  readonly nodeId: NodeId;
+}
+
+export interface RoomOptions {
+  /** One word for each member, with its `Shortage`. Absent: a node knows only its own. */
+  readonly shortages?: SharedArrayBuffer | undefined;
+  readonly onWarning?: ((notice: RoomNotice) => void) | undefined;
+}
+
+const warningRatio = 0.8;
+/** A resource must fall below this before it warns again. */
+const calmRatio = 0.7;
+const mebi = 2 ** 20;
+/** What a node needs on its disk beside its next snapshot: a short segment, and a little more. */
+const diskMarginBytes = 3 * mebi;
+/** With less than this beside the snapshot, long segments and an older snapshot cost too much. */
+const diskComfortBytes = 64 * mebi;
+/** Ticks for which a disk must stay short, with no snapshot under way, until it counts as full. */
+const reliefTicks = 20;
+/** The memory that the delete of a key takes until the history forgets it. */
+const deleteBytes = 40;
+
+export class Room {
+  readonly storeBytesMax: number;
+  /** The bytes of the store, and the highest ratio of all resources, at the last look. */
+  storeBytes = 0;
+  usedRatio = 0;
+  readonly #options: ReplicaOptions;
+  readonly #checkpoint: Checkpoint;
+  readonly #shortages: Int32Array;
+  readonly #place: number;
+  readonly #warned = new Set<Resource>();
+  /** The tick from which a disk that is still short counts as full. */
+  #fullAtTick: number | undefined;
+  #recoveredAtTick = 0;
+
+  constructor(options: ReplicaOptions, checkpoint: Checkpoint) {
+    const { members, self, limits, room: { shortages } = {} } = options;
+    this.#options = options;
+    this.#checkpoint = checkpoint;
+    this.storeBytesMax = limits.storeBytesMax ?? storeBytesDefault;
+    this.#shortages = new Int32Array(shortages ?? new ArrayBuffer(4 * members.length));
+    this.#place = members.findIndex(({ id }) => id === self.id);
+    this.look();
+  }
+
+  shortageOf(nodeId: NodeId): Shortage {
+    const place = this.#options.members.findIndex(({ id }) => id === nodeId);
+    return Atomics.load(this.#shortages, place) as Shortage;
+  }
+
+  /** Whether its disk was short a moment ago. The other nodes may be about to make room, too. */
+  get hasJustRecovered(): boolean {
+    return this.#fullAtTick === undefined && this.#options.raft.ticks < this.#recoveredAtTick;
+  }
+
+  /** Whether no node lacks anything. */
+  get isAmple(): boolean {
+    const shortages = this.#shortages;
+    for (let at = 0; at < shortages.length; at += 1) {
+      if (Atomics.load(shortages, at) !== shortage.none) return false;
+    }
+    return true;
+  }
+
+  /** Measures everything anew. True if the node must look again at its next tick. */
+  look(): boolean {
+    const { machine, storage, raft } = this.#options;
+    const memory = this.#memoryRatio();
+    const disk = storage.disk === undefined ? 0 : this.#diskRatio(storage.disk);
+    this.storeBytes = machine.byteLength;
+    const bytes = this.storeBytes / this.storeBytesMax;
+    const keys = machine.size / machine.keysMax;
+    this.usedRatio = Math.max(memory, disk, bytes, keys);
+    this.#checkpoint.isShortOfDisk = disk >= 1;
+    const ofDisk = this.#diskShortage(disk);
+    Atomics.store(this.#shortages, this.#place, memory >= 1 ? shortage.memory : ofDisk);
+    if (this.usedRatio >= warningRatio || this.#warned.size > 0) {
+      this.#warn('memory', memory);
+      this.#warn('disk', disk);
+      // These are the same on all nodes, so one speaks for them.
+      this.#warn('bytes', raft.role === 'leader' ? bytes : 0);
+      this.#warn('keys', raft.role === 'leader' ? keys : 0);
+    }
+    const isMeasuring = this.#checkpoint.measure(this.storeBytesMax);
+    return disk >= 1 || memory >= 1 || isMeasuring;
+  }
+
+  /**
+   * An eighth of the memory is kept for writes that are already in the log. Deletes need some, too.
+   * And the free memory must not consist of holes only.
+   */
+  #memoryRatio(): number {
+    const { memory, size } = this.#options.machine.records;
+    const bytesMax = memory.shared.maxByteLength;
+    const used = (memory.usedBytes + deleteBytes * size) / (0.875 * bytesMax);
+    return memory.wideBytes < bytesMax / 16 ? Math.max(1, used) : used;
+  }
+
+  /** A disk is full when the next snapshot would not fit, or the log is down to its reserve. */
+  #diskRatio(disk: DiskRoom): number {
+    const { snapshotBytes, savedBytes } = this.#checkpoint;
+    disk.isScarce = disk.isExhausted || disk.freeBytes < snapshotBytes + diskComfortBytes;
+    const { replacedBytes } = disk;
+    const roomBytes = savedBytes + disk.freeBytes;
+    const isOut = roomBytes <= snapshotBytes + diskMarginBytes || disk.isExhausted;
+    if (isOut || !disk.reserveLog(disk.reserveBytes)) return 1;
+    // What the files hold beyond the state will be freed.
+    const needed = Math.min(replacedBytes, snapshotBytes) + snapshotBytes + diskMarginBytes;
+    return needed / (replacedBytes + roomBytes);
+  }
+
+  #diskShortage(ratio: number): Shortage {
+    const { ticks } = this.#options.raft;
+    if (ratio < 1) {
+      this.#fullAtTick = undefined;
+      return shortage.none;
+    }
+    this.#recoveredAtTick = ticks + 5 * reliefTicks;
+    if (this.#fullAtTick === undefined || this.#checkpoint.isRelieving) {
+      this.#fullAtTick = ticks + reliefTicks;
+    }
+    return ticks < this.#fullAtTick ? shortage.relief : shortage.disk;
+  }
+
+  #warn(resource: Resource, usedRatio: number): void {
+    if (usedRatio < calmRatio) this.#warned.delete(resource);
+    if (usedRatio < warningRatio || this.#warned.has(resource)) return;
+    this.#warned.add(resource);
+    const { room, self } = this.#options;
+    room?.onWarning?.({ kind: 'store-nearly-full', nodeId: self.id, resource, usedRatio });
+  }
+}

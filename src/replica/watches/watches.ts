@@ -1,0 +1,242 @@
+/**
+ * The watches of all clients at one node, and the history that their readers hold.
+ *
+ *     history ──each new change──> index ──the watches of its key──> their feeds ──> reports
+ *
+ * Feeds that stand at the same place read the history together. So a change is looked up once,
+ * however many clients have watches.
+ */
+import type { Frame } from '../../actor/mailbox/mailbox.js';
+import type { ActorId } from '../../actor/space.js';
+import { clientFrame } from '../../protocol/frames.js';
+import { OrderedChannel, topicOf } from '../../protocol/ordered-channel.js';
+import { decodeRequest } from '../../protocol/watch-message.js';
+import type { ChangeNumber, History } from '../../store/keys/history.js';
+import type { Records } from '../../store/keys/records.js';
+import { type Origin, originOf, type Replies } from '../replies.js';
+import { HistoryHolds } from './history-holds.js';
+import { type FedWatch, WatchFeed } from './watch-feed.js';
+import { WatchIndex } from './watch-index.js';
+
+/** What watches need of a replica. */
+export interface NodeWatchParts {
+  readonly machine: { readonly records: Records };
+  readonly limits: { readonly entryBytesMax: number };
+}
+
+/** Changes, ranges and watches that one turn looks at. */
+const looksMax = 40_000;
+/** Watches of ended feeds that one turn removes. */
+const removalsMax = 1_000;
+/** A client has a channel for its usual watches, and one for those at this node only. */
+const topics = 2;
+
+interface Connection {
+  /** Its request id names the channel. A client replaces a channel by one with a higher id. */
+  readonly origin: Origin;
+  readonly feed: WatchFeed;
+  /** The history that the feed knew is gone. The client has to open a new channel. */
+  isReset: boolean;
+}
+
+/** Feeds that go the same way through the history. */
+interface Group {
+  readonly start: ChangeNumber;
+  readonly end: ChangeNumber;
+  readonly feeds: Set<WatchFeed>;
+}
+
+export class Watches {
+  readonly #parts: NodeWatchParts;
+  readonly #replies: Pick<Replies, 'send'>;
+  readonly #holds = new HistoryHolds();
+  readonly #index = new WatchIndex<FedWatch>();
+  /** By actor and topic. */
+  readonly #connections = new Map<number, Connection>();
+  /** Feeds whose watches are still in the index. */
+  readonly #ended: WatchFeed[] = [];
+  #history: History;
+
+  constructor(parts: NodeWatchParts, replies: Pick<Replies, 'send'>) {
+    this.#parts = parts;
+    this.#replies = replies;
+    this.#history = parts.machine.records.history;
+  }
+
+  /** Watches, and clients that hold history. */
+  get size(): number {
+    const feeds = [...Array.from(this.#connections.values(), ({ feed }) => feed), ...this.#ended];
+    return feeds.reduce((sum, { watches }) => sum + watches.size, this.#holds.size);
+  }
+
+  /** The work that all changes have caused so far. */
+  get looks(): number {
+    return this.#index.looks;
+  }
+
+  /** Whether a client waits for changes from this node. */
+  get isServing(): boolean {
+    if (this.#connections.size === 0) return false;
+    for (const { feed } of this.#connections.values()) {
+      if (feed.isServing && feed.watches.size > 0) return true;
+    }
+    return false;
+  }
+
+  /** Handles a `watch` or a `hold`. */
+  receive(frame: Frame): void {
+    const history = this.#presentHistory();
+    if (frame.kind === clientFrame.hold) {
+      this.#holds.receive(frame, history);
+      return;
+    }
+    const connection = this.#connectionOf(frame);
+    const message = connection?.feed.channel.receive(frame);
+    const request = message && decodeRequest(message);
+    if (request === undefined || connection?.isReset !== false) return;
+    connection.feed.take(request, history);
+    this.#pin(history);
+  }
+
+  /** This node has restarted. It keeps its history until the client has said what it needs. */
+  askForHolds(actor: ActorId): void {
+    this.#holds.expect(actor, this.#presentHistory());
+    const origin = { actor, incarnation: 0, requestId: 0 };
+    this.#replies.send(origin, 'control', clientFrame.hold, new Uint8Array(0));
+  }
+
+  /** The client is gone. */
+  forget(actor: ActorId): void {
+    for (let topic = 0; topic < topics; topic += 1) this.#end(actor * topics + topic);
+    const history = this.#presentHistory();
+    this.#holds.forget(actor, history);
+    this.#pin(history);
+  }
+
+  /**
+   * Reports new changes, unless a revision is half applied. Does a bounded piece; true if there is
+   * more to do at once.
+   */
+  serve(isApplying: boolean): boolean {
+    const history = this.#presentHistory();
+    this.#holds.sweep(history);
+    if (this.#connections.size + this.#ended.length === 0) return history.hasMore;
+    this.#removeEnded();
+    const hasMore = !isApplying && this.#report(this.#parts.machine.records);
+    for (const { feed } of this.#connections.values()) feed.channel.flush();
+    return hasMore || history.hasMore || this.#ended.length > 0;
+  }
+
+  #report(records: Records): boolean {
+    const { history } = records;
+    const groups = this.#groups(history);
+    for (const group of groups) this.#read(records, group, looksMax / groups.length);
+    let hasMore = false;
+    for (const { feed, isReset } of this.#connections.values()) {
+      if (isReset) continue;
+      feed.finish(records);
+      hasMore ||= feed.unread < (feed.maySend ? history.end : history.firstKept);
+    }
+    this.#pin(history);
+    return hasMore;
+  }
+
+  #groups(history: History): Group[] {
+    const groups: Group[] = [];
+    for (const { feed, isReset } of this.#connections.values()) {
+      const end = isReset ? 0 : feed.begin(history);
+      const start = feed.position;
+      if (start >= end) continue;
+      const group = groups.find((one) => one.start === start && one.end === end);
+      if (group) group.feeds.add(feed);
+      else groups.push({ start, end, feeds: new Set([feed]) });
+    }
+    return groups;
+  }
+
+  #read(records: Records, { start, end, feeds }: Group, looks: number): void {
+    const { history, memory } = records;
+    const index = this.#index;
+    const lastLook = index.looks + looks;
+    const found: FedWatch[] = [];
+    let change = start;
+    for (let isFull = false; change < end && index.looks < lastLook && !isFull; change += 1) {
+      const key = history.keyOf(change);
+      const keyStart = records.keyStart(key);
+      index.looks += 1;
+      index.find(memory, keyStart, keyStart + records.keyBytes(key), found);
+      if (found.length === 0) continue;
+      const revision = history.revisionOf(change);
+      const hit: WatchFeed[] = [];
+      for (const watch of found) {
+        const { feed } = watch;
+        if (feeds.has(feed) && feed.hit(watch, change, revision)) hit.push(feed);
+      }
+      found.length = 0;
+      for (const feed of hit) isFull = feed.add(records, change) || isFull;
+    }
+    for (const feed of feeds) feed.position = change;
+  }
+
+  #pin(history: History): void {
+    let unread = Number.POSITIVE_INFINITY;
+    for (const { feed, isReset } of this.#connections.values()) {
+      if (!isReset) unread = Math.min(unread, feed.unread);
+    }
+    history.unread = unread;
+  }
+
+  /** A snapshot of the leader replaces the history. Places in the old one mean nothing there. */
+  #presentHistory(): History {
+    const { history } = this.#parts.machine.records;
+    if (history === this.#history) return history;
+    this.#history = history;
+    for (const connection of this.#connections.values()) {
+      if (!connection.isReset) connection.feed.reset(history);
+      connection.isReset = true;
+    }
+    return history;
+  }
+
+  /** `undefined` for a frame of a channel that was replaced, or that no client can have sent. */
+  #connectionOf(frame: Frame): Connection | undefined {
+    const topic = topicOf(frame);
+    if (topic === undefined || topic >= topics) return undefined;
+    const key = frame.source * topics + topic;
+    const known = this.#connections.get(key);
+    if (known?.origin.incarnation === frame.sourceIncarnation) {
+      if (frame.correlationId === known.origin.requestId) return known;
+      if (frame.correlationId < known.origin.requestId) return undefined;
+    }
+    this.#end(key);
+    const origin = originOf(frame);
+    const send = (body: Buffer): boolean => {
+      this.#replies.send(origin, 'bulk', clientFrame.watch, body);
+      return true;
+    };
+    const partBytesMax = this.#parts.limits.entryBytesMax;
+    const feed = new WatchFeed(new OrderedChannel({ send, partBytesMax, topic }), this.#index);
+    const connection = { origin, feed, isReset: false };
+    this.#connections.set(key, connection);
+    return connection;
+  }
+
+  #end(key: number): void {
+    const connection = this.#connections.get(key);
+    if (connection === undefined) return;
+    this.#connections.delete(key);
+    this.#ended.push(connection.feed);
+  }
+
+  #removeEnded(): void {
+    const [feed] = this.#ended;
+    if (feed === undefined) return;
+    let left = removalsMax;
+    for (const id of feed.watches.keys()) {
+      if (left === 0) return;
+      feed.close(id);
+      left -= 1;
+    }
+    this.#ended.shift();
+  }
+}

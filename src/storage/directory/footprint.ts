@@ -1,0 +1,102 @@
+/**
+ * What the start of a cluster adds to the disk, so that a start that is refused can take it back.
+ *
+ * Only the nodes can tell whether their machines load and fit. By then a new cluster is founded, or
+ * restored from a backup. Nobody has used that cluster yet, so its files can go.
+ */
+import { existsSync, readdirSync, rmdirSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { nodeFileSystem } from '../file-system/file-system.js';
+import { type Identity, identityPath, readIdentity, writeIdentity } from './identity.js';
+
+const nodeFile = /\.(?:wal|snapshot|snapshot-part)$/;
+
+export class Footprint {
+  readonly #directories: readonly string[];
+  readonly #clusterId: string;
+  /** Directories that did not exist, each before its parent. */
+  readonly #missing: readonly string[];
+  /** Whether no directory had a file of a node. */
+  readonly #wasEmpty: boolean;
+  readonly #identities: readonly (Identity | undefined)[];
+
+  /** Looks at the disk before the start. `clusterId` is the id that a new cluster gets. */
+  constructor(directories: readonly string[], clusterId: string) {
+    this.#directories = directories;
+    this.#clusterId = clusterId;
+    const missing = new Set(directories.flatMap(missingAbove));
+    this.#missing = [...missing].sort((one, other) => other.length - one.length);
+    this.#identities = directories.map(identityOf);
+    this.#wasEmpty = directories.every((directory) => {
+      const isEmpty = (): boolean => filesIn(directory).length === 0;
+      return !existsSync(identityPath(directory)) && orNothing(isEmpty) === true;
+    });
+  }
+
+  /**
+   * Removes the files of a cluster that this start has founded. The caller holds the locks, and no
+   * node runs. `state` is what the identities said before the cluster counted as founded.
+   */
+  removeFiles(state: 'founding' | 'restoring'): void {
+    if (!this.#wasEmpty) return;
+    orNothing(() => {
+      const nodes = this.#directories.flatMap((directory) => {
+        const identity = readIdentity(nodeFileSystem, directory);
+        return identity === undefined ? [] : [{ directory, identity }];
+      });
+      if (nodes.some(({ identity }) => identity.clusterId !== this.#clusterId)) return;
+      // After a crash, a founded node without its log would count as lost.
+      for (const { directory, identity } of nodes) {
+        writeIdentity(nodeFileSystem, directory, { ...identity, state });
+      }
+      for (const { directory } of nodes) {
+        for (const name of filesIn(directory)) nodeFileSystem.remove(join(directory, name));
+        nodeFileSystem.syncDirectory(directory);
+        nodeFileSystem.remove(identityPath(directory));
+      }
+    });
+  }
+
+  /**
+   * A node records the names of its machines before it restores their state. If that fails, the
+   * names must not lock the right machines out. The caller holds the locks, and no node runs.
+   */
+  restoreIdentities(): void {
+    for (const [at, directory] of this.#directories.entries()) {
+      const [before, now] = [this.#identities[at], identityOf(directory)];
+      if (before === undefined || now === undefined) continue;
+      const isSameLog = (['format', 'clusterId', 'state'] as const).every((name) => {
+        return before[name] === now[name];
+      });
+      if (!isSameLog || JSON.stringify(before) === JSON.stringify(now)) continue;
+      orNothing(() => writeIdentity(nodeFileSystem, directory, before));
+    }
+  }
+
+  /** Removes the directories that this start has made, if they are empty. */
+  removeDirectories(): void {
+    for (const directory of this.#missing) orNothing(() => rmdirSync(directory));
+  }
+}
+
+function identityOf(directory: string): Identity | undefined {
+  return orNothing(() => readIdentity(nodeFileSystem, directory));
+}
+
+function missingAbove(path: string): string[] {
+  const isThere = orNothing(() => existsSync(path)) ?? true;
+  return isThere || dirname(path) === path ? [] : [path, ...missingAbove(dirname(path))];
+}
+
+function filesIn(directory: string): string[] {
+  return existsSync(directory) ? readdirSync(directory).filter((name) => nodeFile.test(name)) : [];
+}
+
+/** The caller reports why the start was refused. An error here must not hide that. */
+function orNothing<T>(work: () => T): T | undefined {
+  try {
+    return work();
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,189 @@
+/**
+ * The identity of a directory: a small file that binds the directory to one node of one cluster.
+ *
+ * It is written before anything else. Later its state changes, and the node adds the names of the
+ * state machines when it first runs.
+ *
+ * - `founding`: the cluster has not run yet.
+ * - `restoring`: the same, and the directory may have a part of a backup (`restore.ts`).
+ * - `replacing`: its new files are complete, but not all have their names (`replacement.ts`).
+ * - `founded`: the cluster may have run. A node without its log has lost it, and its votes with it.
+ */
+
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { RaftError } from '../../errors.js';
+import { oldIdentityOf } from '../../legacy/identity.js';
+import type { FileSystem } from '../file-system/file-system.js';
+import { dataFormat, mayBeFlipped, refuseNewer } from '../format.js';
+import { attempt } from '../storage-error.js';
+import { corrupt } from '../wal/wal-segment.js';
+
+export interface Identity {
+  /** The format of the file that was read. It is always written in the present one. */
+  readonly format: number;
+  readonly clusterId: string;
+  readonly nodeId: string;
+  /** All nodes of the cluster, in their order. */
+  readonly nodes: readonly string[];
+  readonly state: 'founding' | 'restoring' | 'replacing' | 'founded';
+  /** The custom state machines beside the store. Absent until the node has run. */
+  readonly machines?: MachineNames;
+  /** The codec of the values. Absent: it is not known. */
+  readonly codec?: StoredCodec | undefined;
+  /** The id that the cluster had before its files were replaced. */
+  readonly formerClusterId?: string;
+  /** Present while the log has commands of data format 1. No node may run on it. */
+  readonly format1Log?: Format1Log;
+}
+
+export interface Format1Log {
+  /** Otherwise its commands are for the custom machine. */
+  readonly isStore: boolean;
+  /** Whether it has commands of format 2 as well. */
+  readonly isMixed: boolean;
+}
+
+export type StoredCodec = 'balsa' | 'json' | 'bytes';
+
+/**
+ * The custom state machines of a cluster, by their place in it. Each says its own name, or is
+ * empty.
+ */
+export type MachineNames = Readonly<Record<string, string>>;
+
+/** The 32 bits that mark all files of one node of one cluster. */
+export function directoryIdOf(clusterId: string, nodeId: string): number {
+  return crc32(`${clusterId} ${nodeId}`);
+}
+
+const fileName = 'identity.json';
+const bytesMax = 65_536;
+
+export function identityPath(directory: string): string {
+  return join(directory, fileName);
+}
+
+/**
+ * `undefined` if there is none. Throws `RAFT_STORAGE_CORRUPT` if the file is damaged,
+ * `RAFT_STORAGE_NEWER`, and `RAFT_STORAGE_FAILED` if it cannot be read.
+ */
+export function readIdentity(fs: FileSystem, directory: string): Identity | undefined {
+  const path = identityPath(directory);
+  if (!fs.exists(path)) return undefined;
+  const text = attempt('reading its identity', directory, () => {
+    using file = fs.open(path, 'existing');
+    const bytes = Buffer.alloc(Math.min(bytesMax, file.size()));
+    return bytes.toString('utf8', 0, file.read(bytes, 0));
+  });
+  const members = parse(text);
+  const { checksum, ...identity } = members;
+  const isSoundAs = (format: number): boolean => checksum === checksumOf({ ...identity, format });
+  const { format } = identity;
+  if (format === dataFormat && isSoundAs(format)) return identity as unknown as Identity;
+  // A later format may have another checksum, so the number counts without one.
+  const isDamage = (version: number): boolean => mayBeFlipped(version) && isSoundAs(dataFormat);
+  if (typeof format === 'number' && !isDamage(format)) refuseNewer(path, format);
+  const old = format === 1 ? oldIdentityOf(members, checksumOf) : undefined;
+  if (old !== undefined) return old;
+  throw corrupt(path, 0, 'the file does not say whose directory this is');
+}
+
+/** Replaces the identity, completely or not at all; durable on return. */
+export function writeIdentity(fs: FileSystem, directory: string, identity: Identity): void {
+  const path = identityPath(directory);
+  const draft = `${path}.new`;
+  const members = { ...identity, format: dataFormat };
+  const text = JSON.stringify({ ...members, checksum: checksumOf(members) }, undefined, 2);
+  attempt('writing its identity', directory, () => {
+    {
+      using file = fs.open(draft, 'create');
+      file.write(Buffer.from(`${text}\n`), 0);
+      file.sync();
+    }
+    fs.rename(draft, path);
+    fs.syncDirectory(directory);
+  });
+}
+
+/**
+ * Binds the log of a directory to its state machines, because its commands mean nothing to others.
+ * More machines may come, and one that had no name may get one. A directory of format 2 gets the
+ * present format here, before its node writes anything, so earlier releases refuse it.
+ *
+ * Throws `RAFT_WRONG_MACHINE` if one is missing or has another name, `RAFT_STORAGE_CORRUPT`, and
+ * `RAFT_STORAGE_FAILED` if it cannot be written.
+ */
+export function claimDirectory(fs: FileSystem, directory: string, machines: MachineNames): void {
+  const identity = readIdentity(fs, directory);
+  if (identity === undefined) return;
+  checkMachines(identity.machines, machines, directory);
+  const isSame = JSON.stringify(identity.machines) === JSON.stringify(machines);
+  if (isSame && identity.format === dataFormat) return;
+  writeIdentity(fs, directory, { ...identity, machines });
+}
+
+/** Throws `RAFT_WRONG_MACHINE` unless `own` can continue what the `written` machines have done. */
+export function checkMachines(written: MachineNames = {}, own: MachineNames, where: string): void {
+  for (const [place, name] of Object.entries(written)) {
+    const found = own[place];
+    if (found === name || (name === '' && found !== undefined)) continue;
+    const which = place === '' ? 'a stateMachine' : `the state machine '${place}'`;
+    const expected = name === '' ? which : `${which} with the name '${name}'`;
+    const has = found === undefined ? 'has none' : `has '${found}'`;
+    throw new RaftError(
+      'RAFT_WRONG_MACHINE',
+      `${where} is of a cluster with ${expected}; this cluster ${has}`,
+      { details: { outcome: 'rejected' } },
+    );
+  }
+}
+
+/** Throws `RAFT_INVALID_OPTION` if both codecs are known, and differ. */
+export function checkCodec(
+  written: StoredCodec | undefined,
+  own: StoredCodec | undefined,
+  where: string,
+): void {
+  if (written === undefined || own === undefined || written === own) return;
+  throw new RaftError(
+    'RAFT_INVALID_OPTION',
+    `codec is '${own}', but the values in ${where} have the codec '${written}'; expected that one`,
+    { details: { outcome: 'rejected', option: 'codec' } },
+  );
+}
+
+/** Whether the cluster of a node may have run. */
+export function isFounded({ state }: Identity): boolean {
+  return state === 'founded' || state === 'replacing';
+}
+
+/**
+ * The nodes of the founded cluster that has most of these directories. Nodes that have missed an
+ * upgrade do not count against those that have it.
+ */
+export function leadingNodes<T extends { readonly identity: Identity }>(nodes: readonly T[]): T[] {
+  const formerIds = nodes.map(({ identity }) => identity.formerClusterId);
+  const ids = nodes
+    .map(({ identity }) => identity)
+    .filter((identity) => isFounded(identity))
+    .filter(({ clusterId, format1Log }) => !(format1Log && formerIds.includes(clusterId)))
+    .map(({ clusterId }) => clusterId);
+  const count = (id: string): number => ids.filter((other) => other === id).length;
+  const [leading] = ids.toSorted((a, b) => count(b) - count(a));
+  return nodes.filter(({ identity }) => identity.clusterId === leading);
+}
+
+/** An empty object for a text that is not an object. */
+function parse(text: string): Record<string, unknown> {
+  try {
+    return Object(JSON.parse(text));
+  } catch {
+    return {};
+  }
+}
+
+/** The checksum of the members in their order, whatever the white space in the file. */
+function checksumOf(identity: object): string {
+  return crc32(JSON.stringify(identity)).toString(16);
+}

@@ -1,0 +1,155 @@
+/**
+ * The directories of a new cluster, made from a backup.
+ *
+ *     each directory: identity "restoring", log, snapshot ──> each directory: identity "founded"
+ *
+ * Every node begins with its own copy of the snapshot, so no node has to send it. When the first
+ * directory says "founded", all of them are complete. Before that they belong to no cluster, and
+ * only another restore may use them: if some nodes had no state, they could elect one of
+ * themselves.
+ *
+ * `cluster/directories/in-turns.ts` runs the generators of this file.
+ */
+import { join } from 'node:path';
+import { RaftError } from '../../errors.js';
+import { type FileStorageOptions, openFileStorage } from '../file-storage.js';
+import { type FileSystem, nodeFileSystem } from '../file-system/file-system.js';
+import { dataFormat } from '../format.js';
+import type { BackupState } from '../snapshot/backup-file.js';
+import type { Storage } from '../storage.js';
+import { storageFailure } from '../storage-error.js';
+import { directoryIdOf, type Identity, readIdentity, writeIdentity } from './identity.js';
+import { refuseNewerFiles } from './newer-files.js';
+
+export interface NewCluster {
+  readonly clusterId: string;
+  /** Where each node keeps its files, by its name. */
+  readonly directories: Readonly<Record<string, string>>;
+}
+
+/**
+ * Founds a cluster with the state of a backup. The caller locks the directories.
+ *
+ * Throws `RAFT_INVALID_OPTION` if one of them has data, and `RAFT_STORAGE_FAILED`. After an error
+ * no directory has any data.
+ */
+export function* restoreDirectories(
+  backup: BackupState,
+  { clusterId, directories }: NewCluster,
+  options: Partial<FileStorageOptions> = {},
+): Generator<void> {
+  const { fileSystem: fs = nodeFileSystem } = options;
+  const paths = Object.values(directories);
+  try {
+    refuseNewerFiles(fs, paths);
+    for (const directory of paths) assertNew(fs, directory);
+    for (const directory of paths) fs.makeDirectory(directory);
+    yield* found(backup, { clusterId, directories }, { ...options, fileSystem: fs });
+  } catch (error) {
+    throw storageFailure(error, 'restoring a backup', paths.join(', '));
+  }
+}
+
+function* found(
+  backup: BackupState,
+  { clusterId, directories }: NewCluster,
+  options: Partial<FileStorageOptions> & { readonly fileSystem: FileSystem },
+): Generator<void> {
+  const { fileSystem: fs } = options;
+  const { machines, codec } = backup.words;
+  const nodes = Object.keys(directories);
+  const storages: Storage[] = [];
+  let isFounded = false;
+  const say = (state: Identity['state'], nodeId: string, directory: string): void =>
+    writeIdentity(fs, directory, {
+      format: dataFormat,
+      clusterId,
+      nodeId,
+      nodes,
+      state,
+      machines,
+      codec,
+    });
+  try {
+    for (const [nodeId, directory] of Object.entries(directories)) {
+      removeFiles(fs, directory);
+      say('restoring', nodeId, directory);
+      yield;
+      const place = { directory, directoryId: directoryIdOf(clusterId, nodeId) };
+      const limits = { logBytesMax: 2 ** 22, ...options, snapshotBytesMax: backup.byteLength };
+      storages.push(openFileStorage({ ...place, ...limits }));
+    }
+    yield* fillStorages(backup, storages);
+    for (const storage of storages) storage.close();
+    for (const [nodeId, directory] of Object.entries(directories)) {
+      say('founded', nodeId, directory);
+    }
+    yield;
+    isFounded = true;
+  } finally {
+    if (!isFounded) {
+      for (const storage of storages) yield* tryTo(() => storage.close());
+      for (const directory of Object.values(directories)) {
+        yield* tryTo(() => removeFiles(fs, directory));
+      }
+    }
+  }
+}
+
+/** Cleans up after a failed restore, and ignores further errors. */
+function* tryTo(cleanUp: () => void): Generator<void> {
+  try {
+    cleanUp();
+    yield;
+  } catch {
+    // The identity says that the rest belongs to no cluster.
+  }
+}
+
+/** Puts the state of a backup into empty storages that have room for it. */
+export function* fillStorages(backup: BackupState, storages: readonly Storage[]): Generator<void> {
+  const { name, byteLength } = backup;
+  const sinks = storages.map((storage) => storage.beginSnapshot(name));
+  for (const bytes of backup.parts()) {
+    for (const sink of sinks) sink.write(bytes);
+    yield;
+  }
+  for (const [at, storage] of storages.entries()) {
+    if (sinks[at]?.finish() !== 'ok') {
+      throw new RaftError('RAFT_BROKEN_INVARIANT', `a storage has no room for ${byteLength} bytes`);
+    }
+    // The next election is in a later term than any entry.
+    storage.saveHardState({ currentTerm: name.term });
+    storage.sync(() => {});
+  }
+}
+
+/**
+ * Throws `RAFT_INVALID_OPTION` if a directory has data. Leftovers of an interrupted restore do not
+ * count.
+ */
+export function assertNew(fs: FileSystem, directory: string): void {
+  if (filesIn(fs, directory).length === 0) return;
+  if (readIdentity(fs, directory)?.state === 'restoring') return;
+  throw new RaftError(
+    'RAFT_INVALID_OPTION',
+    `${directory} has data; expected a new directory: a backup is restored into a new cluster. ` +
+      '`balsa snapshot import --replace` replaces the state of a closed one',
+    { details: { option: 'dataDir', directory } },
+  );
+}
+
+function removeFiles(fs: FileSystem, directory: string): void {
+  for (const name of filesIn(fs, directory)) fs.remove(join(directory, name));
+  fs.syncDirectory(directory);
+}
+
+/** The files of a node, the identity last: while it exists, it says what the others are. */
+function filesIn(fs: FileSystem, directory: string): string[] {
+  if (!fs.exists(directory)) return [];
+  const names = fs.list(directory);
+  return [
+    ...names.filter((name) => /\.(?:wal|snapshot|snapshot-part)$/.test(name)),
+    ...names.filter((name) => name === 'identity.json'),
+  ];
+}

@@ -1,0 +1,466 @@
+/**
+ * Storage on disk: a write-ahead log and snapshot files, with the log in memory beside them.
+ *
+ *     change ──> memory (which knows the rules) ──> record gathered ──sync──> disk
+ *     read   <── memory
+ *
+ * Any error of the disk ends this storage: it throws `RAFT_STORAGE_FAILED` then and at every later
+ * call, and callers that wait for `sync` are never told that their data is durable. Opening it
+ * again reads what the disk has. Files that somebody removes end it too, with `RAFT_STORAGE_LOST`.
+ *
+ * A full disk does not end it, as long as the caller asks `disk` before it appends.
+ */
+
+import { RaftError } from '../errors.js';
+import type { Entry, EntryHeader, HardState } from '../raft/index.js';
+import { identityPath } from './directory/identity.js';
+import { DiskSpace } from './disk-space.js';
+import { type FileSystem, holding, nodeFileSystem } from './file-system/file-system.js';
+import { createMemory, footprint } from './memory/layout.js';
+import { openMemoryStorage } from './memory/memory-storage.js';
+import { fillMemory, recoverState } from './recovery.js';
+import {
+  listSnapshots,
+  SnapshotShelf,
+  SnapshotWriter,
+  snapshotPath,
+} from './snapshot/snapshot-files.js';
+import {
+  type SnapshotName,
+  type SnapshotSink,
+  type Storage,
+  type StorageResult,
+  type StorageUsage,
+  type StoredLog,
+  saveSnapshot,
+} from './storage.js';
+import { lost, storageFailure, withRepair } from './storage-error.js';
+import { Wal } from './wal/wal.js';
+import { corrupt, isOutOfRoom, segmentPath } from './wal/wal-segment.js';
+
+/**
+ * When `sync` waits for the disk.
+ *
+ * `always`: each time; a loss of power loses no acknowledged write. `interval`: when `intervalMs`
+ * have passed since the last time. `none`: never; the operating system decides. With these two, a
+ * loss of power may lose acknowledged writes. The end of the process alone never loses any, and
+ * term and vote always wait for the disk.
+ */
+export type SyncPolicy = 'always' | 'interval' | 'none';
+
+export interface FileStorageOptions {
+  /** The directory of the files; made if it is missing. Only one storage may use it at a time. */
+  readonly directory: string;
+  /**
+   * Marks the files as those of this directory, a whole number below 2^32. A log with another mark
+   * is refused with `RAFT_STORAGE_CORRUPT`: it holds the votes of another node.
+   */
+  readonly directoryId: number;
+  /** Refuse a directory without a log, with `RAFT_STORAGE_LOST`. Default: begin an empty one. */
+  readonly mustExist?: boolean;
+  /** Default `always`. */
+  readonly syncPolicy?: SyncPolicy;
+  /** Ms between two waits under `interval`. Default 100. */
+  readonly intervalMs?: number;
+  /** The time for `interval`, in ms from any point. Default: it stands still. */
+  readonly nowMs?: () => number;
+  /** Bytes of a segment's file; more, if an entry would not fit. Default: from 2 to 16 MiB. */
+  readonly segmentBytes?: number;
+  /** Nodes that keep their data on this disk, this one included. Default 1. */
+  readonly nodesOnDisk?: number;
+  /** As `MemoryStorageOptions` has them. */
+  readonly logBytesMax?: number;
+  readonly entriesMax?: number;
+  readonly entryBytesMax?: number;
+  readonly snapshotBytesMax?: number;
+  /** Default: the disks of this machine. */
+  readonly fileSystem?: FileSystem;
+  /** For a file system that works later: calls `done` when everything so far is done. */
+  readonly whenDone?: (done: (error?: unknown) => void) => void;
+}
+
+const mebi = 2 ** 20;
+/**
+ * A storage that works looks this often whether its files are still there. It is shorter than any
+ * election timeout, so the first write after a rest always looks.
+ */
+const lookEveryMs = 10;
+/** What a storage was doing when its disk failed. */
+const writingLog = 'writing to its log';
+const writingSnapshot = 'writing a snapshot';
+
+const sinkWithoutRoom: SnapshotSink = {
+  isAbandoned: false,
+  write: () => 'full',
+  finish: () => 'full',
+  abandon: () => {},
+};
+
+/**
+ * Opens the storage in a directory. It may be new, or left behind by a crash.
+ *
+ * Throws `RAFT_STORAGE_CORRUPT`, with file and offset, if durable data is lost, and
+ * `RAFT_STORAGE_FAILED` for errors of the operating system.
+ */
+export function openFileStorage(options: FileStorageOptions): Storage {
+  return new FileStorage(options);
+}
+
+class FileStorage implements Storage {
+  readonly log: StoredLog;
+  readonly snapshots: SnapshotShelf;
+  readonly disk: DiskSpace;
+  readonly #options: FileStorageOptions;
+  readonly #fs: FileSystem;
+  readonly #memory: Storage;
+  readonly #snapshotBytesMax: number;
+  readonly #wal: Wal;
+  #snapshotBytes = 0;
+  #writer: SnapshotWriter | undefined;
+  /**
+   * The log on disk is kept after this index, in case the newest snapshot turns out to be damaged.
+   */
+  #fallbackIndex = 0;
+  /** Whether there may be files that are no longer needed; at first those of an earlier life. */
+  #hasGarbage = true;
+  /** Whether term or vote wait for the disk. They must reach it under every policy. */
+  #mustSync = false;
+  #syncedAtMs: number;
+  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  /** The identity, if the directory has one. */
+  readonly #identityPaths: readonly string[];
+  #failure: RaftError | undefined;
+  #isClosed = false;
+  /** Who waits for the next sync, while the disk is busy with the last one. */
+  #waiting: (() => void)[] = [];
+  #isSyncing = false;
+
+  constructor(options: FileStorageOptions) {
+    this.#options = options;
+    this.#fs = options.fileSystem ?? nodeFileSystem;
+    this.#snapshotBytesMax = options.snapshotBytesMax ?? 256 * mebi;
+    this.#syncedAtMs = options.nowMs?.() ?? 0;
+    this.#identityPaths = [identityPath(options.directory)].filter((path) => this.#fs.exists(path));
+    this.disk = new DiskSpace(this.#fs, options, {
+      useLog: (action) => {
+        this.#assertUsable();
+        return this.#attempt('preparing its log', () => action(this.#wal));
+      },
+      snapshotBytes: () => this.#snapshotBytes,
+      onScarce: () => {
+        this.#hasGarbage = true;
+        this.#syncNow();
+      },
+    });
+    const { wal, memory } = this.#attempt('opening it', () => this.#openNode());
+    this.#wal = wal;
+    this.#memory = memory;
+    this.log = memory.log;
+    this.snapshots = new SnapshotShelf(this.#fs, options, (action) => {
+      this.#assertUsable();
+      return this.#attempt('reading a snapshot', action);
+    });
+    if (this.log.snapshotIndex === wal.bounds.snapshotIndex) return;
+    // The newest snapshot was damaged, and an older one has taken its place.
+    holding(wal, () => this.#attempt('opening it', () => this.#logBounds({ continues: true })));
+  }
+
+  get usage(): StorageUsage {
+    return {
+      ...this.#memory.usage,
+      snapshotBytes: this.#snapshotBytes,
+      snapshotBytesMax: this.#snapshotBytesMax,
+    };
+  }
+
+  saveHardState(hardState: HardState): void {
+    this.#assertUsable();
+    this.#memory.saveHardState(hardState);
+    this.#attempt(writingLog, () => this.#wal.saveHardState(hardState));
+    this.#mustSync = true;
+  }
+
+  append(entries: readonly Entry[]): StorageResult {
+    this.#assertUsable();
+    if (this.#memory.append(entries) === 'full') return 'full';
+    this.#attempt(writingLog, () => {
+      for (const entry of entries) this.#wal.append(entry);
+    });
+    return 'ok';
+  }
+
+  trim(index: number): void {
+    this.#assertUsable();
+    const before = this.log.firstIndex;
+    this.#memory.trim(index);
+    if (this.log.firstIndex === before) return;
+    this.#attempt(writingLog, () => this.#logBounds({ continues: true }));
+    this.#hasGarbage = true;
+  }
+
+  beginSnapshot(name: SnapshotName): SnapshotSink {
+    this.#assertUsable();
+    this.#attempt(writingSnapshot, () => {
+      this.#assertInPlace();
+      this.#writer?.abandon();
+      // Only a sync removes old snapshots. An idle node would never sync otherwise.
+      if (this.#hasGarbage) this.#syncNow();
+    });
+    this.#writer = undefined;
+    this.#save(() => {
+      this.#writer = new SnapshotWriter(this.#fs, this.#options, name);
+    });
+    return this.#writer === undefined ? sinkWithoutRoom : this.#sinkOf(this.#writer, name);
+  }
+
+  #sinkOf(writer: SnapshotWriter, name: SnapshotName): SnapshotSink {
+    const abandon = (): void => {
+      if (this.#failure === undefined) this.#attempt(writingSnapshot, () => writer.abandon());
+    };
+    return {
+      get isAbandoned(): boolean {
+        return writer.isAbandoned;
+      },
+      write: (bytes) => {
+        this.#assertUsable();
+        if (writer.byteLength + bytes.byteLength > this.#snapshotBytesMax) abandon();
+        return writer.isAbandoned ? 'full' : this.#save(() => writer.write(bytes));
+      },
+      finish: () => {
+        this.#assertUsable();
+        if (writer.isAbandoned) return 'full';
+        if (name.index <= this.log.snapshotIndex) abandon();
+        else if (this.#save(() => writer.finish()) === 'full') return 'full';
+        else this.#adopt(writer, name);
+        return 'ok';
+      },
+      abandon,
+    };
+  }
+
+  /** Works on a snapshot. A disk without room ends only the snapshot: the log has its entries. */
+  #save(action: () => void): StorageResult {
+    return this.#attempt(writingSnapshot, () => {
+      try {
+        action();
+        return 'ok';
+      } catch (error) {
+        if (!isOutOfRoom(error)) throw error;
+        this.#writer?.abandon();
+        this.disk.noteRefusal();
+        return 'full';
+      }
+    });
+  }
+
+  /** Replaces the newest snapshot by this one, whose file is complete. */
+  #adopt({ byteLength }: SnapshotWriter, { index, term }: SnapshotName): void {
+    const before = this.log.snapshotIndex;
+    const continues = this.log.termAt(index) === term;
+    saveSnapshot(this.#memory, { index, term, bytes: new Uint8Array() });
+    this.#attempt(writingSnapshot, () => this.#logBounds({ continues }));
+    // Whoever has deleted most of a store wants its room back.
+    const hasShrunk = this.#snapshotBytes > 4 * byteLength + 8 * mebi;
+    this.#snapshotBytes = byteLength;
+    this.#fallbackIndex = continues && !hasShrunk && !this.disk.isScarce ? before : index;
+    this.#hasGarbage = true;
+  }
+
+  sync(done: () => void): void {
+    if (this.#isClosed) return;
+    this.#assertUsable();
+    this.#waiting.push(done);
+    if (!this.#isSyncing) this.#syncWaiting();
+  }
+
+  #syncWaiting(): void {
+    const what = 'making its log durable';
+    const { whenDone = (done) => done() } = this.#options;
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    this.#isSyncing = true;
+    this.#attempt(what, () => {
+      if (this.#isSyncDue()) this.#syncNow();
+      else this.#wal.write();
+      this.#lookIfDue();
+    });
+    whenDone((error) => {
+      this.#isSyncing = false;
+      if (this.#isClosed) return;
+      this.#attempt(what, () => {
+        if (error !== undefined) throw error;
+      });
+      for (const done of waiting) done();
+      if (this.#waiting.length > 0) this.#syncWaiting();
+    });
+  }
+
+  maintain(): boolean {
+    if (this.#isClosed) return false;
+    this.#assertUsable();
+    return this.#attempt('preparing its log', () => {
+      this.#lookIfDue();
+      const isInterval = this.#options.syncPolicy === 'interval';
+      if (this.disk.maintain()) this.#hasGarbage = true;
+      const hasNoFallback = this.#fallbackIndex === this.log.snapshotIndex;
+      const needsRoom = this.#hasGarbage && hasNoFallback && this.log.snapshotIndex > 0;
+      if (needsRoom || (isInterval && this.#isSyncDue())) this.#syncNow();
+      return this.#wal.maintain() || (isInterval && !this.#wal.isDurable);
+    });
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#memory.close();
+    using wal = this.#wal;
+    using _snapshots = this.snapshots;
+    using writer = this.#writer;
+    if (this.#failure !== undefined) return;
+    this.#attempt('closing its log', () => {
+      this.#assertInPlace();
+      writer?.abandon();
+      this.#syncNow();
+      wal.seal();
+    });
+  }
+
+  abandon(): void {
+    this.#failure ??= new RaftError('RAFT_STOPPED', 'the node that used this storage was killed');
+    this.close();
+  }
+
+  /** Adds to an error about damage how to repair it. */
+  #openNode(): { readonly wal: Wal; readonly memory: Storage } {
+    try {
+      return this.#open();
+    } catch (error) {
+      const { directory, mustExist = false } = this.#options;
+      throw mustExist ? withRepair(error, directory) : error;
+    }
+  }
+
+  #open(): { readonly wal: Wal; readonly memory: Storage } {
+    const fs = this.#fs;
+    const { directory, directoryId } = this.#options;
+    fs.makeDirectory(directory);
+    const state = recoverState(fs, directory);
+    const beforeRoll = (): void => this.#assertInPlace();
+    const options = { fs, directory, ...this.disk.segments, beforeRoll };
+    if (state === undefined) {
+      if (this.#options.mustExist === true) throw lost(directory);
+      const memory = createFor(this.#options, []);
+      return { wal: Wal.create(options, directoryId), memory };
+    }
+    if (state.wal.directoryId !== directoryId) {
+      const path = segmentPath(directory, state.wal.segments[0]?.sequence ?? 1);
+      throw corrupt(path, 16, 'this log belongs to another directory');
+    }
+    const rows = state.wal.rows.filter(({ index }) => index >= state.firstIndex);
+    const held = { ...state, wal: { ...state.wal, rows } };
+    let memory = createFor(this.#options, []);
+    if (!fillMemory(fs, directory, memory, held)) {
+      // After an older snapshot there can be more entries than the options allow.
+      memory = createFor(this.#options, rows);
+      fillMemory(fs, directory, memory, held);
+    }
+    this.#snapshotBytes = state.snapshotBytes;
+    this.#fallbackIndex = state.fallbackIndex;
+    return { wal: Wal.resume(options, state.wal), memory };
+  }
+
+  #logBounds({ continues }: { readonly continues: boolean }): void {
+    const { firstIndex, lastIndex, snapshotIndex, snapshotTerm } = this.log;
+    const termBeforeFirst = this.log.termAt(firstIndex - 1) ?? 0;
+    const log = { firstIndex, lastIndex, termBeforeFirst };
+    this.#wal.saveBounds({ ...log, snapshotIndex, snapshotTerm, continues });
+  }
+
+  #isSyncDue(): boolean {
+    const { syncPolicy = 'always', intervalMs = 100, nowMs } = this.#options;
+    // Files are removed only once the record that makes them useless is durable.
+    if (syncPolicy === 'always' || this.#mustSync || this.#hasGarbage) return true;
+    if (syncPolicy === 'none' || nowMs === undefined) return false;
+    return nowMs() - this.#syncedAtMs >= intervalMs;
+  }
+
+  #syncNow(): void {
+    this.#wal.sync();
+    this.#mustSync = false;
+    this.#syncedAtMs = this.#options.nowMs?.() ?? 0;
+    if (this.#hasGarbage) this.#removeGarbage();
+  }
+
+  #lookIfDue(): void {
+    const nowMs = this.#options.nowMs?.() ?? 0;
+    if (nowMs - this.#lookedAtMs < lookEveryMs) return;
+    this.#lookedAtMs = nowMs;
+    this.#assertInPlace();
+  }
+
+  /**
+   * Throws if a file that the next start needs is gone. It also comes before any file is made or
+   * removed, because the path may lead to another directory by now.
+   */
+  #assertInPlace(): void {
+    const { snapshotIndex: index, snapshotTerm: term } = this.log;
+    const snapshots = index === 0 ? [] : [snapshotPath(this.#options.directory, { index, term })];
+    this.#wal.assertInPlace([...this.#identityPaths, ...snapshots]);
+  }
+
+  /**
+   * Removes old segments and snapshots. The durable records say that they are no longer needed. A
+   * disk with little room keeps no older snapshot to fall back on.
+   */
+  #removeGarbage(): void {
+    this.#assertInPlace();
+    this.#hasGarbage = false;
+    const { directory } = this.#options;
+    const { firstIndex, snapshotIndex } = this.log;
+    const { isScarce } = this.disk;
+    if (isScarce) this.#fallbackIndex = snapshotIndex;
+    this.#wal.removeBefore(Math.min(firstIndex, this.#fallbackIndex + 1));
+    const known = listSnapshots(this.#fs, directory);
+    const hasFallback = this.#fallbackIndex < snapshotIndex;
+    const older = hasFallback ? known.find(({ index }) => index < snapshotIndex) : undefined;
+    for (const name of known) {
+      if (name.index === snapshotIndex || name === older) continue;
+      this.snapshots.release();
+      this.#fs.remove(snapshotPath(directory, name));
+    }
+    if (isScarce) this.disk.noteRemoval();
+  }
+
+  /** Uses the disk. Any error there ends this storage. */
+  #attempt<T>(what: string, action: () => T): T {
+    try {
+      return action();
+    } catch (error) {
+      this.#failure = storageFailure(error, what, this.#options.directory);
+      throw this.#failure;
+    }
+  }
+
+  #assertUsable(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    if (!this.#isClosed) return;
+    throw new RaftError('RAFT_STOPPED', 'this storage was closed; open the directory once more');
+  }
+}
+
+/** Memory for the log as large as the options say, or larger if these entries need it. */
+function createFor(options: FileStorageOptions, rows: readonly EntryHeader[]): Storage {
+  const { entryBytesMax = mebi } = options;
+  const longest = rows.reduce((max, { byteLength }) => Math.max(max, byteLength), entryBytesMax);
+  const held = rows.reduce((sum, { byteLength }) => sum + footprint(byteLength), 0);
+  // Each segment may have an empty end, at worst as large as the longest entry.
+  const bytesWanted = 2 * held + 4 * longest;
+  return openMemoryStorage(
+    createMemory({
+      logBytesMax: Math.max(options.logBytesMax ?? 256 * mebi, rows.length === 0 ? 0 : bytesWanted),
+      entriesMax: Math.max(options.entriesMax ?? 2 ** 18, rows.length + 1),
+      entryBytesMax: longest,
+      snapshotBytesMax: 8,
+    }),
+  );
+}

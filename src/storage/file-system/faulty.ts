@@ -1,0 +1,205 @@
+/** A file system that wraps another one and fails by seed, as a disk does while it has power. */
+
+import { Prng } from '../../prng.js';
+import type { FileSystem, OpenFile } from './file-system.js';
+
+/** How a disk fails: chances from 0 to 1 for each call, all 0 by default. Structured-cloneable. */
+export interface DiskFaults {
+  /** Fixes all random choices. Whole number from 0 to 2^32 - 1, default 0. */
+  readonly seed?: number;
+  /** A read, a write or a sync throws `EIO`. A part of the write may have been done. */
+  readonly errorChance?: number;
+  /** A write throws `ENOSPC`, and so does every later one, even within a file. */
+  readonly fullChance?: number;
+  /**
+   * The disk has so many bytes free from now on, >= 0. A write that makes a file longer uses them,
+   * or throws `ENOSPC`. A removed file gives its bytes back. Default: those of the real disk.
+   */
+  readonly freeBytes?: number;
+  /** The disk accepts a write, but silently flips one bit of it. */
+  readonly flipChance?: number;
+  /** A write silently goes to another place of its file. */
+  readonly misdirectChance?: number;
+  /** How many writes are silently spoiled before this ends; >= 0. Default: no limit. */
+  readonly silentMax?: number;
+  /** A write or a sync takes `stallMs` longer. */
+  readonly stallChance?: number;
+  /** Ms from 0 to a day; default 0. */
+  readonly stallMs?: number;
+}
+
+/** The distance between two places on a disk, in bytes. */
+const placeBytes = 512;
+
+/** A file system whose faults can be changed while files are open. */
+export class FaultyFileSystem implements FileSystem {
+  readonly #inner: FileSystem;
+  readonly #stall: (ms: number) => void;
+  #faults: DiskFaults = {};
+  #prng = new Prng(0);
+  #isFull = false;
+  #freeBytes = Number.POSITIVE_INFINITY;
+  #silent = 0;
+  #spoiled = 0;
+
+  /** `stall` waits for this many ms, on the clock that the storage uses. */
+  constructor(inner: FileSystem, stall: (ms: number) => void) {
+    this.#inner = inner;
+    this.#stall = stall;
+  }
+
+  /** Sets how the disk fails from now on; `{}` repairs it. */
+  set faults(faults: DiskFaults) {
+    this.#faults = faults;
+    this.#prng = new Prng(faults.seed ?? 0);
+    this.#isFull = false;
+    this.#freeBytes = faults.freeBytes ?? Number.POSITIVE_INFINITY;
+    this.#silent = 0;
+  }
+
+  /** The number of writes that were silently spoiled so far. */
+  get spoiled(): number {
+    return this.#spoiled;
+  }
+
+  open(path: string, mode: 'existing' | 'create'): OpenFile {
+    this.#mayFail('open', path);
+    if (mode === 'create') {
+      this.#mayBeFull('open', path);
+      this.#freeBytes += this.#bytesOf(path);
+    }
+    return this.#wrap(this.#inner.open(path, mode));
+  }
+
+  exists(path: string): boolean {
+    return this.#inner.exists(path);
+  }
+
+  rename(from: string, to: string): void {
+    this.#mayFail('rename', from);
+    this.#inner.rename(from, to);
+  }
+
+  remove(path: string): void {
+    this.#mayFail('unlink', path);
+    this.#freeBytes += this.#bytesOf(path);
+    this.#inner.remove(path);
+  }
+
+  list(directory: string): string[] {
+    return this.#inner.list(directory);
+  }
+
+  makeDirectory(path: string): void {
+    this.#inner.makeDirectory(path);
+  }
+
+  syncDirectory(path: string): void {
+    this.#mayStall();
+    this.#mayFail('fsync', path);
+    this.#inner.syncDirectory(path);
+  }
+
+  freeBytes(directory: string): number {
+    const real = this.#inner.freeBytes?.(directory) ?? Number.POSITIVE_INFINITY;
+    return Math.min(real, this.#freeBytes);
+  }
+
+  /** The length of a file, if the free bytes are counted. */
+  #bytesOf(path: string): number {
+    if (this.#faults.freeBytes === undefined || !this.#inner.exists(path)) return 0;
+    using file = this.#inner.open(path, 'existing');
+    return file.size();
+  }
+
+  #grow(file: OpenFile, end: number): void {
+    const more = Math.max(0, end - file.size());
+    if (more > this.#freeBytes) throw noSpace('write', file.path);
+    this.#freeBytes -= more;
+  }
+
+  #wrap(file: OpenFile): OpenFile {
+    return {
+      path: file.path,
+      size: () => file.size(),
+      read: (target, at) => {
+        this.#mayFail('read', file.path);
+        return file.read(target, at);
+      },
+      write: (bytes, at) => this.#write(file, bytes, at),
+      sync: () => {
+        this.#mayStall();
+        this.#mayFail('fdatasync', file.path);
+        file.sync();
+      },
+      assertInPlace: (others) => file.assertInPlace?.(others),
+      [Symbol.dispose]: () => file[Symbol.dispose](),
+    };
+  }
+
+  #write(file: OpenFile, bytes: Uint8Array, at: number): void {
+    const { errorChance = 0, flipChance = 0, misdirectChance = 0 } = this.#faults;
+    const isSpared = this.#silent >= (this.#faults.silentMax ?? Number.POSITIVE_INFINITY);
+    this.#mayStall();
+    this.#mayBeFull('write', file.path);
+    if (this.#faults.freeBytes !== undefined) this.#grow(file, at + bytes.byteLength);
+    if (this.#prng.chance(errorChance)) {
+      file.write(bytes.subarray(0, this.#prng.int(0, bytes.byteLength)), at);
+      throw failure('EIO', 'input/output error', 'write', file.path);
+    }
+    if (isSpared) {
+      file.write(bytes, at);
+    } else if (bytes.byteLength > 0 && this.#prng.chance(flipChance)) {
+      this.#spoil();
+      file.write(this.#flipped(bytes), at);
+    } else if (this.#prng.chance(misdirectChance)) {
+      this.#spoil();
+      file.write(bytes, this.#elsewhere(file, bytes, at));
+    } else {
+      file.write(bytes, at);
+    }
+  }
+
+  #spoil(): void {
+    this.#silent += 1;
+    this.#spoiled += 1;
+  }
+
+  #flipped(bytes: Uint8Array): Uint8Array {
+    const copy = Uint8Array.from(bytes);
+    const at = this.#prng.int(0, copy.length - 1);
+    copy[at] = (copy[at] ?? 0) ^ (1 << this.#prng.int(0, 7));
+    return copy;
+  }
+
+  /** Another place in the file, if there is one. */
+  #elsewhere(file: OpenFile, bytes: Uint8Array, at: number): number {
+    const places = Math.floor((file.size() - bytes.byteLength) / placeBytes);
+    return places < 1 ? at : this.#prng.int(0, places) * placeBytes;
+  }
+
+  #mayStall(): void {
+    const { stallChance = 0, stallMs = 0 } = this.#faults;
+    if (this.#prng.chance(stallChance)) this.#stall(stallMs);
+  }
+
+  #mayFail(call: string, path: string): void {
+    const { errorChance = 0 } = this.#faults;
+    if (this.#prng.chance(errorChance)) throw failure('EIO', 'input/output error', call, path);
+  }
+
+  #mayBeFull(call: string, path: string): void {
+    const { fullChance = 0 } = this.#faults;
+    this.#isFull ||= this.#prng.chance(fullChance);
+    if (this.#isFull) throw noSpace(call, path);
+  }
+}
+
+function noSpace(call: string, path: string): Error {
+  return failure('ENOSPC', 'no space left on device', call, path);
+}
+
+function failure(code: string, text: string, call: string, path: string): Error {
+  const message = `${code}: ${text}, ${call} '${path}'`;
+  return Object.assign(new Error(message), { code, syscall: call, path });
+}

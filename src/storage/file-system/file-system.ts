@@ -1,0 +1,237 @@
+/**
+ * The few calls that a storage on disk makes. They are few enough for a simulated disk that fails.
+ *
+ * Every call does its work before it returns, or throws the error of the operating system (an
+ * `Error` with a `code` such as `EIO`). Data survives a loss of power only after `sync`, and names
+ * (created, renamed, removed) only after `syncDirectory`, have returned.
+ */
+
+import * as fs from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { removed } from '../storage-error.js';
+
+/** A file that is open for reading and writing, until it is disposed. */
+export interface OpenFile extends Disposable {
+  readonly path: string;
+  /** Bytes of the file. */
+  size(): number;
+  /** Fills `target` from the place `at`; returns the number of bytes. */
+  read(target: Uint8Array, at: number): number;
+  /** Writes all of `bytes` to the place `at`; the file grows when it must. */
+  write(bytes: Uint8Array, at: number): void;
+  /** Returns once everything that was written is on stable storage (fdatasync). */
+  sync(): void;
+  /** The same in a thread of libuv's pool. Calls `done` at the end. */
+  syncLater?(done: (error?: unknown) => void): void;
+  /**
+   * Throws `RAFT_STORAGE_LOST` unless `path` still names this file, and the `others` exist. A file
+   * without a name accepts writes and syncs, but nobody will find them. Absent: it cannot happen.
+   */
+  assertInPlace?(others: readonly string[]): void;
+}
+
+/** Returns the result of `use`, and closes `open` only if `use` fails. */
+export function holding<T extends Disposable, R>(open: T, use: (open: T) => R): R {
+  try {
+    return use(open);
+  } catch (error) {
+    open[Symbol.dispose]();
+    throw error;
+  }
+}
+
+export interface FileSystem {
+  /** `create` makes a new file and replaces an older one of that name. */
+  open(path: string, mode: 'existing' | 'create'): OpenFile;
+  exists(path: string): boolean;
+  /** Replaces `to` by `from`, completely or not at all. */
+  rename(from: string, to: string): void;
+  remove(path: string): void;
+  /** The names in a directory, in no particular order. */
+  list(directory: string): string[];
+  /** Makes a directory, and its missing parents; durable on return. */
+  makeDirectory(path: string): void;
+  syncDirectory(path: string): void;
+  /** Bytes that are free on the disk of a directory. Absent, or Infinity: it is not known. */
+  freeBytes?(directory: string): number;
+}
+
+const { O_CREAT, O_EXCL, O_NONBLOCK, O_RDONLY, O_RDWR } = fs.constants;
+
+/** The disks of this machine. Only the owner can read the files that are made here. */
+export const nodeFileSystem: FileSystem = {
+  open: (path, mode) => {
+    if (mode === 'existing') return new NodeFile(path, O_RDWR);
+    // Exclusive, so that it does not follow a link that somebody put there.
+    if (fs.existsSync(path)) removeFile(path);
+    return new NodeFile(path, O_RDWR | O_CREAT | O_EXCL);
+  },
+  exists: (path) => fs.existsSync(path),
+  rename: (from, to) => fs.renameSync(from, to),
+  remove: (path) => removeFile(path),
+  list: (directory) => fs.readdirSync(directory),
+  makeDirectory: (path) => makeDirectory(nodeFileSystem, path),
+  syncDirectory: (path) => {
+    // Windows cannot open directories, and keeps names by other means.
+    if (process.platform === 'win32') return;
+    const directory = fs.openSync(path, 'r');
+    try {
+      fs.fsyncSync(directory);
+    } finally {
+      fs.closeSync(directory);
+    }
+  },
+  freeBytes: freeBytesOf,
+};
+
+export function freeBytesOf(directory: string): number {
+  try {
+    const { blocks, bavail, bfree, bsize } = fs.statfsSync(directory);
+    // A file system without a size, such as ramfs, reports no blocks at all.
+    if (blocks === 0) return Number.POSITIVE_INFINITY;
+    // Some blocks are kept for root.
+    return (process.geteuid?.() === 0 ? bfree : bavail) * bsize;
+  } catch {
+    // A disk that is really broken fails the next write.
+    return Number.POSITIVE_INFINITY;
+  }
+}
+
+/** On a disk with less room than this, the next write may need the blocks of a removed file. */
+const scarceBytes = 2 ** 28;
+
+/**
+ * The name is gone at once. Freeing the blocks of a large file takes tens of ms, and the last one
+ * to close a file has to do it. So a thread of the pool closes it.
+ */
+function removeFile(path: string): void {
+  // Windows keeps the name of an open file.
+  if (process.platform === 'win32' || freeBytesOf(dirname(path)) < scarceBytes) {
+    fs.unlinkSync(path);
+    return;
+  }
+  const file = fs.openSync(path, O_RDONLY | O_NONBLOCK);
+  try {
+    fs.unlinkSync(path);
+  } finally {
+    fs.close(file, () => {});
+  }
+}
+
+/** The same for readers: it opens files that others may be writing, and cannot change anything. */
+export const readOnlyFileSystem: FileSystem = {
+  ...nodeFileSystem,
+  open: (path) => new WatchedFile(path, O_RDONLY),
+  rename: (from) => refuseChange(from),
+  remove: (path) => refuseChange(path),
+  makeDirectory: (path) => refuseChange(path),
+  syncDirectory: (path) => refuseChange(path),
+};
+
+/**
+ * Node.js has an option for this. It tries for ever in a directory that exists but accepts no new
+ * ones, as in /proc or under an automounter.
+ */
+export function makeDirectory(disk: FileSystem, directory: string): void {
+  const path = resolve(directory);
+  if (fs.existsSync(path) && fs.statSync(path).isDirectory()) return;
+  const missing = [path];
+  for (let above = dirname(path); !fs.existsSync(above); above = dirname(above)) {
+    missing.push(above);
+    if (above === dirname(above)) break;
+  }
+  for (const made of missing.toReversed()) fs.mkdirSync(made, { mode: 0o700 });
+  // The name of each new directory is an entry of its parent.
+  for (const made of missing) disk.syncDirectory(dirname(made));
+}
+
+function refuseChange(path: string): never {
+  throw Object.assign(new Error(`EROFS: only looking, '${path}'`), { code: 'EROFS' });
+}
+
+class NodeFile implements OpenFile {
+  readonly path: string;
+  readonly #descriptor: number;
+  readonly #stats: fs.BigIntStats;
+  #isOpen = true;
+
+  /** Never blocks: opening a FIFO or a device could hang, and so could reading from it. */
+  constructor(path: string, flags: number) {
+    this.path = path;
+    this.#descriptor = fs.openSync(path, flags | O_NONBLOCK, 0o600);
+    this.#stats = fs.fstatSync(this.#descriptor, { bigint: true });
+    if (this.#stats.isFile()) return;
+    this[Symbol.dispose]();
+    throw Object.assign(new Error(`EINVAL: no regular file, open '${path}'`), { code: 'EINVAL' });
+  }
+
+  size(): number {
+    return fs.fstatSync(this.#descriptor).size;
+  }
+
+  read(target: Uint8Array, at: number): number {
+    let done = 0;
+    while (done < target.byteLength) {
+      const count = fs.readSync(
+        this.#descriptor,
+        target,
+        done,
+        target.byteLength - done,
+        at + done,
+      );
+      if (count === 0) break;
+      done += count;
+    }
+    return done;
+  }
+
+  write(bytes: Uint8Array, at: number): void {
+    let done = 0;
+    while (done < bytes.byteLength) {
+      done += fs.writeSync(this.#descriptor, bytes, done, bytes.byteLength - done, at + done);
+    }
+  }
+
+  /** Synchronous: 104 µs for 4 KiB, where the thread pool takes 135 (EPYC, ext4, at 660aaab). */
+  sync(): void {
+    fs.fdatasyncSync(this.#descriptor);
+  }
+
+  syncLater(done: (error?: unknown) => void): void {
+    fs.fdatasync(this.#descriptor, (error) => done(error ?? undefined));
+  }
+
+  assertInPlace(others: readonly string[]): void {
+    // While this file is open, no other one gets its number.
+    const named = fs.statSync(this.path, { bigint: true, throwIfNoEntry: false });
+    if (named?.ino !== this.#stats.ino || named.dev !== this.#stats.dev) throw removed(this.path);
+    for (const path of others) if (!fs.existsSync(path)) throw removed(path);
+  }
+
+  [Symbol.dispose](): void {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    fs.closeSync(this.#descriptor);
+  }
+}
+
+/** What the operating system copies in one piece while another process may be writing. */
+const pageBytes = 4_096;
+
+/**
+ * A file that another process may be appending to. It is read from its end to its beginning, page
+ * by page. So if a byte was read, everything that was written before it is read as well, and the
+ * result is what a crash at some moment would have left.
+ */
+class WatchedFile extends NodeFile {
+  override read(target: Uint8Array, at: number): number {
+    let end = Math.min(target.byteLength, Math.max(0, this.size() - at));
+    const byteLength = end;
+    while (end > 0) {
+      const start = Math.max(0, Math.floor((at + end - 1) / pageBytes) * pageBytes - at);
+      super.read(target.subarray(start, end), at + start);
+      end = start;
+    }
+    return byteLength;
+  }
+}

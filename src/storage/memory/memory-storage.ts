@@ -1,0 +1,341 @@
+/**
+ * Storage in shared memory: it outlives the worker, so a crashed node restarts and forgets nothing.
+ *
+ * The rules that make a kill at any instruction harmless:
+ *
+ * 1. Values that must change together (term with vote; the bounds of the log with the place of the
+ *    snapshot) are a `SwitchedRecord`: one atomic store makes the new ones valid.
+ * 2. Rows, payloads and snapshots are written only outside of the current bounds.
+ * 3. So growing publishes last and shrinking publishes first: `append` writes payloads and rows,
+ *    then the new bounds; entries that are trimmed or in conflict leave the bounds before their
+ *    memory is used again.
+ *
+ * Opening reads the bounds and the rows within them. Everything else in the memory is ignored.
+ */
+
+import { RaftError } from '../../errors.js';
+import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
+import type {
+  SnapshotBytes,
+  SnapshotName,
+  SnapshotSink,
+  Storage,
+  StorageResult,
+  StorageUsage,
+  StoredLog,
+  StoredPayload,
+  StoredSnapshots,
+} from '../storage.js';
+import { IndexTable } from './index-table.js';
+import { footprint, type MemoryStorageBuffers, type SnapshotSlot } from './layout.js';
+import {
+  assertFollows,
+  assertSane,
+  type Bounds,
+  boundsForm,
+  hardStateForm,
+  SwitchedRecord,
+} from './record.js';
+import { type KeptTail, Segments } from './segments.js';
+import { SharedMemory, SlotSink } from './shared-memory.js';
+
+/**
+ * Opens the storage that `createMemory` allocated. It may be new, or left behind by a dead
+ * thread.
+ *
+ * One thread at a time: the thread that had it open must have ended. Throws `RAFT_STORAGE_CORRUPT`
+ * if no storage can have written what is in the buffers.
+ */
+export function openMemoryStorage(buffers: MemoryStorageBuffers): Storage {
+  return new MemoryStorage(new SharedMemory(buffers));
+}
+
+/** The storage over given views. `openMemoryStorage` makes one. */
+export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
+  readonly log: StoredLog = this;
+  readonly snapshots: StoredSnapshots = this;
+  readonly #memory: SharedMemory;
+  readonly #hardState: SwitchedRecord<HardState>;
+  readonly #bounds: SwitchedRecord<Bounds>;
+  readonly #index: IndexTable;
+  readonly #segments: Segments;
+  readonly #cursor: { bytes: Buffer; start: number; end: number };
+  #sink: SnapshotSink | undefined;
+  /** A snapshot that somebody reads. Only this thread knows of it. */
+  #kept: (SnapshotName & { readonly bytes: Buffer; readonly slot: SnapshotSlot }) | undefined;
+  #isClosed = false;
+
+  constructor(memory: SharedMemory) {
+    const { log, segmentBytes } = memory.buffers;
+    this.#memory = memory;
+    this.#hardState = new SwitchedRecord(memory, hardStateForm);
+    this.#bounds = new SwitchedRecord(memory, boundsForm);
+    assertSane(this.#bounds.current, memory.buffers.entriesMax);
+    this.#index = new IndexTable(memory);
+    this.#segments = new Segments({ logBytes: log.maxByteLength, segmentBytes });
+    this.#cursor = { bytes: memory.log.written, start: 0, end: 0 };
+    this.#recoverSegments();
+  }
+
+  get hardState(): HardState {
+    return this.#hardState.current;
+  }
+
+  get snapshotIndex(): number {
+    return this.#bounds.current.snapshotIndex;
+  }
+
+  get snapshotTerm(): number {
+    return this.#bounds.current.snapshotTerm;
+  }
+
+  get firstIndex(): number {
+    return this.#bounds.current.firstIndex;
+  }
+
+  get lastIndex(): number {
+    return this.#bounds.current.lastIndex;
+  }
+
+  get usage(): StorageUsage {
+    const { entriesMax, entryBytesMax } = this.#memory.buffers;
+    return {
+      logBytes: this.#segments.usedBytes,
+      logBytesMax: this.#memory.log.byteLengthMax,
+      entries: this.lastIndex - this.firstIndex + 1,
+      entriesMax,
+      entryBytesMax,
+      snapshotBytes: this.#bounds.current.snapshotBytes,
+      snapshotBytesMax: this.#memory.snapshots[0].byteLengthMax,
+    };
+  }
+
+  headers(): EntryHeader[] {
+    const headers: EntryHeader[] = [];
+    for (let index = this.firstIndex; index <= this.lastIndex; index++) {
+      const { term, kind, byteLength } = this.#index.read(index);
+      headers.push({ index, term, kind, byteLength });
+    }
+    return headers;
+  }
+
+  termAt(index: number): number | undefined {
+    const { firstIndex, lastIndex, termBeforeFirst } = this.#bounds.current;
+    if (index === firstIndex - 1) return termBeforeFirst;
+    return index >= firstIndex && index <= lastIndex ? this.#index.termAt(index) : undefined;
+  }
+
+  saveHardState(hardState: HardState): void {
+    this.#assertOpen();
+    assertFollows(this.hardState, hardState);
+    this.#hardState.save(hardState);
+  }
+
+  append(entries: readonly Entry[]): StorageResult {
+    this.#assertOpen();
+    const first = entries[0];
+    if (first === undefined) return 'ok';
+    const keptIndex = first.index - 1;
+    this.#assertAppendable(entries, keptIndex);
+    const kept = this.#keptTail(keptIndex);
+    if (!this.#fits(entries, keptIndex, kept)) return 'full';
+
+    if (keptIndex < this.lastIndex) {
+      this.#change({ lastIndex: keptIndex });
+      this.#segments.truncate(kept);
+    }
+    for (const { index, term, kind, byteLength, payload } of entries) {
+      const start = this.#segments.place(index, byteLength);
+      this.#memory.copy(this.#memory.log, start, payload);
+      this.#index.write({ index, term, kind, byteLength, start });
+    }
+    this.#change({ lastIndex: keptIndex + entries.length });
+    return 'ok';
+  }
+
+  payload(index: number): StoredPayload {
+    if (!(index >= this.firstIndex && index <= this.lastIndex)) {
+      throw broken(`entry ${index} is not held; ${this.firstIndex} to ${this.lastIndex} are`);
+    }
+    const { start, byteLength } = this.#index.read(index);
+    this.#cursor.bytes = this.#memory.log.written;
+    this.#cursor.start = start;
+    this.#cursor.end = start + byteLength;
+    return this.#cursor;
+  }
+
+  trim(index: number): void {
+    this.#assertOpen();
+    const last = Math.min(index, this.snapshotIndex);
+    if (!(last >= this.firstIndex)) return;
+    this.#change({ firstIndex: last + 1, termBeforeFirst: this.#index.termAt(last) });
+    this.#segments.trim(last);
+  }
+
+  beginSnapshot(name: SnapshotName): SnapshotSink {
+    this.#assertOpen();
+    this.#sink?.abandon();
+    const slot = this.#spareSlot;
+    this.#sink = new SlotSink(this.#memory, slot, (snapshotBytes) => {
+      this.#assertOpen();
+      this.#adopt(name, { slot, snapshotBytes });
+    });
+    return this.#sink;
+  }
+
+  /** Replaces the newest snapshot by the one in this slot, unless the newest is newer. */
+  #adopt(
+    { index, term }: SnapshotName,
+    { slot, snapshotBytes }: { readonly slot: SnapshotSlot; readonly snapshotBytes: number },
+  ): void {
+    // An older snapshot that comes late never replaces a newer one.
+    if (index <= this.snapshotIndex) return;
+    if (!Number.isSafeInteger(index) || !(term >= this.snapshotTerm)) {
+      throw broken(`a snapshot of entry ${index}, term ${term} after one of ${this.snapshotTerm}`);
+    }
+    const continues = this.termAt(index) === term;
+    this.#change({
+      snapshotIndex: index,
+      snapshotTerm: term,
+      snapshotSlot: slot,
+      snapshotBytes,
+      ...(continues ? {} : { firstIndex: index + 1, lastIndex: index, termBeforeFirst: term }),
+    });
+    if (!continues) this.#segments.truncate(undefined);
+  }
+
+  /** Changes the bounds, all at once. */
+  #change(change: Partial<Bounds>): void {
+    const now = this.#bounds.current;
+    // Written out: every entry changes the bounds, and a spread is slow.
+    this.#bounds.save({
+      firstIndex: change.firstIndex ?? now.firstIndex,
+      lastIndex: change.lastIndex ?? now.lastIndex,
+      termBeforeFirst: change.termBeforeFirst ?? now.termBeforeFirst,
+      snapshotIndex: change.snapshotIndex ?? now.snapshotIndex,
+      snapshotTerm: change.snapshotTerm ?? now.snapshotTerm,
+      snapshotSlot: change.snapshotSlot ?? now.snapshotSlot,
+      snapshotBytes: change.snapshotBytes ?? now.snapshotBytes,
+    });
+  }
+
+  /** The slot for the next snapshot. Neither the current bounds nor a reader uses it. */
+  get #spareSlot(): SnapshotSlot {
+    const used = [this.#bounds.current.snapshotSlot, this.#kept?.slot];
+    return ([0, 1] as const).find((slot) => !used.includes(slot)) ?? 2;
+  }
+
+  keep(name: SnapshotName | undefined): void {
+    if (this.#kept?.index === name?.index && this.#kept?.term === name?.term) return;
+    const snapshot = this.#find(name);
+    const { snapshotSlot: slot } = this.#bounds.current;
+    this.#kept = snapshot && { ...snapshot, slot };
+  }
+
+  part(
+    { index, term }: SnapshotName,
+    offset: number,
+    byteLengthMax: number,
+  ): SnapshotBytes | undefined {
+    const isKept = this.#kept?.index === index && this.#kept.term === term;
+    const snapshot = isKept ? this.#kept : this.#find({ index, term });
+    if (snapshot === undefined) return undefined;
+    const bytes = snapshot.bytes.subarray(offset, offset + byteLengthMax);
+    return { bytes, isLast: offset + bytes.byteLength >= snapshot.bytes.byteLength };
+  }
+
+  /** The newest snapshot, if it has this name. */
+  #find(
+    name: SnapshotName | undefined,
+  ): { index: number; term: number; bytes: Buffer } | undefined {
+    const { snapshotIndex: index, snapshotTerm: term } = this;
+    if (index === 0 || name?.index !== index || name.term !== term) return undefined;
+    const { snapshotSlot, snapshotBytes } = this.#bounds.current;
+    const { written } = this.#memory.snapshots[snapshotSlot];
+    return { index, term, bytes: written.subarray(0, snapshotBytes) };
+  }
+
+  sync(done: () => void): void {
+    done();
+  }
+
+  maintain(): boolean {
+    // Memory needs no preparation, and has no delay.
+    return false;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /** Finds out from the rows which memory is in use, and refuses impossible rows. */
+  #recoverSegments(): void {
+    let termBefore = this.#bounds.current.termBeforeFirst;
+    for (let index = this.firstIndex; index <= this.lastIndex; index++) {
+      const row = this.#index.read(index);
+      const end = row.start + row.byteLength;
+      if (
+        row.index !== index ||
+        row.term < termBefore ||
+        end > this.#memory.log.written.byteLength
+      ) {
+        const found = `entry ${row.index}, term ${row.term}, bytes ${row.start} to ${end}`;
+        throw new RaftError('RAFT_STORAGE_CORRUPT', `in the place of entry ${index}: ${found}`);
+      }
+      this.#segments.restore(index, row.start, row.byteLength);
+      termBefore = row.term;
+    }
+  }
+
+  /** The last entry that stays when those after `index` are removed; `undefined` if none stays. */
+  #keptTail(index: number): KeptTail | undefined {
+    if (index < this.firstIndex) return undefined;
+    const { start, byteLength } = this.#index.read(index);
+    return { index, end: start + footprint(byteLength) };
+  }
+
+  #fits(entries: readonly Entry[], keptIndex: number, kept: KeptTail | undefined): boolean {
+    const count = keptIndex - this.firstIndex + 1 + entries.length;
+    return count <= this.#memory.buffers.entriesMax && this.#segments.fits(entries, kept);
+  }
+
+  #assertOpen(): void {
+    if (!this.#isClosed) return;
+    throw new RaftError('RAFT_STOPPED', 'this storage was closed; open the buffers once more');
+  }
+
+  #assertAppendable(entries: readonly Entry[], keptIndex: number): void {
+    if (!(keptIndex >= this.snapshotIndex && keptIndex <= this.lastIndex)) {
+      // Above: a gap. Below: a snapshot covers only committed entries, which are never removed.
+      const room = `${this.snapshotIndex + 1} to ${this.lastIndex + 1}`;
+      throw broken(`an append at ${keptIndex + 1}; expected ${room}`);
+    }
+    let index = keptIndex;
+    let term = this.termAt(keptIndex) ?? 0;
+    for (const entry of entries) {
+      if (
+        !Number.isSafeInteger(entry.index) ||
+        entry.index !== index + 1 ||
+        !(entry.term >= term)
+      ) {
+        throw broken(`entry ${entry.index}, term ${entry.term} after ${index}, term ${term}`);
+      }
+      this.#assertPayload(entry);
+      index = entry.index;
+      term = entry.term;
+    }
+  }
+
+  #assertPayload({ index, byteLength, payload }: Entry): void {
+    const { entryBytesMax } = this.#memory.buffers;
+    if (payload.length === byteLength && byteLength <= entryBytesMax) return;
+    throw broken(
+      `entry ${index} says ${byteLength} bytes and has ${payload.byteLength}; ` +
+        `expected the same, and at most ${entryBytesMax}`,
+    );
+  }
+}
+
+function broken(message: string): RaftError {
+  return new RaftError('RAFT_BROKEN_INVARIANT', message);
+}

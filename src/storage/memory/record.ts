@@ -1,0 +1,152 @@
+/**
+ * A record of several numbers that changes as a whole.
+ *
+ *       sequence word ──► even: slot 0 counts      odd: slot 1 counts
+ *                         ┌──────────────┐         ┌──────────────┐
+ *                         │ cells …      │         │ cells …      │
+ *                         └──────────────┘         └──────────────┘
+ *
+ * `save` writes the slot that is not in use, then publishes the next sequence number. If a thread
+ * dies in between, the old record stays complete.
+ */
+
+import { RaftError } from '../../errors.js';
+import type { HardState } from '../../raft/index.js';
+import {
+  boundsPlace,
+  hardStatePlace,
+  nodeIdLengthMax,
+  type SnapshotSlot,
+  type SwitchedPlace,
+} from './layout.js';
+import type { SharedMemory } from './shared-memory.js';
+
+/** How a record stands in its cells. */
+interface Form<T> {
+  readonly place: SwitchedPlace;
+  encode(record: T): readonly number[];
+  /** Untouched memory is all zeros. */
+  decode(cells: readonly number[]): T;
+}
+
+/** Two slots and the word that switches them, with a local copy of the record. */
+export class SwitchedRecord<T> {
+  readonly #memory: SharedMemory;
+  readonly #form: Form<T>;
+  #current: T;
+
+  constructor(memory: SharedMemory, form: Form<T>) {
+    this.#memory = memory;
+    this.#form = form;
+    const at = this.#slotAt(memory.published(form.place.word));
+    this.#current = form.decode([...memory.cells.subarray(at, at + form.place.length)]);
+  }
+
+  get current(): T {
+    return this.#current;
+  }
+
+  /** Replaces the record, completely or not at all. */
+  save(next: T): void {
+    const { word } = this.#form.place;
+    // The word wraps at 32 bits. Only its parity counts, and this keeps alternating.
+    const sequence = (this.#memory.published(word) + 1) | 0;
+    let at = this.#slotAt(sequence);
+    for (const value of this.#form.encode(next)) {
+      this.#memory.write(this.#memory.cells, at++, value);
+    }
+    this.#memory.publish(word, sequence);
+    this.#current = next;
+  }
+
+  #slotAt(sequence: number): number {
+    const { at, length } = this.#form.place;
+    return at + (sequence & 1) * length;
+  }
+}
+
+/** Term and vote: the term, the length of the vote (0: none), one UTF-16 code unit each. */
+export const hardStateForm: Form<HardState> = {
+  place: hardStatePlace,
+  encode: ({ currentTerm, votedFor = '' }) => {
+    const units = Array.from({ length: votedFor.length }, (_, at) => votedFor.charCodeAt(at));
+    return [currentTerm, votedFor.length, ...units];
+  },
+  decode: ([currentTerm = 0, length = 0, ...units]) => {
+    if (length === 0) return { currentTerm };
+    return { currentTerm, votedFor: String.fromCharCode(...units.slice(0, length)) };
+  },
+};
+
+/**
+ * A vote binds for its whole term (§5.2). A node that forgets it, for example when it steps down
+ * within the term, can vote twice and elect two leaders; this is the last place to notice. Throws
+ * `RAFT_BROKEN_INVARIANT` when `next` would take back a term or a vote.
+ */
+export function assertFollows(current: HardState, next: HardState): void {
+  const isLaterTerm = next.currentTerm > current.currentTerm;
+  const isSameTerm = next.currentTerm === current.currentTerm;
+  const keepsVote = current.votedFor === undefined || current.votedFor === next.votedFor;
+  const idLength = next.votedFor?.length ?? 1;
+  const isStorable =
+    Number.isSafeInteger(next.currentTerm) && idLength >= 1 && idLength <= nodeIdLengthMax;
+  if (isStorable && (isLaterTerm || (isSameTerm && keepsVote))) return;
+  const [before, after] = [current, next].map(({ currentTerm, votedFor = 'none' }) => {
+    return `(${currentTerm}, ${votedFor})`;
+  });
+  throw new RaftError(
+    'RAFT_BROKEN_INVARIANT',
+    `term and vote ${after} after ${before}; expected a later term, or the ` +
+      `same with the same vote, for an id of 1 to ${nodeIdLengthMax} characters`,
+  );
+}
+
+/**
+ * Which rows and which snapshot slot count. They change together.
+ *
+ * Invariant: `firstIndex - 1 <= snapshotIndex <= lastIndex`.
+ */
+export interface Bounds {
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  /** The term of entry `firstIndex - 1`. */
+  readonly termBeforeFirst: number;
+  readonly snapshotIndex: number;
+  readonly snapshotTerm: number;
+  readonly snapshotSlot: SnapshotSlot;
+  readonly snapshotBytes: number;
+}
+
+export const boundsForm: Form<Bounds> = {
+  place: boundsPlace,
+  encode: (bounds) => [
+    bounds.firstIndex,
+    bounds.lastIndex,
+    bounds.termBeforeFirst,
+    bounds.snapshotIndex,
+    bounds.snapshotTerm,
+    bounds.snapshotSlot,
+    bounds.snapshotBytes,
+  ],
+  decode: ([firstIndex, lastIndex = 0, termBeforeFirst = 0, snapshotIndex = 0, ...cells]) => {
+    const [snapshotTerm = 0, slot, snapshotBytes = 0] = cells;
+    return {
+      // A log begins at 1.
+      firstIndex: firstIndex || 1,
+      ...{ lastIndex, termBeforeFirst, snapshotIndex, snapshotTerm, snapshotBytes },
+      snapshotSlot: slot === 1 || slot === 2 ? slot : 0,
+    };
+  },
+};
+
+/** Throws `RAFT_STORAGE_CORRUPT` for bounds that no storage can have written. */
+export function assertSane(bounds: Bounds, entriesMax: number): void {
+  const { firstIndex, lastIndex, snapshotIndex } = bounds;
+  const isOrdered =
+    firstIndex >= 1 && firstIndex - 1 <= snapshotIndex && snapshotIndex <= lastIndex;
+  if (isOrdered && lastIndex - firstIndex + 1 <= entriesMax) return;
+  throw new RaftError(
+    'RAFT_STORAGE_CORRUPT',
+    `entries ${firstIndex} to ${lastIndex} with a snapshot of ${snapshotIndex} cannot be`,
+  );
+}

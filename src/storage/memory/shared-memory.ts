@@ -1,0 +1,112 @@
+/**
+ * The views over the buffers of one node, and the only three ways to write to them.
+ *
+ * A thread can be killed between any two stores. Since all stores pass through here, a test can
+ * stop at each of them, and so try every way to die (`test/storage/kill.test.ts`).
+ */
+import { bytesOf, growMemory } from '../../lazy-memory.js';
+import type { SnapshotSink, StorageResult } from '../storage.js';
+import type { MemoryStorageBuffers, SnapshotSlot, SnapshotSlots } from './layout.js';
+
+/** Bytes that grow as they are written. */
+export class GrowingBytes {
+  readonly #memory: SharedArrayBuffer;
+  readonly byteLengthMax: number;
+  /** Everything that was written so far; replaced when it grows. */
+  written: Buffer;
+
+  constructor(memory: SharedArrayBuffer) {
+    this.#memory = memory;
+    this.byteLengthMax = memory.maxByteLength;
+    this.written = bytesOf(memory);
+  }
+
+  set(bytes: Uint8Array, at: number): void {
+    const end = at + bytes.length;
+    if (end > this.written.length) {
+      growMemory(this.#memory, end);
+      this.written = bytesOf(this.#memory);
+    }
+    this.written.set(bytes, at);
+  }
+}
+
+/** Typed views, each made once, and the stores. */
+export class SharedMemory {
+  readonly buffers: MemoryStorageBuffers;
+  readonly words: Int32Array;
+  readonly cells: Float64Array;
+  readonly rows: Float64Array;
+  readonly log: GrowingBytes;
+  readonly snapshots: SnapshotSlots<GrowingBytes>;
+
+  constructor(buffers: MemoryStorageBuffers) {
+    this.buffers = buffers;
+    this.words = new Int32Array(buffers.control);
+    this.cells = new Float64Array(buffers.control);
+    // With a length, as in `bytesOf`: rows are read for every entry.
+    this.rows = new Float64Array(buffers.rows, 0, buffers.rows.byteLength / 8);
+    this.log = new GrowingBytes(buffers.log);
+    const [first, second, third] = buffers.snapshots;
+    this.snapshots = [new GrowingBytes(first), new GrowingBytes(second), new GrowingBytes(third)];
+  }
+
+  /** Stores one number. */
+  write(view: Float64Array, at: number, value: number): void {
+    view[at] = value;
+  }
+
+  /** Stores bytes; a kill may leave any part of them unwritten. */
+  copy(target: GrowingBytes, at: number, bytes: Uint8Array): void {
+    target.set(bytes, at);
+  }
+
+  /** Stores a sequence word. A thread that reads it also sees everything that was stored before. */
+  publish(word: number, value: number): void {
+    Atomics.store(this.words, word, value);
+  }
+
+  /** The sequence word as it was last published. */
+  published(word: number): number {
+    return Atomics.load(this.words, word);
+  }
+}
+
+/** Writes a snapshot to its final place, so that finishing it needs no copy. */
+export class SlotSink implements SnapshotSink {
+  readonly #memory: SharedMemory;
+  readonly #slot: GrowingBytes;
+  readonly #adopt: (byteLength: number) => void;
+  #byteLength = 0;
+  #isAbandoned = false;
+
+  /** `slot`: one that nobody reads until `adopt` is called. */
+  constructor(memory: SharedMemory, slot: SnapshotSlot, adopt: (byteLength: number) => void) {
+    this.#memory = memory;
+    this.#slot = memory.snapshots[slot];
+    this.#adopt = adopt;
+  }
+
+  get isAbandoned(): boolean {
+    return this.#isAbandoned;
+  }
+
+  write(bytes: Uint8Array): StorageResult {
+    if (this.#byteLength + bytes.byteLength > this.#slot.byteLengthMax) this.abandon();
+    if (this.#isAbandoned) return 'full';
+    this.#memory.copy(this.#slot, this.#byteLength, bytes);
+    this.#byteLength += bytes.byteLength;
+    return 'ok';
+  }
+
+  finish(): StorageResult {
+    if (this.#isAbandoned) return 'full';
+    this.abandon();
+    this.#adopt(this.#byteLength);
+    return 'ok';
+  }
+
+  abandon(): void {
+    this.#isAbandoned = true;
+  }
+}

@@ -1,0 +1,158 @@
+/**
+ * A snapshot outside its cluster: one file (`piece-file.ts`) with the state, and a description of
+ * it as JSON, padded to a multiple of 8 bytes. The file has another name until it is complete and
+ * durable.
+ */
+import { dirname, join } from 'node:path';
+import { RaftError } from '../../errors.js';
+import { wordsOfAnyFormat } from '../../legacy/export-words.js';
+import { readableImage } from '../../legacy/format-2-snapshot.js';
+import {
+  directoryIdOf,
+  type Identity,
+  type MachineNames,
+  type StoredCodec,
+} from '../directory/identity.js';
+import { markedName, removeLeftovers } from '../directory/process-mark.js';
+import { type FileSystem, nodeFileSystem, readOnlyFileSystem } from '../file-system/file-system.js';
+import { dataFormat } from '../format.js';
+import type { SnapshotName } from '../storage.js';
+import { attempt, storageFailure } from '../storage-error.js';
+import { corrupt } from '../wal/wal-segment.js';
+import { type FilePlace, type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
+import { listSnapshots, SnapshotReader } from './snapshot-files.js';
+
+/** The description in a backup. */
+export interface BackupWords {
+  readonly machines: MachineNames;
+  /** The codec of the values. Absent: it is not known. */
+  readonly codec?: StoredCodec | undefined;
+}
+
+/** The state in a backup of any format, as a node reads it. */
+export interface BackupState {
+  /** The last entry that it contains. */
+  readonly name: SnapshotName;
+  readonly words: BackupWords;
+  /** Bytes of all parts. */
+  readonly byteLength: number;
+  /** Each part is valid until the next one. It may be called several times. */
+  parts(): Iterable<Uint8Array>;
+}
+
+const magic = 'balsaBAK';
+
+/** Where to write a backup. Removes the leftovers of exports that were killed in its directory. */
+export function placeOfBackup(path: string): FilePlace {
+  const directory = dirname(path);
+  attempt('exporting a snapshot', path, () => removeLeftovers(directory));
+  return { path, partPath: join(directory, markedName('backup.part')) };
+}
+
+export class BackupWriter extends PieceWriter {
+  constructor(fs: FileSystem, place: FilePlace, name: SnapshotName, backupWords: BackupWords) {
+    const text = JSON.stringify(backupWords);
+    const words = Buffer.alloc(Math.ceil(Buffer.byteLength(text) / 8) * 8, ' ');
+    words.write(text);
+    super(fs, place, { magic, version: dataFormat, name, words });
+  }
+}
+
+/**
+ * Throws `RAFT_SNAPSHOT_FOREIGN` for a file that is not a backup, `RAFT_SNAPSHOT_NEWER` for one
+ * that a later version wrote, `RAFT_STORAGE_CORRUPT` if its beginning is damaged, and
+ * `RAFT_STORAGE_FAILED` if it cannot be read.
+ */
+export class BackupReader extends PieceReader {
+  readonly words: BackupWords;
+
+  constructor(fs: FileSystem, path: string) {
+    super(fs, path, { magic, require: requireBackup });
+    this.words = wordsOfAnyFormat(JSON.parse(this.head.words.toString()));
+  }
+}
+
+function requireBackup(head: FoundHead | undefined, path: string): FoundHead {
+  if (head === undefined) {
+    throw new RaftError('RAFT_SNAPSHOT_FOREIGN', `${path} is no snapshot that balsa exported`, {
+      details: { file: path },
+    });
+  }
+  if (head.version > dataFormat) {
+    const known = `this release of balsa reads formats 1 to ${dataFormat}`;
+    throw new RaftError(
+      'RAFT_SNAPSHOT_NEWER',
+      `${path} has data format ${head.version}; ${known}`,
+      {
+        details: { file: path, version: head.version },
+      },
+    );
+  }
+  if (!head.isSound) throw corrupt(path, 0, 'its header is damaged');
+  return head;
+}
+
+/** The directory of a node, and its identity. */
+export interface KnownDirectory {
+  readonly directory: string;
+  readonly identity: Identity;
+}
+
+/** A snapshot and the directory of the node that has it. */
+interface Found extends KnownDirectory {
+  readonly name: SnapshotName;
+}
+
+/**
+ * Copies the newest undamaged snapshot in the directories of a cluster, which may keep running, and
+ * returns its name and length. It contains everything that was committed up to its index, and
+ * nothing later.
+ *
+ * Throws `RAFT_INVALID_OPTION` if there is none yet, the error of the newest one if all of them are
+ * damaged, and `RAFT_STORAGE_FAILED`.
+ */
+export function exportStoredSnapshot(
+  nodes: readonly KnownDirectory[],
+  place: FilePlace,
+): SnapshotName & { readonly byteLength: number } {
+  const found = nodes
+    .flatMap((node) => {
+      const names = listSnapshots(readOnlyFileSystem, node.directory);
+      return names.map((name): Found => ({ ...node, name }));
+    })
+    .sort((a, b) => b.name.index - a.name.index);
+  let damage: unknown;
+  for (const each of found) {
+    try {
+      return { ...each.name, byteLength: copy(each, place) };
+    } catch (error) {
+      if (!(error instanceof RaftError) || error.code !== 'RAFT_STORAGE_CORRUPT') throw error;
+      damage ??= error;
+    }
+  }
+  if (damage !== undefined) throw damage;
+  const places = nodes.map(({ directory }) => directory).join(', ');
+  throw new RaftError(
+    'RAFT_INVALID_OPTION',
+    `no node in ${places} has saved its state yet: all of it is in the log`,
+    { details: { option: 'dataDir' } },
+  );
+}
+
+function copy({ directory, identity, name }: Found, place: FilePlace): number {
+  let writer: BackupWriter | undefined;
+  try {
+    const directoryId = directoryIdOf(identity.clusterId, identity.nodeId);
+    using reader = new SnapshotReader(readOnlyFileSystem, { directory, directoryId }, name);
+    writer = new BackupWriter(nodeFileSystem, place, name, {
+      machines: identity.machines ?? {},
+      codec: identity.codec,
+    });
+    for (const bytes of readableImage(reader).parts()) writer.write(bytes);
+    writer.finish();
+    return writer.byteLength;
+  } catch (error) {
+    writer?.abandon();
+    throw storageFailure(error, 'exporting a snapshot', place.path);
+  }
+}

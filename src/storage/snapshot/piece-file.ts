@@ -1,0 +1,251 @@
+/**
+ * A snapshot in a file: a header, words of its writer, and the bytes in pieces of 1 MiB. A CRC-32
+ * follows each piece, so each part can be read and checked by itself. Little endian.
+ *
+ *     0       8         12              16      24     32           40    44  48
+ *     | magic | version | bytes of words | index | term | byteLength | crc | 0 | words | pieces
+ *
+ *     pieces   | piece | crc u32 | 0 u32 | piece | crc | 0 | …
+ *
+ * The CRC-32 of the header covers the fields before it, and the words.
+ */
+
+import { dirname } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { type FileSystem, holding, type OpenFile } from '../file-system/file-system.js';
+import type { SnapshotName } from '../storage.js';
+import { attempt } from '../storage-error.js';
+import { corrupt } from '../wal/wal-segment.js';
+
+const headerBytes = 48;
+const crcAt = 40;
+/** A header that claims more bytes is damaged. */
+const wordsBytesMax = 65_536;
+const crcBytes = 8;
+
+/** Bytes of one piece. */
+const pieceBytes = 2 ** 20;
+
+const reading = 'reading it';
+
+/** What kind of file it is, and what it is a snapshot of. */
+interface PieceFileHead {
+  /** 8 ASCII characters. */
+  readonly magic: string;
+  readonly version: number;
+  readonly name: SnapshotName;
+  readonly words: Buffer;
+}
+
+/** The place of a file, and its name until it is complete. */
+export interface FilePlace {
+  readonly path: string;
+  readonly partPath: string;
+}
+
+/** Writes a file from beginning to end, and its header last. */
+export class PieceWriter implements Disposable {
+  readonly #fs: FileSystem;
+  readonly #place: FilePlace;
+  readonly #head: PieceFileHead;
+  readonly #file: OpenFile;
+  readonly #piece = Buffer.allocUnsafeSlow(pieceBytes + crcBytes);
+  #filled = 0;
+  #at: number;
+  #byteLength = 0;
+  #isAbandoned = false;
+
+  constructor(fs: FileSystem, place: FilePlace, head: PieceFileHead) {
+    this.#fs = fs;
+    this.#place = place;
+    this.#head = head;
+    this.#file = fs.open(place.partPath, 'create');
+    this.#at = headerBytes + head.words.length;
+  }
+
+  /** Bytes written so far. */
+  get byteLength(): number {
+    return this.#byteLength;
+  }
+
+  /** True also after `finish`: nothing more can be written. */
+  get isAbandoned(): boolean {
+    return this.#isAbandoned;
+  }
+
+  /**
+   * Adds bytes, any number. Each full piece becomes durable at once, so the end has no long wait.
+   */
+  write(bytes: Uint8Array): void {
+    let taken = 0;
+    while (taken < bytes.byteLength) {
+      const count = Math.min(bytes.byteLength - taken, pieceBytes - this.#filled);
+      this.#piece.set(bytes.subarray(taken, taken + count), this.#filled);
+      this.#filled += count;
+      taken += count;
+      if (this.#filled === pieceBytes) this.#flush();
+    }
+    this.#byteLength += bytes.byteLength;
+  }
+
+  /** Gives the file its name, and replaces an older one; complete and durable on return. */
+  finish(): void {
+    this.#flush();
+    this.#writeHead();
+    this.#file.sync();
+    this[Symbol.dispose]();
+    this.#fs.rename(this.#place.partPath, this.#place.path);
+    this.#isAbandoned = true;
+    this.#fs.syncDirectory(dirname(this.#place.path));
+  }
+
+  /** Gives up and leaves nothing behind. May be repeated; does nothing after `finish`. */
+  abandon(): void {
+    if (this.#isAbandoned) return;
+    this.#isAbandoned = true;
+    this[Symbol.dispose]();
+    if (this.#fs.exists(this.#place.partPath)) this.#fs.remove(this.#place.partPath);
+  }
+
+  [Symbol.dispose](): void {
+    this.#file[Symbol.dispose]();
+  }
+
+  #writeHead(): void {
+    const { magic, version, name, words } = this.#head;
+    const header = Buffer.alloc(headerBytes);
+    header.write(magic, 0, 'latin1');
+    header.writeUInt32LE(version, 8);
+    header.writeUInt32LE(words.length, 12);
+    header.writeDoubleLE(name.index, 16);
+    header.writeDoubleLE(name.term, 24);
+    header.writeDoubleLE(this.#byteLength, 32);
+    header.writeUInt32LE(checksum(header, words), crcAt);
+    this.#file.write(header, 0);
+    this.#file.write(words, headerBytes);
+  }
+
+  #flush(): void {
+    if (this.#filled === 0) return;
+    this.#piece.writeUInt32LE(crc32(this.#piece.subarray(0, this.#filled)), this.#filled);
+    this.#piece.writeUInt32LE(0, this.#filled + 4);
+    this.#file.write(this.#piece.subarray(0, this.#filled + crcBytes), this.#at);
+    this.#at += this.#filled + crcBytes;
+    this.#filled = 0;
+    this.#file.sync();
+  }
+}
+
+/** The header of a file. If `isSound` is false, trust only its version. */
+export interface FoundHead extends PieceFileHead {
+  /** Bytes of the snapshot. */
+  readonly byteLength: number;
+  /** Whether the file is complete and undamaged. */
+  readonly isSound: boolean;
+}
+
+/** Reads the header; `undefined` if it does not begin with `magic` and a version. */
+function readHead(file: OpenFile, magic: string): FoundHead | undefined {
+  const header = Buffer.alloc(headerBytes);
+  const found = file.read(header, 0);
+  if (found < 12 || header.toString('latin1', 0, magic.length) !== magic) return undefined;
+  const words = Buffer.alloc(Math.min(header.readUInt32LE(12), wordsBytesMax));
+  if (words.length > 0) file.read(words, headerBytes);
+  return {
+    magic,
+    version: header.readUInt32LE(8),
+    name: { index: header.readDoubleLE(16), term: header.readDoubleLE(24) },
+    words,
+    byteLength: header.readDoubleLE(32),
+    isSound: found === headerBytes && header.readUInt32LE(crcAt) === checksum(header, words),
+  };
+}
+
+/** Which file the reader wants: `require` returns its head, or throws for another file. */
+interface Wanted {
+  readonly magic: string;
+  readonly require: (head: FoundHead | undefined, path: string) => FoundHead;
+}
+
+/**
+ * Reads any part of a file that a writer has written. It stays readable when the file loses its
+ * name.
+ *
+ * Throws `RAFT_STORAGE_FAILED` if the file cannot be read.
+ */
+export class PieceReader implements Disposable {
+  readonly head: FoundHead;
+  readonly #file: OpenFile;
+  /** The piece that was read last, with its checksum. */
+  readonly #buffer: Buffer;
+
+  constructor(fs: FileSystem, path: string, { magic, require }: Wanted) {
+    this.#file = attempt(reading, path, () => fs.open(path, 'existing'));
+    this.head = holding(this.#file, (file) => {
+      return attempt(reading, path, () => require(readHead(file, magic), path));
+    });
+    this.#buffer = Buffer.allocUnsafeSlow(Math.min(pieceBytes, this.byteLength) + crcBytes);
+  }
+
+  get name(): SnapshotName {
+    return this.head.name;
+  }
+
+  /** Bytes of the snapshot. */
+  get byteLength(): number {
+    return this.head.byteLength;
+  }
+
+  [Symbol.dispose](): void {
+    this.#file[Symbol.dispose]();
+  }
+
+  /**
+   * All of it, or the part that begins at `start`; valid until the next call. Throws
+   * `RAFT_STORAGE_CORRUPT` for a damaged piece.
+   */
+  read(start = 0, byteLength: number = this.byteLength - start): Buffer {
+    const size = Math.max(0, Math.min(byteLength, this.byteLength - start));
+    const inPiece = start % pieceBytes;
+    if (size > 0 && inPiece + size <= pieceBytes) {
+      return this.#piece(Math.floor(start / pieceBytes)).subarray(inPiece, inPiece + size);
+    }
+    const target = Buffer.allocUnsafeSlow(size);
+    let done = 0;
+    while (done < target.length) {
+      const number = Math.floor((start + done) / pieceBytes);
+      const from = start + done - number * pieceBytes;
+      const bytes = this.#piece(number);
+      done += bytes.copy(target, done, from, Math.min(bytes.length, from + target.length - done));
+    }
+    return target;
+  }
+
+  /** All of it, 1 MiB at a time. Each part is valid until the next one. Throws as `read` does. */
+  *parts(): Generator<Buffer, void, void> {
+    for (let number = 0; number * pieceBytes < this.byteLength; number++) yield this.#piece(number);
+  }
+
+  /** Reads all of it, and throws if a piece is damaged. */
+  verify(): void {
+    for (const _ of this.parts());
+  }
+
+  #piece(number: number): Buffer {
+    const target = this.#buffer;
+    const byteLength = Math.min(pieceBytes, this.byteLength - number * pieceBytes);
+    const at = headerBytes + this.head.words.length + number * (pieceBytes + crcBytes);
+    const found = attempt(reading, this.#file.path, () => {
+      return this.#file.read(target.subarray(0, byteLength + crcBytes), at);
+    });
+    const bytes = target.subarray(0, byteLength);
+    if (found === byteLength + crcBytes && target.readUInt32LE(byteLength) === crc32(bytes)) {
+      return bytes;
+    }
+    throw corrupt(this.#file.path, at, 'this piece of the snapshot is damaged');
+  }
+}
+
+function checksum(header: Buffer, words: Buffer): number {
+  return crc32(words, crc32(header.subarray(0, crcAt)));
+}

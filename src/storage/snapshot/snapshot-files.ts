@@ -1,0 +1,140 @@
+/**
+ * Snapshots as files (`piece-file.ts`): written under another name, made durable, then renamed. The
+ * newest two are kept. Their words are the number of their directory, and four zero bytes.
+ */
+import { join } from 'node:path';
+import type { FileSystem } from '../file-system/file-system.js';
+import { dataFormat, isKnownVersion, refuseNewer } from '../format.js';
+import type { SnapshotBytes, SnapshotName, StoredSnapshots } from '../storage.js';
+import { corrupt } from '../wal/wal-segment.js';
+import { type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
+
+const magic = 'balsaSNP';
+/** The name of a snapshot that is being written. */
+export const partName = 'unfinished.snapshot-part';
+
+/** A directory, and the number that marks its files. */
+export interface SnapshotHome {
+  readonly directory: string;
+  readonly directoryId: number;
+}
+
+/** The snapshots of a directory, newest first. */
+export function listSnapshots(fs: FileSystem, directory: string): SnapshotName[] {
+  const names: SnapshotName[] = [];
+  for (const name of fs.list(directory)) {
+    const match = /^(\d{16})-(\d{16})\.snapshot$/.exec(name);
+    if (match) names.push({ index: Number(match[1]), term: Number(match[2]) });
+  }
+  return names.sort((a, b) => b.index - a.index || b.term - a.term);
+}
+
+export function snapshotPath(directory: string, { index, term }: SnapshotName): string {
+  const digits = (value: number): string => String(value).padStart(16, '0');
+  return join(directory, `${digits(index)}-${digits(term)}.snapshot`);
+}
+
+/** Writes a snapshot piece by piece. The file gets its name in `finish`. */
+export class SnapshotWriter extends PieceWriter {
+  constructor(
+    fs: FileSystem,
+    home: SnapshotHome,
+    name: SnapshotName,
+    version: number = dataFormat,
+  ) {
+    const { directory } = home;
+    const partPath = join(directory, partName);
+    const head = { magic, version, name, words: wordsOf(home) };
+    super(fs, { path: snapshotPath(directory, name), partPath }, head);
+  }
+}
+
+/** Throws `RAFT_STORAGE_CORRUPT` unless the file is this snapshot of this directory. */
+export class SnapshotReader extends PieceReader {
+  constructor(fs: FileSystem, home: SnapshotHome, name: SnapshotName) {
+    const require = (head: FoundHead | undefined, path: string): FoundHead => {
+      if (!head?.isSound) throw corrupt(path, 0, 'the file does not begin as a snapshot');
+      refuseNewer(path, head.version);
+      if (!isKnownVersion(head.version)) {
+        throw corrupt(path, 8, `it has version ${head.version}, which no release writes`);
+      }
+      if (!head.words.equals(wordsOf(home))) {
+        throw corrupt(path, 0, 'this snapshot belongs to another directory');
+      }
+      if (head.name.index !== name.index || head.name.term !== name.term) {
+        throw corrupt(path, 16, `it is the snapshot of entry ${head.name.index}`);
+      }
+      return head;
+    };
+    super(fs, snapshotPath(home.directory, name), { magic, require });
+  }
+}
+
+function wordsOf({ directoryId }: SnapshotHome): Buffer {
+  const words = Buffer.alloc(8);
+  words.writeUInt32LE(directoryId, 0);
+  return words;
+}
+
+/** Reads the snapshot files of one node. */
+export class SnapshotShelf implements StoredSnapshots, Disposable {
+  readonly #fs: FileSystem;
+  readonly #home: SnapshotHome;
+  /** Uses the disk. Any error there ends the storage. */
+  readonly #attempt: <T>(action: () => T) => T;
+  /** The snapshot that was read last. It stays readable when its file is removed. */
+  #last: SnapshotReader | undefined;
+  /** A snapshot that stays open while others are read. */
+  #kept: SnapshotReader | undefined;
+
+  constructor(fs: FileSystem, home: SnapshotHome, attempt: <T>(action: () => T) => T) {
+    this.#fs = fs;
+    this.#home = home;
+    this.#attempt = attempt;
+  }
+
+  part(name: SnapshotName, offset: number, byteLengthMax: number): SnapshotBytes | undefined {
+    return this.#attempt(() => {
+      const reader = this.#readerOf(name);
+      if (reader === undefined) return undefined;
+      const bytes = reader.read(offset, byteLengthMax);
+      return { bytes, isLast: offset + bytes.length >= reader.byteLength };
+    });
+  }
+
+  keep(name: SnapshotName | undefined): void {
+    if (isReaderOf(this.#kept, name)) return;
+    this.#attempt(() => {
+      this.#kept?.[Symbol.dispose]();
+      this.#kept = undefined;
+      if (name === undefined) return;
+      this.#kept = this.#readerOf(name);
+      this.#last = undefined;
+    });
+  }
+
+  /** Closes the snapshot that was read last. A removed file takes its room while it is open. */
+  release(): void {
+    this.#last?.[Symbol.dispose]();
+    this.#last = undefined;
+  }
+
+  [Symbol.dispose](): void {
+    this.#last?.[Symbol.dispose]();
+    this.#kept?.[Symbol.dispose]();
+  }
+
+  #readerOf(name: SnapshotName): SnapshotReader | undefined {
+    if (isReaderOf(this.#kept, name)) return this.#kept;
+    if (isReaderOf(this.#last, name)) return this.#last;
+    this.release();
+    if (!this.#fs.exists(snapshotPath(this.#home.directory, name))) return undefined;
+    this.#last = new SnapshotReader(this.#fs, this.#home, name);
+    return this.#last;
+  }
+}
+
+/** Whether the reader is the one for this name. No reader matches no name. */
+function isReaderOf(reader: SnapshotReader | undefined, name: SnapshotName | undefined): boolean {
+  return reader?.name.index === name?.index && reader?.name.term === name?.term;
+}

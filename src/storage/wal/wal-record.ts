@@ -1,0 +1,290 @@
+/**
+ * The records of the write-ahead log: their layout in a segment, and how to tell the traces of a
+ * crash from damage by the disk.
+ *
+ *     0     4            8          12       16               20     24
+ *     | crc | byteLength | sequence | offset | durable offset | type | body, padded to 8 |
+ *
+ * Little endian. The CRC-32 covers everything after it, and begins with the number of the
+ * directory. Together with the sequence of the segment and the offset in it, this makes a record
+ * valid in one place only. A record that was written elsewhere, or is left from earlier, is not
+ * valid.
+ *
+ * `durable offset` is a claim: it says how much of this segment was on stable storage when the
+ * record was made. If a later record claims that a damaged place was durable, the disk has lost it:
+ * corruption. If no record claims it, the place was being written when the power failed, and so was
+ * everything after it: a torn tail, which nobody was told to be durable.
+ */
+import { crc32 } from 'node:zlib';
+import type { Entry, EntryHeader, EntryKind, HardState } from '../../raft/index.js';
+
+export const recordHeaderBytes = 24;
+
+/** The numbers are on disks: they never change. */
+export const recordType = {
+  /** The state at the start of a segment, so that older segments can go. */
+  head: 1,
+  entry: 2,
+  hardState: 3,
+  bounds: 4,
+  /** Only a claim: everything before it is durable. */
+  mark: 5,
+  /** The log goes on in the next segment, whose file exists. */
+  roll: 6,
+} as const;
+
+const typeMax = 6;
+
+/** Which segment of which directory. */
+export interface SegmentName {
+  /** Counted from 1. */
+  readonly sequence: number;
+  /** Drawn at random when the directory was made. A whole number below 2^32. */
+  readonly directoryId: number;
+}
+
+/** A record in the bytes of its segment. */
+export interface RecordPlace {
+  readonly type: number;
+  readonly offset: number;
+  readonly bodyStart: number;
+  readonly bodyEnd: number;
+  /** Where the next record begins. */
+  readonly end: number;
+  readonly durableOffset: number;
+}
+
+/** The bytes of a record with a body of this length. */
+export function recordBytes(bodyBytes: number): number {
+  return recordHeaderBytes + ((bodyBytes + 7) & ~7);
+}
+
+/** Writes the header for a body that is already at `at + recordHeaderBytes`. */
+export function sealRecord(
+  bytes: Buffer,
+  at: number,
+  record: { type: number; bodyBytes: number; offset: number; durableOffset: number },
+  segment: SegmentName,
+): void {
+  const { type, bodyBytes, offset, durableOffset } = record;
+  bytes.writeUInt32LE(bodyBytes, at + 4);
+  bytes.writeUInt32LE(segment.sequence, at + 8);
+  bytes.writeUInt32LE(offset, at + 12);
+  bytes.writeUInt32LE(durableOffset, at + 16);
+  bytes.writeUInt32LE(type, at + 20);
+  const end = at + recordHeaderBytes + bodyBytes;
+  bytes.fill(0, end, at + recordBytes(bodyBytes));
+  bytes.writeUInt32LE(crc32(bytes.subarray(at + 4, end), segment.directoryId), at);
+}
+
+/** The record at `offset` of a segment; `undefined` if there is no valid one. */
+function readRecord(bytes: Buffer, offset: number, segment: SegmentName): RecordPlace | undefined {
+  const isHere = offset + 16 <= bytes.length && bytes.readUInt32LE(offset + 12) === offset;
+  return isHere ? readAnyRecord(bytes, offset, segment) : undefined;
+}
+
+/** A record of this segment, in its own place or misplaced. */
+function readAnyRecord(
+  bytes: Buffer,
+  offset: number,
+  { sequence, directoryId }: SegmentName,
+): RecordPlace | undefined {
+  if (offset + recordHeaderBytes > bytes.length) return undefined;
+  const bodyBytes = bytes.readUInt32LE(offset + 4);
+  const end = offset + recordBytes(bodyBytes);
+  const type = bytes.readUInt32LE(offset + 20);
+  const isPossible =
+    bytes.readUInt32LE(offset + 8) === sequence &&
+    bodyBytes <= bytes.length &&
+    end <= bytes.length &&
+    type >= 1 &&
+    type <= typeMax;
+  if (!isPossible) return undefined;
+  const bodyStart = offset + recordHeaderBytes;
+  const bodyEnd = bodyStart + bodyBytes;
+  const crc = crc32(bytes.subarray(offset + 4, bodyEnd), directoryId);
+  if (crc !== bytes.readUInt32LE(offset)) return undefined;
+  const durableOffset = bytes.readUInt32LE(offset + 16);
+  return { type, offset, bodyStart, bodyEnd, end, durableOffset };
+}
+
+/** What follows the last valid record of a segment. */
+export interface SegmentEnd {
+  /** Where the records end. */
+  readonly offset: number;
+  /**
+   * `clean`: only zeros. `torn`: bytes that no record claims to be durable. `corrupt`: a later
+   * record claims that they were durable.
+   */
+  readonly kind: 'clean' | 'torn' | 'corrupt';
+  /** Bytes from here on are zeros; `offset` when clean. */
+  readonly zeroFrom: number;
+  /** A valid record says that the segment is on stable storage up to here; 0 if none does. */
+  readonly durableOffset: number;
+}
+
+/** Visits the records of a segment from `offset` on, and judges the bytes after the last one. */
+export function scanRecords(
+  bytes: Buffer,
+  offset: number,
+  segment: SegmentName,
+  visit: (place: RecordPlace) => void,
+): SegmentEnd {
+  let end = offset;
+  let durableOffset = 0;
+  for (;;) {
+    const place = readRecord(bytes, end, segment);
+    if (place === undefined) break;
+    visit(place);
+    end = place.end;
+    durableOffset = Math.max(durableOffset, place.durableOffset);
+  }
+  const zeroFrom = zerosBegin(bytes, end);
+  if (zeroFrom === end) return { offset: end, kind: 'clean', zeroFrom, durableOffset };
+  const isClaimed = hasClaimBeyond(bytes, end, zeroFrom, segment);
+  return { offset: end, kind: isClaimed ? 'corrupt' : 'torn', zeroFrom, durableOffset };
+}
+
+/**
+ * Whether a record after the damage says that the damaged place was durable. A misplaced record
+ * proves that the disk is to blame, whatever it claims.
+ */
+function hasClaimBeyond(bytes: Buffer, damage: number, end: number, segment: SegmentName): boolean {
+  for (let at = damage; at < end; at += 8) {
+    const place = readAnyRecord(bytes, at, segment);
+    if (place === undefined) continue;
+    if (place.durableOffset > damage || bytes.readUInt32LE(at + 12) !== at) return true;
+  }
+  return false;
+}
+
+const zeros = Buffer.alloc(65_536);
+
+/** The first offset, a multiple of 8 from `start`, after which all bytes are 0. */
+function zerosBegin(bytes: Buffer, start: number): number {
+  let end = bytes.length;
+  while (end > start) {
+    const from = Math.max(start, end - zeros.length);
+    if (bytes.compare(zeros, 0, end - from, from, end) !== 0) break;
+    end = from;
+  }
+  while (end > start && bytes[end - 1] === 0) end--;
+  return start + Math.ceil((end - start) / 8) * 8;
+}
+
+/** The description of a log without its entries. The names are those of `StoredLog`. */
+export interface LogBounds {
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  /** The term of entry `firstIndex - 1`. */
+  readonly termBeforeFirst: number;
+  readonly snapshotIndex: number;
+  readonly snapshotTerm: number;
+  /**
+   * False if a snapshot replaced the entries before `firstIndex`: they do not belong to this log.
+   */
+  readonly continues: boolean;
+}
+
+/** The result of all records before some place in the log. */
+export interface LogState {
+  readonly hardState: HardState;
+  readonly bounds: LogBounds;
+}
+
+/** The first record of a segment: a summary of everything before it. */
+export interface SegmentHead extends LogState {
+  /** Where the records of the previous segment end. All of them are durable. */
+  readonly previousEnd: number;
+}
+
+/** An entry and the place of its payload. */
+export interface RecoveredRow extends EntryHeader {
+  readonly sequence: number;
+  readonly start: number;
+}
+
+export const emptyLog: LogState = {
+  hardState: { currentTerm: 0 },
+  bounds: {
+    firstIndex: 1,
+    lastIndex: 0,
+    termBeforeFirst: 0,
+    snapshotIndex: 0,
+    snapshotTerm: 0,
+    continues: true,
+  },
+};
+
+// The bodies of records. An index may exceed 2^32, so numbers are 64-bit floats, little endian.
+const f64 = 8;
+const boundsBytes = 6 * f64;
+/** Index, term, kind with a reserved half; the payload follows. */
+const entryHeadBytes = 3 * f64;
+/** The number that stands for a kind on disks never changes. */
+const entryKinds: readonly EntryKind[] = ['command', 'noop', 'configuration'];
+
+function numbers(...values: readonly number[]): Buffer {
+  const bytes = Buffer.allocUnsafe(f64 * values.length);
+  for (const [at, value] of values.entries()) bytes.writeDoubleLE(value, f64 * at);
+  return bytes;
+}
+
+/** The length of the body gives the length of the vote. */
+export function hardStateBody({ currentTerm, votedFor = '' }: HardState): Buffer {
+  return Buffer.concat([numbers(currentTerm), Buffer.from(votedFor)]);
+}
+
+export function readHardState(bytes: Buffer, at: number, end: number): HardState {
+  const currentTerm = bytes.readDoubleLE(at);
+  const votedFor = bytes.toString('utf8', at + f64, end);
+  return votedFor === '' ? { currentTerm } : { currentTerm, votedFor };
+}
+
+export function boundsBody(bounds: LogBounds): Buffer {
+  const { firstIndex, lastIndex, termBeforeFirst, snapshotIndex, snapshotTerm } = bounds;
+  const continues = Number(bounds.continues);
+  return numbers(firstIndex, lastIndex, termBeforeFirst, snapshotIndex, snapshotTerm, continues);
+}
+
+export function readBounds(bytes: Buffer, at: number): LogBounds {
+  return {
+    firstIndex: bytes.readDoubleLE(at),
+    lastIndex: bytes.readDoubleLE(at + f64),
+    termBeforeFirst: bytes.readDoubleLE(at + 2 * f64),
+    snapshotIndex: bytes.readDoubleLE(at + 3 * f64),
+    snapshotTerm: bytes.readDoubleLE(at + 4 * f64),
+    continues: bytes.readDoubleLE(at + 5 * f64) === 1,
+  };
+}
+
+export function headBody({ previousEnd, bounds, hardState }: SegmentHead): Buffer {
+  return Buffer.concat([numbers(previousEnd), boundsBody(bounds), hardStateBody(hardState)]);
+}
+
+export function readHead(bytes: Buffer, at: number, end: number): SegmentHead {
+  return {
+    previousEnd: bytes.readDoubleLE(at),
+    bounds: readBounds(bytes, at + f64),
+    hardState: readHardState(bytes, at + f64 + boundsBytes, end),
+  };
+}
+
+/** The body of an entry without its payload. */
+export function entryHead({ index, term, kind }: Entry): Buffer {
+  const bytes = numbers(index, term, 0);
+  bytes.writeUInt32LE(entryKinds.indexOf(kind), 2 * f64);
+  return bytes;
+}
+
+export function readEntryRow(place: RecordPlace, bytes: Buffer, sequence: number): RecoveredRow {
+  const { bodyStart, bodyEnd } = place;
+  return {
+    index: bytes.readDoubleLE(bodyStart),
+    term: bytes.readDoubleLE(bodyStart + f64),
+    kind: entryKinds[bytes.readUInt32LE(bodyStart + 2 * f64)] ?? 'command',
+    byteLength: bodyEnd - bodyStart - entryHeadBytes,
+    sequence,
+    start: bodyStart + entryHeadBytes,
+  };
+}

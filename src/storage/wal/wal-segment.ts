@@ -1,0 +1,178 @@
+/**
+ * The files of the write-ahead log: `0000000001.wal`, `0000000002.wal`, … without a gap. Each is
+ * made at its full size before it is used, so a write changes no metadata, and a full disk shows
+ * early.
+ *
+ *     0       8         12         16            20             24    28  32
+ *     | magic | version | sequence | directoryId | segmentBytes | crc | 0 | records … | zeros …
+ */
+
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { RaftError } from '../../errors.js';
+import type { FileSystem, OpenFile } from '../file-system/file-system.js';
+import { dataFormat, isKnownVersion, refuseNewer } from '../format.js';
+import type { SegmentName } from './wal-record.js';
+
+export const segmentHeaderBytes = 32;
+
+const magic = 'balsaWAL';
+const crcAt = 24;
+const nameDigits = 10;
+export const preparedName = 'next.wal';
+/**
+ * The bytes that are written at once when a segment is made: a pause of less than a millisecond.
+ */
+const stepBytes = 2 ** 20;
+
+const zeros = Buffer.alloc(stepBytes);
+
+export function segmentPath(directory: string, sequence: number): string {
+  return join(directory, `${String(sequence).padStart(nameDigits, '0')}.wal`);
+}
+
+/** The sequences of the segments in a directory, ascending. */
+export function listSegments(fs: FileSystem, directory: string): number[] {
+  return fs
+    .list(directory)
+    .filter((name) => /^\d{10}\.wal$/.test(name))
+    .map((name) => Number.parseInt(name, 10))
+    .sort((a, b) => a - b);
+}
+
+/** The whole file of a segment, and its name. Throws `RAFT_STORAGE_CORRUPT` or `_NEWER`. */
+export function readSegment(
+  file: OpenFile,
+  sequence: number,
+): { readonly bytes: Buffer; readonly name: SegmentName } {
+  const bytes = Buffer.allocUnsafeSlow(file.size());
+  file.read(bytes, 0);
+  return { bytes, name: readSegmentHeader(bytes, sequence, file.path) };
+}
+
+/** The name of a segment, from its first bytes. Throws as `readSegment` does. */
+export function readSegmentHeader(bytes: Buffer, sequence: number, path: string): SegmentName {
+  const isHeader =
+    bytes.length >= segmentHeaderBytes &&
+    bytes.toString('latin1', 0, magic.length) === magic &&
+    bytes.readUInt32LE(crcAt) === crc32(bytes.subarray(0, crcAt));
+  if (!isHeader) throw corrupt(path, 0, 'the file does not begin as a segment of a log');
+  const found = { version: bytes.readUInt32LE(8), sequence: bytes.readUInt32LE(12) };
+  refuseNewer(path, found.version);
+  if (!isKnownVersion(found.version)) {
+    throw corrupt(path, 8, `it has version ${found.version}, which no release writes`);
+  }
+  if (found.sequence !== sequence) {
+    throw corrupt(path, 12, `it is segment ${found.sequence} under the name of ${sequence}`);
+  }
+  if (bytes.length < segmentBytesOf(bytes)) {
+    throw corrupt(path, bytes.length, 'the file ends here and not where its segment does');
+  }
+  return { sequence, directoryId: bytes.readUInt32LE(16) };
+}
+
+/** The length that the header of a segment says. */
+export function segmentBytesOf(segment: Buffer): number {
+  return segment.readUInt32LE(20);
+}
+
+/** A copy of the header of a segment with this version, and the checksum for it. */
+export function withVersion(segment: Buffer, version: number): Buffer {
+  const header = Buffer.from(segment.subarray(0, segmentHeaderBytes));
+  header.writeUInt32LE(version, 8);
+  header.writeUInt32LE(crc32(header.subarray(0, crcAt)), crcAt);
+  return header;
+}
+
+/** Damage that is not a torn tail: the node must not serve from this directory. */
+export function corrupt(file: string, offset: number, found: string): RaftError {
+  return new RaftError('RAFT_STORAGE_CORRUPT', `${file}, offset ${offset}: ${found}`, {
+    details: { file, offset },
+  });
+}
+
+/**
+ * Whether the operating system refused for lack of room, on the disk or in the quota of the user.
+ */
+export function isOutOfRoom(error: unknown): boolean {
+  const { code } = error as NodeJS.ErrnoException;
+  return code === 'ENOSPC' || code === 'EDQUOT';
+}
+
+/** Where the segments of a log are, and how they are made. */
+export interface SegmentOptions {
+  readonly fs: FileSystem;
+  readonly directory: string;
+  /** The size of a segment's file; the longest record must fit in well. */
+  readonly segmentBytes: number;
+  /** What their headers say. Default: the present format. */
+  readonly version?: number;
+}
+
+/** Makes the next segment, in steps. It has another name until it is complete. */
+export class SegmentMaker implements Disposable {
+  readonly #fs: FileSystem;
+  readonly #directory: string;
+  readonly #segmentBytes: number;
+  readonly #version: number;
+  readonly #name: SegmentName;
+  readonly #file: OpenFile;
+  #made = 0;
+  #isWhole = false;
+
+  /** `existing` writes over the file that an earlier life has left, and so keeps its room. */
+  constructor(
+    { fs, directory, segmentBytes, version }: SegmentOptions,
+    name: SegmentName,
+    mode: 'create' | 'existing' = 'create',
+  ) {
+    this.#version = version ?? dataFormat;
+    this.#fs = fs;
+    this.#directory = directory;
+    this.#segmentBytes = segmentBytes;
+    this.#name = name;
+    this.#file = fs.open(join(directory, preparedName), mode);
+  }
+
+  get segmentBytes(): number {
+    return this.#segmentBytes;
+  }
+
+  /** Does one step; true when the segment is complete and durable. */
+  step(): boolean {
+    if (this.#isWhole) return true;
+    if (this.#made < this.#segmentBytes) {
+      const byteLength = Math.min(stepBytes, this.#segmentBytes - this.#made);
+      this.#file.write(zeros.subarray(0, byteLength), this.#made);
+      this.#made += byteLength;
+      return false;
+    }
+    this.#file.write(this.#header(), 0);
+    this.#file.sync();
+    this.#isWhole = true;
+    return true;
+  }
+
+  /** Does the remaining steps and gives the segment its name. The name is durable on return. */
+  finish(): OpenFile {
+    while (!this.step());
+    const path = segmentPath(this.#directory, this.#name.sequence);
+    this[Symbol.dispose]();
+    this.#fs.rename(join(this.#directory, preparedName), path);
+    this.#fs.syncDirectory(this.#directory);
+    return this.#fs.open(path, 'existing');
+  }
+
+  [Symbol.dispose](): void {
+    this.#file[Symbol.dispose]();
+  }
+
+  #header(): Buffer {
+    const header = Buffer.alloc(segmentHeaderBytes);
+    header.write(magic, 0, 'latin1');
+    header.writeUInt32LE(this.#name.sequence, 12);
+    header.writeUInt32LE(this.#name.directoryId, 16);
+    header.writeUInt32LE(this.#segmentBytes, 20);
+    return withVersion(header, this.#version);
+  }
+}

@@ -1,0 +1,313 @@
+/**
+ * The write-ahead log: records in the order in which they were given, on stable storage when `sync`
+ * returns.
+ *
+ *     append, append, saveHardState, …      sync
+ *     └────── gathered in memory ─────┘      one write, one fdatasync
+ */
+
+import type { Entry, HardState } from '../../raft/index.js';
+import { holding, type OpenFile } from '../file-system/file-system.js';
+import { dataFormat } from '../format.js';
+import { type SegmentWish, type SpareOptions, SpareSegment } from './spare-segment.js';
+import {
+  boundsBody,
+  emptyLog,
+  entryHead,
+  hardStateBody,
+  headBody,
+  type LogBounds,
+  type LogState,
+  recordBytes,
+  recordHeaderBytes,
+  recordType,
+  type SegmentName,
+  sealRecord,
+} from './wal-record.js';
+import type { KnownSegment, RecoveredWal } from './wal-recovery.js';
+import { SegmentMaker, segmentHeaderBytes, segmentPath, withVersion } from './wal-segment.js';
+
+export interface WalOptions extends SpareOptions {
+  /** Called before the log goes on in another file. It throws if the log must end. */
+  readonly beforeRoll?: () => void;
+}
+
+/** The bytes that are gathered before they are written without a `sync`. */
+const stagingBytes = 2 ** 20;
+/** Room that stays free after any record: for its mark, and for the step to the next segment. */
+const reserveBytes = 2 * recordBytes(0);
+/** A segment needs less than this beside its records: header, head and reserve. */
+const beginningBytes = 512;
+/** Room for the votes and bounds of some dozen starts. */
+export const voteRoomBytes: number = 2 ** 14;
+
+export class Wal implements Disposable {
+  readonly spare: SpareSegment;
+  readonly #options: WalOptions;
+  readonly #segments: KnownSegment[];
+  #name: SegmentName;
+  #file: OpenFile;
+  /** The result of all records so far. The next segment begins with it. */
+  #state: LogState;
+  /** Where the written records end, and up to where they are durable. */
+  #writtenTo: number;
+  #durableTo: number;
+  #staging = Buffer.allocUnsafeSlow(65_536);
+  #staged = 0;
+  /** Whether the newest claim in the file covers everything that is durable. */
+  #isMarked = true;
+
+  private constructor(
+    options: WalOptions,
+    name: SegmentName,
+    { file, end, state }: { file: OpenFile; end: number; state: LogState },
+  ) {
+    this.#options = options;
+    this.#name = name;
+    this.#file = file;
+    this.#state = state;
+    this.spare = new SpareSegment(options);
+    this.#segments = [
+      { sequence: name.sequence, byteLength: options.segmentBytes, highestIndex: 0 },
+    ];
+    this.#writtenTo = end;
+    this.#durableTo = end;
+  }
+
+  /** Begins a log in a directory without one; durable on return. */
+  static create(options: WalOptions, directoryId: number): Wal {
+    const name = { sequence: 1, directoryId };
+    using maker = new SegmentMaker(options, name);
+    const begun = { file: maker.finish(), end: segmentHeaderBytes, state: emptyLog };
+    return holding(new Wal(options, name, begun), (wal) => {
+      wal.#writeHead(0);
+      wal.sync();
+      return wal;
+    });
+  }
+
+  /**
+   * Continues a log that was read. After a crash, its end may be only in the cache of the operating
+   * system, and after a failed fdatasync the cache may wrongly count as written. So everything is
+   * written again, except for the part that a record claims to be durable: there an fdatasync had
+   * returned. A torn tail is removed.
+   */
+  static resume(options: WalOptions, recovered: RecoveredWal): Wal {
+    const { fs, directory } = options;
+    const { active, segments, directoryId, hardState, bounds } = recovered;
+    const sequence = segments.at(-1)?.sequence ?? 1;
+    const file = fs.open(segmentPath(directory, sequence), 'existing');
+    const { offset, zeroFrom, durableOffset } = active.end;
+    const found = { file, end: offset, state: { hardState, bounds } };
+    return holding(new Wal(options, { sequence, directoryId }, found), (wal) => {
+      wal.#segments.splice(0, 1, ...segments.map((segment) => ({ ...segment })));
+      active.bytes.fill(0, offset, zeroFrom);
+      file.write(active.bytes.subarray(durableOffset, zeroFrom), durableOffset);
+      // A segment of format 2 is about to get commands of the present format.
+      const header = withVersion(active.bytes, dataFormat);
+      if (!header.equals(active.bytes.subarray(0, header.length))) file.write(header, 0);
+      if (active.isEmpty) wal.#writeHead(recovered.previousEnd);
+      wal.sync();
+      file.sync();
+      fs.syncDirectory(directory);
+      wal.spare.inherit(wal.#wish(0).name);
+      return wal;
+    });
+  }
+
+  get bounds(): LogBounds {
+    return this.#state.bounds;
+  }
+
+  saveHardState(hardState: HardState): void {
+    this.#record(recordType.hardState, hardStateBody(hardState));
+    this.#state = { ...this.#state, hardState };
+  }
+
+  saveBounds(bounds: LogBounds): void {
+    this.#record(recordType.bounds, boundsBody(bounds));
+    this.#state = { ...this.#state, bounds };
+  }
+
+  append(entry: Entry): void {
+    const { index: lastIndex, payload } = entry;
+    this.#record(recordType.entry, entryHead(entry), payload);
+    this.#state = { ...this.#state, bounds: { ...this.#state.bounds, lastIndex } };
+    const segment = this.#segments.at(-1);
+    if (segment) segment.highestIndex = Math.max(segment.highestIndex, lastIndex);
+  }
+
+  /** Hands everything to the operating system: it survives the process, but not a loss of power. */
+  write(): void {
+    if (this.#staged === 0) return;
+    this.#file.write(this.#staging.subarray(0, this.#staged), this.#writtenTo);
+    this.#writtenTo += this.#staged;
+    this.#staged = 0;
+  }
+
+  /** Makes everything durable. */
+  sync(): void {
+    this.write();
+    if (this.#writtenTo === this.#durableTo) return;
+    this.#file.sync();
+    this.#durableTo = this.#writtenTo;
+  }
+
+  /**
+   * Does a small part of the work that can be done in advance: prepares the next segment. If
+   * nothing else is written, writes a mark that the end of the log is durable. True while there is
+   * more to prepare.
+   */
+  maintain(): boolean {
+    const isFilling = this.#writtenTo + this.#staged > this.#segmentBytes / 4;
+    const keepsSpare = this.#options.lengthOfNext !== undefined && this.#name.sequence > 1;
+    const hasMore = (isFilling || keepsSpare) && !this.spare.step(this.#wish(0));
+    if (!this.#isMarked && this.isDurable) {
+      this.#place(recordType.mark);
+      this.write();
+    }
+    return hasMore;
+  }
+
+  /** Bytes of records that the newest segment can still take. */
+  get roomBytes(): number {
+    return this.#segmentBytes - reserveBytes - this.#writtenTo - this.#staged;
+  }
+
+  /** Bytes of all segments but the newest. */
+  get olderBytes(): number {
+    return this.#segments.reduce((sum, { byteLength }) => sum + byteLength, -this.#segmentBytes);
+  }
+
+  /** Whether records of so many bytes have their place in files that exist. It may make one. */
+  reserve(byteLength: number): boolean {
+    if (byteLength <= this.roomBytes) return true;
+    const wish = this.#wish(byteLength);
+    // A spare segment that is too short is replaced. That may fail, and a vote must still fit.
+    const isShort = this.spare.byteLength > 0 && this.spare.byteLength < wish.bytesMin;
+    const isAtEnd = this.roomBytes < voteRoomBytes && this.#options.lengthOfNext !== undefined;
+    if (!isShort || !isAtEnd) return this.spare.complete(wish);
+    if (!this.spare.complete(this.#wish(0))) return false;
+    this.#roll(0);
+    return this.spare.complete(this.#wish(byteLength));
+  }
+
+  /**
+   * Leaves a segment that is longer than `bytesMax`, so that it can be removed after a snapshot.
+   * The next one must have room for `roomBytes`. Returns whether it did.
+   */
+  shorten({ bytesMax, roomBytes }: { bytesMax: number; roomBytes: number }): boolean {
+    if (this.spare.byteLength > bytesMax && this.roomBytes >= roomBytes) this.spare.discard();
+    if (this.#segmentBytes <= bytesMax || this.spare.byteLength > bytesMax) return false;
+    if (!this.spare.complete(this.#wish(roomBytes))) return false;
+    this.#roll(0);
+    return true;
+  }
+
+  /** Whether everything is on the disk. */
+  get isDurable(): boolean {
+    return this.#staged === 0 && this.#writtenTo === this.#durableTo;
+  }
+
+  /** Throws `RAFT_STORAGE_LOST` if a segment or one of these files no longer has its name. */
+  assertInPlace(others: readonly string[]): void {
+    const older = this.#segments.slice(0, -1);
+    const paths = older.map(({ sequence }) => segmentPath(this.#options.directory, sequence));
+    this.#file.assertInPlace?.([...paths, ...others]);
+  }
+
+  /** Removes the oldest segments whose entries are all before `index`. Call `sync` first. */
+  removeBefore(index: number): void {
+    const { fs, directory } = this.#options;
+    while (this.#segments.length > 1 && (this.#segments[0]?.highestIndex ?? index) < index) {
+      fs.remove(segmentPath(directory, this.#segments[0]?.sequence ?? 0));
+      this.#segments.shift();
+      this.spare.endPause();
+      // One after the other. Otherwise a loss of power could leave a gap between two segments.
+      fs.syncDirectory(directory);
+    }
+  }
+
+  /** Ends the log so that later damage to any part of it is detected. */
+  seal(): void {
+    this.sync();
+    if (!this.#isMarked) this.#place(recordType.mark);
+    this.sync();
+  }
+
+  /** Closes the files without writing. */
+  [Symbol.dispose](): void {
+    this.spare[Symbol.dispose]();
+    this.#file[Symbol.dispose]();
+  }
+
+  get #segmentBytes(): number {
+    return this.#segments.at(-1)?.byteLength ?? 0;
+  }
+
+  /** The next segment, if it has to take a record of `recordBytes`. */
+  #wish(recordBytes: number): SegmentWish {
+    const name = { ...this.#name, sequence: this.#name.sequence + 1 };
+    const bytesMin = recordBytes === 0 ? 0 : recordBytes + beginningBytes;
+    return { name, bytesBefore: this.#segmentBytes, bytesMin };
+  }
+
+  /**
+   * Continues in the next segment. The order matters: this one is durable before the next one has
+   * its name, so damage in any segment but the newest is never a torn tail.
+   */
+  #roll(recordBytes: number): void {
+    this.#options.beforeRoll?.();
+    this.sync();
+    const { file: next, byteLength } = this.spare.take(this.#wish(recordBytes));
+    const end = this.#writtenTo;
+    holding(next, () => {
+      this.#place(recordType.roll);
+      this.sync();
+    });
+    this.#file[Symbol.dispose]();
+    this.#file = next;
+    this.#name = { ...this.#name, sequence: this.#name.sequence + 1 };
+    this.#segments.push({ sequence: this.#name.sequence, byteLength, highestIndex: 0 });
+    this.#writtenTo = segmentHeaderBytes;
+    this.#durableTo = segmentHeaderBytes;
+    this.#writeHead(end);
+  }
+
+  #writeHead(previousEnd: number): void {
+    this.#record(recordType.head, headBody({ ...this.#state, previousEnd }));
+  }
+
+  /** Adds a record whose body has these parts, to the next segment if this one is full. */
+  #record(type: number, ...body: readonly Uint8Array[]): void {
+    const size = recordBytes(lengthOf(body));
+    if (size > this.roomBytes) this.#roll(size);
+    this.#place(type, ...body);
+  }
+
+  #place(type: number, ...body: readonly Uint8Array[]): void {
+    const bodyBytes = lengthOf(body);
+    const size = recordBytes(bodyBytes);
+    if (this.#staged + size > this.#staging.length) this.#makeRoom(size);
+    let at = this.#staged + recordHeaderBytes;
+    for (const part of body) {
+      this.#staging.set(part, at);
+      at += part.byteLength;
+    }
+    const offset = this.#writtenTo + this.#staged;
+    const record = { type, bodyBytes, offset, durableOffset: this.#durableTo };
+    sealRecord(this.#staging, this.#staged, record, this.#name);
+    this.#staged += size;
+    this.#isMarked = type === recordType.mark;
+  }
+
+  #makeRoom(size: number): void {
+    this.write();
+    if (size <= this.#staging.length) return;
+    this.#staging = Buffer.allocUnsafeSlow(Math.max(size, stagingBytes));
+  }
+}
+
+function lengthOf(parts: readonly Uint8Array[]): number {
+  return parts.reduce((sum, { byteLength }) => sum + byteLength, 0);
+}

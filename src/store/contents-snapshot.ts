@@ -1,0 +1,200 @@
+/**
+ * A store as a snapshot: its state of one moment, read a part at a time while it goes on changing.
+ *
+ *     numbers │ leases │ import │ machines │ entries after `from` │ changes up to now │ end
+ *
+ * The history is in it as changes, as far as there is room. So a node that starts with this
+ * snapshot can serve the watches and scans that are under way.
+ */
+import { numbersAsBytes } from '../protocol/answer.js';
+import { EntryReader, entryBytes, wasDeleted, writeEntry } from '../protocol/entry.js';
+import {
+  corruptImage,
+  PieceBuffer,
+  type PieceCursor,
+  pieceBytes,
+  type StateImage,
+  valuePieces,
+} from '../protocol/snapshot-format.js';
+import type { Contents } from './contents.js';
+import type { Records } from './keys/records.js';
+import type { LeaseRow } from './leases/lease-table.js';
+import type { MachineHost, MachineIntake } from './machine-host.js';
+import { addEntry } from './range-read.js';
+import type { StagedImport } from './staged-import.js';
+import type { ContentsIntake } from './state-machine.js';
+
+export type Machines = ReadonlyMap<string, MachineHost>;
+
+/** Bytes of changes that even the snapshot of a full store has room for. */
+const changesBytesMin = 2 ** 20;
+/** The part of the room that changes may fill. Else a small state with a history may not fit. */
+const changesShare = 1 / 4;
+
+/** Keys that one piece looks at. Many of them may have been deleted. */
+const looksMax = 20_000;
+
+/** The first value of the contents. */
+interface Numbers {
+  readonly revision: number;
+  /** The revision of the entries. Changes after it follow them. */
+  readonly from: number;
+  readonly compacted: number;
+  /** Absent if the leader has logged no limit. */
+  readonly bytesMax?: number;
+  readonly lastLeaseId: number;
+  readonly leases: number;
+  /** The names of the machines, in the order of their parts. */
+  readonly machines: readonly string[];
+  /** An import that is under way, and the number of its parts. Absent if there is none. */
+  readonly staged?: Omit<StagedImport, 'parts'> & { readonly parts: number };
+}
+
+export function imageOf(contents: Contents, machines: Machines, bytesMax: number): StateImage {
+  const { records, leases, compacted } = contents;
+  const { revision } = records;
+  const { rows, lastLeaseId } = leases;
+  const names = [...machines.keys()];
+  const unused = Math.min(bytesMax, contents.bytesMax) - records.byteLength;
+  const room = Math.min(changesShare * bytesMax, Math.max(changesBytesMin, unused / 2));
+  const from = Math.max(compacted, records.history.snapshotStart(room));
+  const numbers = { revision, from, compacted, lastLeaseId, leases: rows.length, machines: names };
+  const { staged } = contents;
+  const head: Numbers = staged
+    ? { ...numbers, staged: { ...staged, parts: staged.parts.length } }
+    : numbers;
+  const limit = Number.isFinite(contents.bytesMax) && { bytesMax: contents.bytesMax };
+  const values = valuePieces([{ ...head, ...limit }], rows, [...(staged?.parts ?? [])]);
+  const parts = Array.from(machines.values(), (machine) => machine.contents());
+  const owner = {};
+  records.history.pin(owner, from);
+  const entries = entriesOf(records, from, revision);
+  return {
+    next: () => {
+      const value = values.next().value;
+      if (value !== undefined) return value;
+      for (const part of parts) {
+        const piece = part.next();
+        if (piece !== undefined) return piece;
+      }
+      const piece = entries.next().value;
+      if (piece === undefined) records.history.unpin(owner);
+      return piece;
+    },
+    close: () => {
+      records.history.unpin(owner);
+      values.return(undefined);
+      for (const part of parts) part.close();
+      entries.return(undefined);
+    },
+  };
+}
+
+/** The entries after the revision `from`, and then the changes up to `to`. */
+function* entriesOf(records: Records, from: number, to: number): Generator<Uint8Array, undefined> {
+  const piece = new PieceBuffer(Math.min(pieceBytes, 2 ** 12 + 2 * records.byteLength));
+  const { history } = records;
+  let count = 0;
+  let looks = 0;
+  let stretch = records.from(Buffer.alloc(0));
+  for (let key = records.next(stretch); key !== 0; key = records.next(stretch)) {
+    const version = records.at(key, from);
+    if (version !== 0) {
+      addEntry(piece, records, key, version);
+      count += 1;
+    }
+    looks += 1;
+    if (piece.at < pieceBytes && looks < looksMax) continue;
+    looks = 0;
+    const after = Buffer.concat([records.textOf(key), Buffer.alloc(1)]);
+    yield piece.take();
+    // Keys may have come and gone meanwhile.
+    stretch = records.from(after);
+  }
+  for (let change = history.after(from); change < history.end; change += 1) {
+    if (history.revisionOf(change) > to) break;
+    addEntry(piece, records, history.keyOf(change), history.versionOf(change));
+    count += 1;
+    if (piece.at >= pieceBytes) yield piece.take();
+  }
+  piece.reserve(entryBytes(0, 8));
+  const nothing = Buffer.alloc(0);
+  const end = { valueBytes: 8, revision: to, createRevision: 0, version: 0, leaseId: 0 };
+  const value = { bytes: numbersAsBytes(count), start: 0 };
+  writeEntry(piece, { bytes: nothing, start: 0, end: 0 }, end, value);
+  yield piece.take();
+  return undefined;
+}
+
+/** Reads what `imageOf` wrote into contents that are empty. */
+export function intakeOf(contents: Contents, machines: Machines, done: () => void): ContentsIntake {
+  const { records, leases } = contents;
+  const entry = new EntryReader();
+  /** Of the machines, in the order in which they were written. */
+  let parts: readonly MachineIntake[] = [];
+  let partsLeft = 0;
+  let numbers: Numbers | undefined;
+  let leasesLeft = 0;
+  let count = 0;
+  let isComplete = false;
+  const readValues = (cursor: PieceCursor): boolean => {
+    if (numbers === undefined) {
+      numbers = cursor.value() as Numbers | undefined;
+      if (numbers === undefined) return false;
+      parts = numbers.machines.map((name) => machineNamed(name, machines).intake());
+      partsLeft = parts.length;
+      leases.lastLeaseId = numbers.lastLeaseId;
+      leasesLeft = numbers.leases;
+      contents.compacted = numbers.compacted;
+      contents.bytesMax = numbers.bytesMax ?? Number.POSITIVE_INFINITY;
+      contents.staged = numbers.staged && { ...numbers.staged, parts: [] };
+      records.history.oldest = numbers.from;
+    }
+    for (; leasesLeft > 0; leasesLeft -= 1) {
+      const row = cursor.value() as LeaseRow | undefined;
+      if (row === undefined) return false;
+      leases.restore(row);
+    }
+    const { staged } = contents;
+    while (staged !== undefined && staged.parts.length < (numbers.staged?.parts ?? 0)) {
+      const part = cursor.value() as Uint8Array | undefined;
+      if (part === undefined) return false;
+      staged.parts.push(part);
+    }
+    for (; partsLeft > 0; partsLeft -= 1) if (!parts.at(-partsLeft)?.read(cursor)) return false;
+    return true;
+  };
+  return {
+    read: (cursor) => {
+      if (!readValues(cursor)) return;
+      entry.reset({ bytes: cursor.bytes, start: cursor.at, end: cursor.bytes.length });
+      while (!isComplete && entry.next()) {
+        isComplete = entry.version === 0 && entry.valueBytes !== wasDeleted;
+        if (isComplete) checkCount(count, entry);
+        else records.restore(entry);
+        count += 1;
+        cursor.at = entry.at;
+      }
+    },
+    finish: () => {
+      if (!isComplete) throw corruptImage('its end is missing');
+      records.revision = numbers?.revision ?? 0;
+      for (const part of parts) part.finish();
+      done();
+    },
+  };
+}
+
+function checkCount(found: number, { view, valueStart }: EntryReader): void {
+  const written = view.getFloat64(valueStart, true);
+  if (found !== written) throw corruptImage(`it has ${found} entries; expected ${written}`);
+}
+
+/** A machine that came later is not in the snapshot, and begins without a state. */
+function machineNamed(name: string, machines: Machines): MachineHost {
+  const machine = machines.get(name);
+  if (machine !== undefined) return machine;
+  throw corruptImage(
+    `it has the state machine '${name}'; this cluster has [${[...machines.keys()]}]`,
+  );
+}

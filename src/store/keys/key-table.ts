@@ -1,0 +1,192 @@
+/**
+ * The hash table that finds keys, in the memory of the store, so that readers can use it, too.
+ *
+ * It has 64 parts, each for a range of the hashes. A part grows and shrinks by itself, so no write
+ * has to move all keys at once. It uses open addressing with linear probing. A slot is a pair of
+ * words: hash and address of the key. A removal leaves no mark; it moves later keys back (Knuth,
+ * TAOCP 6.4, algorithm R).
+ *
+ *     part    | sequence | slots, an address | log2 of their number | keys |
+ *     key     | newest version | key bytes | published version | key, padded with zeros to 8 |
+ *
+ * Readers look at `sequence` before and after they use a part. It is odd while keys are moved.
+ */
+import type { Address, MemoryView, Pages } from '../memory/memory.js';
+import type { Slab } from '../memory/slab.js';
+
+/** Somebody else's memory, with a key in it. */
+export interface ByteSource {
+  readonly bytes: Buffer;
+  /** Covers the same memory. */
+  readonly view: DataView;
+}
+
+const partBits = 6;
+const parts = 2 ** partBits;
+const partShift = 32 - partBits;
+const wordsOfPart = 4;
+const slotBitsMin = 2;
+/** A part with so few slots does not shrink. */
+const slotBitsKept = 8;
+const slotBitsMax = 32 - partBits;
+
+/** The first word of the part for a hash, in the table at `root`. */
+export function partOf(root: Address, hash: number): number {
+  return 2 * root + wordsOfPart * (hash >>> partShift);
+}
+
+/** The key with these bytes, or 0. Other threads may call it; then the answer may be wrong. */
+export function findKey(
+  { words }: MemoryView,
+  part: number,
+  hash: number,
+  source: ByteSource,
+  start: number,
+  end: number,
+): Address {
+  const slots = 2 * (words[part + 1] ?? 0);
+  const bits = (words[part + 2] ?? 0) & 31;
+  const mask = (1 << bits) - 1;
+  let at = homeOf(hash, bits);
+  for (let steps = 0; steps <= mask; steps += 1) {
+    const key = words[slots + 2 * at + 1] ?? 0;
+    if (key === 0) return 0;
+    if (words[slots + 2 * at] === hash && isKey(words, key, source, start, end)) return key;
+    at = (at + 1) & mask;
+  }
+  return 0;
+}
+
+/** The most likely key with this hash, or 0. `foresee` can live with a wrong one. */
+export function guessKey({ words }: MemoryView, part: number, hash: number): Address {
+  const slots = 2 * (words[part + 1] ?? 0);
+  const bits = words[part + 2] ?? 0;
+  // A part is never full.
+  for (let at = homeOf(hash, bits); ; at = (at + 1) & ((1 << bits) - 1)) {
+    const key = words[slots + 2 * at + 1] ?? 0;
+    if (key === 0 || words[slots + 2 * at] === hash) return key;
+  }
+}
+
+export class KeyTable {
+  readonly root: Address;
+  readonly #pages: Pages;
+  readonly #slab: Slab;
+
+  constructor(pages: Pages, slab: Slab) {
+    this.#pages = pages;
+    this.#slab = slab;
+    this.root = slab.allocate(parts * wordsOfPart * 4);
+    for (let part = 2 * this.root; part < 2 * this.root + parts * wordsOfPart; part += 4) {
+      const slots = this.#emptySlots(slotBitsMin);
+      pages.words.set([0, slots, slotBitsMin, 0], part);
+    }
+  }
+
+  /** Adds a key that is not there. */
+  add(hash: number, key: Address): void {
+    const part = partOf(this.root, hash);
+    const { words } = this.#pages;
+    put(words, part, hash, key);
+    const count = (words[part + 3] ?? 0) + 1;
+    words[part + 3] = count;
+    const bits = words[part + 2] ?? 0;
+    if (count * 4 > (1 << bits) * 3 && bits < slotBitsMax) this.#resize(part, bits + 1);
+  }
+
+  remove(hash: number, key: Address): void {
+    const part = partOf(this.root, hash);
+    const { words } = this.#pages;
+    const slots = 2 * (words[part + 1] ?? 0);
+    const bits = words[part + 2] ?? 0;
+    const mask = (1 << bits) - 1;
+    let hole = homeOf(hash, bits);
+    while (words[slots + 2 * hole + 1] !== key) hole = (hole + 1) & mask;
+    Atomics.add(words, part, 1);
+    for (let at = (hole + 1) & mask; words[slots + 2 * at + 1] !== 0; at = (at + 1) & mask) {
+      const home = homeOf(words[slots + 2 * at] ?? 0, bits);
+      // It may move unless its home lies between the hole and itself.
+      if (((at - home) & mask) < ((at - hole) & mask)) continue;
+      words.copyWithin(slots + 2 * hole, slots + 2 * at, slots + 2 * at + 2);
+      hole = at;
+    }
+    words[slots + 2 * hole + 1] = 0;
+    const count = (words[part + 3] ?? 0) - 1;
+    words[part + 3] = count;
+    Atomics.add(words, part, 1);
+    if (bits > slotBitsKept && count * 16 < mask) this.#resize(part, bits - 2);
+  }
+
+  #resize(part: number, bits: number): void {
+    const target = this.#emptySlots(bits);
+    const { words } = this.#pages;
+    const old = words[part + 1] ?? 0;
+    const end = 2 * old + 2 * 2 ** (words[part + 2] ?? 0);
+    Atomics.add(words, part, 1);
+    words[part + 1] = target;
+    words[part + 2] = bits;
+    for (let slot = 2 * old; slot < end; slot += 2) {
+      const key = words[slot + 1] ?? 0;
+      if (key !== 0) put(words, part, words[slot] ?? 0, key);
+    }
+    Atomics.add(words, part, 1);
+    this.#slab.free(old);
+  }
+
+  #emptySlots(bits: number): Address {
+    const slots = this.#slab.allocate(8 * 2 ** bits);
+    this.#pages.words.fill(0, 2 * slots, 2 * slots + 2 * 2 ** bits);
+    return slots;
+  }
+}
+
+/** Writes the address last: a reader that sees it also sees the hash. */
+function put(words: Int32Array, part: number, hash: number, key: Address): void {
+  const slots = 2 * (words[part + 1] ?? 0);
+  const bits = words[part + 2] ?? 0;
+  const mask = (1 << bits) - 1;
+  let at = homeOf(hash, bits);
+  while (words[slots + 2 * at + 1] !== 0) at = (at + 1) & mask;
+  words[slots + 2 * at] = hash;
+  Atomics.store(words, slots + 2 * at + 1, key);
+}
+
+/** The first bits of a hash select the part, and the next ones the slot. */
+function homeOf(hash: number, bits: number): number {
+  return (hash << partBits) >>> (32 - bits);
+}
+
+/** Whether a key has these bytes. */
+export function isKey(
+  words: Int32Array,
+  key: Address,
+  { bytes, view }: ByteSource,
+  start: number,
+  end: number,
+): boolean {
+  if (words[2 * key + 1] !== end - start) return false;
+  let word = 2 * key + 2;
+  const whole = start + ((end - start) & ~3);
+  let at = start;
+  for (; at < whole; at += 4) if (words[++word] !== view.getInt32(at, true)) return false;
+  if (at === end) return true;
+  let tail = 0;
+  for (let shift = 0; at < end; at += 1, shift += 8) tail |= (bytes[at] ?? 0) << shift;
+  return words[word + 1] === tail;
+}
+
+export function hashOf({ bytes, view }: ByteSource, start: number, end: number): number {
+  const whole = start + ((end - start) & ~3);
+  let hash = end - start;
+  let at = start;
+  for (; at < whole; at += 4) {
+    hash = Math.imul(hash ^ view.getInt32(at, true), 0x9e3779b1);
+    hash ^= hash >>> 15;
+  }
+  let tail = 0;
+  for (; at < end; at += 1) tail = (tail << 8) | (bytes[at] ?? 0);
+  // The finalizer of MurmurHash3: every bit influences the high bits, which select the slot.
+  hash = Math.imul(hash ^ tail, 0x85ebca6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
+  return hash ^ (hash >>> 16);
+}

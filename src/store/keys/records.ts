@@ -1,0 +1,409 @@
+/**
+ * The keys of a store with their values, now and in the past.
+ *
+ * Nothing is overwritten. A change adds a version of its key and leaves the old one, until the
+ * history moves past the change. So one idea serves everybody who looks back: snapshots, pages of
+ * long ranges, reads of the past and watches. And readers in other threads need no lock.
+ *
+ *     hash table ──> key ──> newest version ──> version before it ──> …
+ *     order of keys ──^         ^
+ *     history ──────────────────┘
+ */
+import { type BatchReader, commandFlag } from '../../protocol/command.js';
+import { deadlineBytes, type EntryReader, firstDeadlineId } from '../../protocol/entry.js';
+import { LeasedKeys } from '../leases/leased-keys.js';
+import type { Address, MemoryView, Pages } from '../memory/memory.js';
+import {
+  publishOldest,
+  publishRevision,
+  publishTable,
+  publishVersion,
+  publishVersions,
+} from '../memory/published.js';
+import { Slab } from '../memory/slab.js';
+import { type ChangeNumber, History } from './history.js';
+import { compareKeys, isBefore, KeyOrder, type Place } from './key-order.js';
+import {
+  type ByteSource,
+  findKey,
+  guessKey,
+  hashOf,
+  isKey,
+  KeyTable,
+  partOf,
+} from './key-table.js';
+import {
+  beforeOf,
+  createRevisionOf,
+  deadlineAt,
+  deleted,
+  leaseOf,
+  revisionOf,
+  valueBytesOf,
+  valueStartOf,
+  versionHeadBytes,
+} from './version.js';
+
+/** The revision of an empty store. The first write makes the next one. */
+export const firstRevision = 1;
+/** Keys that are looked for ahead. So many fit into a second-level cache, with their log entry. */
+const foreseenMax = 2048;
+/** Bytes before the text of a key. */
+const keyHeadBytes = 12;
+
+/** The keys between two places. It gets shorter as they are taken. */
+export interface Stretch {
+  readonly start: Place;
+  readonly end: Place;
+}
+
+export class Records {
+  readonly history: History;
+  readonly memory: Pages;
+  readonly leased: LeasedKeys;
+  /** The newest revision. */
+  revision: number = firstRevision;
+  /** Keys that have a value. */
+  size = 0;
+  /** Bytes of all keys and their newest values, each with what a snapshot adds. */
+  byteLength = 0;
+  /** The keys of the entry that is applied, probably; none once a key was removed. */
+  readonly #foreseen = new Uint32Array(foreseenMax);
+  #foreseenCount = 0;
+  #next = 0;
+  /** The first change that readers do not see yet. */
+  #published: ChangeNumber = 0;
+  readonly #slab: Slab;
+  readonly #table: KeyTable;
+  readonly #order: KeyOrder;
+  /** Hears of each lease that a key has left. */
+  readonly #onLeft: (leaseId: number) => void;
+
+  constructor(memory: Pages, onLeft: (leaseId: number) => void) {
+    this.memory = memory;
+    this.history = new History(firstRevision);
+    this.#slab = new Slab(memory);
+    this.#table = new KeyTable(memory, this.#slab);
+    this.#order = new KeyOrder((a, b) => compareKeys(memory.words, a, b));
+    this.leased = new LeasedKeys(memory);
+    this.#onLeft = onLeft;
+  }
+
+  /** How many changes readers in other threads do not see yet. */
+  get unpublished(): number {
+    return this.history.end - this.#published;
+  }
+
+  /** Lets readers in other threads see all changes. */
+  publish(): void {
+    this.prepublish(this.unpublished);
+    publishRevision(this.memory, this.revision);
+  }
+
+  /** Does the work of `publish` for so many changes. Until `publish`, readers avoid their keys. */
+  prepublish(count: number): void {
+    publishVersions(this.memory, this.history, this.#published, this.#published + count);
+    this.#published += count;
+  }
+
+  /** Lets readers look at these records, instead of others. */
+  publishAll(): void {
+    this.prepublish(this.unpublished);
+    publishTable(this.memory, this.#table.root);
+    publishOldest(this.memory, this.history.oldest);
+    publishRevision(this.memory, this.revision);
+  }
+
+  /** Frees all memory. */
+  clear(): void {
+    this.#slab.clear();
+  }
+
+  /** The key with these bytes, or 0. It may have no value. */
+  find(source: ByteSource, start: number, end: number): Address {
+    const hash = hashOf(source, start, end);
+    return findKey(this.memory, partOf(this.#table.root, hash), hash, source, start, end);
+  }
+
+  /** The offset of the text of a key in the bytes of the memory. */
+  keyStart(key: Address): number {
+    return 8 * key + keyHeadBytes;
+  }
+
+  keyBytes(key: Address): number {
+    return this.memory.words[2 * key + 1] ?? 0;
+  }
+
+  textOf(key: Address): Buffer {
+    const start = this.keyStart(key);
+    return Buffer.from(this.memory.bytes.subarray(start, start + this.keyBytes(key)));
+  }
+
+  /** The newest value of a key, or 0. */
+  newest(key: Address): Address {
+    const version = key === 0 ? 0 : (this.memory.words[2 * key] ?? 0);
+    return version === 0 || valueBytesOf(this.memory, version) === deleted ? 0 : version;
+  }
+
+  leaseOf(version: Address): number {
+    return leaseOf(this.memory, version);
+  }
+
+  /** The value of a key after a revision, or 0. */
+  at(key: Address, revision: number): Address {
+    let version = key === 0 ? 0 : (this.memory.words[2 * key] ?? 0);
+    while (version !== 0 && revisionOf(this.memory, version) > revision) {
+      version = beforeOf(this.memory, version);
+    }
+    return version === 0 || valueBytesOf(this.memory, version) === deleted ? 0 : version;
+  }
+
+  /**
+   * Sets a key in the newest revision. The value stands in the same memory as the key. `key` is
+   * what `find` returns.
+   */
+  set(
+    key: Address,
+    source: ByteSource,
+    keyStart: number,
+    keyEnd: number,
+    valueStart: number,
+    valueEnd: number,
+    leaseId: number,
+  ): void {
+    const { memory, revision } = this;
+    const own = key || this.#addKey(source, keyStart, keyEnd);
+    const version = this.#slab.allocate(versionBytes(valueEnd - valueStart, leaseId));
+    const { words, floats } = memory;
+    const before = words[2 * own] ?? 0;
+    const isNew = before === 0 || words[2 * before + 1] === deleted;
+    floats[version + 2] = isNew ? revision : Math.abs(floats[before + 2] ?? 0);
+    words[2 * version + 6] = isNew ? 1 : (words[2 * before + 6] ?? 0) + 1;
+    copy(source, valueStart, valueEnd, memory, version);
+    this.#link(own, version, valueEnd - valueStart, revision, leaseId);
+  }
+
+  /** Deletes the value of a key in the newest revision. The key must have one. */
+  delete(key: Address): void {
+    const version = this.#slab.allocate(versionHeadBytes);
+    this.memory.floats[version + 2] = 0;
+    this.memory.words[2 * version + 6] = 0;
+    this.#link(key, version, deleted, this.revision, 0);
+  }
+
+  /** Adds the version at a reader of a snapshot. */
+  restore(entry: EntryReader): void {
+    const { keyStart, keyEnd, valueStart, valueBytes } = entry;
+    const key = this.find(entry, keyStart, keyEnd) || this.#addKey(entry, keyStart, keyEnd);
+    this.revision = Math.max(this.revision, entry.revision);
+    const version = this.#slab.allocate(versionBytes(Math.max(0, valueBytes), entry.leaseId));
+    this.memory.floats[version + 2] = entry.createRevision;
+    this.memory.words[2 * version + 6] = entry.version;
+    copy(entry, valueStart, valueStart + Math.max(0, valueBytes), this.memory, version);
+    this.#link(key, version, valueBytes, entry.revision, entry.leaseId);
+  }
+
+  /**
+   * Finds the keys of a whole entry, and reads the newest version of each, before any command is
+   * done. Here the processor can wait for many of them at the same time, and later only for one
+   * after the other. If the state is larger than its caches, a replica spends most of its time
+   * waiting for memory.
+   */
+  foresee(entry: BatchReader): number {
+    const { memory } = this;
+    const { words } = memory;
+    const keys = this.#foreseen;
+    let count = 0;
+    while (entry.nextBatch()) {
+      while (entry.nextCommand()) {
+        if (count === foreseenMax) continue;
+        const hash = hashOf(entry, entry.keyStart, entry.keyEnd);
+        keys[count] = guessKey(memory, partOf(this.#table.root, hash), hash);
+        count += 1;
+      }
+    }
+    this.#foreseenCount = count;
+    this.#next = 0;
+    let sum = 0;
+    for (let at = 0; at < count; at += 1) sum ^= words[2 * (keys[at] ?? 0)] ?? 0;
+    for (let at = 0; at < count; at += 1) {
+      sum ^= words[2 * (words[2 * (keys[at] ?? 0)] ?? 0) + 1] ?? 0;
+    }
+    return sum;
+  }
+
+  /** As `find`, for the next `set`: it has been found before if its entry has nothing else. */
+  findNext(command: BatchReader): Address {
+    const { keyStart, keyEnd } = command;
+    const key = this.#next < this.#foreseenCount ? (this.#foreseen[this.#next] ?? 0) : 0;
+    this.#next += 1;
+    const isFound = key !== 0 && isKey(this.memory.words, key, command, keyStart, keyEnd);
+    return isFound ? key : this.find(command, keyStart, keyEnd);
+  }
+
+  /** The keys of a span: from the key of a command up to its value, or to the last key. */
+  stretchOf({ bytes, flags, keyStart, keyEnd, valueEnd }: BatchReader): Stretch {
+    const isOpen = (flags & commandFlag.isOpen) !== 0;
+    return {
+      start: this.#seek(bytes, keyStart, keyEnd),
+      end: isOpen ? this.#order.end : this.#seek(bytes, keyEnd, valueEnd),
+    };
+  }
+
+  /** The keys that are not less than this one. */
+  from(text: Buffer): Stretch {
+    return { start: this.#seek(text, 0, text.length), end: this.#order.end };
+  }
+
+  /** All keys. */
+  get all(): Stretch {
+    return { start: this.#order.start, end: this.#order.end };
+  }
+
+  /** Takes the first key; 0 if there is none. */
+  next({ start, end }: Stretch): Address {
+    return isBefore(start, end) ? this.#order.next(start) : 0;
+  }
+
+  /** Takes the last key; 0 if there is none. */
+  previous({ start, end }: Stretch): Address {
+    return isBefore(start, end) ? this.#order.previous(end) : 0;
+  }
+
+  /** Forgets up to `changesMax` changes that nobody needs, or that are not after `compacted`. */
+  forget(compacted: number, changesMax?: number): void {
+    const { history, memory } = this;
+    const [first, end] = history.forget(compacted, changesMax);
+    if (first === end) return;
+    // A reader that finds its revision forgotten does not trust what it has copied.
+    publishOldest(memory, history.oldest);
+    for (let change = first; change < end; change += 1) {
+      const before = history.beforeOf(change);
+      if (before !== 0) this.#slab.free(before);
+      if (history.valueBytesOf(change) !== deleted) continue;
+      const key = history.keyOf(change);
+      const version = history.versionOf(change);
+      if (memory.words[2 * key] === version) this.#removeKey(key, version);
+    }
+  }
+
+  /** Writes the rest of a version, and makes it the newest one of its key. */
+  #link(
+    key: Address,
+    version: Address,
+    valueBytes: number,
+    revision: number,
+    leaseId: number,
+  ): void {
+    const { words, floats } = this.memory;
+    const before = words[2 * key] ?? 0;
+    words[2 * version] = before;
+    words[2 * version + 1] = valueBytes;
+    words[2 * version + 7] = leaseId;
+    floats[version + 1] = revision;
+    const bytesBefore = before === 0 ? deleted : (words[2 * before + 1] ?? 0);
+    // As `leaseOf` would say. A call of it costs every write a number on the heap.
+    const hadLease =
+      bytesBefore !== deleted && (words[2 * before + 7] !== 0 || (floats[before + 2] ?? 0) < 0);
+    if (bytesBefore === deleted || valueBytes === deleted) {
+      const change = Number(valueBytes !== deleted) - Number(bytesBefore !== deleted);
+      this.size += change;
+      this.byteLength += change * (versionHeadBytes + (words[2 * key + 1] ?? 0));
+    }
+    this.byteLength += Math.max(0, valueBytes) - Math.max(0, bytesBefore);
+    if (hadLease) this.#linkLeased(key, version, this.leaseOf(before), leaseId);
+    else if (leaseId !== 0) this.#linkLeased(key, version, 0, leaseId);
+    else words[2 * key] = version;
+    // A snapshot begins with versions that are older than its history.
+    const { history } = this;
+    const counted = (words[2 * key + 1] ?? 0) + Math.max(0, valueBytes, bytesBefore);
+    if (revision > history.oldest) history.add(revision, key, version, before, valueBytes, counted);
+    else publishVersion(this.memory, key, version);
+  }
+
+  /** The end of `#link` for a key that has a lease, or had one. */
+  #linkLeased(key: Address, version: Address, leaseBefore: number, leaseId: number): void {
+    const { memory, leased } = this;
+    if (leaseId >= firstDeadlineId) {
+      memory.floats[deadlineAt(version, valueBytesOf(memory, version))] = leaseId;
+      memory.floats[version + 2] = -createRevisionOf(memory, version);
+    }
+    this.byteLength += versionBytes(0, leaseId) - versionBytes(0, leaseBefore);
+    const hasLeft = leaseBefore !== 0 && leaseBefore !== leaseId;
+    if (hasLeft) leased.remove(key, leaseBefore);
+    memory.words[2 * key] = version;
+    if (leaseId !== 0 && leaseId !== leaseBefore) leased.add(key, leaseId);
+    if (hasLeft) this.#onLeft(leaseBefore);
+  }
+
+  #seek(bytes: Buffer, start: number, end: number): Place {
+    const probe = this.#writeKey(bytes, start, end);
+    const place = this.#order.seek(probe);
+    this.#slab.free(probe);
+    return place;
+  }
+
+  #addKey(source: ByteSource, start: number, end: number): Address {
+    const key = this.#writeKey(source.bytes, start, end);
+    this.#table.add(hashOf(source, start, end), key);
+    this.#order.add(key);
+    return key;
+  }
+
+  #removeKey(key: Address, version: Address): void {
+    this.#foreseenCount = 0;
+    const start = this.keyStart(key);
+    const hash = hashOf(this.memory, start, start + this.keyBytes(key));
+    this.#table.remove(hash, key);
+    this.#order.remove(key);
+    this.#slab.free(version);
+    this.#slab.free(key);
+  }
+
+  /** Copies a key into this memory, without a version. */
+  #writeKey(source: Buffer, start: number, end: number): Address {
+    const length = end - start;
+    const key = this.#slab.allocate(keyHeadBytes + length);
+    const { words, floats, bytes } = this.memory;
+    // Zeros after the key make it comparable by words.
+    if (length > 0) floats[key + ((keyHeadBytes + length - 1) >> 3)] = 0;
+    words[2 * key] = 0;
+    words[2 * key + 1] = length;
+    words[2 * key + 2] = 0;
+    const to = 8 * key + keyHeadBytes;
+    if (length > 32) source.copy(bytes, to, start, end);
+    else for (let at = 0; at < length; at += 1) bytes[to + at] = source[start + at] ?? 0;
+    return key;
+  }
+}
+
+function versionBytes(valueBytes: number, leaseId: number): number {
+  return versionHeadBytes + valueBytes + (leaseId >= firstDeadlineId ? deadlineBytes : 0);
+}
+
+/** A longer copy is faster by a call into the runtime than word by word. */
+const wordCopyMax = 384;
+
+/** Copies a value into its version. */
+function copy(source: ByteSource, start: number, end: number, to: MemoryView, at: Address): void {
+  const { bytes, view } = source;
+  let target = valueStartOf(at);
+  if (end - start > wordCopyMax) {
+    bytes.copy(to.bytes, target, start, end);
+    return;
+  }
+  const { words } = to;
+  const whole = start + ((end - start) & ~3);
+  let word = target >>> 2;
+  let from = start;
+  // Four at a time: 14 ns for 100 bytes instead of 26.
+  for (; from + 16 <= whole; from += 16) {
+    words[word] = view.getInt32(from, true);
+    words[word + 1] = view.getInt32(from + 4, true);
+    words[word + 2] = view.getInt32(from + 8, true);
+    words[word + 3] = view.getInt32(from + 12, true);
+    word += 4;
+  }
+  for (; from < whole; from += 4) words[word++] = view.getInt32(from, true);
+  for (target = word * 4; from < end; from += 1) to.bytes[target++] = bytes[from] ?? 0;
+}

@@ -1,0 +1,211 @@
+/**
+ * Runs a custom machine beside the store: it decodes commands and questions, and encodes results.
+ * The sessions make every command exactly-once (`state-machine.ts`).
+ */
+import { RaftError } from '../errors.js';
+import { Prng } from '../prng.js';
+import type { AnswerWriter } from '../protocol/answer.js';
+import type { BatchReader } from '../protocol/command.js';
+import { type Machine, type MachineContext, resultBytesMax } from '../protocol/custom-machine.js';
+import { type Outcome, outcome } from '../protocol/outcome.js';
+import {
+  bytesOf,
+  type PieceCursor,
+  type StateImage,
+  valuePieces,
+} from '../protocol/snapshot-format.js';
+import { decodeValue, encodeValue, type Value, valueByteLength } from '../protocol/value.js';
+import { type Digest, digestBytes } from './digest.js';
+
+/** Encoded bytes of the longest answer to a question. */
+const answerBytesMax = 2 ** 24;
+/** Characters of an error of the machine that its caller is told. They fit into a result. */
+const messageMax = 1000;
+
+/** Reads the state of a machine, which keeps its own until `finish`. */
+export interface MachineIntake {
+  /** Reads what has arrived. Returns true when the state is complete. */
+  read(cursor: PieceCursor): boolean;
+  finish(): void;
+}
+
+export class MachineHost {
+  /** The length of the state when it was last saved or restored, and of the commands since. */
+  measuredBytes = 0;
+  unmeasuredBytes = 0;
+  readonly #machine: Machine;
+  #scratch: Buffer = Buffer.allocUnsafeSlow(2 ** 16);
+
+  constructor(machine: Machine) {
+    this.#machine = machine;
+  }
+
+  /** Does the command at the reader. `nowMs` is the time of the leader. */
+  do(command: BatchReader, index: number, nowMs: number, answer: AnswerWriter): void {
+    const value = commandAt(command, index);
+    this.unmeasuredBytes += 1 + command.valueEnd - command.keyEnd;
+    let result: Value;
+    try {
+      const seed = `${index} ${command.clientId} ${command.firstSerial} ${answer.count}`;
+      result = this.#machine.apply(value, index, new Context(nowMs, seed));
+    } catch (error) {
+      this.pushMessage(answer, outcome.failed, error);
+      return;
+    }
+    try {
+      const end = this.#encode(result, resultBytesMax, '; ask for more by a query');
+      answer.push(outcome.done, this.#scratch, 0, end);
+    } catch (error) {
+      this.pushMessage(answer, outcome.resultLost, error);
+    }
+  }
+
+  /** Answers the question at the reader. */
+  read(question: BatchReader, answer: AnswerWriter): void {
+    try {
+      const value = this.#machine.query(valueAt(question));
+      const end = this.#encode(value, answerBytesMax);
+      answer.push(outcome.done, this.#scratch, 0, end);
+    } catch (error) {
+      this.pushMessage(answer, outcome.failed, error);
+    }
+  }
+
+  /** The state of this moment. Its pieces are values, and `null` follows the last one. */
+  contents(): StateImage {
+    const pieces = this.#pieces();
+    // A generator does nothing until its first piece is read, so that happens at once.
+    const first = pieces.next();
+    const values = valuePieces(
+      (function* () {
+        if (first.value !== undefined) yield first.value;
+        yield* pieces;
+        yield null;
+      })(),
+    );
+    return {
+      next: () => values.next().value,
+      close: () => {
+        values.return(undefined);
+        pieces.return(undefined);
+      },
+    };
+  }
+
+  /** Reads what `contents` wrote. */
+  intake(): MachineIntake {
+    const pieces: Uint8Array[] = [];
+    return {
+      read: (cursor) => {
+        for (let piece = cursor.value(); piece !== undefined; piece = cursor.value()) {
+          if (piece === null) return true;
+          pieces.push(piece as Uint8Array);
+        }
+        return false;
+      },
+      finish: () => this.restore(Buffer.concat(pieces)),
+    };
+  }
+
+  addTo(digest: Digest): void {
+    digest.text(digestBytes(bytesOf(this.contents())));
+  }
+
+  get name(): string | undefined {
+    return this.#machine.name;
+  }
+
+  /** The whole state of this moment, as `restore` accepts it. */
+  state(): Uint8Array {
+    return Buffer.concat(Array.from(this.#pieces(), (piece) => new Uint8Array(piece)));
+  }
+
+  /** Throws `RAFT_MACHINE_FAILED`. */
+  restore(image: Uint8Array): void {
+    try {
+      this.#machine.restore(image);
+      this.measuredBytes = image.length;
+    } catch (cause) {
+      throw machineFailed('restore', cause);
+    }
+  }
+
+  /** Writes a value to the scratch, and returns its length. Throws if that is above `bytesMax`. */
+  #encode(value: Value, bytesMax: number, advice = ''): number {
+    let end = encodeValue(value, this.#scratch, 0, Math.min(bytesMax, this.#scratch.length));
+    if (end < 0) {
+      const byteLength = valueByteLength(value);
+      if (byteLength > bytesMax) {
+        throw new Error(
+          `it has ${byteLength} encoded bytes; at most ${bytesMax} are sent${advice}`,
+        );
+      }
+      this.#scratch = Buffer.allocUnsafeSlow(byteLength);
+      end = encodeValue(value, this.#scratch, 0);
+    }
+    return end;
+  }
+
+  /** Adds an outcome with the message of an error. */
+  pushMessage(answer: AnswerWriter, code: Outcome, error: unknown): void {
+    const end = this.#encode(messageOf(error).slice(0, messageMax), resultBytesMax);
+    answer.push(code, this.#scratch, 0, end);
+  }
+
+  /** The pieces of the machine's snapshot. Any failure becomes `RAFT_MACHINE_FAILED`. */
+  *#pieces(): Generator<Uint8Array, undefined> {
+    let piece: unknown;
+    let byteLength = 0;
+    this.unmeasuredBytes = 0;
+    try {
+      const image: unknown = this.#machine.snapshot();
+      const pieces = image instanceof Uint8Array ? [image] : (image as Iterable<unknown>);
+      for (piece of pieces) {
+        if (!(piece instanceof Uint8Array)) throw new TypeError(`it gave a ${typeof piece}`);
+        byteLength += piece.length;
+        yield piece;
+      }
+      this.measuredBytes = byteLength;
+    } catch (cause) {
+      throw machineFailed('snapshot', cause);
+    }
+  }
+}
+
+class Context implements MachineContext {
+  readonly nowMs: number;
+  readonly #seed: string;
+  #prng: Prng | undefined;
+
+  constructor(nowMs: number, seed: string) {
+    this.nowMs = nowMs;
+    this.#seed = seed;
+  }
+
+  random(): number {
+    this.#prng ??= new Prng(this.#seed);
+    return this.#prng.next();
+  }
+}
+
+function valueAt(reader: BatchReader): Value {
+  return decodeValue(reader.bytes, reader.keyEnd, reader.valueEnd);
+}
+
+/** An older Node.js may be unable to decode a command. The node must stop then, and not skip it. */
+function commandAt(reader: BatchReader, index: number): Value {
+  try {
+    return valueAt(reader);
+  } catch (cause) {
+    throw machineFailed(`command at index ${index}`, cause);
+  }
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+function machineFailed(method: string, cause: unknown): RaftError {
+  const message = `the ${method} of the state machine failed: ${messageOf(cause)}`;
+  return new RaftError('RAFT_MACHINE_FAILED', message, { cause });
+}

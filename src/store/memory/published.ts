@@ -1,0 +1,119 @@
+/**
+ * What the node of a store tells readers in other threads, at the beginning of the memory.
+ *
+ *     word 0   where the hash table is
+ *     word 1   the newest revision that may be read
+ *     word 2   the oldest revision whose memory is not in use again
+ *     word 3   the term in which this node leads and may be read; 0: it may not
+ *     word 6   the newest term in which this node may have voted
+ *     word 7   nothing: an exchange there separates the writes before it from those after it
+ *     f64 at 16 bytes: the newest revision of all lives of the node, whole
+ *     f64 at 64 bytes: the time of the store minus the clock of the nodes
+ *
+ * Words have the last 32 bits of a number. Two of them are compared by their distance, which is
+ * small. An exchange, unlike a store, also keeps later writes from being seen earlier.
+ */
+import type { ChangeNumber, History } from '../keys/history.js';
+import type { Address, MemoryView } from './memory.js';
+
+const tableWord = 0;
+const revisionWord = 1;
+const oldestWord = 2;
+const termWord = 3;
+const promiseWord = 6;
+const fenceWord = 7;
+const revisionFloat = 2;
+const shiftFloat = 8;
+
+export function publishTable({ words }: MemoryView, root: Address): void {
+  Atomics.exchange(words, tableWord, root);
+}
+
+export function publishRevision({ words, floats }: MemoryView, revision: number): void {
+  floats[revisionFloat] = Math.max(revision, floats[revisionFloat] ?? 0);
+  Atomics.store(words, revisionWord, revision | 0);
+}
+
+export function publishOldest({ words }: MemoryView, revision: number): void {
+  Atomics.exchange(words, oldestWord, revision | 0);
+}
+
+/** Lets readers see the newest versions of some keys. Their revision is published next. */
+export function publishVersions(
+  memory: MemoryView,
+  history: History,
+  first: ChangeNumber,
+  end: ChangeNumber,
+): void {
+  const { words } = memory;
+  // One exchange for all: a store for each would wait for the memory of each version.
+  Atomics.exchange(words, fenceWord, 0);
+  for (let change = first; change < end; change += 1) {
+    publishVersion(memory, history.keyOf(change), history.versionOf(change));
+  }
+}
+
+export function publishVersion({ words }: MemoryView, key: Address, version: Address): void {
+  words[2 * key + 2] = version;
+}
+
+/** The newest version of a key that readers may see, or 0. */
+export function publishedVersion({ words }: MemoryView, key: Address): Address {
+  return words[2 * key + 2] ?? 0;
+}
+
+/** `undefined`: this node does not lead, or has not applied an entry of its term. */
+export function publishTerm({ words }: MemoryView, term: number | undefined): void {
+  Atomics.exchange(words, termWord, term === undefined ? 0 : wordOfTerm(term));
+}
+
+/** Call this before anybody can hear of a vote in this term. A promise is never taken back. */
+export function publishPromise({ words }: MemoryView, term: number): void {
+  const before = Atomics.load(words, promiseWord);
+  const word = wordOfTerm(term);
+  if (before === 0 || ((word - before) | 0) > 0) Atomics.exchange(words, promiseWord, word);
+}
+
+/** A term as a word that is never 0. The next term always has another one. */
+function wordOfTerm(term: number): number {
+  return ((term % 0xffff_ffff) + 1) | 0;
+}
+
+export function publishShift({ floats }: MemoryView, shiftMs: number): void {
+  floats[shiftFloat] = shiftMs;
+}
+
+export function shiftOf({ floats }: MemoryView): number {
+  return floats[shiftFloat] ?? 0;
+}
+
+export function tableOf({ words }: MemoryView): Address {
+  return Atomics.load(words, tableWord);
+}
+
+export function oldestWordOf({ words }: MemoryView): number {
+  return Atomics.load(words, oldestWord);
+}
+
+export function promiseWordOf({ words }: Pick<MemoryView, 'words'>): number {
+  return Atomics.load(words, promiseWord);
+}
+
+export function termWordOf({ words }: MemoryView): number {
+  return Atomics.load(words, termWord);
+}
+
+/**
+ * At least the revision of every change that anybody has read at this node or was told by it, in
+ * all its lives.
+ */
+export function newestRevision({ floats }: MemoryView): number {
+  return floats[revisionFloat] ?? 0;
+}
+
+/** The newest revision that may be read, whole. */
+export function readableRevision(memory: MemoryView): number {
+  const word = Atomics.load(memory.words, revisionWord);
+  const near = newestRevision(memory);
+  return near + ((word - near) | 0);
+}

@@ -1,0 +1,146 @@
+/**
+ * What remains of named sessions that had to make room for others: enough to refuse their repeats.
+ *
+ *     shard 0     | hash | serial | usedAtMs | hash | serial | usedAtMs | …    sorted by hash
+ *     shard 1     | …
+ *
+ * A name takes 24 bytes. It is known by a hash of 63 bits: 10 choose the shard, 53 are in the row.
+ * If two names have the same hash, a new write may be refused, but none is done twice.
+ *
+ * Each call touches one shard, so its work does not grow with the table.
+ */
+import { Digest } from '../digest.js';
+
+/** What is remembered of a name. */
+export interface EvictedName {
+  /** No write of the session had a higher number. */
+  readonly serial: number;
+  readonly usedAtMs: number;
+}
+
+/** A shard in a snapshot: its number, and the bytes of its rows. */
+export type ShardImage = readonly [shard: number, rows: Uint8Array];
+
+interface Shard {
+  numbers: Float64Array;
+  /** Numbers in use, three for each name. */
+  length: number;
+  /** No name of the shard was last used before. */
+  oldestMs: number;
+  /** A snapshot reads `numbers`, so they are copied before they change. */
+  isShared: boolean;
+}
+
+const shardCount = 1_024;
+const rowNumbers = 3;
+const column = { hash: 0, serial: 1, usedAtMs: 2 } as const;
+
+export class EvictedNames {
+  size = 0;
+  readonly #shards = new Map<number, Shard>();
+
+  /** Adds a name. If it is there already, the higher numbers stay. */
+  add(name: string, { serial, usedAtMs }: EvictedName): void {
+    const known = this.take(name);
+    const { shard: number, hash } = placeOf(name);
+    const shard = this.#shards.get(number) ?? shardOf(new Float64Array(0));
+    this.#shards.set(number, shard);
+    const at = seek(shard, hash);
+    const numbers = writable(shard, shard.length + rowNumbers);
+    numbers.copyWithin(at + rowNumbers, at, shard.length);
+    numbers[at + column.hash] = hash;
+    numbers[at + column.serial] = Math.max(serial, known?.serial ?? 0);
+    numbers[at + column.usedAtMs] = Math.max(usedAtMs, known?.usedAtMs ?? 0);
+    shard.length += rowNumbers;
+    shard.oldestMs = Math.min(shard.oldestMs, usedAtMs);
+    this.size += 1;
+  }
+
+  /** Removes a name, and returns what was remembered of it. */
+  take(name: string): EvictedName | undefined {
+    const { shard: number, hash } = placeOf(name);
+    const shard = this.#shards.get(number);
+    if (shard === undefined) return undefined;
+    const at = seek(shard, hash);
+    if (at === shard.length || shard.numbers[at] !== hash) return undefined;
+    const numbers = writable(shard, shard.length);
+    const serial = numbers[at + column.serial] ?? 0;
+    const usedAtMs = numbers[at + column.usedAtMs] ?? 0;
+    numbers.copyWithin(at, at + rowNumbers, shard.length);
+    shard.length -= rowNumbers;
+    this.size -= 1;
+    if (shard.length === 0) this.#shards.delete(number);
+    return { serial, usedAtMs };
+  }
+
+  /** Forgets the names of one shard that were last used before `sinceMs`. `turn` chooses it. */
+  sweep(turn: number, sinceMs: number): void {
+    const number = turn % shardCount;
+    const shard = this.#shards.get(number);
+    if (shard === undefined || shard.oldestMs >= sinceMs) return;
+    const { numbers, length } = shard;
+    const kept = new Float64Array(length);
+    let end = 0;
+    for (let at = 0; at < length; at += rowNumbers) {
+      if ((numbers[at + column.usedAtMs] ?? 0) < sinceMs) continue;
+      for (let field = 0; field < rowNumbers; field += 1) kept[end++] = numbers[at + field] ?? 0;
+    }
+    this.size -= (length - end) / rowNumbers;
+    if (end === 0) this.#shards.delete(number);
+    else this.#shards.set(number, shardOf(kept.slice(0, end)));
+  }
+
+  /** The shards of this moment, in their order. Nothing in them changes later. */
+  get images(): ShardImage[] {
+    const images = Array.from(this.#shards, ([number, shard]): ShardImage => {
+      shard.isShared = true;
+      return [number, new Uint8Array(shard.numbers.buffer, 0, 8 * shard.length)];
+    });
+    return images.sort(([a], [b]) => a - b);
+  }
+
+  /** Adds a shard of a snapshot. */
+  restore([number, rows]: ShardImage): void {
+    const shard = shardOf(new Float64Array(new Uint8Array(rows).buffer));
+    this.#shards.set(number, shard);
+    this.size += shard.length / rowNumbers;
+  }
+}
+
+function shardOf(numbers: Float64Array): Shard {
+  let oldestMs = Number.POSITIVE_INFINITY;
+  for (let at = column.usedAtMs; at < numbers.length; at += rowNumbers) {
+    oldestMs = Math.min(oldestMs, numbers[at] ?? 0);
+  }
+  return { numbers, length: numbers.length, oldestMs, isShared: false };
+}
+
+/** The hash is stored, so it must never change. */
+function placeOf(name: string): { readonly shard: number; readonly hash: number } {
+  const digest = new Digest();
+  digest.text(name);
+  const { a, b } = digest;
+  return { shard: a & (shardCount - 1), hash: (a >>> 11) * 2 ** 32 + (b >>> 0) };
+}
+
+/** The place of the first row whose hash is not less than this one. */
+function seek({ numbers, length }: Shard, hash: number): number {
+  let low = 0;
+  let high = length / rowNumbers;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((numbers[middle * rowNumbers] ?? 0) < hash) low = middle + 1;
+    else high = middle;
+  }
+  return low * rowNumbers;
+}
+
+/** The numbers of a shard, with room for `length` of them, and read by no snapshot. */
+function writable(shard: Shard, length: number): Float64Array {
+  if (!shard.isShared && length <= shard.numbers.length) return shard.numbers;
+  const numbers = new Float64Array(length + (length >>> 2));
+  numbers.set(shard.numbers.subarray(0, shard.length));
+  shard.numbers = numbers;
+  shard.isShared = false;
+  return numbers;
+}

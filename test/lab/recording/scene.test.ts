@@ -1,0 +1,56 @@
+import test from 'ava';
+import type { FaultShot, MessageShot, Shot } from '../../../src/lab/recording/recording.js';
+import { Projector } from '../../../src/lab/recording/scene.js';
+
+const message = { kind: 'message', from: 'n1', to: 'n2', type: 'Heartbeat', text: '' } as const;
+const heartbeat: MessageShot = { ...message, until: 100 };
+const cut: FaultShot = {
+  kind: 'fault',
+  fault: 'cut 1',
+  text: 'n1 is cut off from n2',
+  nodes: [],
+  links: [
+    ['n1', 'n2'],
+    ['n2', 'n1'],
+  ],
+  isCut: true,
+  isOver: false,
+};
+
+function typesAt(projector: Projector, at: number): string[] {
+  return projector.sceneAt(at).messages.map(({ from, to }) => `${from}>${to}`);
+}
+
+test('a message is seen from when it is sent until it arrives', (t) => {
+  const projector = new Projector([{ at: 10, ...heartbeat }]);
+
+  t.deepEqual(
+    [9, 10, 99, 100].map((at) => typesAt(projector, at).length),
+    [0, 1, 1, 0],
+  );
+});
+
+test('a cut catches what is on its way on its links, and nothing else', (t) => {
+  const projector = new Projector([
+    { at: 10, ...heartbeat },
+    { at: 10, ...heartbeat, to: 'n3' },
+    { at: 50, ...cut },
+    { at: 60, ...cut, isOver: true },
+  ]);
+
+  t.deepEqual(typesAt(projector, 49), ['n1>n2', 'n1>n3']);
+  t.deepEqual(typesAt(projector, 50), ['n1>n3']);
+  t.deepEqual(typesAt(projector, 60), ['n1>n3']);
+});
+
+test('a long film shows each moment as a short one does', (t) => {
+  const shots = Array.from({ length: 5_000 }, (_, at): Shot => ({ at, kind: 'pace', hopMs: at }));
+  const projector = new Projector(shots);
+
+  const seen = [4_999, 0, 1_023, 1_024, 3_000].map((at) => projector.sceneAt(at).hopMs);
+  const rest = new Projector(projector.shotsFrom(3_000));
+
+  t.deepEqual(seen, [4_999, 0, 1_023, 1_024, 3_000]);
+  t.is(rest.sceneAt(3_000).hopMs, 3_000);
+  t.is(rest.sceneAt(4_000).hopMs, 4_000);
+});

@@ -1,0 +1,113 @@
+import assert from 'node:assert/strict';
+import test from 'ava';
+import fc from 'fast-check';
+import { isRaftError } from '../../src/errors.js';
+import { AnswerReader, AnswerWriter, numbersAsBytes } from '../../src/protocol/answer.js';
+import type { ByteRange } from '../../src/protocol/bytes.js';
+import { type Outcome, outcome, outcomeName } from '../../src/protocol/outcome.js';
+
+interface Given {
+  readonly code: Outcome;
+  readonly value?: string;
+}
+
+function write(writer: AnswerWriter, given: readonly Given[], index = 5, revision = 3): ByteRange {
+  writer.begin();
+  for (const { code, value } of given) {
+    if (value === undefined) writer.push(code);
+    else writer.push(code, Buffer.from(`<${value}>`), 1, Buffer.byteLength(value) + 1);
+  }
+  return writer.finish(index, revision);
+}
+
+function read(answer: ByteRange): Given[] {
+  const reader = new AnswerReader();
+  reader.reset(answer);
+  const found: Given[] = [];
+  while (reader.next()) {
+    const { outcome: code, bytes, hasValue, valueStart, valueEnd } = reader;
+    found.push(hasValue ? { code, value: bytes.toString('utf8', valueStart, valueEnd) } : { code });
+  }
+  return found;
+}
+
+const given: fc.Arbitrary<Given[]> = fc.array(
+  fc.record(
+    { code: fc.constantFrom(outcome.ok, outcome.ok, outcome.absent), value: fc.string() },
+    { requiredKeys: ['code'], noNullPrototype: true },
+  ),
+  { maxLength: 20 },
+);
+
+test('outcomes are read as they were written, whatever the memory held before', (t) => {
+  const writer = new AnswerWriter();
+  const place = fc.maxSafeNat();
+  const property = fc.property(given, place, place, (outcomes, index, revision) => {
+    const answer = write(writer, outcomes, index, revision);
+
+    const reader = new AnswerReader();
+    reader.reset(answer);
+    assert.deepStrictEqual(read(answer), outcomes);
+    assert.equal(reader.count, outcomes.length);
+    assert.deepStrictEqual([reader.index, reader.revision], [index, revision]);
+    assert.equal((answer.end - answer.start) % 8, 0);
+  });
+
+  t.notThrows(() => fc.assert(property, { numRuns: 1_000 }));
+});
+
+test('a thousand sets that went well are answered in 24 bytes', (t) => {
+  const sets = Array.from({ length: 1000 }, () => ({ code: outcome.ok }));
+
+  const answer = write(new AnswerWriter(), sets);
+
+  const reader = new AnswerReader();
+  reader.reset(answer);
+  t.is(answer.end - answer.start, 24);
+  t.true(reader.isPlain);
+  t.is(read(answer).length, 1000);
+});
+
+test('the numbers of an answer are read by their places', (t) => {
+  const writer = new AnswerWriter();
+  writer.begin();
+  writer.push(outcome.registered, numbersAsBytes(7, 2 ** 40));
+  const reader = new AnswerReader();
+
+  reader.reset(writer.finish(1, 1));
+  reader.next();
+
+  t.deepEqual([reader.number(), reader.number(1)], [7, 2 ** 40]);
+});
+
+test('an answer that is longer than it may be is refused', (t) => {
+  const writer = new AnswerWriter(2 ** 13);
+
+  t.throws(() => write(writer, [{ code: outcome.ok, value: 'x'.repeat(2 ** 14) }]), {
+    code: 'RAFT_VALUE_TOO_LARGE',
+  });
+
+  const short = [{ code: outcome.ok, value: 'x'.repeat(2 ** 12) }];
+  t.deepEqual(read(write(writer, short)), short);
+});
+
+test('bytes that are no answer are refused, wherever they end', (t) => {
+  const answer = write(new AnswerWriter(), [{ code: outcome.done, value: 'abc' }]);
+  const bytes = Buffer.from(answer.bytes.subarray(answer.start, answer.end));
+
+  for (let at = 0; at < bytes.length; at += 4) {
+    const damaged = Buffer.from(bytes);
+    damaged.writeUInt32LE(0x7fff_fff8, at);
+    try {
+      read({ bytes: damaged, start: 0, end: damaged.length });
+    } catch (error) {
+      t.true(isRaftError(error, 'RAFT_BROKEN_INVARIANT'));
+    }
+    t.throws(() => read({ bytes, start: 0, end: at }), { code: 'RAFT_BROKEN_INVARIANT' });
+  }
+});
+
+test('every outcome has a name', (t) => {
+  t.is(outcomeName(outcome.answeredLongAgo), 'answered-long-ago');
+  t.is(outcomeName(17 as Outcome), 'outcome-17');
+});

@@ -1,0 +1,158 @@
+/** Payloads for tests, written as a client writes them, and the answers to them. */
+
+import { codecs } from '../../src/api/codec.js';
+import { entriesOf } from '../../src/client/answers.js';
+import { AnswerReader } from '../../src/protocol/answer.js';
+import { type BatchLimits, BatchWriter } from '../../src/protocol/batch-writer.js';
+import { type ByteRange, viewOf } from '../../src/protocol/bytes.js';
+import { type BatchStamp, batchField, batchHeaderBytes, op } from '../../src/protocol/command.js';
+import { outcomeName } from '../../src/protocol/outcome.js';
+import { readNews } from '../../src/protocol/ticket.js';
+import { decodeValue, type Value } from '../../src/protocol/value.js';
+import type { EntryPlace, StateMachine } from '../../src/store/state-machine.js';
+
+export type Command =
+  | {
+      readonly kind: Exclude<keyof typeof op, 'cas' | SpanKind>;
+      readonly key: string;
+      readonly value?: Value;
+      readonly terms?: readonly number[];
+    }
+  | { readonly kind: 'cas'; readonly key: string; readonly expected: Value; readonly value: Value }
+  | SpanCommand;
+
+type SpanKind = 'deleteSpan' | 'page';
+
+export interface SpanCommand {
+  readonly kind: SpanKind;
+  readonly key: string;
+  /** The span ends before this key. `undefined`: it has no end. */
+  readonly end: string | undefined;
+  readonly terms: readonly number[];
+  readonly flags?: number;
+}
+
+export interface Batch extends Partial<BatchStamp> {
+  readonly commands: readonly Command[];
+  /** The time of the leader. Default 0. */
+  readonly timeMs?: number;
+}
+
+export interface Answer {
+  readonly outcome: string;
+  readonly index: number;
+  /** Of the store after the command. */
+  readonly revision: number;
+  /** What else the answer says: a value, numbers, or entries. Absent if it says nothing. */
+  readonly result?: unknown;
+}
+
+export const set = (key: string, value: Value, terms?: readonly number[]): Command => {
+  return { kind: 'set', key, value, ...(terms && { terms }) };
+};
+export const del = (key: string): Command => ({ kind: 'delete', key });
+export const get = (key: string): Command => ({ kind: 'get', key });
+/** The first command of a leader whose monotonic clock and calendar show these times. */
+export const clock = (run: string, clockMs = 0, calendarMs: number = clockMs): Command => {
+  return { kind: 'clock', key: run, terms: [clockMs, calendarMs - clockMs] };
+};
+export const register: Command = { kind: 'register', key: '' };
+
+export function addCommand(writer: BatchWriter, command: Command): boolean {
+  const code = op[command.kind];
+  if (command.kind === 'cas') return writer.cas(command.key, command);
+  if ('end' in command) {
+    const { key, end, terms, flags } = command;
+    const span = { start: Buffer.from(key), end: end === undefined ? end : Buffer.from(end) };
+    return writer.addSpan(code, span, terms, flags);
+  }
+  return writer.add(code, command.key, command.value, command.terms);
+}
+
+/** One entry made of these batches, at an offset of 8 bytes in shared memory of its own. */
+export function payloadOf(batches: readonly Batch[], limits: BatchLimits = {}): ByteRange {
+  const writer = new BatchWriter(limits);
+  for (let byteLength = 1024; ; byteLength *= 4) {
+    const bytes = Buffer.from(new SharedArrayBuffer(byteLength), 8);
+    const end = writeBatches(writer, bytes, batches);
+    if (end !== undefined) return { bytes, start: 0, end };
+  }
+}
+
+/** The offset after the batches, or undefined if they need more memory. */
+function writeBatches(
+  writer: BatchWriter,
+  bytes: Buffer,
+  batches: readonly Batch[],
+): number | undefined {
+  let end = 0;
+  for (const { commands, timeMs = 0, ...stamp } of batches) {
+    if (bytes.length - end < batchHeaderBytes) return undefined;
+    const start = end;
+    writer.reset(bytes, start, bytes.length);
+    if (!commands.every((command) => addCommand(writer, command))) return undefined;
+    end = writer.finish(stampOf(stamp));
+    viewOf(bytes).setFloat64(start + batchField.timeMs, timeMs, true);
+  }
+  return end;
+}
+
+export function stampOf(stamp: Partial<BatchStamp> = {}): BatchStamp {
+  const { clientId = 0, firstSerial = 0, lowestSerial = 0 } = stamp;
+  return { clientId, firstSerial, lowestSerial };
+}
+
+/** Applies one entry, of term 1, and returns the answers to all its commands. */
+export function apply(machine: StateMachine, index: number, ...batches: Batch[]): Answer[] {
+  return applyEach(machine, { index, term: 1 }, ...batches).flat();
+}
+
+/** The same at any place, with the answers to each batch in a list of their own. */
+export function applyEach(machine: StateMachine, at: EntryPlace, ...batches: Batch[]): Answer[][] {
+  const answers: Answer[][] = [];
+  machine.apply(payloadOf(batches), at, (answer) => {
+    const bytes = Buffer.from(answer);
+    const { commands = [] } = batches[answers.length] ?? {};
+    answers.push(readAnswer({ bytes, start: 0, end: bytes.length }, commands));
+  });
+  return answers;
+}
+
+/** Asks a machine that has applied the entry at `index`. */
+export function ask(machine: StateMachine, index: number, ...commands: Command[]): Answer[] {
+  const answer = machine.query(payloadOf([{ commands }]), index);
+  return answer === undefined ? [] : readAnswer(answer, commands);
+}
+
+function readAnswer(answer: ByteRange, commands: readonly Command[]): Answer[] {
+  const reader = new AnswerReader();
+  reader.reset(answer);
+  const { index, count } = reader;
+  const isRead = commands.every(({ kind }) => reads.has(kind));
+  const answers: Answer[] = [];
+  let { revision } = reader;
+  while (reader.next()) {
+    const { bytes, hasValue, valueStart, valueEnd } = reader;
+    const outcome = outcomeName(reader.outcome);
+    if (outcome === 'ok' && !isRead) revision += 1;
+    const known = { outcome, index, revision };
+    // A claim gets the answers to another batch.
+    const { kind } = commands[count === commands.length ? answers.length : 0] ?? {};
+    const own = Buffer.from(bytes.subarray(valueStart, valueEnd));
+    answers.push(hasValue ? { ...known, result: resultOf(kind, outcome, own) } : known);
+  }
+  return answers;
+}
+
+const reads: ReadonlySet<string> = new Set(['get', 'query', 'page']);
+const withNumbers: ReadonlySet<string | undefined> = new Set(['lease', 'deleteSpan', 'compact']);
+
+function resultOf(kind: Command['kind'] | undefined, outcome: string, bytes: Buffer): unknown {
+  if (outcome === 'mismatch') return entriesOf(bytes, codecs.balsa)[0];
+  if (['registered', 'future', 'compacted'].includes(outcome) || withNumbers.has(kind)) {
+    return [...new Float64Array(Uint8Array.from(bytes).buffer)];
+  }
+  if (kind === 'lock') return [...readNews({ bytes, start: 0, end: bytes.length })][0];
+  if (kind === 'page') return bytes;
+  return decodeValue(bytes, 0, bytes.length);
+}

@@ -1,0 +1,23 @@
+import test from 'ava';
+import { hashOf, isExpected } from '../../src/protocol/expected-value.js';
+import { valueToBytes } from '../../src/protocol/value.js';
+
+const earlier = Buffer.from('06ff0f3b22016149023a02', 'hex');
+const present = valueToBytes(new Map([['a', 1]]));
+const other = valueToBytes(new Map([['a', 2]]));
+
+test('only the codec balsa matches the bytes of an earlier release, by hash or not', (t) => {
+  for (const isHash of [false, true]) {
+    for (const isOfBalsa of [false, true]) {
+      const expected = { bytes: isHash ? hashOf(present) : present, isHash, isOfBalsa };
+
+      t.true(isExpected(present, expected));
+      t.is(isExpected(earlier, expected), isOfBalsa);
+      t.false(isExpected(other, expected));
+    }
+  }
+});
+
+test('the hash is SHA-256, because logs hold it', (t) => {
+  t.regex(hashOf(Buffer.from('abc')).toString('hex'), /^ba7816bf8f01cfea/);
+});

@@ -1,0 +1,67 @@
+import test from 'ava';
+import fc from 'fast-check';
+import { OrderedChannel } from '../../src/protocol/ordered-channel.js';
+
+/** One end of a channel, with the frames that it has sent and the messages that it has got. */
+function end() {
+  const frames: Buffer[] = [];
+  const messages: string[] = [];
+  const send = (frame: Buffer): boolean => frames.push(Buffer.from(frame)) > 0;
+  const channel = new OrderedChannel({ send, partBytesMax: 4, topic: 0 });
+  return {
+    channel,
+    frames,
+    messages,
+    post(text: string): void {
+      channel.post(Buffer.from(text), { wantsAnswer: false });
+      channel.flush();
+    },
+    receive(arrived: readonly Buffer[]): void {
+      for (const bytes of arrived) {
+        const message = channel.receive({ bytes, start: 0, end: bytes.length });
+        if (message) messages.push(message.toString());
+      }
+      channel.flush();
+    },
+  };
+}
+
+test('a busy channel goes on if a frame is lost, and the request for its repeat too', (t) => {
+  const [node, client] = [end(), end()];
+  const texts = Array.from({ length: 40 }, (_, at) => `${at}`);
+
+  for (const [at, text] of texts.entries()) {
+    node.post(text);
+    const frames = node.frames.splice(0);
+    if (at > 0) client.receive(frames);
+    const answers = client.frames.splice(0);
+    if (at > 1) node.receive(answers);
+  }
+
+  t.deepEqual(client.messages, texts);
+});
+
+test('messages arrive once and in order, whatever happens to their frames', (t) => {
+  const fates = fc.array(fc.constantFrom('lose', 'copy', 'reverse', 'pass'), { size: 'medium' });
+  const property = fc.property(fc.array(fc.string({ minLength: 1 })), fates, (texts, all) => {
+    const [node, client] = [end(), end()];
+    const carry = (frames: Buffer[]): Buffer[] => {
+      const fate = all.pop();
+      if (fate === 'lose') return frames.slice(1);
+      if (fate === 'copy') return [...frames, ...frames];
+      return fate === 'reverse' ? frames.reverse() : frames;
+    };
+    for (let round = 0, left = all.length + 3; round < texts.length + left; round += 1) {
+      const text = texts[round];
+      if (text === undefined) client.channel.probe();
+      else node.post(text);
+      client.receive(carry(node.frames.splice(0)));
+      node.receive(carry(client.frames.splice(0)));
+    }
+
+    t.deepEqual(client.messages, texts);
+    t.is(node.channel.unconfirmedBytes, 0);
+  });
+
+  fc.assert(property, { seed: 1 });
+});

@@ -1,0 +1,235 @@
+/** Snapshots that are taken a piece at a time, while entries are applied in between. */
+import assert from 'node:assert/strict';
+import test from 'ava';
+import fc from 'fast-check';
+import type { Machine } from '../../src/protocol/custom-machine.js';
+import { bytesOf } from '../../src/protocol/snapshot-format.js';
+import type { Value } from '../../src/protocol/value.js';
+import { MachineHost } from '../../src/store/machine-host.js';
+import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { times } from '../soak.js';
+import { apply, type Batch, del, register, set } from './batches.js';
+import { restore, snapshotOf } from './snapshots.js';
+
+const limits = { sessionsMax: 4, serialWindowMax: 16 };
+
+function storeWith(machine: Machine, options: object = limits): StoreStateMachine {
+  const machines = new Map([['rows', new MachineHost(machine)]]);
+  return new StoreStateMachine(options, { machines });
+}
+
+/** Rows in a persistent list: what a snapshot reads is never changed. */
+class Rows implements Machine {
+  rows: readonly string[] = [];
+  /** Snapshots that were begun and not ended. */
+  open = 0;
+
+  apply(command: Value): Value {
+    this.rows = [...this.rows.slice(-20), String(command)];
+    return this.rows.length;
+  }
+
+  query(): Value {
+    return null;
+  }
+
+  *snapshot(): Generator<Uint8Array> {
+    const { rows } = this;
+    const piece = Buffer.alloc(64);
+    this.open += 1;
+    try {
+      for (const row of rows) yield piece.subarray(0, piece.write(`${row}\n`));
+    } finally {
+      this.open -= 1;
+    }
+  }
+
+  restore(image: Uint8Array): void {
+    this.rows = Buffer.from(image).toString().split('\n').slice(0, -1);
+  }
+}
+
+interface Step {
+  readonly clientId: number;
+  readonly key: number;
+  readonly length: number;
+  readonly kind: 'set' | 'delete' | 'command' | 'register' | 'repeat';
+  readonly takesPiece: boolean;
+}
+
+const steps = fc.array(
+  fc.record<Step>({
+    clientId: fc.nat({ max: 5 }),
+    key: fc.nat({ max: 30 }),
+    length: fc.constantFrom(0, 10, 100, 5_000, 100_000),
+    kind: fc.constantFrom('set', 'set', 'command', 'delete', 'register', 'repeat'),
+    takesPiece: fc.boolean(),
+  }),
+  { maxLength: 60, size: 'max' },
+);
+
+/** Batches of few clients, numbered as clients do. */
+class Writer {
+  readonly #serials = new Map<number, number>();
+
+  batch({ clientId, key, length, kind }: Step): Batch {
+    if (kind === 'register') return { commands: [register] };
+    const commands = [
+      kind === 'delete'
+        ? del(`key${key}`)
+        : kind === 'command'
+          ? { kind, key: 'rows', value: `${key}:${length}` }
+          : set(`key${key}`, 'v'.repeat(length)),
+    ];
+    if (clientId === 0) return { commands };
+    const newest = this.#serials.get(clientId) ?? 0;
+    const firstSerial = kind === 'repeat' && newest > 0 ? newest : newest + 1;
+    this.#serials.set(clientId, firstSerial);
+    return { clientId, firstSerial, commands };
+  }
+}
+
+function isImageOfItsMoment(before: Step[], after: Step[]): void {
+  const machine = storeWith(new Rows());
+  const writer = new Writer();
+  let index = 0;
+  const make = (step: Step): void => {
+    index += 1;
+    apply(machine, index, writer.batch(step));
+  };
+  for (const step of before) make(step);
+  const expected = Buffer.from(snapshotOf(machine));
+
+  const image = machine.snapshot();
+  const pieces: Buffer[] = [];
+  for (const step of after) {
+    make(step);
+    const piece = step.takesPiece ? image.next() : undefined;
+    if (piece) pieces.push(Buffer.from(piece));
+  }
+  for (let piece = image.next(); piece; piece = image.next()) pieces.push(Buffer.from(piece));
+
+  assert(Buffer.concat(pieces).equals(expected));
+  const copy = storeWith(new Rows());
+  const intake = copy.restore();
+  for (const piece of pieces) intake.write(piece);
+  intake.finish();
+  assert.deepEqual(Buffer.from(snapshotOf(copy)), expected);
+}
+
+test('a snapshot is the state at its beginning, whatever is applied between its pieces', (t) => {
+  const property = fc.property(steps, steps, isImageOfItsMoment);
+
+  t.notThrows(() => fc.assert(property, { numRuns: times(100, 1_000) }));
+});
+
+test('a digest in the middle of a snapshot leaves the snapshot as it is', (t) => {
+  class Talkative extends Rows {
+    override apply(command: Value): Value {
+      super.apply(command);
+      return String(command).padEnd(4000);
+    }
+  }
+  const clients = 200;
+  const machine = storeWith(new Talkative(), { sessionsMax: clients, serialWindowMax: 16 });
+  let index = 0;
+  const make = (batch: Batch): void => {
+    index += 1;
+    apply(machine, index, batch);
+  };
+  const writeAll = (serial: number): void => {
+    for (let clientId = 1; clientId <= clients; clientId += 1) {
+      const commands = [{ kind: 'command', key: 'rows', value: `${serial}` } as const];
+      make({ clientId, firstSerial: serial, commands });
+    }
+  };
+  for (let i = 0; i < clients; i += 1) make({ commands: [register] });
+  writeAll(1);
+  const expected = Buffer.from(snapshotOf(machine));
+
+  const image = machine.snapshot();
+  const pieces: Buffer[] = [];
+  for (let serial = 2; serial < 5; serial += 1) {
+    pieces.push(Buffer.from(image.next() ?? []));
+    if (serial === 3) writeAll(serial);
+    machine.digest();
+    if (serial !== 3) writeAll(serial);
+  }
+  for (let piece = image.next(); piece; piece = image.next()) pieces.push(Buffer.from(piece));
+
+  t.true(pieces.length > 3, 'the sessions are in more than one piece');
+  t.true(Buffer.concat(pieces).equals(expected));
+});
+
+test('several snapshots are taken at the same time, each of its own moment', (t) => {
+  const machine = new StoreStateMachine(limits);
+  apply(machine, 1, { commands: [set('a', 'x')] });
+  const first = machine.snapshot();
+  const expected = snapshotOf(machine);
+  apply(machine, 2, { commands: [set('a', 'y')] });
+  const second = machine.snapshot();
+  apply(machine, 3, { commands: [del('a')] });
+
+  t.deepEqual(bytesOf(first), expected);
+
+  const copy = new StoreStateMachine(limits);
+  restore(copy, bytesOf(second));
+  t.deepEqual(copy.entries(), new Map([['a', 'y']]));
+});
+
+test('an image is taken in as it comes, in pieces of any length', (t) => {
+  const machine = new StoreStateMachine(limits);
+  apply(machine, 1, { commands: [register, register] });
+  for (let key = 0; key < 20; key += 1) {
+    const commands = [set(`key${key}`, 'v'.repeat(key))];
+    apply(machine, key + 2, { clientId: 1, firstSerial: key + 1, commands });
+  }
+  const image = snapshotOf(machine);
+
+  for (let length = 1; length < 70; length += 1) {
+    const copy = new StoreStateMachine(limits);
+    const intake = copy.restore();
+    const piece = new Uint8Array(length);
+    for (let at = 0; at < image.length; at += length) {
+      // The same memory for each of them, as a mailbox has it.
+      const part = image.subarray(at, at + length);
+      piece.set(part);
+      intake.write(piece.subarray(0, part.length));
+      piece.fill(0xff);
+    }
+    t.is(copy.size, 0, 'nothing counts before the end');
+    intake.finish();
+    assert.deepEqual(snapshotOf(copy), image);
+  }
+});
+
+test('a snapshot that is given up lets go of the machine, and of its iterator', (t) => {
+  const rows = new Rows();
+  const machine = storeWith(rows);
+  apply(machine, 1, { commands: [{ kind: 'command', key: 'rows', value: 'a' }] });
+
+  const image = machine.snapshot();
+  t.is(rows.open, 1, 'its first piece is taken at once');
+  image.next();
+  image.close();
+  image.close();
+
+  t.is(rows.open, 0);
+  t.is(image.next(), undefined);
+});
+
+test('a machine whose pieces are no bytes, or whose iterator throws, is named as what failed', (t) => {
+  class Bad extends Rows {
+    override *snapshot(): Generator<Uint8Array> {
+      yield Buffer.from('good');
+      if (this.rows.length > 0) throw new Error('out of paper');
+      yield 'text' as unknown as Uint8Array;
+    }
+  }
+  const bad = new Bad();
+
+  const code = 'RAFT_MACHINE_FAILED';
+  t.throws(() => snapshotOf(storeWith(bad)), { code, message: /snapshot.*a string/ });
+  bad.rows = ['a'];
+  t.throws(() => snapshotOf(storeWith(bad)), { code, message: /snapshot.*out of paper/ });
+});

@@ -1,0 +1,135 @@
+/** The bytes of values are stored, and `cas` compares them. They must never change. */
+import assert from 'node:assert/strict';
+import test from 'ava';
+import fc from 'fast-check';
+import { Packr } from 'msgpackr/pack';
+import { isRaftError } from '../../src/errors.js';
+import { numberAt } from '../../src/protocol/number.js';
+import { isSameValue, valueToBytes } from '../../src/protocol/value.js';
+import { times } from '../soak.js';
+import { anyValue, copied, decoded, outline, plainValue, withStack } from './values.js';
+
+const runs = { seed: 21, numRuns: times(500, 20_000) };
+const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(' ', ''), 'hex');
+
+const shared = {};
+const golden: readonly [value: unknown, hex: string][] = [
+  ['a', '01 61'],
+  ['é', '02 c3a9'],
+  ['\ud800', '03 00d8'],
+  [new Uint8Array([9]), '04 09'],
+  [new Uint8Array(0), '04'],
+  [-0, '05 cb8000000000000000'],
+  [{ a: [1, null, undefined, true] }, '05 81 a161 94 01 c0 d40000 c3'],
+  [[1n, new Date(1_000), new Date(Number.NaN)], '05 93 d30000000000000001 d6ff00000001 d4ffff'],
+  [[-0, undefined, null, false, true], '07 0c05 058000000000000000 00 01 02 03 00'],
+  [new Set([-1, 64, Number.NaN]), '07 1003 0401 048001 057ff8000000000000'],
+  [new Set([0n, -258n]), '07 1002 0600 07020102'],
+  [new Map([['é', '雪']]), '07 0f01 0801e9 0901ea96'],
+  [JSON.parse('{"7":0,"__proto__":0}'), '07 0b02 040e 0400 08095f5f70726f746f5f5f 0400'],
+  [[shared, shared], '07 0c02 0b00 0a01 00'],
+  [Object.assign(new Array(3), { 1: 0, a: 0 }), '07 0d03 02 0402 0400 080161 0400'],
+  [new Set([new Date(2)]), '07 1001 0e4000000000000000'],
+  [/a/gi, '07 11 080161 08026769'],
+  [Object(true), '07 12 03'],
+  [withStack(new TypeError('m', { cause: 1 })), '07 1305 08016d 080153 01 0402'],
+  [withStack(new DOMException('m', 'N')), '07 14 08014e 08016d 080153 00'],
+  [new ArrayBuffer(1), '07 15 0100'],
+  [Reflect.construct(ArrayBuffer, [1, { maxByteLength: 5 }]), '07 16 05 0100'],
+  [new Int16Array([1]), '07 1703 020100'],
+];
+
+test('each kind of value has the same bytes on every version of Node.js', (t) => {
+  for (const [value, hex] of golden) {
+    t.is(valueToBytes(value).toString('hex'), hex.replaceAll(' ', ''));
+    t.deepEqual(outline(decoded(bytesOf(hex))), outline(value), hex);
+  }
+});
+
+test('plain data has the bytes that msgpackr writes, as in data formats 1 and 2', (t) => {
+  const packr = new Packr({ useRecords: false, variableMapSize: true, useToJSON: false });
+  const check = (part: unknown): void => {
+    const bytes = Buffer.concat([bytesOf('05'), packr.pack([part])]);
+    assert.ok(valueToBytes([part]).equals(bytes));
+    assert.ok(valueToBytes(decoded(bytes)).equals(bytes));
+  };
+
+  t.notThrows(() => fc.assert(fc.property(plainValue, check), runs));
+  for (const length of [15, 16, 31, 32, 255, 256, 21_846, 65_535, 65_536]) {
+    const list = new Array(length).fill(1);
+    check([list, { ...list }, new Uint8Array(list), 'x'.repeat(length), '雪'.repeat(length)]);
+  }
+});
+
+test('every NaN has the same bytes, and matches a stored one with other bits', (t) => {
+  const [other] = new Float64Array(new BigUint64Array([0xfff8_0000_0000_0001n]).buffer);
+
+  t.deepEqual(valueToBytes({ a: other }), valueToBytes({ a: Number.NaN }));
+  t.deepEqual(valueToBytes(new Set([other])), valueToBytes(new Set([Number.NaN])));
+  t.true(isSameValue(bytesOf('05 91 cbfff8000000000000'), valueToBytes([Number.NaN])));
+  t.false(isSameValue(bytesOf('05 91 cbfff0000000000000'), valueToBytes([Number.NaN])));
+});
+
+test('damaged bytes give a value or RAFT_VALUE_UNREADABLE, and never stop a node', (t) => {
+  const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 });
+  const property = fc.property(fc.oneof(anyValue, plainValue), changes, (value, all) => {
+    const bytes = valueToBytes(value);
+    for (const [at, byte] of all) bytes[at % bytes.length] = byte;
+
+    numberAt(bytes, 0, bytes.length);
+    isSameValue(bytes, bytesOf('0500'));
+    try {
+      decoded(bytes);
+    } catch (error) {
+      assert.ok(isRaftError(error, 'RAFT_VALUE_UNREADABLE'));
+    }
+  });
+
+  t.notThrows(() => fc.assert(property, runs));
+});
+
+test('bytes that are cut, too long, too deep or that lie about a length are unreadable', (t) => {
+  const parts = golden.map(([, hex]) => bytesOf(hex)).filter(([tag = 0]) => tag > 4);
+  const cut = parts.flatMap((bytes) => Array.from(bytes.keys(), (at) => bytes.subarray(0, at)));
+  const others = [
+    ...['00', '0500 00', '05 ddffffffff', '05 c6ffffffff', '05 81 00 00', '07 0a00', '07 18'],
+    ...[
+      '07 0cffffffff0f',
+      '07 15ffffffff0f',
+      '07 0dffffffff7f00',
+      '07 1703 0100',
+      '07 11080128 0800',
+    ],
+    ...[`05${'91'.repeat(1e5)}00`, `07${'1001'.repeat(1e5)}00`, `06ff0f${'27'.repeat(1e5)}`],
+  ];
+
+  for (const bytes of [...cut.filter(({ length }) => length > 0), ...others.map(bytesOf)]) {
+    const error = t.throws(() => decoded(bytes), { code: 'RAFT_VALUE_UNREADABLE' });
+    t.notRegex(error.message, /call stack/);
+    t.is(numberAt(bytes, 0, bytes.length), undefined);
+  }
+});
+
+test('holes take no memory: these would need 240 GB', (t) => {
+  const bytes = bytesOf(`07 0c e807 ${'0d 8087a70e 01 0400 01'.repeat(1_000)} 00`);
+
+  const arrays = decoded(bytes) as unknown[][];
+
+  t.true(arrays.every((array) => array.length === 30_000_000 && array[0] === null));
+  t.is((copied(arrays[0]) as unknown[]).length, 30_000_000);
+});
+
+test('the encoder gives up before it has taken more than 256 MiB', (t) => {
+  // A typed array that nobody has written to takes no memory.
+  const value = { bytes: new Uint8Array(2 ** 28) };
+
+  t.throws(() => valueToBytes(value), { code: 'RAFT_VALUE_TOO_LARGE' });
+  t.throws(() => valueToBytes(new Set([value])), { code: 'RAFT_VALUE_TOO_LARGE' });
+});
+
+test('a key never reaches a setter of the prototype', (t) => {
+  const value = decoded(bytesOf('05 81 a95f5f70726f746f5f5f 81 a161 01')) as object;
+
+  t.is(Object.getPrototypeOf(value), Object.prototype);
+  t.deepEqual(Object.entries(value), [['__proto__', { a: 1 }]]);
+});

@@ -1,0 +1,237 @@
+/** A value comes back as the structured clone would copy it, or it is refused. */
+import assert from 'node:assert/strict';
+import { createSecretKey } from 'node:crypto';
+import { EventEmitter } from 'node:events';
+import { BlockList, SocketAddress } from 'node:net';
+import { compileFunction, runInNewContext, Script } from 'node:vm';
+import test from 'ava';
+import fc from 'fast-check';
+import { isRaftError } from '../../src/errors.js';
+import { valueToBytes } from '../../src/protocol/value.js';
+import { times } from '../soak.js';
+import { anyValue, copied, decoded, outline, plainValue, withStack } from './values.js';
+
+const runs = { seed: 21, numRuns: times(500, 20_000) };
+
+function pathOfRefusal(value: unknown): unknown {
+  try {
+    valueToBytes(value);
+    return 'accepted';
+  } catch (error) {
+    if (!isRaftError(error, 'RAFT_VALUE_NOT_CLONEABLE')) throw error;
+    return error.details['path'];
+  }
+}
+
+for (const [name, values] of Object.entries({ 'plain data': plainValue, anything: anyValue })) {
+  test(`a value comes back as the structured clone gives it, and with its bytes: ${name}`, (t) => {
+    const property = fc.property(values, (value) => {
+      const bytes = valueToBytes(value);
+
+      assert.deepStrictEqual(outline(decoded(bytes)), outline(structuredClone(value)));
+      assert.deepStrictEqual(valueToBytes(decoded(bytes)), bytes);
+    });
+
+    t.notThrows(() => fc.assert(property, runs));
+  });
+}
+
+test('a leading U+FEFF stays, in a string of any length and at any place', (t) => {
+  for (const length of [0, 20, 61, 62, 300, 70_000]) {
+    const text = `\ufeff${'x'.repeat(length)}`;
+    for (const value of [text, { text }, [text], { [text]: 1 }, new Set([text])]) {
+      t.deepEqual(copied(value), value);
+    }
+  }
+});
+
+test('an object of the platform is refused with its path, on every version of Node.js', async (t) => {
+  const { port1 } = new MessageChannel();
+  port1.close();
+  const objects = {
+    blob: new Blob(['x']),
+    file: new File(['x'], 'name'),
+    url: new URL('x:y'),
+    subclass: new (class Address extends URL {})('x:y'),
+    withProperty: Object.assign(new URL('x:y'), { note: 1 }),
+    parameters: new URLSearchParams('a=1'),
+    headers: new Headers({ a: '1' }),
+    response: new Response('x'),
+    form: new FormData(),
+    stream: new ReadableStream(),
+    controller: new AbortController(),
+    signal: AbortSignal.abort(),
+    target: new EventTarget(),
+    decoder: new TextDecoder(),
+    port: port1,
+    key: createSecretKey(Buffer.from('secret')),
+    cryptoKey: await crypto.subtle.generateKey({ name: 'HMAC', hash: 'SHA-256' }, true, ['sign']),
+    blockList: new BlockList(),
+    address: new SocketAddress({}),
+    script: new Script('1'),
+    shared: new SharedArrayBuffer(1),
+    collator: new Intl.Collator(),
+    segments: new Intl.Segmenter().segment('a'),
+    weak: new WeakRef({}),
+    promise: Object.assign(Promise.resolve(), { note: 1 }),
+    foreignPromise: runInNewContext('Promise.resolve()'),
+    iterator: [1].values(),
+    generator: (function* () {})(),
+    arguments: compileFunction('return arguments')(1),
+    module: await import('node:os'),
+    symbol: Object(Symbol('s')),
+  };
+
+  for (const [name, object] of Object.entries(objects)) {
+    t.is(pathOfRefusal(object), 'value', name);
+    t.is(pathOfRefusal({ list: [1, object] }), 'value.list[1]', name);
+    t.is(pathOfRefusal(new Error('x', { cause: object })), 'value.cause', name);
+  }
+});
+
+test('an instance of a program’s class is its properties, whatever it is called or extends', (t) => {
+  function OldError(): void {}
+  OldError.prototype = Object.create(Error.prototype, { constructor: { value: OldError } });
+  class Money {}
+  Object.defineProperty(Money.prototype, Symbol.toStringTag, { value: 'Money' });
+  const instances: object[] = [
+    new (class Request {})(),
+    new (class Job extends EventTarget {})(),
+    new EventEmitter(),
+    new Money(),
+    Object.create(OldError.prototype),
+    Object.create({ inherited: 1, method() {} }),
+    Object.create(Map.prototype),
+  ];
+
+  for (const instance of instances) {
+    Object.assign(instance, { amount: 5 });
+
+    t.deepEqual(copied(instance), structuredClone(instance));
+  }
+});
+
+test('a subclass or another prototype does not hide what a built-in object holds', (t) => {
+  class Quiet extends Map<string, number> {
+    override entries(): never {
+      throw new Error('not asked');
+    }
+  }
+  const values = [
+    new Quiet([['a', 1]]),
+    Object.assign(new Date(5), { getTime: () => 6 }),
+    Object.setPrototypeOf(new Set([1]), Object.prototype),
+    Object.setPrototypeOf([1], null),
+    Object.defineProperty([1, 2], 0, { enumerable: false }),
+    Object.defineProperty(/a/g, 'flags', { value: 'i' }),
+    Object.assign(new AggregateError([1], 'all'), { code: 'E' }),
+    Object.assign(new Error('x'), { name: 'TypeError', message: 5 }),
+  ];
+
+  for (const value of values) t.deepEqual(outline(copied(value)), outline(structuredClone(value)));
+});
+
+test('an object of another realm has the bytes of its equal in this one', (t) => {
+  const sources = [
+    '({ list: [1, new Date(5), new Uint8Array(1)], point: new (class { x = 1 })() })',
+    '[new Map([[1, new Set([/a/g])]]), Object(1n), new Int16Array(1), new ArrayBuffer(1)]',
+    'Object.assign(new TypeError("x", { cause: 1 }), { stack: "S" })',
+  ];
+
+  for (const source of sources) {
+    t.deepEqual(
+      valueToBytes(runInNewContext(source)),
+      valueToBytes(new Script(source).runInThisContext()),
+    );
+  }
+});
+
+test('a DOMException and an error that is its own cause come back', (t) => {
+  const circular = withStack(new Error('x', { cause: 1 }));
+  circular.cause = circular;
+
+  const [reason, error] = copied([
+    withStack(new DOMException('late', 'TimeoutError')),
+    circular,
+  ]) as [DOMException, Error];
+
+  t.true(reason instanceof DOMException);
+  t.like(reason, { name: 'TimeoutError', message: 'late', code: 23, stack: 'S' });
+  t.is(error.cause, error);
+});
+
+test('a Float16Array comes back, or is unreadable if this Node.js has none', (t) => {
+  const bytes = Buffer.from('07170c02003e', 'hex');
+  const Halves = Reflect.get(globalThis, 'Float16Array');
+
+  if (Halves === undefined) {
+    t.throws(() => decoded(bytes), { code: 'RAFT_VALUE_UNREADABLE', message: /no Float16Array/ });
+  } else {
+    t.deepEqual(valueToBytes(new Halves([1.5])), bytes);
+    t.deepEqual(outline(decoded(bytes)), outline(new Halves([1.5])));
+  }
+});
+
+test('a getter that changes gives one of its answers, in the bytes of that answer', (t) => {
+  const answers = [1, -0, new Map([[1, 2]]), 'text', '\ud800'];
+
+  for (const first of answers) {
+    for (const later of answers) {
+      let count = 0;
+      const bytes = valueToBytes({
+        get part() {
+          return count++ === 0 ? first : later;
+        },
+      });
+
+      t.true([first, later].some((part) => valueToBytes({ part }).equals(bytes)));
+    }
+  }
+});
+
+test('a getter may delete a property, and may encode another value', (t) => {
+  const value: { first: unknown; gone?: number; last: string } = {
+    get first() {
+      delete value.gone;
+      return copied({ other: 'value' });
+    },
+    gone: 1,
+    last: 'z',
+  };
+
+  t.deepEqual(copied(value), { first: { other: 'value' }, last: 'z' });
+});
+
+test('whatever a getter throws or a proxy does, the refusal has a code and a path', (t) => {
+  const { proxy, revoke } = Proxy.revocable({}, {});
+  revoke();
+  const throwing = (thrown: unknown): object => ({
+    get part(): never {
+      throw thrown;
+    },
+  });
+
+  t.is(pathOfRefusal(proxy), 'value');
+  t.is(pathOfRefusal(new Map([[Object.create(null), proxy]])), 'value.get([object Object])');
+  for (const thrown of [undefined, Symbol('s'), Object.create(null), new RangeError('x')]) {
+    t.is(pathOfRefusal(throwing(thrown)), 'value.part');
+  }
+});
+
+test('a view is refused once its buffer is transferred, or has shrunk below it', (t) => {
+  const moved = new ArrayBuffer(8);
+  const shrunk = Reflect.construct(ArrayBuffer, [8, { maxByteLength: 8 }]);
+  const views = [moved, shrunk].flatMap((buffer: ArrayBuffer) => [
+    new Uint8Array(buffer, 4, 4),
+    new Float32Array(buffer, 4, 1),
+    new DataView(buffer, 4, 4),
+  ]);
+
+  structuredClone(moved, { transfer: [moved] });
+  shrunk.resize(2);
+
+  for (const view of [...views, moved]) {
+    t.is(pathOfRefusal(view), 'value');
+    t.is(pathOfRefusal({ view }), 'value.view');
+  }
+});

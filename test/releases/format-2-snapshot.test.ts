@@ -1,0 +1,56 @@
+/** A state of data format 1 that is longer than a piece, cut into parts at any byte. */
+import test from 'ava';
+import { convertedImage } from '../../src/legacy/format-2-snapshot.js';
+import { bytesOf } from '../../src/protocol/snapshot-format.js';
+import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+
+const entries = new Map(
+  Array.from({ length: 300 }, (_, at) => [`key ${at}`, 'v'.repeat(at === 7 ? 400_000 : 10 * at)]),
+);
+
+function padded(text: string): Buffer {
+  return Buffer.concat([Buffer.from(text)], 4 * Math.ceil(text.length / 4));
+}
+
+/** A store without sessions and without an import. A value begins with the tag of ASCII. */
+function imageOf(records: ReadonlyMap<string, string>): Buffer {
+  const words = (...numbers: number[]): Uint8Array =>
+    new Uint8Array(Uint32Array.from(numbers).buffer);
+  const body = [...records].flatMap(([key, value]) => {
+    return [words(key.length, 1 + value.length), padded(key), padded(`\u0001${value}`)];
+  });
+  return Buffer.concat([
+    Buffer.from('blsa'),
+    words(3, records.size, 0, 0, 0),
+    ...body,
+    Buffer.alloc(16),
+  ]);
+}
+
+function restored(image: Buffer): StoreStateMachine {
+  function* parts(): Generator<Buffer> {
+    for (let at = 0; at < image.length; at += 9_973) yield image.subarray(at, at + 9_973);
+  }
+  const machine = new StoreStateMachine();
+  const intake = machine.restore();
+  for (const bytes of convertedImage({ parts }).parts()) intake.write(bytes);
+  intake.finish();
+  return machine;
+}
+
+test('a large state is converted whole, with its keys in the order of a snapshot', (t) => {
+  const image = imageOf(entries);
+  const converted = Buffer.concat([...convertedImage({ parts: () => [image] }).parts()]);
+
+  const machine = restored(image);
+
+  const found = machine.entries();
+  t.true([...entries].every(([key, value]) => found.get(key) === value));
+  t.is(machine.size, entries.size);
+  const tail = -(2 ** 19);
+  t.true(converted.subarray(tail).equals(bytesOf(machine.snapshot()).subarray(tail)));
+});
+
+test('a state without its end is refused as damaged', (t) => {
+  t.throws(() => restored(imageOf(entries).subarray(0, -1)), { code: 'RAFT_STORAGE_CORRUPT' });
+});

@@ -1,0 +1,141 @@
+/** The page of a cluster with a film that has ended. `live-page.test.ts` has a live cluster. */
+import { readFileSync } from 'node:fs';
+import test from 'ava';
+import type { Page } from 'playwright-core';
+import type { Film } from '../../src/lab/recording/recording.js';
+import { address, htmlOf, pageOfFile, scrubTo, showFilm, withBrowser } from './browser.js';
+import { sampleFilm } from './sample-recording.js';
+
+const open = pageOfFile();
+
+/** Waits for a headline. */
+async function headlineIs(page: Page, text: string): Promise<void> {
+  await page.getByRole('heading', { name: text, exact: true }).waitFor();
+}
+
+test('the page has less than 100 kB of script', (t) => {
+  const { length } = readFileSync(new URL('../../web/dashboard/page.js', import.meta.url));
+
+  t.true(length < 100_000, `${length} bytes`);
+});
+
+withBrowser('scrubbing back shows who led then, and in which term', async (t) => {
+  const page = await open(t);
+  await showFilm(page, sampleFilm());
+
+  await scrubTo(page, 13_700);
+  await headlineIs(page, 'n3 leads term 6.');
+  t.is(await page.getByRole('button', { name: 'n1 down term 5' }).count(), 1);
+  await scrubTo(page, 5_000);
+
+  await headlineIs(page, 'n2 leads term 4.');
+  t.is(await page.getByRole('button', { name: 'n1 follower term 4' }).count(), 1);
+});
+
+withBrowser('the keys step through the film, and a sentence leads to its moment', async (t) => {
+  const page = await open(t);
+  await showFilm(page, sampleFilm());
+  await scrubTo(page, 5_000);
+  await headlineIs(page, 'n2 leads term 4.');
+
+  await page.getByRole('button', { name: 'To the next event' }).press('Enter');
+  await page.getByText('n2 and n4 are cut off from n1, n3 and n5.').waitFor();
+  await page.getByRole('button', { name: 'n3 leads term 6' }).press('Enter');
+  await headlineIs(page, 'n3 leads term 6.');
+  await page.getByRole('slider', { name: 'Moment' }).press('Home');
+
+  await headlineIs(page, 'Nobody leads.');
+  t.pass();
+});
+
+withBrowser('entries that differ from the leader’s log are told in words, too', async (t) => {
+  const page = await open(t);
+  await showFilm(page, sampleFilm());
+
+  await scrubTo(page, 10_600);
+  await headlineIs(page, 'n1 leads term 5.');
+
+  const text = await page.getByRole('row', { name: /^n4/ }).textContent();
+  t.regex(
+    text ?? '',
+    /7: set seats\/7 "Eve", term 4, not committed, differs from the leader’s log/,
+  );
+});
+
+withBrowser('hostile keys, names and titles stay text', async (t) => {
+  const page = await open(t);
+  const hostile = '</script><img src=x onerror="document.title=\'bad\'"><script>a()</script>';
+  const { nodes, shots } = sampleFilm(`set ${hostile} 1`);
+  const fault = { kind: 'fault', fault: hostile, text: hostile, nodes: [], links: [] } as const;
+  const last = { ...fault, at: shots.at(-1)?.at ?? 0, isCut: true, isOver: false };
+  await showFilm(page, { title: hostile, nodes, shots: [...shots, last] });
+
+  await scrubTo(page, last.at);
+  await page.getByRole('button', { name: hostile }).waitFor();
+
+  t.is(await page.title(), hostile);
+  t.is(await page.locator('img').count(), 0);
+  t.is(await page.locator('script').count(), 2);
+  t.true((await page.getByRole('row', { name: /^n3/ }).textContent())?.includes(hostile));
+});
+
+withBrowser('nothing is cut off on a narrow screen', async (t) => {
+  const page = await open(t, { viewport: { width: 360, height: 740 } });
+  const { title, shots, nodes } = sampleFilm('set a-key-that-is-longer-than-the-screen-is-wide 1');
+  await showFilm(page, { title: `${title}-`.repeat(12), shots, nodes });
+
+  await scrubTo(page, 13_700);
+  await headlineIs(page, 'n3 leads term 6.');
+
+  const outside = await page.locator('body *:not(.unseen, svg *)').evaluateAll((all) => {
+    const isOutside = (each: (typeof all)[number]): boolean => {
+      return each.checkVisibility() && each.getBoundingClientRect().right > 360.5;
+    };
+    return all.filter(isOutside).map((each) => each.outerHTML.slice(0, 80));
+  });
+  t.deepEqual(outside, []);
+  t.is(await page.evaluate<number>('document.documentElement.scrollWidth'), 360);
+});
+
+withBrowser('a saved film is one file, which shows the same without a network', async (t) => {
+  const page = await open(t, { acceptDownloads: true });
+  const film = sampleFilm('set </script> 1');
+  await showFilm(page, film);
+
+  const [download] = await Promise.all([
+    page.waitForEvent('download'),
+    page.getByRole('button', { name: 'Save' }).click(),
+  ]);
+  const text = readFileSync(await download.path(), 'utf8');
+  const offline = await open(t, { offline: true });
+  await offline.setContent(text);
+  await scrubTo(offline, 10_600);
+
+  await headlineIs(offline, 'n1 leads term 5.');
+  t.is(download.suggestedFilename(), 'seats.html');
+  t.false(/(?:src|href)=/.test(text.replace(/<(script|style)[\s\S]*?<\/\1>/g, '')));
+});
+
+withBrowser('a film is opened from a file, and any other file is refused', async (t) => {
+  const page = await open(t);
+  const film: Film = { ...sampleFilm(), title: 'from a file' };
+  const damaged = JSON.stringify({ ...film, shots: [{ at: 0, kind: 'log', id: 'n1' }] });
+  const files = { json: JSON.stringify(film), html: htmlOf(film), txt: 'no film', damaged };
+  const choose = async (type: keyof typeof files): Promise<void> => {
+    const buffer = Buffer.from(files[type]);
+    const file = { name: `x.${type}`, mimeType: 'text/plain', buffer };
+    await page.getByLabel('A film to open').setInputFiles(file);
+  };
+
+  for (const type of ['json', 'html'] as const) {
+    await showFilm(page, sampleFilm());
+    await choose(type);
+    await page.getByRole('heading', { name: 'from a file' }).waitFor();
+  }
+  for (const type of ['txt', 'damaged'] as const) {
+    await choose(type);
+    await page.getByText(`x.${type} is not a film of a cluster.`).waitFor();
+  }
+
+  t.is(page.url(), address);
+});

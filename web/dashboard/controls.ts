@@ -1,0 +1,137 @@
+/** What a person can do to a live cluster: faults at a chosen node or link, and their end. */
+
+import { conditionOf, entriesText, leadersOf } from '../../src/lab/recording/headline.js';
+import type { Order } from '../../src/lab/recording/live.js';
+import type { NodeShot } from '../../src/lab/recording/recording.js';
+import type { Scene } from '../../src/lab/recording/scene.js';
+import { element, make, makeButton, put } from './elements.js';
+import type { Choice } from './ring.js';
+import { pair } from './ring-shape.js';
+
+export interface HandEvents {
+  readonly order: (order: Order) => void;
+  readonly choose: (choice: Choice) => void;
+}
+
+export class Hand {
+  #choice: Choice = [''];
+  #scene: Scene | undefined;
+  /** By the name of the fault. */
+  readonly #faults = new Map<string, HTMLElement>();
+  readonly #events: HandEvents;
+
+  constructor(events: HandEvents) {
+    this.#events = events;
+    for (const [id, orderOf] of Object.entries(this.#orders())) {
+      element(id).addEventListener('click', () => {
+        // With `disabled` the button would lose the focus at each election.
+        if (element(id).getAttribute('aria-disabled') !== 'true') events.order(orderOf());
+      });
+    }
+  }
+
+  /** Begins another film. */
+  open(nodes: readonly string[]): void {
+    const peers = nodes.map((name) => {
+      const button = makeButton(name, () => {
+        this.#events.choose(pair(this.#choice[0], name));
+        // This button is hidden now.
+        element('link-cut').focus();
+      });
+      button.dataset['peer'] = name;
+      return button;
+    });
+    element('peers').replaceChildren(make('span', 'Its link to'), ...peers);
+    this.#faults.clear();
+    element('faults').replaceChildren();
+  }
+
+  choose(choice: Choice): void {
+    this.#choice = choice;
+    const isLink = choice.length === 2;
+    for (const id of ['node-orders', 'disk-orders', 'peers']) element(id).hidden = isLink;
+    element('link-orders').hidden = !isLink;
+    for (const button of element('peers').querySelectorAll('button')) {
+      button.hidden = button.dataset['peer'] === choice[0];
+    }
+    if (this.#scene) this.show(this.#scene);
+  }
+
+  show(scene: Scene): void {
+    this.#scene = scene;
+    const [name, other] = this.#choice;
+    const node = scene.nodes.get(name);
+    const text = other === undefined ? nodeText(node) : linkText(scene, [name, other]);
+    put(element('chosen-name'), other === undefined ? name : `${name} – ${other}`);
+    put(element('chosen-text'), text);
+    put(element('crash'), node?.state === 'down' ? 'Restart' : 'Crash');
+    put(element('pause'), node?.state === 'paused' ? 'Resume' : 'Pause');
+    for (const id of ['crash-leader', 'isolate-leader']) {
+      element(id).setAttribute('aria-disabled', String(leadersOf(scene.nodes).length === 0));
+    }
+    this.#showFaults(scene);
+  }
+
+  /** The order of each button. */
+  #orders(): Readonly<Record<string, () => Order>> {
+    const node = (): string => this.#choice[0];
+    const stateOf = (): NodeShot['state'] | undefined => this.#scene?.nodes.get(node())?.state;
+    const leader = (): string => (this.#scene && leadersOf(this.#scene.nodes)[0]?.id) ?? '';
+    const disk = (fault: Extract<Order, { order: 'disk' }>['fault']) => (): Order => {
+      return { order: 'disk', node: node(), fault };
+    };
+    const link = (fault: Extract<Order, { order: 'link' }>['fault']) => (): Order => {
+      return { order: 'link', between: [node(), this.#choice[1] ?? ''], fault };
+    };
+    return {
+      crash: () => ({ order: stateOf() === 'down' ? 'restart' : 'crash', node: node() }),
+      pause: () => ({ order: stateOf() === 'paused' ? 'resume' : 'pause', node: node() }),
+      isolate: () => ({ order: 'isolate', node: node() }),
+      lead: () => ({ order: 'lead', node: node() }),
+      'disk-sound': disk('sound'),
+      'disk-slow': disk('slow'),
+      'disk-full': disk('full'),
+      'disk-failing': disk('failing'),
+      'link-cut': link('cut'),
+      'link-slow': link('slow'),
+      'link-lossy': link('lossy'),
+      'crash-leader': () => ({ order: 'crash', node: leader() }),
+      'isolate-leader': () => ({ order: 'isolate', node: leader() }),
+      heal: () => ({ order: 'heal' }),
+    };
+  }
+
+  /** An element stays as long as its fault: its button may have the focus. */
+  #showFaults({ faults }: Scene): void {
+    for (const [fault, line] of this.#faults) {
+      if (faults.has(fault)) continue;
+      line.remove();
+      this.#faults.delete(fault);
+    }
+    for (const [fault, { text }] of faults) {
+      if (this.#faults.has(fault)) continue;
+      const line = make('li', text);
+      const heal = makeButton('Heal', () => this.#events.order({ order: 'heal', fault }));
+      heal.className = 'for-live';
+      heal.setAttribute('aria-label', `Heal: ${text}`);
+      line.append(heal);
+      this.#faults.set(fault, line);
+      element('faults').append(line);
+    }
+  }
+}
+
+function nodeText(node: NodeShot | undefined): string {
+  if (node === undefined) return '';
+  const { term, leaderId, id, lastLogIndex, failure } = node;
+  const whom = leaderId === null || leaderId === id ? '' : ` of ${leaderId}`;
+  return failure ?? `${conditionOf(node)}${whom}, term ${term}, ${entriesText(lastLogIndex)}`;
+}
+
+function linkText({ traffic }: Scene, [a, b]: readonly [string, string]): string {
+  const rateOf = (from: string, to: string): string => {
+    const link = traffic.find((each) => each.from === from && each.to === to);
+    return `${Math.round(link?.perSecond ?? 0).toLocaleString('en')} a second from ${from}`;
+  };
+  return `Messages: ${rateOf(a, b)}, ${rateOf(b, a)}`;
+}
