@@ -38,11 +38,13 @@ export interface ActorRecord {
 /** What a worker of the supervisor gets as its `workerData`. A host gets nothing. */
 export type WorkerRecord = ActorRecord & { readonly control: MessagePort };
 
-/** What a host gets for each actor. `life` brings the order to end, and returns a `LifeEnd`. */
+/**
+ * What a host gets for each actor. `life` brings the order to end, and returns a `IncarnationEnd`.
+ */
 export type LodgerRecord = WorkerRecord & { readonly life: MessagePort };
 
 /** The error that an actor ended with, if there was one. */
-export interface LifeEnd {
+export interface IncarnationEnd {
   readonly error?: ErrorRecord;
 }
 
@@ -135,7 +137,7 @@ export async function runActor<Data = unknown>(start: StartActor<Data>): Promise
       else throwUncaught(reason);
     },
   });
-  await beginLife(context, control, begin);
+  await beginIncarnation(context, control, begin);
 }
 
 /** Makes an actor live in a thread that it shares with others. */
@@ -144,7 +146,7 @@ export function lodge(
   start: StartActor<never>,
   loop: Loop,
 ): void {
-  const leave = async (word: LifeEnd): Promise<void> => {
+  const leave = async (word: IncarnationEnd): Promise<void> => {
     await context.abandon();
     control.close();
     life.postMessage(word);
@@ -162,11 +164,11 @@ export function lodge(
     void leave({});
   });
   // If the start fails, the supervisor's call of `ready` rejects, and it ends the actor.
-  beginLife(context, control, start).catch(() => {});
+  beginIncarnation(context, control, start).catch(() => {});
 }
 
 /** Starts an actor that its supervisor can call from now on. Resolves when it lives. */
-async function beginLife(
+async function beginIncarnation(
   context: LiveContext,
   control: MessagePort,
   start: StartActor<never>,

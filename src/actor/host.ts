@@ -9,12 +9,12 @@
 import { constants, runInThisContext } from 'node:vm';
 import { Worker } from 'node:worker_threads';
 import { packError } from '../errors.js';
-import { type LifeEnd, type LodgerRecord, lodge, type StartActor } from './actor.js';
+import { type IncarnationEnd, type LodgerRecord, lodge, type StartActor } from './actor.js';
 import type { Loop } from './loop.js';
 import type { Inheritance } from './supervisor/preloads.js';
 import { entryFor } from './supervisor/thread.js';
 
-type OnEnd = (word: LifeEnd) => void;
+type OnEnd = (word: IncarnationEnd) => void;
 
 export interface Host {
   /** Starts an actor there. Calls `onEnd` if the host itself ends, until the result is disposed. */
@@ -46,7 +46,7 @@ export class HostThread implements Host {
 
   #start(inheritance: Inheritance): Worker {
     const thread = new Worker(entryFor(this.#worker, inheritance), inheritance);
-    let word: LifeEnd = {};
+    let word: IncarnationEnd = {};
     thread.on('error', (error) => {
       word = { error: packError(error) };
     });

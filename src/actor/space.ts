@@ -115,7 +115,7 @@ export class Space {
    * then looks who waits. An actor that begins to wait first announces that, and then looks who
    * rests. So at least one of the two sees the other.
    */
-  mayRest(id: ActorId, peers: readonly ActorId[]): boolean {
+  mayQuiesce(id: ActorId, peers: readonly ActorId[]): boolean {
     const before = Atomics.exchange(this.#waits, id, resting);
     if (before !== roused && !this.#isWatchNeeded(peers)) return true;
     Atomics.store(this.#waits, id, roused);

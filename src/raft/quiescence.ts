@@ -21,13 +21,13 @@ export function elapse(state: RaftState, ticks: number): void {
   timers.leaseNow += ticks;
   // No caller sleeps longer on purpose. More time is a stall, and that must depose nobody.
   const nowMax = timers.tickedAt + options.heartbeatTicks;
-  if (!isResting(state)) timers.now = Math.min(timers.now + ticks, nowMax);
+  if (!isQuiescent(state)) timers.now = Math.min(timers.now + ticks, nowMax);
 }
 
 /** After how many ticks something is due here. Infinity: never, because this node rests. */
 export function dueTicks(state: RaftState): number {
   const { timers, options, leadership, commitIndex } = state;
-  if (isResting(state)) return Number.POSITIVE_INFINITY;
+  if (isQuiescent(state)) return Number.POSITIVE_INFINITY;
   const { now, heartbeatSentAt, electionResetAt, electionTicks } = timers;
   for (const { commitSent, matchIndex } of leadership?.progress.values() ?? []) {
     // The next tick tells the follower what is committed, unless an append does so first.
@@ -41,13 +41,13 @@ export function dueTicks(state: RaftState): number {
 }
 
 /** Somebody waits, or there is something to do: the timers go on. */
-export function endRest({ timers, leadership }: RaftState): void {
-  timers.isLeaderResting = false;
+export function endQuiescence({ timers, leadership }: RaftState): void {
+  timers.isLeaderQuiescent = false;
   if (leadership !== undefined) leadership.busyAt = timers.leaseNow;
 }
 
 /** Whether this leader tells its followers that it rests. */
-export function announcesRest({ timers, leadership, options }: RaftState): boolean {
+export function announcesQuiescence({ timers, leadership, options }: RaftState): boolean {
   const busyAt = leadership?.busyAt ?? timers.leaseNow;
   return timers.leaseNow - busyAt >= options.electionTicksMax;
 }
@@ -61,10 +61,10 @@ export function hasNothingToDo({ leadership, log, commitIndex, reads }: RaftStat
   return isTold && commitIndex === last && !isAsked;
 }
 
-function isResting(state: RaftState): boolean {
+function isQuiescent(state: RaftState): boolean {
   const { leadership, leaderId, timers, options } = state;
-  if (leadership === undefined) return timers.isLeaderResting && leaderId !== undefined;
-  if (!announcesRest(state)) return false;
+  if (leadership === undefined) return timers.isLeaderQuiescent && leaderId !== undefined;
+  if (!announcesQuiescence(state)) return false;
   const announcedAt = leadership.busyAt + options.electionTicksMax;
   const peers = [...leadership.progress.values()];
   return hasNothingToDo(state) && peers.every(({ ackedSentAt }) => ackedSentAt >= announcedAt);

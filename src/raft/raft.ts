@@ -6,7 +6,7 @@ import { confirmDurable, isReadyDue, takeReady } from './leadership-transfer.js'
 import { compactThrough, indexLeaving, lastIndex, lastTerm, termAt } from './log.js';
 import type { Message, NodeId } from './message.js';
 import { type RaftOptions, resolveOptions } from './options.js';
-import { dueTicks, elapse, endRest, hasNothingToDo } from './quiescence.js';
+import { dueTicks, elapse, endQuiescence, hasNothingToDo } from './quiescence.js';
 import { holdsLease } from './reads/lease.js';
 import { askReadIndex } from './reads/read-index.js';
 import type {
@@ -60,7 +60,7 @@ export class Raft {
     const state = this.#state;
     elapse(state, elapsedTicks);
     state.timers.tickedAt = state.timers.now;
-    if (isAwaited || !hasNothingToDo(state)) endRest(state);
+    if (isAwaited || !hasNothingToDo(state)) endQuiescence(state);
     if (state.leadership !== undefined) tickLeader(state, state.leadership);
     else tickElection(state);
   }

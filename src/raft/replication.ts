@@ -6,7 +6,7 @@ import { headersFrom, type Log, lastIndex, lastNotAbove, type Position, termAt }
 import type { MessageOf, NodeId } from './message.js';
 import { send } from './outbox.js';
 import { becomeProbe, becomeReplicate, isSendDue, lastToSend, type Progress } from './progress.js';
-import { announcesRest } from './quiescence.js';
+import { announcesQuiescence } from './quiescence.js';
 import { quorumValue } from './quorum.js';
 import { offerSnapshot, resendLostPart, sendSnapshotPart } from './snapshot.js';
 import { hearPeer, type LeaderState, type RaftState } from './state.js';
@@ -69,7 +69,7 @@ export function sendHeartbeat(state: RaftState, peer: Progress): void {
     replicatedByAll: state.replicatedByAll,
     readId: state.reads.question,
     sentAt: state.timers.leaseNow,
-    isResting: announcesRest(state),
+    isResting: announcesQuiescence(state),
   });
 }
 

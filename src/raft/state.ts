@@ -97,7 +97,7 @@ interface Timers {
    */
   leaderHeardAt: number | undefined;
   /** Follower: whether the leader's newest heartbeat said that it rests. */
-  isLeaderResting: boolean;
+  isLeaderQuiescent: boolean;
 }
 
 /** Volatile state of a leader; begins afresh with each term. */
@@ -179,7 +179,7 @@ export function createState(options: ResolvedRaftOptions): RaftState {
       heartbeatSentAt: 0,
       // A node that ran before may have promised a leader just before it crashed to depose nobody.
       leaderHeardAt: options.mayHavePromised ? 0 : undefined,
-      isLeaderResting: false,
+      isLeaderQuiescent: false,
     },
     votes: new Map(),
     leadership: undefined,

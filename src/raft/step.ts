@@ -6,7 +6,7 @@
 import { isMember } from './configuration.js';
 import { answerPreVote, answerRequestVote, isLeaderProtected, refuseVote } from './election.js';
 import { isResponse, type Message, type MessageKind, type MessageOf } from './message.js';
-import { endRest } from './quiescence.js';
+import { endQuiescence } from './quiescence.js';
 import { handleReadIndex, handleReadIndexResponse, refuseRead } from './reads/read-index.js';
 import { handleAppendResponse } from './replication.js';
 import { handlePreVote, handleVote, succeed } from './roles/candidate.js';
@@ -28,7 +28,7 @@ export function step(state: RaftState, message: Message): void {
   // learn (§6).
   if (isResponse(message) && !isMember(state.configuration, message.from)) return;
   // The sender hears no leader. If this node leads, it must send heartbeats again.
-  if (message.kind === 'pre-vote' || message.kind === 'request-vote') endRest(state);
+  if (message.kind === 'pre-vote' || message.kind === 'request-vote') endQuiescence(state);
   if (message.kind === 'pre-vote') {
     answerPreVote(state, message);
     return;

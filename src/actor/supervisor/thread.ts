@@ -9,7 +9,7 @@ import { MessageChannel, Worker } from 'node:worker_threads';
 import { afterInput, type Clock } from '../../clock.js';
 import { isRaftError, packError, RaftError, unpackError } from '../../errors.js';
 import { messageWithFlag } from '../../permission.js';
-import type { ActorRecord, LifeEnd, WorkerRecord } from '../actor.js';
+import type { ActorRecord, IncarnationEnd, WorkerRecord } from '../actor.js';
 import { type ControlCallOptions, ControlClient } from '../control.js';
 import { nodeDown, stopped } from '../failure.js';
 import type { Host } from '../host.js';
@@ -67,12 +67,12 @@ function threadOfItsOwn(
 function placeAt(host: Host, spec: ValidChildSpec, record: WorkerRecord, clock: Clock): Home {
   const { port1, port2 } = new MessageChannel();
   let isHeard = false;
-  let onEnd: (word: LifeEnd) => void;
-  const ended = new Promise<LifeEnd>((resolve) => {
+  let onEnd: (word: IncarnationEnd) => void;
+  const ended = new Promise<IncarnationEnd>((resolve) => {
     onEnd = resolve;
   });
   const lodging = host.begin({ ...record, life: port2 }, (word) => onEnd(word), spec.inheritance);
-  port1.on('message', (news: LifeEnd | 'heard') => {
+  port1.on('message', (news: IncarnationEnd | 'heard') => {
     isHeard = true;
     if (news !== 'heard') onEnd(news);
   });

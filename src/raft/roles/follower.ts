@@ -89,7 +89,7 @@ export function refuseAppend(
 /** Learns from the leader what is committed, and answers that this node is alive. */
 export function handleHeartbeat(state: RaftState, message: MessageOf<'heartbeat'>): void {
   state.replicatedByAll = Math.max(state.replicatedByAll, message.replicatedByAll);
-  state.timers.isLeaderResting = message.isResting === true;
+  state.timers.isLeaderQuiescent = message.isResting === true;
   advanceCommitTo(state, message.leaderCommit);
   answerHeartbeat(state, message);
 }

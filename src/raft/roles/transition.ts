@@ -46,7 +46,7 @@ export function followLeader(state: RaftState, leaderId: NodeId): void {
   }
   state.timers.electionResetAt = state.timers.now;
   state.timers.leaderHeardAt = state.timers.now;
-  state.timers.isLeaderResting = false;
+  state.timers.isLeaderQuiescent = false;
 }
 
 /** Asks whether a campaign could be won. Neither term nor vote change (dissertation 9.6). */

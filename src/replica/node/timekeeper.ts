@@ -67,7 +67,7 @@ export class Timekeeper {
     const { replica, space, self } = this.#options;
     const { dueTicks } = replica;
     if (dueTicks < Number.POSITIVE_INFINITY) return this.#ticks.dueMs(dueTicks);
-    return space.mayRest(self.actor, this.#actors) ? dueTicks : this.#ticks.dueMs(1);
+    return space.mayQuiesce(self.actor, this.#actors) ? dueTicks : this.#ticks.dueMs(1);
   }
 }
 
