@@ -4,19 +4,19 @@ import { orderOf } from '../../src/cli/commands/top/top.js';
 import { TopView } from '../../src/cli/commands/top/top-view.js';
 import { Screen, type ScreenStreams } from '../../src/cli/terminal/screen.js';
 import { createOutput } from '../../src/cli/terminal/terminal.js';
-import type { Shot } from '../../src/lab/recording/recording.js';
+import type { RecordedEvent } from '../../src/lab/recording/recording.js';
 import { balsaHere } from './in-process.js';
 
 const { colours } = createOutput({ write: () => {} }, {});
 const size = { columns: 80, rows: 24 };
 
-function node(id: string, news: Partial<Extract<Shot, { kind: 'node' }>>): Shot {
+function node(id: string, news: Partial<Extract<RecordedEvent, { kind: 'node' }>>): RecordedEvent {
   const names = { kind: 'node', votedFor: null, leaderId: 'n1', failure: null } as const;
   const progress = { commitIndex: 7, lastApplied: 6, firstLogIndex: 1, lastLogIndex: 8 };
   return { at: 0, id, ...names, state: 'running', role: 'follower', term: 2, ...progress, ...news };
 }
 
-const cut: Shot = {
+const cut: RecordedEvent = {
   at: 1_500,
   kind: 'fault',
   fault: 'partition 1',
@@ -30,7 +30,7 @@ const cut: Shot = {
   isOver: false,
 };
 
-const film: readonly Shot[] = [
+const recording: readonly RecordedEvent[] = [
   node('n1', { role: 'leader' }),
   node('n2', { state: 'down' }),
   node('n3', {}),
@@ -41,14 +41,14 @@ const film: readonly Shot[] = [
   cut,
 ];
 
-function viewOf(shots: readonly Shot[]): TopView {
+function viewOf(events: readonly RecordedEvent[]): TopView {
   const view = new TopView(['n1', 'n2', 'n3']);
-  view.add(shots);
+  view.add(events);
   return view;
 }
 
 test('balsa top shows nodes, links, load and what has happened', (t) => {
-  t.deepEqual(viewOf(film).lines(size, colours), [
+  t.deepEqual(viewOf(recording).lines(size, colours), [
     'n1 leads term 2.',
     'n3 is cut off from n1.',
     '',
@@ -68,7 +68,7 @@ test('balsa top shows nodes, links, load and what has happened', (t) => {
 test('the picture fits the terminal, and its last lines are always the keys', (t) => {
   for (const columns of [20, 40, 79]) {
     for (const rows of [3, 8, 12]) {
-      const lines = viewOf(film).lines({ columns, rows }, colours, ['k kill', 'q quit']);
+      const lines = viewOf(recording).lines({ columns, rows }, colours, ['k kill', 'q quit']);
 
       t.true(lines.length <= rows);
       t.true(lines.every((line) => line.length <= columns));
@@ -78,7 +78,7 @@ test('the picture fits the terminal, and its last lines are always the keys', (t
 });
 
 test('a cluster that is watched for hours is shown as it is now', (t) => {
-  const view = viewOf(film);
+  const view = viewOf(recording);
   for (let at = 2_000; at < 22_000; at += 1) view.add([{ ...node('n3', {}), at }]);
   view.add([{ ...cut, at: 22_000, isOver: true }]);
 
@@ -90,7 +90,7 @@ test('a cluster that is watched for hours is shown as it is now', (t) => {
 });
 
 test('keys hurt the node that leads, and a number starts a node that is down', (t) => {
-  const { scene } = viewOf(film);
+  const { scene } = viewOf(recording);
 
   t.deepEqual(orderOf('k', scene), { order: 'crash', node: 'n1' });
   t.deepEqual(orderOf('p', scene), { order: 'isolate', node: 'n1' });

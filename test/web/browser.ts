@@ -5,7 +5,7 @@ import { type Browser, type BrowserContextOptions, chromium, type Page } from 'p
 import type { Json } from '../../src/lab/check/json.js';
 import { webPage } from '../../src/lab/check/page/web-page.js';
 import type { PageData } from '../../src/lab/recording/live.js';
-import type { Film } from '../../src/lab/recording/recording.js';
+import type { Recording } from '../../src/lab/recording/recording.js';
 import { executablePath } from './executable.js';
 
 /** Without Chromium, these tests are skipped. */
@@ -36,19 +36,19 @@ export function pageOfFile(): (
   };
 }
 
-export function htmlOf(film: Film, isLive: PageData['isLive'] = false): string {
-  const data: PageData = { film, isLive };
-  return webPage('dashboard', { title: film.title, data: data as unknown as Json });
+export function htmlOf(recording: Recording, isLive: PageData['isLive'] = false): string {
+  const data: PageData = { recording, isLive };
+  return webPage('dashboard', { title: recording.title, data: data as unknown as Json });
 }
 
-/** Shows a film without a server. */
-export async function showFilm(page: Page, film: Film): Promise<void> {
-  const body = htmlOf(film);
+/** Shows a recording without a server. */
+export async function showRecording(page: Page, recording: Recording): Promise<void> {
+  const body = htmlOf(recording);
   await page.route(address, (route) => route.fulfill({ contentType: 'text/html', body }));
   await page.goto(address);
 }
 
-/** Scrubs to a moment of the film, as a person does. */
+/** Scrubs to a moment of the recording, as a person does. */
 export async function scrubTo(page: Page, at: number): Promise<void> {
   // The slider gets its range with the first picture.
   await page.getByRole('slider', { name: 'Moment' }).and(page.locator('[max]')).fill(String(at));

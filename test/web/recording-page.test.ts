@@ -1,10 +1,12 @@
-/** The page of a cluster with a film that has ended. `live-page.test.ts` has a live cluster. */
+/**
+ * The page of a cluster with a recording that has ended. `live-page.test.ts` has a live cluster.
+ */
 import { readFileSync } from 'node:fs';
 import test from 'ava';
 import type { Page } from 'playwright-core';
-import type { Film } from '../../src/lab/recording/recording.js';
-import { address, htmlOf, pageOfFile, scrubTo, showFilm, withBrowser } from './browser.js';
-import { sampleFilm } from './sample-recording.js';
+import type { Recording } from '../../src/lab/recording/recording.js';
+import { address, htmlOf, pageOfFile, scrubTo, showRecording, withBrowser } from './browser.js';
+import { sampleRecording } from './sample-recording.js';
 
 const open = pageOfFile();
 
@@ -21,7 +23,7 @@ test('the page has less than 100 kB of script', (t) => {
 
 withBrowser('scrubbing back shows who led then, and in which term', async (t) => {
   const page = await open(t);
-  await showFilm(page, sampleFilm());
+  await showRecording(page, sampleRecording());
 
   await scrubTo(page, 13_700);
   await headlineIs(page, 'n3 leads term 6.');
@@ -32,25 +34,28 @@ withBrowser('scrubbing back shows who led then, and in which term', async (t) =>
   t.is(await page.getByRole('button', { name: 'n1 follower term 4' }).count(), 1);
 });
 
-withBrowser('the keys step through the film, and a sentence leads to its moment', async (t) => {
-  const page = await open(t);
-  await showFilm(page, sampleFilm());
-  await scrubTo(page, 5_000);
-  await headlineIs(page, 'n2 leads term 4.');
+withBrowser(
+  'the keys step through the recording, and a sentence leads to its moment',
+  async (t) => {
+    const page = await open(t);
+    await showRecording(page, sampleRecording());
+    await scrubTo(page, 5_000);
+    await headlineIs(page, 'n2 leads term 4.');
 
-  await page.getByRole('button', { name: 'To the next event' }).press('Enter');
-  await page.getByText('n2 and n4 are cut off from n1, n3 and n5.').waitFor();
-  await page.getByRole('button', { name: 'n3 leads term 6' }).press('Enter');
-  await headlineIs(page, 'n3 leads term 6.');
-  await page.getByRole('slider', { name: 'Moment' }).press('Home');
+    await page.getByRole('button', { name: 'To the next event' }).press('Enter');
+    await page.getByText('n2 and n4 are cut off from n1, n3 and n5.').waitFor();
+    await page.getByRole('button', { name: 'n3 leads term 6' }).press('Enter');
+    await headlineIs(page, 'n3 leads term 6.');
+    await page.getByRole('slider', { name: 'Moment' }).press('Home');
 
-  await headlineIs(page, 'Nobody leads.');
-  t.pass();
-});
+    await headlineIs(page, 'Nobody leads.');
+    t.pass();
+  },
+);
 
 withBrowser('entries that differ from the leader’s log are told in words, too', async (t) => {
   const page = await open(t);
-  await showFilm(page, sampleFilm());
+  await showRecording(page, sampleRecording());
 
   await scrubTo(page, 10_600);
   await headlineIs(page, 'n1 leads term 5.');
@@ -65,10 +70,10 @@ withBrowser('entries that differ from the leader’s log are told in words, too'
 withBrowser('hostile keys, names and titles stay text', async (t) => {
   const page = await open(t);
   const hostile = '</script><img src=x onerror="document.title=\'bad\'"><script>a()</script>';
-  const { nodes, shots } = sampleFilm(`set ${hostile} 1`);
+  const { nodes, events } = sampleRecording(`set ${hostile} 1`);
   const fault = { kind: 'fault', fault: hostile, text: hostile, nodes: [], links: [] } as const;
-  const last = { ...fault, at: shots.at(-1)?.at ?? 0, isCut: true, isOver: false };
-  await showFilm(page, { title: hostile, nodes, shots: [...shots, last] });
+  const last = { ...fault, at: events.at(-1)?.at ?? 0, isCut: true, isOver: false };
+  await showRecording(page, { title: hostile, nodes, events: [...events, last] });
 
   await scrubTo(page, last.at);
   await page.getByRole('button', { name: hostile }).waitFor();
@@ -81,8 +86,10 @@ withBrowser('hostile keys, names and titles stay text', async (t) => {
 
 withBrowser('nothing is cut off on a narrow screen', async (t) => {
   const page = await open(t, { viewport: { width: 360, height: 740 } });
-  const { title, shots, nodes } = sampleFilm('set a-key-that-is-longer-than-the-screen-is-wide 1');
-  await showFilm(page, { title: `${title}-`.repeat(12), shots, nodes });
+  const { title, events, nodes } = sampleRecording(
+    'set a-key-that-is-longer-than-the-screen-is-wide 1',
+  );
+  await showRecording(page, { title: `${title}-`.repeat(12), events, nodes });
 
   await scrubTo(page, 13_700);
   await headlineIs(page, 'n3 leads term 6.');
@@ -97,10 +104,10 @@ withBrowser('nothing is cut off on a narrow screen', async (t) => {
   t.is(await page.evaluate<number>('document.documentElement.scrollWidth'), 360);
 });
 
-withBrowser('a saved film is one file, which shows the same without a network', async (t) => {
+withBrowser('a saved recording is one file, which shows the same without a network', async (t) => {
   const page = await open(t, { acceptDownloads: true });
-  const film = sampleFilm('set </script> 1');
-  await showFilm(page, film);
+  const recording = sampleRecording('set </script> 1');
+  await showRecording(page, recording);
 
   const [download] = await Promise.all([
     page.waitForEvent('download'),
@@ -116,25 +123,30 @@ withBrowser('a saved film is one file, which shows the same without a network', 
   t.false(/(?:src|href)=/.test(text.replace(/<(script|style)[\s\S]*?<\/\1>/g, '')));
 });
 
-withBrowser('a film is opened from a file, and any other file is refused', async (t) => {
+withBrowser('a recording is opened from a file, and any other file is refused', async (t) => {
   const page = await open(t);
-  const film: Film = { ...sampleFilm(), title: 'from a file' };
-  const damaged = JSON.stringify({ ...film, shots: [{ at: 0, kind: 'log', id: 'n1' }] });
-  const files = { json: JSON.stringify(film), html: htmlOf(film), txt: 'no film', damaged };
+  const recording: Recording = { ...sampleRecording(), title: 'from a file' };
+  const damaged = JSON.stringify({ ...recording, events: [{ at: 0, kind: 'log', id: 'n1' }] });
+  const files = {
+    json: JSON.stringify(recording),
+    html: htmlOf(recording),
+    txt: 'no recording',
+    damaged,
+  };
   const choose = async (type: keyof typeof files): Promise<void> => {
     const buffer = Buffer.from(files[type]);
     const file = { name: `x.${type}`, mimeType: 'text/plain', buffer };
-    await page.getByLabel('A film to open').setInputFiles(file);
+    await page.getByLabel('A recording to open').setInputFiles(file);
   };
 
   for (const type of ['json', 'html'] as const) {
-    await showFilm(page, sampleFilm());
+    await showRecording(page, sampleRecording());
     await choose(type);
     await page.getByRole('heading', { name: 'from a file' }).waitFor();
   }
   for (const type of ['txt', 'damaged'] as const) {
     await choose(type);
-    await page.getByText(`x.${type} is not a film of a cluster.`).waitFor();
+    await page.getByText(`x.${type} is not a recording of a cluster.`).waitFor();
   }
 
   t.is(page.url(), address);

@@ -1,28 +1,37 @@
 /**
- * A short film with all that a page can show: two elections, a partition, a conflict, a crash.
+ * A short recording with all that a page can show: two elections, a partition, a conflict, a crash.
  *
  * `n2` leads term 4. It is cut off together with `n4`, and goes on writing entries that never
  * commit. Meanwhile `n1` wins term 5. After the partition the two give up what they had written.
  */
-import type { Film, LogEntry, NodeShot, Shot } from '../../src/lab/recording/recording.js';
+import type {
+  LogEntry,
+  NodeEvent,
+  RecordedEvent,
+  Recording,
+} from '../../src/lab/recording/recording.js';
 
 const names = ['n1', 'n2', 'n3', 'n4', 'n5'];
 const hopMs = 400;
 
 /** Without `at`: the director knows it. */
-type Take = Shot extends infer Any ? (Any extends Shot ? Omit<Any, 'at'> : never) : never;
+type Take = RecordedEvent extends infer Any
+  ? Any extends RecordedEvent
+    ? Omit<Any, 'at'>
+    : never
+  : never;
 
 class Director {
   at = 0;
-  readonly shots: Shot[] = [];
-  readonly #nodes = new Map<string, NodeShot>();
+  readonly events: RecordedEvent[] = [];
+  readonly #nodes = new Map<string, NodeEvent>();
   readonly #logs = new Map<string, readonly LogEntry[]>();
 
   take(...takes: readonly Take[]): void {
-    for (const take of takes) this.shots.push({ at: this.at, ...take } as Shot);
+    for (const take of takes) this.events.push({ at: this.at, ...take } as RecordedEvent);
   }
 
-  node(id: string, change: Partial<NodeShot>): void {
+  node(id: string, change: Partial<NodeEvent>): void {
     const before = this.#nodes.get(id) ?? newNode(id);
     const after = { ...before, ...change };
     this.#nodes.set(id, after);
@@ -47,7 +56,7 @@ class Director {
   }
 }
 
-function newNode(id: string): NodeShot {
+function newNode(id: string): NodeEvent {
   return {
     kind: 'node',
     id,
@@ -64,18 +73,18 @@ function newNode(id: string): NodeShot {
   };
 }
 
-function elect(film: Director, id: string, voters: readonly string[], term: number): void {
-  film.node(id, { role: 'candidate', term, votedFor: id, leaderId: null });
-  film.take({ kind: 'election', id, term, step: 'campaigned' });
-  film.send(id, voters, 'RequestVote');
-  film.at += hopMs;
+function elect(recording: Director, id: string, voters: readonly string[], term: number): void {
+  recording.node(id, { role: 'candidate', term, votedFor: id, leaderId: null });
+  recording.take({ kind: 'election', id, term, step: 'campaigned' });
+  recording.send(id, voters, 'RequestVote');
+  recording.at += hopMs;
   for (const voter of voters) {
-    film.node(voter, { role: 'follower', term, votedFor: id, leaderId: null });
-    film.send(voter, [id], 'RequestVoteResponse');
+    recording.node(voter, { role: 'follower', term, votedFor: id, leaderId: null });
+    recording.send(voter, [id], 'RequestVoteResponse');
   }
-  film.at += hopMs;
-  film.node(id, { role: 'leader', leaderId: id });
-  film.take({ kind: 'election', id, term, step: 'won' });
+  recording.at += hopMs;
+  recording.node(id, { role: 'leader', leaderId: id });
+  recording.take({ kind: 'election', id, term, step: 'won' });
 }
 
 interface Write {
@@ -87,36 +96,37 @@ interface Write {
   readonly commits: boolean;
 }
 
-function write(film: Director, { leader, followers, term, text, commits }: Write): void {
-  const begunAt = film.at;
-  const entries = [...film.logOf(leader), { term, text }];
+function write(recording: Director, { leader, followers, term, text, commits }: Write): void {
+  const begunAt = recording.at;
+  const entries = [...recording.logOf(leader), { term, text }];
   const before = commits ? entries.length - 1 : 6;
-  film.log(leader, entries, before);
-  film.send(leader, followers, 'AppendEntries');
-  film.at += hopMs;
+  recording.log(leader, entries, before);
+  recording.send(leader, followers, 'AppendEntries');
+  recording.at += hopMs;
   for (const follower of followers) {
-    film.log(follower, entries, before);
-    film.node(follower, { leaderId: leader });
-    film.send(follower, [leader], 'AppendEntriesResponse');
+    recording.log(follower, entries, before);
+    recording.node(follower, { leaderId: leader });
+    recording.send(follower, [leader], 'AppendEntriesResponse');
   }
-  film.at += hopMs;
-  if (commits) film.log(leader, entries, entries.length);
+  recording.at += hopMs;
+  if (commits) recording.log(leader, entries, entries.length);
   const outcome = commits ? 'ok' : 'info';
-  film.take(
+  recording.take(
     { kind: 'call', client: 'c1', text, begunAt, outcome },
     { kind: 'load', callsPerSecond: commits ? 900 + 40 * entries.length : 0, p50Ms: 2, p99Ms: 7 },
   );
 }
 
 /** Seats are sold while the leader changes twice. `text` is written by the last leader. */
-export function sampleFilm(text = 'set seats/12 "Ada"'): Film {
-  const film = new Director();
-  film.take({ kind: 'pace', hopMs });
-  for (const name of names) film.node(name, {});
-  film.at = 1_000;
-  elect(film, 'n2', ['n1', 'n3', 'n4', 'n5'], 4);
+export function sampleRecording(text = 'set seats/12 "Ada"'): Recording {
+  const recording = new Director();
+  recording.take({ kind: 'pace', hopMs });
+  for (const name of names) recording.node(name, {});
+  recording.at = 1_000;
+  elect(recording, 'n2', ['n1', 'n3', 'n4', 'n5'], 4);
   const whole = { leader: 'n2', followers: ['n1', 'n3', 'n4', 'n5'], term: 4, commits: true };
-  for (let seat = 1; seat <= 6; seat += 1) write(film, { ...whole, text: `set seats/${seat}` });
+  for (let seat = 1; seat <= 6; seat += 1)
+    write(recording, { ...whole, text: `set seats/${seat}` });
 
   const cut = names.flatMap((a) => names.map((b) => [a, b] as const)).filter(isBetweenTheSides);
   const partition = {
@@ -127,25 +137,30 @@ export function sampleFilm(text = 'set seats/12 "Ada"'): Film {
     links: cut,
     isCut: true,
   } as const;
-  film.take({ ...partition, isOver: false });
+  recording.take({ ...partition, isOver: false });
   const minority = { leader: 'n2', followers: ['n4'], term: 4, commits: false };
-  film.send('n2', ['n1', 'n3', 'n5'], 'AppendEntries', true);
-  write(film, { ...minority, text: 'set seats/7 "Eve"' });
-  write(film, { ...minority, text: 'set seats/8 "Eve"' });
-  elect(film, 'n1', ['n3', 'n5'], 5);
+  recording.send('n2', ['n1', 'n3', 'n5'], 'AppendEntries', true);
+  write(recording, { ...minority, text: 'set seats/7 "Eve"' });
+  write(recording, { ...minority, text: 'set seats/8 "Eve"' });
+  elect(recording, 'n1', ['n3', 'n5'], 5);
   const majority = { leader: 'n1', followers: ['n3', 'n5'], term: 5, commits: true };
-  for (const seat of [7, 9, 10]) write(film, { ...majority, text: `set seats/${seat} "Bob"` });
-  film.take({ ...partition, isOver: true });
-  for (const name of ['n2', 'n4']) film.node(name, { role: 'follower', term: 5, votedFor: null });
-  film.take({ kind: 'election', id: 'n2', term: 5, step: 'stepped down' });
-  write(film, { ...majority, followers: ['n2', 'n3', 'n4', 'n5'], text: 'set seats/11 "Bob"' });
+  for (const seat of [7, 9, 10]) write(recording, { ...majority, text: `set seats/${seat} "Bob"` });
+  recording.take({ ...partition, isOver: true });
+  for (const name of ['n2', 'n4'])
+    recording.node(name, { role: 'follower', term: 5, votedFor: null });
+  recording.take({ kind: 'election', id: 'n2', term: 5, step: 'stepped down' });
+  write(recording, {
+    ...majority,
+    followers: ['n2', 'n3', 'n4', 'n5'],
+    text: 'set seats/11 "Bob"',
+  });
 
-  film.node('n1', { state: 'down', role: 'follower', leaderId: null });
+  recording.node('n1', { state: 'down', role: 'follower', leaderId: null });
   const crash = { kind: 'fault', fault: 'crash-1', text: 'n1 has crashed', isCut: false } as const;
-  film.take({ ...crash, nodes: ['n1'], links: [], isOver: false });
-  elect(film, 'n3', ['n2', 'n4', 'n5'], 6);
-  write(film, { leader: 'n3', followers: ['n2', 'n4', 'n5'], term: 6, text, commits: true });
-  return { title: 'seats', nodes: names, shots: film.shots };
+  recording.take({ ...crash, nodes: ['n1'], links: [], isOver: false });
+  elect(recording, 'n3', ['n2', 'n4', 'n5'], 6);
+  write(recording, { leader: 'n3', followers: ['n2', 'n4', 'n5'], term: 6, text, commits: true });
+  return { title: 'seats', nodes: names, events: recording.events };
 }
 
 function isBetweenTheSides([a, b]: readonly [string, string]): boolean {

@@ -1,7 +1,14 @@
-/** What happened in a film, over all its time: who led, which faults there were, what was done. */
+/**
+ * What happened in a recording, over all its time: who led, which faults there were, what was done.
+ */
 
 import { electionText } from '../../src/lab/recording/headline.js';
-import type { CallShot, NodeShot, Shot, VerdictShot } from '../../src/lab/recording/recording.js';
+import type {
+  CallEvent,
+  NodeEvent,
+  RecordedEvent,
+  VerdictEvent,
+} from '../../src/lab/recording/recording.js';
 import { counted } from '../shared/words.js';
 
 /** Something that lasted. */
@@ -35,67 +42,67 @@ export class Chronicle {
   readonly reigns: Reign[] = [];
   readonly troubles: Trouble[] = [];
   readonly happenings: Happening[] = [];
-  /** The worst that calls came to, by `callsBinMs` of the film. */
-  readonly calls = new Map<number, CallShot['outcome']>();
+  /** The worst that calls came to, by `callsBinMs` of the recording. */
+  readonly calls = new Map<number, CallEvent['outcome']>();
   /** For the charts: time in s, calls per second, and two latencies. */
   readonly load: [number[], number[], (number | null)[], (number | null)[]] = [[], [], [], []];
   readonly #reignOf = new Map<string, Reign>();
   readonly #troubleOf = new Map<string, Trouble>();
 
-  add(shots: readonly Shot[]): void {
-    for (const shot of shots) this.#add(shot);
+  add(events: readonly RecordedEvent[]): void {
+    for (const event of events) this.#add(event);
   }
 
-  #add(shot: Shot): void {
-    const { at } = shot;
-    switch (shot.kind) {
+  #add(event: RecordedEvent): void {
+    const { at } = event;
+    switch (event.kind) {
       case 'node':
-        this.#crown(shot, at);
+        this.#crown(event, at);
         break;
       case 'election':
-        this.happenings.push({ at, text: electionText(shot), kind: 'election' });
+        this.happenings.push({ at, text: electionText(event), kind: 'election' });
         break;
       case 'fault': {
-        const text = shot.isOver ? `Over: ${shot.text}` : shot.text;
+        const text = event.isOver ? `Over: ${event.text}` : event.text;
         this.happenings.push({ at, text, kind: 'fault' });
-        const before = this.#troubleOf.get(shot.fault);
+        const before = this.#troubleOf.get(event.fault);
         if (before !== undefined) before.to = at;
-        this.#troubleOf.delete(shot.fault);
-        if (shot.isOver) break;
-        const trouble = { from: at, to: Number.POSITIVE_INFINITY, text: shot.text };
-        this.#troubleOf.set(shot.fault, trouble);
+        this.#troubleOf.delete(event.fault);
+        if (event.isOver) break;
+        const trouble = { from: at, to: Number.POSITIVE_INFINITY, text: event.text };
+        this.#troubleOf.set(event.fault, trouble);
         this.troubles.push(trouble);
         break;
       }
       case 'call':
-        this.#count(shot.outcome, Math.floor(at / callsBinMs));
-        if (shot.client.startsWith('watch ')) {
-          this.happenings.push({ at, text: `${shot.client}: ${shot.text}`, kind: 'change' });
+        this.#count(event.outcome, Math.floor(at / callsBinMs));
+        if (event.client.startsWith('watch ')) {
+          this.happenings.push({ at, text: `${event.client}: ${event.text}`, kind: 'change' });
         }
         break;
       case 'load': {
         const [times, calls, medians, slowest] = this.load;
         times.push(at / 1_000);
-        calls.push(shot.callsPerSecond);
-        medians.push(shot.p50Ms);
-        slowest.push(shot.p99Ms);
+        calls.push(event.callsPerSecond);
+        medians.push(event.p50Ms);
+        slowest.push(event.p99Ms);
         break;
       }
       case 'verdict':
-        this.happenings.push({ at, text: verdictText(shot), kind: 'verdict' });
+        this.happenings.push({ at, text: verdictText(event), kind: 'verdict' });
         break;
       default:
         break;
     }
   }
 
-  #count(outcome: CallShot['outcome'], bin: number): void {
+  #count(outcome: CallEvent['outcome'], bin: number): void {
     const before = this.calls.get(bin) ?? 'ok';
     this.calls.set(bin, badness[outcome] > badness[before] ? outcome : before);
   }
 
   /** A reign lasts for as long as the node itself believes that it leads. */
-  #crown({ id, term, role, state }: NodeShot, at: number): void {
+  #crown({ id, term, role, state }: NodeEvent, at: number): void {
     const before = this.#reignOf.get(id);
     const leads = role === 'leader' && (state === 'running' || state === 'paused');
     if (before?.term === term && leads) return;
@@ -108,7 +115,7 @@ export class Chronicle {
   }
 }
 
-export function verdictText({ verdict, operations, reason }: VerdictShot): string {
+export function verdictText({ verdict, operations, reason }: VerdictEvent): string {
   if (verdict === 'linearizable') return `Yes: ${counted(operations, 'call')}, all linearizable`;
   return `${verdict === 'illegal' ? 'No' : 'Not known'}: ${reason}`;
 }

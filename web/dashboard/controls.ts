@@ -2,25 +2,25 @@
 
 import { conditionOf, entriesText, leadersOf } from '../../src/lab/recording/headline.js';
 import type { Order } from '../../src/lab/recording/live.js';
-import type { NodeShot } from '../../src/lab/recording/recording.js';
+import type { NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
 import { element, make, makeButton, put } from './elements.js';
 import type { Choice } from './ring.js';
 import { pair } from './ring-shape.js';
 
-export interface HandEvents {
+export interface ControlListeners {
   readonly order: (order: Order) => void;
   readonly choose: (choice: Choice) => void;
 }
 
-export class Hand {
+export class Controls {
   #choice: Choice = [''];
   #scene: Scene | undefined;
   /** By the name of the fault. */
   readonly #faults = new Map<string, HTMLElement>();
-  readonly #events: HandEvents;
+  readonly #events: ControlListeners;
 
-  constructor(events: HandEvents) {
+  constructor(events: ControlListeners) {
     this.#events = events;
     for (const [id, orderOf] of Object.entries(this.#orders())) {
       element(id).addEventListener('click', () => {
@@ -30,7 +30,7 @@ export class Hand {
     }
   }
 
-  /** Begins another film. */
+  /** Begins another recording. */
   open(nodes: readonly string[]): void {
     const peers = nodes.map((name) => {
       const button = makeButton(name, () => {
@@ -75,7 +75,7 @@ export class Hand {
   /** The order of each button. */
   #orders(): Readonly<Record<string, () => Order>> {
     const node = (): string => this.#choice[0];
-    const stateOf = (): NodeShot['state'] | undefined => this.#scene?.nodes.get(node())?.state;
+    const stateOf = (): NodeEvent['state'] | undefined => this.#scene?.nodes.get(node())?.state;
     const leader = (): string => (this.#scene && leadersOf(this.#scene.nodes)[0]?.id) ?? '';
     const disk = (fault: Extract<Order, { order: 'disk' }>['fault']) => (): Order => {
       return { order: 'disk', node: node(), fault };
@@ -121,7 +121,7 @@ export class Hand {
   }
 }
 
-function nodeText(node: NodeShot | undefined): string {
+function nodeText(node: NodeEvent | undefined): string {
   if (node === undefined) return '';
   const { term, leaderId, id, lastLogIndex, failure } = node;
   const whom = leaderId === null || leaderId === id ? '' : ` of ${leaderId}`;

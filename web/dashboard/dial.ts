@@ -1,10 +1,12 @@
-/** The dial for time. It slows down a live cluster itself, and any other film as it is shown. */
+/**
+ * The dial for time. It slows down a live cluster itself, and any other recording as it is shown.
+ */
 import { element, put } from './elements.js';
 
 /** How long a message of a live cluster needs, in ms. 0: as fast as it can. */
 const hops = [0, 50, 100, 250, 500, 1_000, 2_000];
 
-/** How many times slower than it happened a film is shown. */
+/** How many times slower than it happened a recording is shown. */
 const slownesses = [0.1, 1, 2, 5, 10, 100, 1_000];
 
 export interface DialEvents {
@@ -26,7 +28,9 @@ export class Dial {
     });
   }
 
-  /** Shows how fast time passes: in the live cluster (`hopMs`), or in the film that is shown. */
+  /**
+   * Shows how fast time passes: in the live cluster (`hopMs`), or in the recording that is shown.
+   */
   show(isLive: boolean, { hopMs, slowness }: { hopMs: number; slowness: number }): void {
     this.#isLive = isLive;
     // Nobody wants a knob that moves in the hand.

@@ -1,4 +1,4 @@
-/** Two charts over the time of the film: how much clients did, and how long it took. */
+/** Two charts over the time of the recording: how much clients did, and how long it took. */
 import uPlot from 'uplot';
 import type { Scene } from '../../src/lab/recording/scene.js';
 import type { Chronicle } from './chronicle.js';

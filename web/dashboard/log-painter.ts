@@ -1,7 +1,7 @@
 /** Draws logs side by side, with colours for terms, and finds entries that differ. */
 
 import { leadersOf } from '../../src/lab/recording/headline.js';
-import type { LogEntry, LogShot } from '../../src/lab/recording/recording.js';
+import type { LogEntry, LogEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
 import type { Brush } from '../shared/brush.js';
 
@@ -31,7 +31,7 @@ export class LogPainter {
   readonly #brush: Brush;
   readonly #scene: Pick<Scene, 'nodes' | 'logs'>;
   readonly #measures: Measures;
-  readonly #judge: LogShot | undefined;
+  readonly #judge: LogEvent | undefined;
   #left = 0;
   #cellWidth = cellWidthMin;
   /** The indexes that are seen. */
@@ -151,19 +151,19 @@ export class LogPainter {
 }
 
 /** The log that others have to agree with: the leader's, or else the one that would win. */
-function judgeOf({ nodes, logs }: Pick<Scene, 'nodes' | 'logs'>): LogShot | undefined {
+function judgeOf({ nodes, logs }: Pick<Scene, 'nodes' | 'logs'>): LogEvent | undefined {
   const [leader] = leadersOf(nodes);
   if (leader !== undefined) return logs.get(leader.id);
-  const lastTerm = (log: LogShot): number => log.entries.at(-1)?.term ?? 0;
+  const lastTerm = (log: LogEvent): number => log.entries.at(-1)?.term ?? 0;
   return [...logs.values()].sort((a, b) => lastTerm(b) - lastTerm(a) || endOf(b) - endOf(a))[0];
 }
 
-type DatedLog = LogShot & { readonly at: number };
+type DatedLog = LogEvent & { readonly at: number };
 
 /** The newest indexes. If a log has parted from the others earlier, that place is shown, too. */
 function columnsOf(
   logs: readonly DatedLog[],
-  judge: LogShot | undefined,
+  judge: LogEvent | undefined,
   count: number,
 ): readonly number[] {
   const end = Math.max(0, ...logs.map(endOf));
@@ -178,7 +178,7 @@ function columnsOf(
 }
 
 /** The first index at which a log is not like the leader's, unless it is only a moment behind. */
-function partingOf(log: DatedLog, judge: LogShot | undefined, newest: number): number | undefined {
+function partingOf(log: DatedLog, judge: LogEvent | undefined, newest: number): number | undefined {
   if (judge === undefined) return undefined;
   const shared = Math.min(endOf(log), endOf(judge));
   let index = shared;
@@ -195,10 +195,10 @@ function indexes(first: number, count: number): number[] {
   return Array.from({ length: count }, (_, number) => first + number);
 }
 
-function endOf({ first, entries }: LogShot): number {
+function endOf({ first, entries }: LogEvent): number {
   return first + entries.length - 1;
 }
 
-function entryOf(log: LogShot | undefined, index: number): LogEntry | undefined {
+function entryOf(log: LogEvent | undefined, index: number): LogEntry | undefined {
   return log === undefined || index < log.first ? undefined : log.entries[index - log.first];
 }

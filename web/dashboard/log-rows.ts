@@ -1,7 +1,7 @@
 /** The nodes as a table, and beside it their logs: the same index in the same column. */
 
 import { conditionOf } from '../../src/lab/recording/headline.js';
-import type { NodeShot } from '../../src/lab/recording/recording.js';
+import type { NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
 import { element, make, put } from './elements.js';
 import { LogPainter } from './log-painter.js';
@@ -39,7 +39,7 @@ export class LogRows {
     });
   }
 
-  /** Begins another film. */
+  /** Begins another recording. */
   open(nodes: readonly string[]): void {
     this.#rows = nodes.map((name) => {
       const head = make('th', name);
@@ -84,7 +84,7 @@ export class LogRows {
   }
 }
 
-function tellNode(cells: readonly HTMLElement[], node: NodeShot, log: string): void {
+function tellNode(cells: readonly HTMLElement[], node: NodeEvent, log: string): void {
   const { term, votedFor, commitIndex, lastApplied, failure } = node;
   const texts = [
     conditionOf(node),

@@ -1,4 +1,4 @@
-/** The whole film on a line: who led, which faults there were, what clients did. */
+/** The whole recording on a line: who led, which faults there were, what clients did. */
 import type { Brush } from '../shared/brush.js';
 import { type Chronicle, callsBinMs } from './chronicle.js';
 import { element } from './elements.js';
@@ -17,14 +17,14 @@ interface Window {
   readonly to: number;
 }
 
-export class FilmStrip {
+export class Overview {
   readonly #surface = new Surface(element('strip'));
   #drawn = '';
 
   draw(chronicle: Chronicle, { from, to }: Window): void {
     const { reigns, troubles, happenings, calls } = chronicle;
     const counts = [reigns.length, troubles.length, happenings.length, calls.size];
-    // A live film becomes longer all the time. The strip follows it in steps of a pixel.
+    // A live recording becomes longer all the time. The strip follows it in steps of a pixel.
     const { width, version } = this.#surface;
     const drawn = [version, ...counts, Math.floor(Math.log1p(to - from) * width), from].join(' ');
     if (drawn === this.#drawn) return;

@@ -1,19 +1,19 @@
-/** The page of a cluster: live, recorded or simulated. It knows films only. */
+/** The page of a cluster: live, recorded or simulated. It knows recordings only. */
 
 import { headline, subline } from '../../src/lab/recording/headline.js';
 import type { Order, OrderResult, PageData } from '../../src/lab/recording/live.js';
-import type { Shot } from '../../src/lab/recording/recording.js';
+import type { RecordedEvent } from '../../src/lab/recording/recording.js';
 import { Projector, type Scene } from '../../src/lab/recording/scene.js';
 import { Chronicle, verdictText } from './chronicle.js';
-import { Hand } from './controls.js';
+import { Controls } from './controls.js';
 import { Dial } from './dial.js';
 import { element, put } from './elements.js';
 import { LoadCharts } from './load-charts.js';
 import { LogRows } from './log-rows.js';
-import { FilmStrip } from './overview.js';
+import { Overview } from './overview.js';
 import { Playhead } from './playhead.js';
 import { Prompt } from './prompt.js';
-import { readFilm, saveFilm } from './recording-file.js';
+import { readRecording, saveRecording } from './recording-file.js';
 import { type Choice, Ring } from './ring.js';
 import { ServerLine } from './server-line.js';
 import { momentText, Story } from './story.js';
@@ -26,7 +26,7 @@ const spareMs = 60_000;
 const textMs = 100;
 
 const given = JSON.parse(element('data').textContent ?? '') as PageData;
-let { film, isLive } = given;
+let { recording, isLive } = given;
 let projector = new Projector();
 let chronicle = new Chronicle();
 let playhead = new Playhead(isLive);
@@ -42,10 +42,10 @@ const cut = (links: readonly (readonly [string, string])[]): void => {
   for (const between of links) order({ order: 'link', between, fault: 'cut' });
 };
 const ring = new Ring({ choose, cut });
-const hand = new Hand({ choose, order });
+const controls = new Controls({ choose, order });
 const prompt = new Prompt(send);
 const rows = new LogRows();
-const strip = new FilmStrip();
+const strip = new Overview();
 const charts = new LoadCharts();
 const story = new Story(seek);
 const dial = new Dial({
@@ -56,44 +56,44 @@ const dial = new Dial({
 });
 const scrub = element<HTMLInputElement>('scrub');
 
-/** Shows a film from its first moment, or a live cluster as it is now. */
+/** Shows a recording from its first moment, or a live cluster as it is now. */
 function open(next: PageData): void {
-  ({ film, isLive } = next);
-  remember(film.shots);
+  ({ recording, isLive } = next);
+  remember(recording.events);
   playhead = new Playhead(isLive);
   playhead.at = begin();
-  document.title = film.title;
-  put(element('title'), film.title);
+  document.title = recording.title;
+  put(element('title'), recording.title);
   document.body.classList.toggle('live', isLive);
   element('back').hidden = isLive || connection === undefined;
-  if (!isLive) put(element('connection'), film.leftOut ?? 'recorded');
+  if (!isLive) put(element('connection'), recording.leftOut ?? 'recorded');
   ring.canCut = isLive;
-  for (const part of [ring, hand, prompt, rows]) part.open(film.nodes);
-  choose([film.nodes[0] ?? '']);
+  for (const part of [ring, controls, prompt, rows]) part.open(recording.nodes);
+  choose([recording.nodes[0] ?? '']);
 }
 
-function remember(shots: readonly Shot[]): void {
-  projector = new Projector(shots);
+function remember(events: readonly RecordedEvent[]): void {
+  projector = new Projector(events);
   chronicle = new Chronicle();
-  chronicle.add(shots);
+  chronicle.add(events);
 }
 
 function begin(): number {
-  return projector.shots[0]?.at ?? 0;
+  return projector.events[0]?.at ?? 0;
 }
 
-function hear(shots: readonly Shot[], isNew: boolean): void {
+function hear(events: readonly RecordedEvent[], isNew: boolean): void {
   if (isNew) {
-    remember(shots);
+    remember(events);
     // The server has stopped its clients if nobody was there for a while.
     isLoaded = false;
   } else {
-    projector.add(shots);
-    chronicle.add(shots);
+    projector.add(events);
+    chronicle.add(events);
   }
   playhead.hear(projector.endsAt, { screenMs: performance.now(), isNew });
   const tooOld = projector.endsAt - rememberedMs;
-  if (begin() < tooOld - spareMs) remember(projector.shotsFrom(tooOld));
+  if (begin() < tooOld - spareMs) remember(projector.eventsFrom(tooOld));
 }
 
 function tellConnection(isThere: boolean): void {
@@ -103,7 +103,7 @@ function tellConnection(isThere: boolean): void {
 }
 
 async function send(order: Order): Promise<OrderResult> {
-  return (await connection?.order(order)) ?? { isDone: false, text: 'This film has ended.' };
+  return (await connection?.order(order)) ?? { isDone: false, text: 'This recording has ended.' };
 }
 
 /** Gives an order, and tells what came of it. */
@@ -113,7 +113,7 @@ function order(order: Order): void {
 
 function choose(choice: Choice): void {
   ring.choose(choice);
-  hand.choose(choice);
+  controls.choose(choice);
   if (choice.length === 1) prompt.choose(choice[0]);
 }
 
@@ -153,10 +153,10 @@ function show(screenMs: number): void {
 
 function tell(scene: Scene, end: number): void {
   const span = { from: begin(), to: end };
-  put(element('headline'), headline(scene, film.nodes.length));
+  put(element('headline'), headline(scene, recording.nodes.length));
   put(element('subline'), subline(scene));
   rows.show(scene);
-  hand.show(scene);
+  controls.show(scene);
   story.show(chronicle, scene.at);
   strip.draw(chronicle, span);
   charts.show(chronicle, scene, span);
@@ -194,10 +194,10 @@ function tellVerdict({ verdict }: Scene): void {
 async function openFile(file: File | undefined): Promise<void> {
   if (file === undefined) return;
   try {
-    const next = await readFilm(file);
+    const next = await readRecording(file);
     connection?.close();
     isConnected = false;
-    open({ film: next, isLive: false });
+    open({ recording: next, isLive: false });
   } catch (error) {
     put(element('connection'), (error as Error).message);
   }
@@ -212,7 +212,9 @@ document.addEventListener('drop', (event) => {
   event.preventDefault();
   void openFile(event.dataTransfer?.files[0]);
 });
-element('save').addEventListener('click', () => saveFilm({ ...film, shots: projector.shots }));
+element('save').addEventListener('click', () =>
+  saveRecording({ ...recording, events: projector.events }),
+);
 // The server still has all that this page has forgotten meanwhile.
 element('back').addEventListener('click', () => location.reload());
 element('play').addEventListener('click', play);
@@ -229,7 +231,7 @@ element('clients').addEventListener('click', () => {
 element('check').addEventListener('click', () => {
   verdictBefore = projector.sceneAt(playhead.at).verdict;
   put(element('verdict'), 'Checking…');
-  // If it works, the film has the verdict.
+  // If it works, the recording has the verdict.
   void send({ order: 'check' }).then(({ isDone, text }) => {
     if (!isDone) put(element('verdict'), text);
   });

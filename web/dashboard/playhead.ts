@@ -1,6 +1,8 @@
-/** Which moment of a film is shown. Times of the film and of the screen are both in ms. */
+/**
+ * Which moment of a recording is shown. Times of the recording and of the screen are both in ms.
+ */
 
-/** The page is this far behind a live cluster, so that it has all shots of the moment it shows. */
+/** The page is this far behind a live cluster, so that it has all events of the moment it shows. */
 const behindMs = 200;
 
 export class Playhead {
@@ -8,11 +10,11 @@ export class Playhead {
   /** Whether it stays with the newest moment of a live cluster. */
   isFollowing: boolean;
   isPlaying = true;
-  /** How much of the film passes while one ms passes on the screen. */
+  /** How much of the recording passes while one ms passes on the screen. */
   rate = 1;
   /** The time of the screen at the last move. */
   #movedMs: number | undefined;
-  /** How far the clock of the film is ahead of that of the screen. */
+  /** How far the clock of the recording is ahead of that of the screen. */
   #ahead = Number.NEGATIVE_INFINITY;
 
   constructor(isLive: boolean) {

@@ -31,7 +31,7 @@ export class Prompt {
     });
   }
 
-  /** Begins another film. */
+  /** Begins another recording. */
   open(nodes: readonly string[]): void {
     const options = nodes.map((name) => make('option', name));
     this.#node.replaceChildren(...options);

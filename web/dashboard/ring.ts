@@ -1,7 +1,7 @@
 /** The ring: nodes as buttons, and below them a canvas with links, traffic and messages. */
 
 import { conditionOf } from '../../src/lab/recording/headline.js';
-import type { NodeShot } from '../../src/lab/recording/recording.js';
+import type { NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
 import { element, make, put } from './elements.js';
 import { type LinkCondition, LinkPainter, type SentMessage } from './link-painter.js';
@@ -13,7 +13,7 @@ export type Choice = readonly [string] | readonly [string, string];
 
 export interface RingEvents {
   readonly choose: (choice: Choice) => void;
-  /** A line was drawn across these links. `undefined` if the film cannot be changed. */
+  /** A line was drawn across these links. `undefined` if the recording cannot be changed. */
   readonly cut: (links: readonly (readonly [string, string])[]) => void;
 }
 
@@ -30,7 +30,7 @@ export class Ring {
   readonly #view = element('ring');
   readonly #surface = new Surface(this.#view);
   readonly #buttons = new Map<string, HTMLButtonElement>();
-  readonly #shown = new Map<string, NodeShot | undefined>();
+  readonly #shown = new Map<string, NodeEvent | undefined>();
   readonly #events: RingEvents;
   readonly #isStill = window.matchMedia('(prefers-reduced-motion: reduce)');
 
@@ -44,7 +44,7 @@ export class Ring {
     });
   }
 
-  /** Begins another film. */
+  /** Begins another recording. */
   open(nodes: readonly string[]): void {
     this.#nodes = nodes;
     this.#version = -1;
@@ -68,7 +68,7 @@ export class Ring {
     }
   }
 
-  /** `rate`: how fast the film is shown. */
+  /** `rate`: how fast the recording is shown. */
   draw(scene: Scene, { rate, screenMs }: { rate: number; screenMs: number }): void {
     if (this.#version !== this.#surface.version) this.#place();
     for (const name of this.#nodes) this.#tell(name, scene.nodes.get(name));
@@ -94,7 +94,7 @@ export class Ring {
     }
   }
 
-  #tell(name: string, node: NodeShot | undefined): void {
+  #tell(name: string, node: NodeEvent | undefined): void {
     const button = this.#buttons.get(name);
     if (button === undefined || node === undefined || this.#shown.get(name) === node) return;
     this.#shown.set(name, node);

@@ -1,11 +1,11 @@
 /** The line to the server of a live cluster. `src/lab/recording/live.ts` says how they talk. */
 
 import type { Order, OrderResult } from '../../src/lab/recording/live.js';
-import type { Shot } from '../../src/lab/recording/recording.js';
+import type { RecordedEvent } from '../../src/lab/recording/recording.js';
 
 export interface ConnectionEvents {
-  /** `isNew`: these are all shots that the server remembers, and older ones are void. */
-  readonly hear: (shots: readonly Shot[], isNew: boolean) => void;
+  /** `isNew`: these are all events that the server remembers, and older ones are void. */
+  readonly hear: (events: readonly RecordedEvent[], isNew: boolean) => void;
   readonly tell: (isConnected: boolean) => void;
 }
 
@@ -40,7 +40,7 @@ export class ServerLine {
   }
 
   #connect(): void {
-    const source = new EventSource(`film${location.search}`);
+    const source = new EventSource(`recording${location.search}`);
     this.#source = source;
     let isNew = true;
     source.addEventListener('open', () => {
@@ -48,7 +48,7 @@ export class ServerLine {
       this.#events.tell(true);
     });
     source.addEventListener('message', ({ data }: MessageEvent<string>) => {
-      this.#events.hear(JSON.parse(data) as readonly Shot[], isNew);
+      this.#events.hear(JSON.parse(data) as readonly RecordedEvent[], isNew);
       isNew = false;
     });
     source.addEventListener('error', () => {

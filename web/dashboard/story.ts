@@ -6,7 +6,7 @@ import { element, make, makeButton } from './elements.js';
 const linesMax = 300;
 
 export class Story {
-  /** The first happening of the film that is shown. Another one means another film. */
+  /** The first happening of the recording that is shown. Another one means another recording. */
   #first: Happening | undefined;
   #count = 0;
   #at = -1;

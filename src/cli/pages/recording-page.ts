@@ -1,9 +1,9 @@
-/** Writes the page of a film: one file to open, or to send to a friend. */
+/** Writes the page of a recording: one file to open, or to send to a friend. */
 import { type Setting, setting } from '../../../benchmarks/harness/benchmark.js';
 import type { Json } from '../../lab/check/json.js';
 import { webPage } from '../../lab/check/page/web-page.js';
 import type { PageData } from '../../lab/recording/live.js';
-import type { Film } from '../../lab/recording/recording.js';
+import type { Recording } from '../../lab/recording/recording.js';
 import { optional, text } from '../../options.js';
 import { writeOutput } from '../output-file.js';
 
@@ -13,8 +13,8 @@ export const pageSetting: Setting<string | undefined> = setting(
 );
 
 /** Rejects with `RAFT_INVALID_OPTION` if the page cannot be written. */
-export async function writeFilm(file: string, film: Film): Promise<void> {
-  const data: PageData = { film, isLive: false };
-  const content = { title: film.title, data: data as unknown as Json };
+export async function writeRecording(file: string, recording: Recording): Promise<void> {
+  const data: PageData = { recording, isLive: false };
+  const content = { title: recording.title, data: data as unknown as Json };
   await writeOutput('--html', file, webPage('dashboard', content));
 }

@@ -13,8 +13,8 @@ import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../definition.js';
 import { readWritten } from '../input-file.js';
 import { tryFile } from '../output-file.js';
-import { pageSetting, writeFilm } from '../pages/recording-page.js';
-import { readShots } from '../pages/run-events.js';
+import { pageSetting, writeRecording } from '../pages/recording-page.js';
+import { readEvents } from '../pages/run-events.js';
 import type { Terminal } from '../terminal/terminal.js';
 
 const options = { json: setting('print one JSON object', flag(false)), html: pageSetting };
@@ -53,7 +53,10 @@ async function run(
           `${where ?? 'every turn had the same result as on its thread\n'}`,
   );
   if (html !== undefined && camera !== undefined) {
-    await writeFilm(html, camera.finish(basename(resolve(directory)), await readShots(directory)));
+    await writeRecording(
+      html,
+      camera.finish(basename(resolve(directory)), await readEvents(directory)),
+    );
   }
   return departure === undefined ? exitCode.ok : exitCode.failed;
 }

@@ -1,14 +1,14 @@
 /** `balsa sim replay`: one seed again, with everything that happens. */
 
 import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
-import { type FilmedRun, filmScenario } from '../../lab/sim/recording/recorded-run.js';
+import { type RecordedRun, recordScenario } from '../../lab/sim/recording/recorded-run.js';
 import { type RunResult, runScenario } from '../../lab/sim/simulation.js';
 import { drawScenario } from '../../lab/sim/swarm/swarm.js';
 import { flag, type Option, whole } from '../../options.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define, readWord } from '../definition.js';
 import { tryFile } from '../output-file.js';
-import { pageSetting, writeFilm } from '../pages/recording-page.js';
+import { pageSetting, writeRecording } from '../pages/recording-page.js';
 import type { Terminal } from '../terminal/terminal.js';
 
 const options = {
@@ -57,7 +57,7 @@ async function run(
   const { history, verdict, violation, digest, counts } =
     html === undefined
       ? await runScenario(scenario, watch)
-      : await filmTo(html, await filmScenario(seed, scenario, watch));
+      : await recordTo(html, await recordScenario(seed, scenario, watch));
   if (flags.history) for (const event of history) write(JSON.stringify(event));
   // A program that reads the output must find nothing else in it.
   const isForPrograms = flags.history || flags.scenario;
@@ -75,7 +75,7 @@ async function run(
   return verdict === 'unknown' ? exitCode.unknown : exitCode.ok;
 }
 
-async function filmTo(file: string, { film, ...result }: FilmedRun): Promise<RunResult> {
-  await writeFilm(file, film);
+async function recordTo(file: string, { recording, ...result }: RecordedRun): Promise<RunResult> {
+  await writeRecording(file, recording);
   return result;
 }

@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
-import { filmScenario } from '../../lab/sim/recording/recorded-run.js';
+import { recordScenario } from '../../lab/sim/recording/recorded-run.js';
 import { testSource, timelineOf } from '../../lab/sim/report.js';
 import { shrinkScenario } from '../../lab/sim/shrink.js';
 import { runScenario } from '../../lab/sim/simulation.js';
@@ -13,7 +13,7 @@ import { text, whole } from '../../options.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define, readWord } from '../definition.js';
 import { tryFolder } from '../output-file.js';
-import { writeFilm } from '../pages/recording-page.js';
+import { writeRecording } from '../pages/recording-page.js';
 import { createProgress } from '../terminal/progress.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { seedOption } from './replay.js';
@@ -64,7 +64,7 @@ async function run(
   const base = join(out, `seed-${seed}`);
   await writeFile(`${base}.test.ts`, testSource(seed, scenario, violation));
   await writeFile(`${base}.timeline.txt`, await timelineOf(seed, scenario));
-  await writeFilm(`${base}.html`, (await filmScenario(seed, scenario)).film);
+  await writeRecording(`${base}.html`, (await recordScenario(seed, scenario)).recording);
   const { nodes, faults, operations, safetyMs } = scenario;
   terminal.stdout.write(
     `seed ${seed} broke '${violation.invariant}': ${violation.text}\n` +

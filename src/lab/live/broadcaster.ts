@@ -1,102 +1,102 @@
 /**
- * The film of a live cluster, for as long as somebody watches it.
+ * The recording of a live cluster, for as long as somebody watches it.
  *
  * Who comes gets all that is remembered, and then what is new. When the last viewer has gone, the
  * recording goes on for a moment, because a page may only be loaded again.
  */
 import { systemClock, type Timer } from '../../clock.js';
 import type { Cluster } from '../../cluster/cluster.js';
-import type { Shot } from '../recording/recording.js';
+import type { RecordedEvent } from '../recording/recording.js';
 import { Projector } from '../recording/scene.js';
 import { recordCluster } from './recorder.js';
 
-/** So much of the film is remembered. */
+/** So much of the recording is remembered. */
 const rememberedMs = 300_000;
-/** A film of more shots is cut to half. */
-const shotsMax = 100_000;
+/** A recording of more events is cut to half. */
+const eventsMax = 100_000;
 /** How long the recording goes on when nobody watches. */
 const patienceMs = 10_000;
 
-export type Viewer = (shots: readonly Shot[]) => void;
+export type Viewer = (events: readonly RecordedEvent[]) => void;
 
-export interface StudioOptions {
-  /** Whether the recording goes on for as long as the studio. */
+export interface BroadcasterOptions {
+  /** Whether the recording goes on for as long as the broadcaster. */
   readonly isAlwaysFilming: boolean;
   /** Called some time after the last viewer has gone. */
   readonly onEmpty: () => void;
 }
 
-export class Studio implements Disposable {
+export class Broadcaster implements Disposable {
   readonly #cluster: Cluster;
-  readonly #options: StudioOptions;
+  readonly #options: BroadcasterOptions;
   readonly #viewers = new Set<Viewer>();
-  #film = new Projector();
-  #recording: Disposable | undefined;
+  #recording = new Projector();
+  #recorder: Disposable | undefined;
   #startedMs = 0;
   #patience: Timer | undefined;
 
-  constructor(cluster: Cluster, options: StudioOptions) {
+  constructor(cluster: Cluster, options: BroadcasterOptions) {
     this.#cluster = cluster;
     this.#options = options;
   }
 
-  /** Begins a film, unless one is being made. Throws `RAFT_STOPPED` for a closed cluster. */
+  /** Begins a recording, unless one is being made. Throws `RAFT_STOPPED` for a closed cluster. */
   start(): void {
-    if (this.#recording !== undefined) return;
-    this.#film = new Projector();
+    if (this.#recorder !== undefined) return;
+    this.#recording = new Projector();
     this.#startedMs = systemClock.nowMs();
-    this.#recording = recordCluster(this.#cluster, { onShots: (shots) => this.#add(shots) });
+    this.#recorder = recordCluster(this.#cluster, { onEvents: (events) => this.#add(events) });
   }
 
-  /** Shows the film until disposed. Throws `RAFT_STOPPED` for a closed cluster. */
+  /** Shows the recording until disposed. Throws `RAFT_STOPPED` for a closed cluster. */
   show(viewer: Viewer): Disposable {
     this.#patience?.[Symbol.dispose]();
     this.start();
-    viewer(this.#film.shots);
+    viewer(this.#recording.events);
     this.#viewers.add(viewer);
     return { [Symbol.dispose]: () => this.#leave(viewer) };
   }
 
-  /** When the film began, on the clock of the machine. */
+  /** When the recording began, on the clock of the machine. */
   get startedMs(): number {
     return this.#startedMs;
   }
 
-  /** The time of the film. */
+  /** The time of the recording. */
   get nowMs(): number {
     return systemClock.nowMs() - this.#startedMs;
   }
 
-  /** Adds something that happens now. If nobody films, it is forgotten. */
+  /** Adds something that happens now. If nobody records, it is forgotten. */
   add(news: News): void {
-    if (this.#recording !== undefined) this.#add([{ at: this.nowMs, ...news } as Shot]);
+    if (this.#recorder !== undefined) this.#add([{ at: this.nowMs, ...news } as RecordedEvent]);
   }
 
   [Symbol.dispose](): void {
     this.#patience?.[Symbol.dispose]();
-    this.#recording?.[Symbol.dispose]();
-    this.#recording = undefined;
+    this.#recorder?.[Symbol.dispose]();
+    this.#recorder = undefined;
     this.#viewers.clear();
-    this.#film = new Projector();
+    this.#recording = new Projector();
   }
 
-  #add(shots: readonly Shot[]): void {
-    const { endsAt } = this.#film;
-    // A shot that was added by hand may be newer than those of the recorder.
-    const inOrder = shots.map((shot) => (shot.at < endsAt ? { ...shot, at: endsAt } : shot));
-    this.#film.add(inOrder);
+  #add(events: readonly RecordedEvent[]): void {
+    const { endsAt } = this.#recording;
+    // An event that was added by hand may be newer than those of the recorder.
+    const inOrder = events.map((event) => (event.at < endsAt ? { ...event, at: endsAt } : event));
+    this.#recording.add(inOrder);
     for (const viewer of this.#viewers) viewer(inOrder);
     this.#forget();
   }
 
   #forget(): void {
-    const { shots, endsAt } = this.#film;
-    const [first] = shots;
+    const { events, endsAt } = this.#recording;
+    const [first] = events;
     const isLong = first !== undefined && first.at < endsAt - 1.2 * rememberedMs;
-    if (!isLong && shots.length <= shotsMax) return;
-    const half = shots[shots.length >> 1]?.at ?? 0;
-    const since = shots.length > shotsMax ? half : endsAt - rememberedMs;
-    this.#film = new Projector(this.#film.shotsFrom(since));
+    if (!isLong && events.length <= eventsMax) return;
+    const half = events[events.length >> 1]?.at ?? 0;
+    const since = events.length > eventsMax ? half : endsAt - rememberedMs;
+    this.#recording = new Projector(this.#recording.eventsFrom(since));
   }
 
   #leave(viewer: Viewer): void {
@@ -109,4 +109,8 @@ export class Studio implements Disposable {
   }
 }
 
-type News = Shot extends infer One ? (One extends Shot ? Omit<One, 'at'> : never) : never;
+type News = RecordedEvent extends infer One
+  ? One extends RecordedEvent
+    ? Omit<One, 'at'>
+    : never
+  : never;

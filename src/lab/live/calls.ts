@@ -6,7 +6,7 @@ import { tracingChannel } from 'node:diagnostics_channel';
 import { systemClock } from '../../clock.js';
 import { isRaftError } from '../../errors.js';
 import { describe } from '../../options.js';
-import type { CallShot, LoadShot } from '../recording/recording.js';
+import type { CallEvent, LoadEvent } from '../recording/recording.js';
 
 /** What the channel tells of a call. The same object comes at its beginning and at its end. */
 interface Call {
@@ -47,7 +47,7 @@ export class CallWatch implements Disposable {
   }
 
   /** The calls that have ended since the last time, at most a few of them. */
-  take(startedMs: number): (CallShot & { readonly at: number })[] {
+  take(startedMs: number): (CallEvent & { readonly at: number })[] {
     const ended = this.#ended;
     this.#ended = [];
     return ended.map(({ call, begunMs, endedMs }) => ({
@@ -61,7 +61,7 @@ export class CallWatch implements Disposable {
   }
 
   /** Of the calls that have ended since the last time. */
-  takeLatency(): Pick<LoadShot, 'p50Ms' | 'p99Ms'> {
+  takeLatency(): Pick<LoadEvent, 'p50Ms' | 'p99Ms'> {
     const sorted = this.#latencies.sort((a, b) => a - b);
     this.#latencies = [];
     this.#count = 0;
@@ -98,7 +98,7 @@ function endOf({ operation, result, error }: Call): string {
 }
 
 /** `info`: nobody knows whether it was done. A read has done nothing in any case. */
-function outcomeOf({ operation, result, error }: Call): CallShot['outcome'] {
+function outcomeOf({ operation, result, error }: Call): CallEvent['outcome'] {
   if (error === undefined) {
     const hasFailed = (result as { readonly succeeded?: boolean } | undefined)?.succeeded === false;
     return hasFailed ? 'fail' : 'ok';

@@ -11,7 +11,7 @@ import { checkHistory, type KeyResult } from '../check/history-check.js';
 import { fullLabelOf } from '../check/label.js';
 import { compare, operationsOf } from '../check/operation.js';
 import { HistoryRecorder } from '../faults/recorder.js';
-import type { VerdictShot } from '../recording/recording.js';
+import type { VerdictEvent } from '../recording/recording.js';
 
 const clientsCount = 3;
 /** A key that nobody has used for so long is deleted, and its history forgotten. */
@@ -24,7 +24,7 @@ interface KeyHistory {
   usedMs: number;
 }
 
-export interface Judgement extends Omit<VerdictShot, 'kind' | 'since'> {
+export interface Judgement extends Omit<VerdictEvent, 'kind' | 'since'> {
   /** When the part that was checked began, on the clock of the machine. */
   readonly sinceMs: number;
 }

@@ -8,7 +8,7 @@ import { assertNever, RaftError } from '../../errors.js';
 import type { LinkOptions } from '../../network/rule.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { Order, OrderResult } from '../recording/live.js';
-import type { Studio } from './broadcaster.js';
+import type { Broadcaster } from './broadcaster.js';
 import { LiveClients } from './clients.js';
 import { Console } from './console.js';
 import { type FaultInForce, faultsOf, nameOfFault } from './faults-in-force.js';
@@ -29,9 +29,9 @@ const delayMs = 50;
 /** How long a node may take to get the leadership. */
 const patienceMs = 10_000;
 
-export class Hands implements AsyncDisposable {
+export class Controls implements AsyncDisposable {
   readonly #cluster: Cluster;
-  readonly #studio: Studio;
+  readonly #broadcaster: Broadcaster;
   readonly #clients: LiveClients;
   readonly #console: Console;
   readonly #ending = new AbortController();
@@ -41,13 +41,13 @@ export class Hands implements AsyncDisposable {
   readonly #starts = new Map<string, Promise<unknown>>();
   #slowMotion: Disposable | undefined;
 
-  constructor(cluster: Cluster, studio: Studio) {
+  constructor(cluster: Cluster, broadcaster: Broadcaster) {
     this.#cluster = cluster;
-    this.#studio = studio;
+    this.#broadcaster = broadcaster;
     this.#clients = new LiveClients(cluster);
     this.#console = new Console(cluster, (client, text) => {
-      const now = studio.nowMs;
-      studio.add({ kind: 'call', client, text, begunAt: now, outcome: 'ok' });
+      const now = broadcaster.nowMs;
+      broadcaster.add({ kind: 'call', client, text, begunAt: now, outcome: 'ok' });
     });
   }
 
@@ -223,8 +223,8 @@ export class Hands implements AsyncDisposable {
       );
     }
     const { sinceMs, ...verdict } = judgement;
-    const since = Math.max(0, sinceMs - this.#studio.startedMs);
-    this.#studio.add({ kind: 'verdict', ...verdict, since });
+    const since = Math.max(0, sinceMs - this.#broadcaster.startedMs);
+    this.#broadcaster.add({ kind: 'verdict', ...verdict, since });
     return `${verdict.verdict}: ${verdict.operations} operations`;
   }
 }

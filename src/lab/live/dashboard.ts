@@ -1,4 +1,4 @@
-/** The live page of a cluster: its film, and a hand that can hurt and heal it. */
+/** The live page of a cluster: its recording, and a hand that can hurt and heal it. */
 import type { Cluster } from '../../cluster/cluster.js';
 import {
   checkOptions,
@@ -11,15 +11,15 @@ import {
 import type { Json } from '../check/json.js';
 import { webPage } from '../check/page/web-page.js';
 import type { PageData } from '../recording/live.js';
-import { Studio } from './broadcaster.js';
-import { Hands } from './controls.js';
+import { Broadcaster } from './broadcaster.js';
+import { Controls } from './controls.js';
 import { PageServer } from './server.js';
 
 export interface DashboardOptions {
   /** 0 to 65,535. Default 0: a free one. */
   readonly port?: number;
   /**
-   * Films also while nobody looks, so that who comes later can see what has happened. Default:
+   * Records also while nobody looks, so that who comes later can see what has happened. Default:
    * false.
    */
   readonly isAlwaysFilming?: boolean;
@@ -63,22 +63,25 @@ export async function dashboard(
   // Rejects if the cluster is closed.
   await cluster.port();
   const title = cluster.options.name ?? 'A live cluster';
-  const data: PageData = { film: { title, nodes: cluster.nodes, shots: [] }, isLive: true };
-  const studio = new Studio(cluster, { isAlwaysFilming, onEmpty: () => void hands.letGo() });
-  const hands = new Hands(cluster, studio);
+  const data: PageData = { recording: { title, nodes: cluster.nodes, events: [] }, isLive: true };
+  const broadcaster = new Broadcaster(cluster, {
+    isAlwaysFilming,
+    onEmpty: () => void controls.letGo(),
+  });
+  const controls = new Controls(cluster, broadcaster);
   const server = await PageServer.open({
     port,
     html: webPage('dashboard', { title, data: data as unknown as Json }),
-    show: (viewer) => studio.show(viewer),
-    carryOut: (order) => hands.carryOut(order),
+    show: (viewer) => broadcaster.show(viewer),
+    carryOut: (order) => controls.carryOut(order),
   });
-  if (isAlwaysFilming) studio.start();
+  if (isAlwaysFilming) broadcaster.start();
   let closing: Promise<void> | undefined;
   const end = async (): Promise<void> => {
     listener[Symbol.dispose]();
     await server[Symbol.asyncDispose]();
-    studio[Symbol.dispose]();
-    await hands[Symbol.asyncDispose]();
+    broadcaster[Symbol.dispose]();
+    await controls[Symbol.asyncDispose]();
   };
   const close = (): Promise<void> => {
     closing ??= end();

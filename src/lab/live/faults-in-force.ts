@@ -7,14 +7,14 @@ import type { Link } from '../../network/link.js';
 import type { Rule } from '../../network/rule.js';
 import type { FaultSpec } from '../faults/fault.js';
 import { faultSentence, linksOf } from '../faults/sentence.js';
-import type { FaultShot } from '../recording/recording.js';
+import type { FaultEvent } from '../recording/recording.js';
 
-export type FaultInForce = Pick<FaultShot, 'text' | 'nodes' | 'links' | 'isCut'>;
+export type FaultInForce = Pick<FaultEvent, 'text' | 'nodes' | 'links' | 'isCut'>;
 
 const names = new WeakMap<Fault, string>();
 let named = 0;
 
-/** The name of a fault of the network in films. It stays the same as long as the fault. */
+/** The name of a fault of the network in recordings. It stays the same as long as the fault. */
 export function nameOfFault(fault: Fault): string {
   const known = names.get(fault);
   if (known !== undefined) return known;

@@ -1,13 +1,13 @@
 /** A message between two nodes in a few words. */
 import type { SeenMessage } from '../../cluster/faults/network-faults.js';
 import { isRaftError } from '../../errors.js';
-import type { MessageShot } from '../recording/recording.js';
+import type { MessageEvent } from '../recording/recording.js';
 
 /** A longer message is not read: the values in it could be large. */
 const readBytesMax = 16_384;
 
 /** `AppendEntries`, `term=3 prevLogIndex=7 …`. Lists are shown by their length. */
-export function wordsOf(message: SeenMessage): Pick<MessageShot, 'type' | 'text'> {
+export function wordsOf(message: SeenMessage): Pick<MessageEvent, 'type' | 'text'> {
   const { kind, byteLength } = message;
   const type = kind.replace(/(?:^|-)([a-z])/g, (_, letter: string) => letter.toUpperCase());
   const text = byteLength > readBytesMax ? undefined : fieldsOf(message);

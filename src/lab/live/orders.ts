@@ -1,4 +1,4 @@
-/** Checks what a person asks of a live cluster (`film/live.ts`): it comes from outside. */
+/** Checks what a person asks of a live cluster (`recording/live.ts`): it comes from outside. */
 import {
   checkOption,
   checkOptions,

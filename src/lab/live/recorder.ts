@@ -1,5 +1,5 @@
 /**
- * Films a live cluster: it looks about ten times a second, and tells what has changed.
+ * Records a live cluster: it looks about ten times a second, and tells what has changed.
  *
  *     status, faults, traffic    shared memory: the nodes do not notice
  *     logs                       asked of the nodes whose log has changed
@@ -7,7 +7,7 @@
  *     messages                   those on links with a fault, and in slow motion all
  *     calls                      the diagnostics channel `balsa:call` (calls.ts)
  *
- * Nothing of this exists while nobody films.
+ * Nothing of this exists while nobody records.
  */
 import { systemClock, type Timer } from '../../clock.js';
 import type { Cluster } from '../../cluster/cluster.js';
@@ -15,14 +15,14 @@ import type { ClusterEvent } from '../../cluster/event.js';
 import type { SeenMessage } from '../../cluster/faults/network-faults.js';
 import type { NodeStatus } from '../../cluster/status.js';
 import { isRaftError } from '../../errors.js';
-import type { LogShot, NodeShot, PaceShot, Shot } from '../recording/recording.js';
+import type { LogEvent, NodeEvent, PaceEvent, RecordedEvent } from '../recording/recording.js';
 import { CallWatch } from './calls.js';
 import { type FaultInForce, faultsOf } from './faults-in-force.js';
 import { wordsOf } from './message-words.js';
 
 export interface RecordingOptions {
   /** Hears what is new, in the order of `at`, which counts the ms since the recording began. */
-  readonly onShots: (shots: readonly Shot[]) => void;
+  readonly onEvents: (events: readonly RecordedEvent[]) => void;
 }
 
 /** How often the cluster is looked at. */
@@ -35,11 +35,11 @@ const messagesMax = 200;
 const patienceMs = 1_000;
 
 /**
- * Films a cluster until disposed, or until the cluster closes. The first shots show all of it.
+ * Records a cluster until disposed, or until the cluster closes. The first events show all of it.
  * Throws `RAFT_STOPPED` for a closed cluster.
  *
  * @example
- * using recording = recordCluster(cluster, { onShots: (shots) => projector.add(shots) });
+ * using recording = recordCluster(cluster, { onEvents: (events) => projector.add(events) });
  */
 export function recordCluster(cluster: Cluster, options: RecordingOptions): Disposable {
   return new Recorder(cluster, options);
@@ -47,7 +47,7 @@ export function recordCluster(cluster: Cluster, options: RecordingOptions): Disp
 
 class Recorder implements Disposable {
   readonly #cluster: Cluster;
-  readonly #onShots: RecordingOptions['onShots'];
+  readonly #onEvents: RecordingOptions['onEvents'];
   readonly #startedMs = systemClock.nowMs();
   readonly #listeners: readonly Disposable[];
   readonly #calls: CallWatch;
@@ -57,7 +57,7 @@ class Recorder implements Disposable {
   #faults: ReadonlyMap<string, FaultInForce> = new Map();
   /** The ends of the logs for which a node is being asked. */
   readonly #asked = new Map<string, string>();
-  #fresh: Shot[] = [];
+  #fresh: RecordedEvent[] = [];
   #toldAt = 0;
   #looks = 0;
   /** Seen since the last look. */
@@ -65,9 +65,9 @@ class Recorder implements Disposable {
   #measured: Measure;
   #timer: Timer | undefined;
 
-  constructor(cluster: Cluster, { onShots }: RecordingOptions) {
+  constructor(cluster: Cluster, { onEvents }: RecordingOptions) {
     this.#cluster = cluster;
-    this.#onShots = onShots;
+    this.#onEvents = onEvents;
     this.#measured = measure(cluster);
     this.#listeners = [
       cluster.onMessage((message) => this.#follow(message)),
@@ -99,13 +99,13 @@ class Recorder implements Disposable {
   /** Hands out what was seen since the last time. */
   #tell(): void {
     if (this.#fresh.length === 0) return;
-    const shots = this.#fresh.map((shot) => {
-      return { ...shot, at: Math.max(inMicros(shot.at), this.#toldAt) };
+    const events = this.#fresh.map((event) => {
+      return { ...event, at: Math.max(inMicros(event.at), this.#toldAt) };
     });
     this.#fresh = [];
-    shots.sort((a, b) => a.at - b.at);
-    this.#toldAt = shots.at(-1)?.at ?? this.#toldAt;
-    this.#onShots(shots);
+    events.sort((a, b) => a.at - b.at);
+    this.#toldAt = events.at(-1)?.at ?? this.#toldAt;
+    this.#onEvents(events);
   }
 
   /** A fault may begin and end between two looks, and so may a term. */
@@ -126,14 +126,15 @@ class Recorder implements Disposable {
     const { hopMs } = this.#cluster;
     this.#tellIfNew('pace', at, { kind: 'pace', hopMs });
     const { nodes } = this.#cluster.status();
-    for (const node of nodes) this.#tellIfNew(`node ${node.id}`, at, shotOf(node));
+    for (const node of nodes) this.#tellIfNew(`node ${node.id}`, at, eventOf(node));
     const faults = faultsOf(this.#cluster.faults, nodes);
-    for (const [fault, shot] of this.#faults) {
-      if (!faults.has(fault)) this.#fresh.push({ kind: 'fault', at, fault, ...shot, isOver: true });
+    for (const [fault, event] of this.#faults) {
+      if (!faults.has(fault))
+        this.#fresh.push({ kind: 'fault', at, fault, ...event, isOver: true });
     }
-    for (const [fault, shot] of faults) {
+    for (const [fault, event] of faults) {
       if (this.#faults.has(fault)) continue;
-      this.#fresh.push({ kind: 'fault', at, fault, ...shot, isOver: false });
+      this.#fresh.push({ kind: 'fault', at, fault, ...event, isOver: false });
     }
     this.#faults = faults;
   }
@@ -184,15 +185,15 @@ class Recorder implements Disposable {
     this.#tellUnlessIdle('traffic', links.length > 0, { kind: 'traffic', at, links });
     const callsPerSecond = Math.round(Math.max(0, now.calls - before.calls) / seconds);
     const latency = this.#calls.takeLatency();
-    const load: Shot = { kind: 'load', at, callsPerSecond, ...latency };
+    const load: RecordedEvent = { kind: 'load', at, callsPerSecond, ...latency };
     this.#tellUnlessIdle('load', callsPerSecond > 0 || latency.p50Ms !== null, load);
   }
 
-  /** One shot says that there is nothing. Those that would follow say the same. */
-  #tellUnlessIdle(name: string, isBusy: boolean, shot: Shot): void {
+  /** One event says that there is nothing. Those that would follow say the same. */
+  #tellUnlessIdle(name: string, isBusy: boolean, event: RecordedEvent): void {
     const before = this.#told.get(name);
     this.#told.set(name, isBusy ? 'busy' : 'idle');
-    if (isBusy || before !== 'idle') this.#fresh.push(shot);
+    if (isBusy || before !== 'idle') this.#fresh.push(event);
   }
 
   get #now(): number {
@@ -206,7 +207,7 @@ function inMicros(ms: number): number {
 }
 
 /** What is told when it differs from what was told before. */
-type News = NodeShot | LogShot | PaceShot;
+type News = NodeEvent | LogEvent | PaceEvent;
 
 const electionSteps = new Map<ClusterEvent['kind'], 'campaigned' | 'won' | 'stepped down'>([
   ['campaign-started', 'campaigned'],
@@ -214,7 +215,7 @@ const electionSteps = new Map<ClusterEvent['kind'], 'campaigned' | 'won' | 'step
   ['leader-stepped-down', 'stepped down'],
 ]);
 
-function shotOf(node: NodeStatus): NodeShot {
+function eventOf(node: NodeStatus): NodeEvent {
   const { id, state, currentTerm: term, votedFor = null } = node;
   // The gauges of a dead node still show its last moment.
   const { role, leaderId = null } = state === 'down' ? { role: 'follower' as const } : node;

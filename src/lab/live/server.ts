@@ -1,4 +1,4 @@
-/** The server of the live page. `film/live.ts` says what it serves. */
+/** The server of the live page. `recording/live.ts` says what it serves. */
 import { createHash } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -19,7 +19,7 @@ const requestMsMax = 10_000;
 export interface ServerParts {
   readonly port: number;
   readonly html: string;
-  /** Hands out the film until disposed. */
+  /** Hands out the recording until disposed. */
   readonly show: (viewer: Viewer) => Disposable;
   readonly carryOut: (order: unknown) => Promise<OrderResult>;
 }
@@ -83,8 +83,8 @@ export class PageServer implements AsyncDisposable {
   #stream(response: ServerResponse): void {
     response.writeHead(200, { ...this.#headers, 'content-type': 'text/event-stream' });
     response.flushHeaders();
-    const showing = this.#parts.show((shots) => {
-      response.write(`data: ${JSON.stringify(shots)}\n\n`);
+    const showing = this.#parts.show((events) => {
+      response.write(`data: ${JSON.stringify(events)}\n\n`);
       if (response.writableLength > backlogBytesMax) response.destroy();
     });
     response.once('close', () => showing[Symbol.dispose]());

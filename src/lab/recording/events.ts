@@ -1,19 +1,22 @@
-/** Makes shots of faults, which the nemesis tells, and of calls, which histories have. */
+/** Makes events of faults, which the nemesis tells, and of calls, which histories have. */
 import { groupBy } from '../check/groups.js';
 import { clientOf, fullLabelOf } from '../check/label.js';
 import type { Operation } from '../check/operation.js';
 import type { FaultNews } from '../faults/nemesis.js';
 import { faultSentence } from '../faults/sentence.js';
-import type { CallShot, FaultShot, LoadShot, Shot } from './recording.js';
+import type { CallEvent, FaultEvent, LoadEvent, RecordedEvent } from './recording.js';
 
 type At = { readonly at: number };
 
 /** `undefined` for a fault that found nobody. */
-export function faultShot({ what, planned, victims }: FaultNews, at: number): Shot | undefined {
+export function faultEvent(
+  { what, planned, victims }: FaultNews,
+  at: number,
+): RecordedEvent | undefined {
   if (what === 'has nobody') return undefined;
   const { fault } = planned;
   const { nodes, links } = victims;
-  const shot: FaultShot = {
+  const event: FaultEvent = {
     kind: 'fault',
     // No two faults of a plan are equal.
     fault: JSON.stringify(planned),
@@ -23,15 +26,17 @@ export function faultShot({ what, planned, victims }: FaultNews, at: number): Sh
     isCut: fault.kind === 'partition' || (fault.kind === 'link' && fault.options.lossRate === 1),
     isOver: what === 'ends',
   };
-  return { at, ...shot };
+  return { at, ...event };
 }
 
-/** The calls of a history, with its zero at `zeroMs`. One that never ended ends with the film. */
-export function callShots(
+/**
+ * The calls of a history, with its zero at `zeroMs`. One that never ended ends with the recording.
+ */
+export function callEvents(
   operations: readonly Operation[],
   { zeroMs, endMs }: { readonly zeroMs: number; readonly endMs: number },
-): (CallShot & At)[] {
-  const shots = operations.map((operation) => {
+): (CallEvent & At)[] {
+  const events = operations.map((operation) => {
     const { invokedAt, completedAt, outcome } = operation;
     return {
       at: completedAt === undefined ? endMs : zeroMs + Number(completedAt) / 1e6,
@@ -42,14 +47,14 @@ export function callShots(
       outcome,
     };
   });
-  return shots.sort((one, other) => one.at - other.at);
+  return events.sort((one, other) => one.at - other.at);
 }
 
 /** How often the load is measured, in ms. */
 const loadEveryMs = 250;
 
 /** Throughput and latency of calls, which are in the order of their ends. */
-export function loadShots(calls: readonly (CallShot & At)[]): (LoadShot & At)[] {
+export function loadEvents(calls: readonly (CallEvent & At)[]): (LoadEvent & At)[] {
   const placeOf = ({ at }: At): number => Math.ceil(at / loadEveryMs);
   const groups = groupBy(calls, placeOf);
   const [first, last] = [calls[0], calls.at(-1)];

@@ -1,5 +1,5 @@
 /** Says in a sentence or two what the picture of a cluster shows. */
-import type { ElectionShot, NodeShot } from './recording.js';
+import type { ElectionEvent, NodeEvent } from './recording.js';
 import type { Scene } from './scene.js';
 
 /** Who leads, or why nobody does. */
@@ -36,18 +36,18 @@ export function entriesText(count: number): string {
 }
 
 /** The nodes that believe that they lead, the newest term first. */
-export function leadersOf(nodes: Scene['nodes']): readonly NodeShot[] {
+export function leadersOf(nodes: Scene['nodes']): readonly NodeEvent[] {
   return [...nodes.values()]
     .filter(({ role, state }) => role === 'leader' && (state === 'running' || state === 'paused'))
     .sort((a, b) => b.term - a.term);
 }
 
 /** What a person sees first of a node: its role, if it runs. */
-export function conditionOf({ state, role }: NodeShot): string {
+export function conditionOf({ state, role }: NodeEvent): string {
   return state === 'running' ? role : state;
 }
 
-export function electionText({ id, term, step }: ElectionShot): string {
+export function electionText({ id, term, step }: ElectionEvent): string {
   if (step === 'campaigned') return `${id} asks for votes in term ${term}`;
   if (step === 'won') return `${id} leads term ${term}`;
   return `${id} no longer leads`;

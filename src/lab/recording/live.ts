@@ -2,16 +2,16 @@
  * How the page of a live cluster and its server talk.
  *
  *     GET  /?token=T       the page; its element `data` holds a `PageData`
- *     GET  /film?token=T   an event stream: each event is a JSON array of shots, at first all that
+ *     GET  /film?token=T   an event stream: each event is a JSON array of events, at first all that
  *                          the server remembers
  *     POST /order?token=T  an `Order` as JSON; the response is an `OrderResult`
  */
-import type { Film } from './recording.js';
+import type { Recording } from './recording.js';
 
 /** What the page finds in its element `data`. */
 export interface PageData {
   /** Complete, or the beginning of a live one. */
-  readonly film: Film;
+  readonly recording: Recording;
   /** Whether the page is connected to a cluster that can be given orders. */
   readonly isLive: boolean;
 }
@@ -33,14 +33,14 @@ export type Order =
       readonly node: string;
       readonly fault: 'full' | 'failing' | 'slow' | 'sound';
     }
-  /** Ends one fault, as `FaultShot.fault` names it. Without a name: all, and every node runs. */
+  /** Ends one fault, as `FaultEvent.fault` names it. Without a name: all, and every node runs. */
   | { readonly order: 'heal'; readonly fault?: string }
   | { readonly order: 'pace'; readonly hopMs: number }
   /** A line of the console at a node: `set x 1`. Changes that a watch sees come as calls. */
   | { readonly order: 'call'; readonly node: string; readonly line: string }
   /** Clients that read and write all the time, so that there is something to see and to check. */
   | { readonly order: 'load'; readonly isOn: boolean }
-  /** Checks the last minute. The verdict comes as a shot. */
+  /** Checks the last minute. The verdict comes as an event. */
   | { readonly order: 'check' };
 
 export interface OrderResult {

@@ -1,38 +1,38 @@
 /**
- * A film of a cluster: what can be seen of it, one shot after the other.
+ * A recording of a cluster: what can be seen of it, one event after the other.
  *
- * The live page, `balsa top`, recorded runs and simulated ones are all films. So there is one page
- * for them, and one way to ask what was true at a moment (`scene.ts`). A film is plain JSON: it
- * reaches a browser, and it fits in a file. Times are in ms since the film began.
+ * The live page, `balsa top`, recorded runs and simulated ones are all recordings. So there is one
+ * page for them, and one way to ask what was true at a moment (`scene.ts`). A recording is plain
+ * JSON: it reaches a browser, and it fits in a file. Times are in ms since the recording began.
  */
 
-export interface Film {
+export interface Recording {
   /** What a person calls it: `seed 42`, or the name of a file. */
   readonly title: string;
   /** The names of all nodes, in their order. */
   readonly nodes: readonly string[];
   /** In the order of `at`. */
-  readonly shots: readonly Shot[];
+  readonly events: readonly RecordedEvent[];
   /** What is missing because there was too much, as a sentence. Default: nothing. */
   readonly leftOut?: string;
 }
 
-/** Something that was seen. A shot says all that it knows; nothing refers to an earlier one. */
-export type Shot = { readonly at: number } & (
-  | NodeShot
-  | LogShot
-  | MessageShot
-  | TrafficShot
-  | ElectionShot
-  | FaultShot
-  | CallShot
-  | LoadShot
-  | PaceShot
-  | VerdictShot
+/** Something that was seen. An event says all that it knows; nothing refers to an earlier one. */
+export type RecordedEvent = { readonly at: number } & (
+  | NodeEvent
+  | LogEvent
+  | MessageEvent
+  | TrafficEvent
+  | ElectionEvent
+  | FaultEvent
+  | CallEvent
+  | LoadEvent
+  | PaceEvent
+  | VerdictEvent
 );
 
 /** What a node is, from now on. */
-export interface NodeShot {
+export interface NodeEvent {
   readonly kind: 'node';
   readonly id: string;
   readonly state: 'starting' | 'running' | 'paused' | 'down';
@@ -51,7 +51,7 @@ export interface NodeShot {
 }
 
 /** The end of a node's log, from now on. It says nothing about the entries before `first`. */
-export interface LogShot {
+export interface LogEvent {
   readonly kind: 'log';
   readonly id: string;
   /** The index of the first entry here. */
@@ -66,7 +66,7 @@ export interface LogEntry {
 }
 
 /** A message between two nodes, when it was sent. */
-export interface MessageShot {
+export interface MessageEvent {
   readonly kind: 'message';
   readonly from: string;
   readonly to: string;
@@ -78,8 +78,8 @@ export interface MessageShot {
   readonly until: number | null;
 }
 
-/** What went over the links since the last shot of this kind. */
-export interface TrafficShot {
+/** What went over the links since the last event of this kind. */
+export interface TrafficEvent {
   readonly kind: 'traffic';
   /** Links that carried nothing are absent. */
   readonly links: readonly {
@@ -90,7 +90,7 @@ export interface TrafficShot {
 }
 
 /** A step of an election. */
-export interface ElectionShot {
+export interface ElectionEvent {
   readonly kind: 'election';
   readonly id: string;
   readonly term: number;
@@ -98,7 +98,7 @@ export interface ElectionShot {
 }
 
 /** A fault begins or ends. */
-export interface FaultShot {
+export interface FaultEvent {
   readonly kind: 'fault';
   /** Names it, from its beginning to its end. */
   readonly fault: string;
@@ -113,7 +113,7 @@ export interface FaultShot {
 }
 
 /** A call of a client, when it has ended. */
-export interface CallShot {
+export interface CallEvent {
   readonly kind: 'call';
   /** `watch x` is a watch of the console. Its text is a change that it has seen. */
   readonly client: string;
@@ -124,8 +124,8 @@ export interface CallShot {
   readonly outcome: 'ok' | 'fail' | 'info';
 }
 
-/** What all clients together did since the last shot of this kind. */
-export interface LoadShot {
+/** What all clients together did since the last event of this kind. */
+export interface LoadEvent {
   readonly kind: 'load';
   readonly callsPerSecond: number;
   /** Of the calls that have ended. `null`: there were none. */
@@ -134,13 +134,13 @@ export interface LoadShot {
 }
 
 /** How long a message needs from node to node, from now on. 0: as fast as the machine can. */
-export interface PaceShot {
+export interface PaceEvent {
   readonly kind: 'pace';
   readonly hopMs: number;
 }
 
 /** Whether what clients saw was linearizable. */
-export interface VerdictShot {
+export interface VerdictEvent {
   readonly kind: 'verdict';
   readonly verdict: 'linearizable' | 'illegal' | 'unknown';
   /** When the part that was checked began. */

@@ -1,28 +1,28 @@
-/** What was true of a cluster at a moment of its film. */
+/** What was true of a cluster at a moment of its recording. */
 import type {
-  CallShot,
-  FaultShot,
-  LoadShot,
-  LogShot,
-  MessageShot,
-  NodeShot,
-  Shot,
-  TrafficShot,
-  VerdictShot,
+  CallEvent,
+  FaultEvent,
+  LoadEvent,
+  LogEvent,
+  MessageEvent,
+  NodeEvent,
+  RecordedEvent,
+  TrafficEvent,
+  VerdictEvent,
 } from './recording.js';
 
 export interface Scene {
   readonly at: number;
-  readonly nodes: ReadonlyMap<string, NodeShot>;
-  readonly logs: ReadonlyMap<string, LogShot & { readonly at: number }>;
+  readonly nodes: ReadonlyMap<string, NodeEvent>;
+  readonly logs: ReadonlyMap<string, LogEvent & { readonly at: number }>;
   /** On their way at this moment. */
-  readonly messages: readonly (MessageShot & { readonly at: number })[];
+  readonly messages: readonly (MessageEvent & { readonly at: number })[];
   /** In force at this moment. */
-  readonly faults: ReadonlyMap<string, FaultShot>;
-  readonly traffic: TrafficShot['links'];
-  readonly load: LoadShot | undefined;
-  readonly lastCall: CallShot | undefined;
-  readonly verdict: VerdictShot | undefined;
+  readonly faults: ReadonlyMap<string, FaultEvent>;
+  readonly traffic: TrafficEvent['links'];
+  readonly load: LoadEvent | undefined;
+  readonly lastCall: CallEvent | undefined;
+  readonly verdict: VerdictEvent | undefined;
   readonly hopMs: number;
 }
 
@@ -45,71 +45,71 @@ const beginning: Scene = {
   hopMs: 0,
 };
 
-/** So many shots lie between two scenes that are kept. */
-const shotsPerScene = 1_024;
+/** So many events lie between two scenes that are kept. */
+const eventsPerScene = 1_024;
 
-/** Shows a film at any moment. Shots can be added while it is shown. */
+/** Shows a recording at any moment. Events can be added while it is shown. */
 export class Projector {
-  readonly #shots: Shot[] = [];
-  /** The scene before each `shotsPerScene`th shot. So going back costs no more than going on. */
+  readonly #events: RecordedEvent[] = [];
+  /** The scene before each `eventsPerScene`th event. So going back costs no more than going on. */
   readonly #scenes: Scene[] = [beginning];
 
-  constructor(shots: readonly Shot[] = []) {
-    this.add(shots);
+  constructor(events: readonly RecordedEvent[] = []) {
+    this.add(events);
   }
 
-  get shots(): readonly Shot[] {
-    return this.#shots;
+  get events(): readonly RecordedEvent[] {
+    return this.#events;
   }
 
-  /** When the last shot was made. */
+  /** When the last event was made. */
   get endsAt(): number {
-    return this.#shots.at(-1)?.at ?? 0;
+    return this.#events.at(-1)?.at ?? 0;
   }
 
-  /** Adds shots that are not older than those before them. */
-  add(shots: readonly Shot[]): void {
-    for (const shot of shots) {
-      this.#shots.push(shot);
-      if (this.#shots.length % shotsPerScene !== 0) continue;
+  /** Adds events that are not older than those before them. */
+  add(events: readonly RecordedEvent[]): void {
+    for (const event of events) {
+      this.#events.push(event);
+      if (this.#events.length % eventsPerScene !== 0) continue;
       const before = this.#scenes.at(-1) ?? beginning;
-      this.#scenes.push(play(before, this.#shots.slice(-shotsPerScene), shot.at));
+      this.#scenes.push(play(before, this.#events.slice(-eventsPerScene), event.at));
     }
   }
 
-  /** The scene after all shots that were made until then. */
+  /** The scene after all events that were made until then. */
   sceneAt(at: number): Scene {
     const end = this.#countUntil(at);
-    const kept = Math.floor(end / shotsPerScene);
+    const kept = Math.floor(end / eventsPerScene);
     const scene = this.#scenes[kept] ?? beginning;
-    return play(scene, this.#shots.slice(kept * shotsPerScene, end), at);
+    return play(scene, this.#events.slice(kept * eventsPerScene, end), at);
   }
 
-  /** The film from then on. It begins with shots that say what is true at that moment. */
-  shotsFrom(at: number): readonly Shot[] {
+  /** The recording from then on. It begins with events that say what is true at that moment. */
+  eventsFrom(at: number): readonly RecordedEvent[] {
     const { messages, nodes, logs, faults, traffic, load, verdict, hopMs } = this.sceneAt(at);
     const states = [...nodes.values(), ...logs.values(), ...faults.values(), load, verdict]
-      .filter((shot) => shot !== undefined)
-      .map((shot): Shot => ({ ...shot, at }));
-    const first: readonly Shot[] = [
+      .filter((event) => event !== undefined)
+      .map((event): RecordedEvent => ({ ...event, at }));
+    const first: readonly RecordedEvent[] = [
       { at, kind: 'pace', hopMs },
       { at, kind: 'traffic', links: traffic },
     ];
-    return [...messages, ...first, ...states, ...this.#shots.slice(this.#countUntil(at))];
+    return [...messages, ...first, ...states, ...this.#events.slice(this.#countUntil(at))];
   }
 
   #countUntil(at: number): number {
-    let [low, high] = [0, this.#shots.length];
+    let [low, high] = [0, this.#events.length];
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((this.#shots[middle]?.at ?? 0) <= at) low = middle + 1;
+      if ((this.#events[middle]?.at ?? 0) <= at) low = middle + 1;
       else high = middle;
     }
     return low;
   }
 }
 
-function play(before: Scene, shots: readonly Shot[], at: number): Scene {
+function play(before: Scene, events: readonly RecordedEvent[], at: number): Scene {
   const scene: Mutable = {
     ...before,
     at,
@@ -118,12 +118,12 @@ function play(before: Scene, shots: readonly Shot[], at: number): Scene {
     faults: new Map(before.faults),
   };
   let messages = [...before.messages];
-  for (const shot of shots) {
-    if (shot.kind === 'message') messages.push(shot);
-    else apply(scene, shot);
+  for (const event of events) {
+    if (event.kind === 'message') messages.push(event);
+    else apply(scene, event);
     // A cut also catches what is on its way.
-    if (shot.kind === 'fault' && shot.isCut && !shot.isOver) {
-      messages = messages.filter((message) => !isOnLink(message, shot.links));
+    if (event.kind === 'fault' && event.isCut && !event.isOver) {
+      messages = messages.filter((message) => !isOnLink(message, event.links));
     }
   }
   // A message that never arrives is lost half a hop after it was sent, where the page can show it.
@@ -131,7 +131,7 @@ function play(before: Scene, shots: readonly Shot[], at: number): Scene {
   return scene;
 }
 
-function isOnLink({ from, to }: MessageShot, links: FaultShot['links']): boolean {
+function isOnLink({ from, to }: MessageEvent, links: FaultEvent['links']): boolean {
   return links.some(([source, destination]) => source === from && destination === to);
 }
 
@@ -139,32 +139,32 @@ function lostAt(message: { readonly at: number }, { hopMs }: Pick<Scene, 'hopMs'
   return message.at + hopMs / 2;
 }
 
-function apply(scene: Mutable, shot: Exclude<Shot, { readonly kind: 'message' }>): void {
-  switch (shot.kind) {
+function apply(scene: Mutable, event: Exclude<RecordedEvent, { readonly kind: 'message' }>): void {
+  switch (event.kind) {
     case 'node':
-      scene.nodes.set(shot.id, shot);
+      scene.nodes.set(event.id, event);
       break;
     case 'log':
-      scene.logs.set(shot.id, shot);
+      scene.logs.set(event.id, event);
       break;
     case 'traffic':
-      scene.traffic = shot.links;
+      scene.traffic = event.links;
       break;
     case 'fault':
-      if (shot.isOver) scene.faults.delete(shot.fault);
-      else scene.faults.set(shot.fault, shot);
+      if (event.isOver) scene.faults.delete(event.fault);
+      else scene.faults.set(event.fault, event);
       break;
     case 'load':
-      scene.load = shot;
+      scene.load = event;
       break;
     case 'call':
-      scene.lastCall = shot;
+      scene.lastCall = event;
       break;
     case 'verdict':
-      scene.verdict = shot;
+      scene.verdict = event;
       break;
     case 'pace':
-      scene.hopMs = shot.hopMs;
+      scene.hopMs = event.hopMs;
       break;
     case 'election':
       break;

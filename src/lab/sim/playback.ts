@@ -49,7 +49,7 @@ export interface PlaybackResult {
   readonly digests: number;
 }
 
-/** Plays lines, which are in the order in which they happened. `camera` films it. */
+/** Plays lines, which are in the order in which they happened. `camera` records it. */
 export async function playBack(
   lines: Iterable<TapedLine> | AsyncIterable<TapedLine>,
   camera?: TapeCamera,
@@ -246,7 +246,7 @@ type Sender = Pick<Frame, 'source' | 'sourceIncarnation'>;
 
 const refusals = { f: 'full', d: 'dead', t: 'too-large' } as const;
 
-/** Forgets what is sent, unless it is filmed. It has room when there was room on the thread. */
+/** Forgets what is sent, unless it is recorded. It has room when there was room on the thread. */
 class PlayedChannel implements Channel {
   bytes: Buffer;
   readonly offset = 0;
@@ -258,7 +258,7 @@ class PlayedChannel implements Channel {
   #begun: Omit<Frame, 'bytes' | 'start' | 'end'> | undefined;
   readonly #sent: Frame[] = [];
 
-  /** `sender` is absent if nobody films. */
+  /** `sender` is absent if nobody records. */
   constructor(bytesMax: number, sender: Sender | undefined) {
     this.bytes = Buffer.alloc(2 * bytesMax);
     this.#sender = sender;

@@ -17,7 +17,7 @@ import type { HistoryEvent } from '../check/event.js';
 import { groupBy } from '../check/groups.js';
 import { Nemesis } from '../faults/nemesis.js';
 import { keysEnd } from '../faults/workload.js';
-import { faultShot } from '../recording/events.js';
+import { faultEvent } from '../recording/events.js';
 import { disagreement } from './checks/agreement.js';
 import { leftovers } from './checks/leftovers.js';
 import { Observer } from './checks/observer.js';
@@ -66,7 +66,7 @@ export interface RunCounts {
 export interface TraceOptions {
   /** Gets a line for everything that happens. */
   readonly trace?: (line: string) => void;
-  /** Films everything except for the calls, which are in the history. */
+  /** Records everything except for the calls, which are in the history. */
   readonly camera?: Camera;
 }
 
@@ -148,8 +148,8 @@ class Simulation {
         const { what, planned, details } = news;
         if (what === 'begins') stage.reach(`fault: ${planned.fault.kind}`);
         stage.note(`fault ${faults.indexOf(planned)} ${what}: ${details}`);
-        const shot = faultShot(news, stage.time.nowMs());
-        if (shot !== undefined) camera?.add(shot);
+        const event = faultEvent(news, stage.time.nowMs());
+        if (event !== undefined) camera?.add(event);
       },
     });
   }

@@ -42,7 +42,7 @@ export interface StageOptions {
   readonly time?: VirtualTime;
   /** Gets a line for everything that happens. */
   readonly trace?: ((line: string) => void) | undefined;
-  /** Films everything. */
+  /** Records everything. */
   readonly camera?: Camera | undefined;
 }
 
@@ -129,7 +129,7 @@ export class Stage {
   /** A line for the trace. */
   note(text: string): void {
     this.trace.note(this.time.nowMs(), text);
-    for (const node of this.nodes) this.#film(node);
+    for (const node of this.nodes) this.#record(node);
   }
 
   /**
@@ -215,7 +215,7 @@ export class Stage {
   turned(node: SimNode): void {
     const { life } = node;
     if (life === undefined) return;
-    this.#film(node);
+    this.#record(node);
     const { commitIndex, currentTerm } = life.raft;
     this.trace.turned(this.time.nowMs(), node.actor, commitIndex, currentTerm);
     if (this.setup.trace !== undefined) this.#remarkLeadership(node);
@@ -270,7 +270,7 @@ export class Stage {
     });
   }
 
-  #film({ id, life, isPaused, isRefused, storage }: SimNode): void {
+  #record({ id, life, isPaused, isRefused, storage }: SimNode): void {
     const { camera } = this.setup;
     if (camera === undefined) return;
     const state = life === undefined ? 'down' : isPaused ? 'paused' : 'running';

@@ -3,7 +3,7 @@ import test from 'ava';
 import type { Cluster } from '../../../src/index.js';
 import { dashboard } from '../../../src/lab/live/index.js';
 import type { Order, OrderResult } from '../../../src/lab/recording/live.js';
-import type { Shot } from '../../../src/lab/recording/recording.js';
+import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
 import { directoryOf } from '../../directory.js';
 import { ask, begin, pathOf } from './request.js';
 import { steadyCluster } from './steady-cluster.js';
@@ -25,9 +25,10 @@ async function watch(url: string): Promise<Viewer> {
   response.on('error', () => {});
   response.setEncoding('utf8').on('data', (chunk: string) => {
     text += chunk;
-    const events = text.split('\n\n');
-    text = events.pop() ?? '';
-    for (const event of events) viewer.watch(JSON.parse(event.replace(/^data: /, '')) as Shot[]);
+    const messages = text.split('\n\n');
+    text = messages.pop() ?? '';
+    for (const message of messages)
+      viewer.watch(JSON.parse(message.replace(/^data: /, '')) as RecordedEvent[]);
   });
   return viewer;
 }
@@ -105,7 +106,7 @@ test.serial('an order that cannot be carried out says why', async (t) => {
   });
 });
 
-test.serial('who comes gets the whole film, then what is new, and a verdict', async (t) => {
+test.serial('who comes gets the whole recording, then what is new, and a verdict', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   await using page = await dashboard(cluster, { isAlwaysFilming: true });
   await cluster.set('</script><b>', '\n\ndata: []\n\n');

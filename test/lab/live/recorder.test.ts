@@ -2,15 +2,15 @@
 import { tracingChannel } from 'node:diagnostics_channel';
 import test from 'ava';
 import { recordCluster } from '../../../src/lab/live/recorder.js';
-import type { FaultShot } from '../../../src/lab/recording/recording.js';
+import type { FaultEvent } from '../../../src/lab/recording/recording.js';
 import { directoryOf } from '../../directory.js';
 import { steadyCluster } from './steady-cluster.js';
 import { Viewer } from './viewer.js';
 
-test.serial('a film shows who leads, who voted, and what each log ends with', async (t) => {
+test.serial('a recording shows who leads, who voted, and what each log ends with', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   const viewer = new Viewer();
-  using _recording = recordCluster(cluster, { onShots: viewer.watch });
+  using _recording = recordCluster(cluster, { onEvents: viewer.watch });
 
   await cluster.set('seats/12', 'Ann');
   const scene = await viewer.sees(({ logs, load, lastCall }) => {
@@ -26,7 +26,7 @@ test.serial('a film shows who leads, who voted, and what each log ends with', as
     [[cluster.leaderId, cluster.leaderId, cluster.leaderId]],
   );
   t.like(scene.lastCall, { text: 'set seats/12', outcome: 'ok' });
-  const times = viewer.shots.map(({ at }) => at);
+  const times = viewer.events.map(({ at }) => at);
   t.deepEqual(
     times,
     [...times].sort((a, b) => a - b),
@@ -36,8 +36,8 @@ test.serial('a film shows who leads, who voted, and what each log ends with', as
 test.serial('a fault is told as a sentence, even if it ends at once', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   const viewer = new Viewer();
-  using _recording = recordCluster(cluster, { onShots: viewer.watch });
-  const faults = (): FaultShot[] => viewer.shots.filter((shot) => shot.kind === 'fault');
+  using _recording = recordCluster(cluster, { onEvents: viewer.watch });
+  const faults = (): FaultEvent[] => viewer.events.filter((event) => event.kind === 'fault');
 
   cluster.isolate('n1').release();
   cluster.link({ between: { from: 'n2', to: 'n3' }, delayMs: 5 });
@@ -50,11 +50,11 @@ test.serial('a fault is told as a sentence, even if it ends at once', async (t) 
   ]);
 });
 
-test.serial('a film shows dead and paused nodes, and the election that follows', async (t) => {
+test.serial('a recording shows dead and paused nodes, and the election that follows', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   const first = await cluster.waitForLeader();
   const viewer = new Viewer();
-  using _recording = recordCluster(cluster, { onShots: viewer.watch });
+  using _recording = recordCluster(cluster, { onEvents: viewer.watch });
 
   await cluster.crash(first, { restart: false });
   const dead = await viewer.sees(({ nodes }) => {
@@ -76,11 +76,11 @@ test.serial('a film shows dead and paused nodes, and the election that follows',
   await viewer.finds('election', ({ id, step }) => id !== first && step === 'won');
 });
 
-test.serial('in slow motion a film shows each message on its way', async (t) => {
+test.serial('in slow motion a recording shows each message on its way', async (t) => {
   await using cluster = await steadyCluster({ size: 2 });
   await cluster.set('x', 0);
   const viewer = new Viewer();
-  using _recording = recordCluster(cluster, { onShots: viewer.watch });
+  using _recording = recordCluster(cluster, { onEvents: viewer.watch });
 
   using _slow = cluster.slowMotion({ hopMs: 300 });
   await cluster.set('x', 1);
@@ -89,15 +89,15 @@ test.serial('in slow motion a film shows each message on its way', async (t) => 
 
   t.like(append, { type: 'AppendEntries', from: cluster.leaderId });
   t.regex(append.text, /^term=1 prevLogIndex=\d+ .*entries=\[1\]$/);
-  // It was sent after the film began, and before it was seen.
+  // It was sent after the recording began, and before it was seen.
   const sentAt = (append.until ?? 0) - 300;
   t.true(sentAt >= 0 && sentAt < append.at + 1, `sent at ${sentAt}, seen at ${append.at}`);
 });
 
-test.serial('a film shows how a disk fails', async (t) => {
+test.serial('a recording shows how a disk fails', async (t) => {
   await using cluster = await steadyCluster({ size: 1, dataDir: directoryOf(t) });
   const viewer = new Viewer();
-  using _recording = recordCluster(cluster, { onShots: viewer.watch });
+  using _recording = recordCluster(cluster, { onEvents: viewer.watch });
 
   await cluster.disk('n1', { stallChance: 1, stallMs: 1 });
   const slow = await viewer.sees(({ faults }) => faults.size === 1);
@@ -111,16 +111,16 @@ test.serial('a film shows how a disk fails', async (t) => {
 });
 
 test.serial(
-  'who stops to film leaves nothing behind, and the end of a cluster stops it',
+  'who stops to recording leaves nothing behind, and the end of a cluster stops it',
   async (t) => {
     const cluster = await steadyCluster({ size: 1 });
     const { start, asyncEnd } = tracingChannel('balsa:call');
-    const recording = recordCluster(cluster, { onShots: () => {} });
+    const recording = recordCluster(cluster, { onEvents: () => {} });
     const isWatched = start.hasSubscribers && asyncEnd.hasSubscribers;
 
     recording[Symbol.dispose]();
     const isWatchedLater = start.hasSubscribers || asyncEnd.hasSubscribers;
-    recordCluster(cluster, { onShots: () => {} });
+    recordCluster(cluster, { onEvents: () => {} });
     await cluster.close();
 
     t.true(isWatched);

@@ -101,7 +101,7 @@ test('a browser runs only the script of the page, and does not pass the address 
   t.is(headers['access-control-allow-origin'], undefined);
 });
 
-test('a reader who is too slow is sent away, and its film ends', async (t) => {
+test('a reader who is too slow is sent away, and its recording ends', async (t) => {
   let viewer: Viewer | undefined;
   let end: () => void = () => {};
   const ended = new Promise<void>((resolve) => (end = resolve));

@@ -1,30 +1,31 @@
-/** Somebody who watches a film and waits for something to be seen. */
-import type { Shot } from '../../../src/lab/recording/recording.js';
+/** Somebody who watches a recording and waits for something to be seen. */
+import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
 import { Projector, type Scene } from '../../../src/lab/recording/scene.js';
 
 export class Viewer {
   readonly #projector = new Projector();
-  #onShots: () => void = () => {};
+  #onEvents: () => void = () => {};
 
-  get shots(): readonly Shot[] {
-    return this.#projector.shots;
+  get events(): readonly RecordedEvent[] {
+    return this.#projector.events;
   }
 
-  readonly watch = (shots: readonly Shot[]): void => {
-    this.#projector.add(shots);
-    this.#onShots();
+  readonly watch = (events: readonly RecordedEvent[]): void => {
+    this.#projector.add(events);
+    this.#onEvents();
   };
 
-  /** Resolves to the first shot like this, even if no scene shows it any longer. */
-  async finds<Kind extends Shot['kind']>(
+  /** Resolves to the first event like this, even if no scene shows it any longer. */
+  async finds<Kind extends RecordedEvent['kind']>(
     kind: Kind,
-    isWanted: (shot: Shot & { kind: Kind }) => boolean,
-  ): Promise<Shot & { kind: Kind }> {
-    const isOfKind = (shot: Shot): shot is Shot & { kind: Kind } => shot.kind === kind;
+    isWanted: (event: RecordedEvent & { kind: Kind }) => boolean,
+  ): Promise<RecordedEvent & { kind: Kind }> {
+    const isOfKind = (event: RecordedEvent): event is RecordedEvent & { kind: Kind } =>
+      event.kind === kind;
     for (;;) {
-      const found = this.shots.filter(isOfKind).find(isWanted);
+      const found = this.events.filter(isOfKind).find(isWanted);
       if (found !== undefined) return found;
-      await new Promise<void>((resolve) => (this.#onShots = resolve));
+      await new Promise<void>((resolve) => (this.#onEvents = resolve));
     }
   }
 
@@ -33,7 +34,7 @@ export class Viewer {
     for (;;) {
       const scene = this.#projector.sceneAt(this.#projector.endsAt);
       if (isSeen(scene)) return scene;
-      await new Promise<void>((resolve) => (this.#onShots = resolve));
+      await new Promise<void>((resolve) => (this.#onEvents = resolve));
     }
   }
 }

@@ -1,55 +1,55 @@
 import test from 'ava';
-import { Reel } from '../../../src/lab/recording/buffer.js';
-import type { Film, Shot } from '../../../src/lab/recording/recording.js';
+import { RecordingBuffer } from '../../../src/lab/recording/buffer.js';
+import type { RecordedEvent, Recording } from '../../../src/lab/recording/recording.js';
 
-const shotsMax = 100;
+const eventsMax = 100;
 
-function heartbeat(at: number): Shot {
+function heartbeat(at: number): RecordedEvent {
   const ends = { from: 'n1', to: 'n2' } as const;
   return { at, kind: 'message', ...ends, type: 'Heartbeat', text: '', until: at + 1 };
 }
 
-function node(at: number, commitIndex: number, term: number = 1): Shot {
+function node(at: number, commitIndex: number, term: number = 1): RecordedEvent {
   const progress = { commitIndex, lastApplied: 0, firstLogIndex: 1, lastLogIndex: commitIndex };
   const names = { id: 'n1', votedFor: null, leaderId: null, failure: null } as const;
   return { at, kind: 'node', ...names, state: 'running', role: 'follower', term, ...progress };
 }
 
-function film(shots: Iterable<Shot>): Film {
-  const reel = new Reel(shotsMax);
-  for (const shot of shots) reel.add(shot);
-  return reel.finish('a film', ['n1', 'n2']);
+function recording(events: Iterable<RecordedEvent>): Recording {
+  const buffer = new RecordingBuffer(eventsMax);
+  for (const event of events) buffer.add(event);
+  return buffer.finish('a recording', ['n1', 'n2']);
 }
 
-test('a small film has all shots, in the order of their times', (t) => {
-  const { shots, leftOut } = film([heartbeat(5), node(2, 1), heartbeat(1)]);
+test('a small recording has all events, in the order of their times', (t) => {
+  const { events, leftOut } = recording([heartbeat(5), node(2, 1), heartbeat(1)]);
 
   t.deepEqual(
-    shots.map(({ at }) => at),
+    events.map(({ at }) => at),
     [1, 2, 5],
   );
   t.is(leftOut, undefined);
 });
 
-test('a film stays small, however much happens, and says what it leaves out', (t) => {
+test('a recording stays small, however much happens, and says what it leaves out', (t) => {
   const messages = Array.from({ length: 50_000 }, (_, at) => heartbeat(at));
 
-  const { shots, leftOut } = film(messages);
+  const { events, leftOut } = recording(messages);
 
-  t.true(shots.length <= shotsMax);
-  t.true(shots.length > shotsMax / 4);
-  const lost = (messages.length - shots.length).toLocaleString('en');
+  t.true(events.length <= eventsMax);
+  t.true(events.length > eventsMax / 4);
+  const lost = (messages.length - events.length).toLocaleString('en');
   t.is(leftOut, `${lost} messages are left out.`);
 });
 
-test('elections, changes of a term, and the last state of a node stay in a small film', (t) => {
-  const won: Shot = { at: 500, kind: 'election', id: 'n1', term: 2, step: 'won' };
+test('elections, changes of a term, and the last state of a node stay in a small recording', (t) => {
+  const won: RecordedEvent = { at: 500, kind: 'election', id: 'n1', term: 2, step: 'won' };
   const states = Array.from({ length: 1_000 }, (_, at) => node(at, at, at < 500 ? 1 : 2));
 
-  const { shots } = film([...states, won]);
+  const { events } = recording([...states, won]);
 
-  t.true(shots.length <= shotsMax);
-  t.true(shots.some(({ kind }) => kind === 'election'));
-  t.like(shots.at(-1), { kind: 'node', at: 999, commitIndex: 999 });
-  t.true(shots.some((shot) => shot.kind === 'node' && shot.at === 499 && shot.term === 1));
+  t.true(events.length <= eventsMax);
+  t.true(events.some(({ kind }) => kind === 'election'));
+  t.like(events.at(-1), { kind: 'node', at: 999, commitIndex: 999 });
+  t.true(events.some((event) => event.kind === 'node' && event.at === 499 && event.term === 1));
 });

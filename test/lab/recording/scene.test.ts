@@ -1,10 +1,14 @@
 import test from 'ava';
-import type { FaultShot, MessageShot, Shot } from '../../../src/lab/recording/recording.js';
+import type {
+  FaultEvent,
+  MessageEvent,
+  RecordedEvent,
+} from '../../../src/lab/recording/recording.js';
 import { Projector } from '../../../src/lab/recording/scene.js';
 
 const message = { kind: 'message', from: 'n1', to: 'n2', type: 'Heartbeat', text: '' } as const;
-const heartbeat: MessageShot = { ...message, until: 100 };
-const cut: FaultShot = {
+const heartbeat: MessageEvent = { ...message, until: 100 };
+const cut: FaultEvent = {
   kind: 'fault',
   fault: 'cut 1',
   text: 'n1 is cut off from n2',
@@ -43,12 +47,15 @@ test('a cut catches what is on its way on its links, and nothing else', (t) => {
   t.deepEqual(typesAt(projector, 60), ['n1>n3']);
 });
 
-test('a long film shows each moment as a short one does', (t) => {
-  const shots = Array.from({ length: 5_000 }, (_, at): Shot => ({ at, kind: 'pace', hopMs: at }));
-  const projector = new Projector(shots);
+test('a long recording shows each moment as a short one does', (t) => {
+  const events = Array.from(
+    { length: 5_000 },
+    (_, at): RecordedEvent => ({ at, kind: 'pace', hopMs: at }),
+  );
+  const projector = new Projector(events);
 
   const seen = [4_999, 0, 1_023, 1_024, 3_000].map((at) => projector.sceneAt(at).hopMs);
-  const rest = new Projector(projector.shotsFrom(3_000));
+  const rest = new Projector(projector.eventsFrom(3_000));
 
   t.deepEqual(seen, [4_999, 0, 1_023, 1_024, 3_000]);
   t.is(rest.sceneAt(3_000).hopMs, 3_000);

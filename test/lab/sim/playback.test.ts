@@ -61,18 +61,18 @@ function withLateFrames(line: TapedLine): TapedLine {
   return { ...line, record: { ...line.record, frames } };
 }
 
-/** What the film of a whole run has to show. */
-async function checkFilm(t: ExecutionContext, lines: readonly TapedLine[]): Promise<void> {
+/** What the recording of a whole run has to show. */
+async function checkRecording(t: ExecutionContext, lines: readonly TapedLine[]): Promise<void> {
   const camera = new TapeCamera();
   await playBack(lines, camera);
-  const { nodes, shots } = camera.finish('a run', []);
+  const { nodes, events } = camera.finish('a run', []);
 
   t.deepEqual(nodes, ['n1', 'n2', 'n3']);
-  const won = shots.filter((shot) => shot.kind === 'election' && shot.step === 'won');
+  const won = events.filter((event) => event.kind === 'election' && event.step === 'won');
   t.true(won.length >= 2);
-  t.is(shots.filter((shot) => shot.kind === 'node' && shot.state === 'down').length, 1);
-  const appends = shots.flatMap((shot) => {
-    return shot.kind === 'message' && shot.type === 'AppendEntries' ? shot : [];
+  t.is(events.filter((event) => event.kind === 'node' && event.state === 'down').length, 1);
+  const appends = events.flatMap((event) => {
+    return event.kind === 'message' && event.type === 'AppendEntries' ? event : [];
   });
   // Nothing was lost but what was on its way to or from the node that crashed.
   const arrived = appends.filter(({ until }) => until !== null);
@@ -99,7 +99,7 @@ test('a run on threads plays back turn by turn, crashes and all, and the command
   t.regex(stdout, /^4 tapes, 1 of them cut off by the end of a thread\n/);
   t.regex(stdout, /every turn had the same result as on its thread/);
 
-  await checkFilm(t, lines);
+  await checkRecording(t, lines);
 
   const at = lines.findLastIndex(({ record: taped }) => {
     return taped.kind === 'turn' && taped.frames.some(({ kind }) => kind === 1);

@@ -22,8 +22,8 @@ import {
 import { Nemesis } from '../../../lab/faults/nemesis.js';
 import { HistoryRecorder } from '../../../lab/faults/recorder.js';
 import { needsOf, workloadNames } from '../../../lab/faults/workload.js';
-import { faultShot } from '../../../lab/recording/events.js';
-import type { Shot } from '../../../lab/recording/recording.js';
+import { faultEvent } from '../../../lab/recording/events.js';
+import type { RecordedEvent } from '../../../lab/recording/recording.js';
 import { decimal, invalidOption, oneOf, optional, text, whole } from '../../../options.js';
 import { Prng } from '../../../prng.js';
 import { prepareTapes } from '../../../replica/input-log/input-log-file.js';
@@ -31,7 +31,7 @@ import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../definition.js';
 import { LeaderWatch } from '../../leader-watch.js';
 import { tryFile } from '../../output-file.js';
-import { writeShots } from '../../pages/run-events.js';
+import { writeEvents } from '../../pages/run-events.js';
 import { createProgress } from '../../terminal/progress.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { attempt, exitCodeOf, sentence, worstOf, writePage } from '../../verdict.js';
@@ -119,7 +119,7 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   using watch = new LeaderWatch(cluster);
   const recorded = await record(cluster, flags, terminal, output);
   terminal.signal.throwIfAborted();
-  const { events, bands, shots, recorder } = recorded;
+  const { events, bands, faultEvents, recorder } = recorded;
   const leaders = watch.leaders((atMs) => recorder.nanoseconds(atMs));
   const { signal, stdout } = terminal;
   const name = history ?? `${flags.workload}, seed ${seed}`;
@@ -136,8 +136,8 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   if (output !== undefined)
     codes.push(await attempt(terminal, '', () => output.finish({ bands, leaders })));
   if (recordTo !== undefined) {
-    const seen = { faults: shots, checked, zeroMs: recorder.startMs };
-    codes.push(await attempt(terminal, '', () => writeShots(recordTo, seen)));
+    const seen = { faults: faultEvents, checked, zeroMs: recorder.startMs };
+    codes.push(await attempt(terminal, '', () => writeEvents(recordTo, seen)));
   }
   const pages = [{ name: basename(name), result, bands, leaders }];
   if (html !== undefined) codes.push(await attempt(terminal, '', () => writePage(html, pages)));
@@ -172,7 +172,7 @@ async function record(
   const { seed } = cluster.options;
   await cluster.waitForLeader({ signal, timeoutMs: patienceMs });
   const events: HistoryEvent[] = [];
-  const shots: Shot[] = [];
+  const faultEvents: RecordedEvent[] = [];
   // A nemesis that fails ends the clients, too.
   const failed = new AbortController();
   const either = AbortSignal.any([signal, failed.signal]);
@@ -186,8 +186,8 @@ async function record(
     plan: drawPlan({ seed, names: flags.nemesis, durationMs, size: flags.nodes }),
     prng: new Prng(seed).fork('nemesis'),
     onFault: (news) => {
-      const shot = faultShot(news, systemClock.nowMs());
-      if (shot !== undefined) shots.push(shot);
+      const event = faultEvent(news, systemClock.nowMs());
+      if (event !== undefined) faultEvents.push(event);
     },
   });
   const recorder = new HistoryRecorder({
@@ -223,7 +223,7 @@ async function record(
   const bands = nemesis.happened.map(({ name, atMs, untilMs }) => {
     return { name, at: recorder.nanoseconds(atMs), until: recorder.nanoseconds(untilMs) };
   });
-  return { events, bands, shots, recorder, missed: nemesis.missed };
+  return { events, bands, faultEvents, recorder, missed: nemesis.missed };
 }
 
 /** Each client is one of its own, with its own session, as if on a thread of its own. */

@@ -32,8 +32,8 @@ export interface DemonstrationOptions {
   /** Length of the benchmark at the end. */
   readonly benchSeconds: number;
   /**
-   * Whether a browser shows the cluster, until the command is told to end. A cluster that is filmed
-   * is slower, so nothing is measured then.
+   * Whether a browser shows the cluster, until the command is told to end. A cluster that is
+   * recorded is slower, so nothing is measured then.
    */
   readonly open: boolean;
   /** Whether to print JSON lines instead of text. */

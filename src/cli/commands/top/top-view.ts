@@ -1,7 +1,7 @@
-/** What `balsa top` shows, as lines of text. The shots of a film go in. */
+/** What `balsa top` shows, as lines of text. The events of a recording go in. */
 import { ms } from '../../../format/figures.js';
 import { conditionOf, electionText, headline, subline } from '../../../lab/recording/headline.js';
-import type { NodeShot, Shot } from '../../../lab/recording/recording.js';
+import type { NodeEvent, RecordedEvent } from '../../../lab/recording/recording.js';
 import { Projector, type Scene } from '../../../lab/recording/scene.js';
 import type { Output } from '../../terminal/terminal.js';
 
@@ -15,9 +15,9 @@ type Colours = Output['colours'];
 /** A part of a line, and how it is painted. */
 type Part = readonly [text: string, paint?: ((text: string) => string) | undefined];
 
-/** Only the present is shown. So a long film is cut to its end. */
-const shotsMax = 5_000;
-const eventsMax = 50;
+/** Only the present is shown. So a long recording is cut to its end. */
+const eventsMax = 5_000;
+const happeningsMax = 50;
 const loadsMax = 60;
 
 /** Marks for those who see no colours. */
@@ -32,8 +32,8 @@ const marks: Readonly<Record<string, string>> = {
 
 export class TopView {
   readonly #nodes: readonly string[];
-  #film = new Projector();
-  readonly #events: { readonly at: number; readonly text: string }[] = [];
+  #recording = new Projector();
+  readonly #happenings: { readonly at: number; readonly text: string }[] = [];
   readonly #loads: number[] = [];
 
   constructor(nodes: readonly string[]) {
@@ -42,20 +42,20 @@ export class TopView {
 
   /** The scene that is shown. */
   get scene(): Scene {
-    return this.#film.sceneAt(this.#film.endsAt);
+    return this.#recording.sceneAt(this.#recording.endsAt);
   }
 
-  add(shots: readonly Shot[]): void {
-    this.#film.add(shots);
-    for (const shot of shots) {
-      const text = eventText(shot);
-      if (text !== undefined) this.#events.push({ at: shot.at, text });
-      if (shot.kind === 'load') this.#loads.push(shot.callsPerSecond);
+  add(events: readonly RecordedEvent[]): void {
+    this.#recording.add(events);
+    for (const event of events) {
+      const text = eventText(event);
+      if (text !== undefined) this.#happenings.push({ at: event.at, text });
+      if (event.kind === 'load') this.#loads.push(event.callsPerSecond);
     }
-    this.#events.splice(0, this.#events.length - eventsMax);
+    this.#happenings.splice(0, this.#happenings.length - happeningsMax);
     this.#loads.splice(0, this.#loads.length - loadsMax);
-    if (this.#film.shots.length < shotsMax) return;
-    this.#film = new Projector(this.#film.shotsFrom(this.#film.endsAt));
+    if (this.#recording.events.length < eventsMax) return;
+    this.#recording = new Projector(this.#recording.eventsFrom(this.#recording.endsAt));
   }
 
   /** No line is longer than the terminal is wide, and all fit above `footer`. */
@@ -73,11 +73,11 @@ export class TopView {
       ...loadLines(scene, this.#loads),
       [],
     ];
-    const events = this.#events
+    const happenings = this.#happenings
       .slice(-Math.max(0, room - upper.length))
       .reverse()
       .map(({ at, text }): Part[] => [[`${(at / 1_000).toFixed(1).padStart(7)} s  `], [text]]);
-    const shown = [...upper, ...(room > upper.length ? events : [])].slice(0, room);
+    const shown = [...upper, ...(room > upper.length ? happenings : [])].slice(0, room);
     return [...shown.map((line) => painted(line, columns)), ...footer];
   }
 
@@ -126,7 +126,7 @@ function row(cells: readonly string[]): string {
   return padded.join('');
 }
 
-function paintOf({ role, state }: NodeShot, colours: Colours): Part[1] {
+function paintOf({ role, state }: NodeEvent, colours: Colours): Part[1] {
   if (state === 'down') return colours.red;
   if (state !== 'running') return colours.yellow;
   if (role === 'leader') return colours.green;
@@ -149,14 +149,14 @@ function sparkline(numbers: readonly number[]): string {
   return numbers.map((one) => bars[Math.round((one / most) * (bars.length - 1))]).join('');
 }
 
-function eventText(shot: Shot): string | undefined {
-  switch (shot.kind) {
+function eventText(event: RecordedEvent): string | undefined {
+  switch (event.kind) {
     case 'election':
-      return electionText(shot);
+      return electionText(event);
     case 'fault':
-      return shot.isOver ? `over: ${shot.text}` : shot.text;
+      return event.isOver ? `over: ${event.text}` : event.text;
     case 'verdict':
-      return `${shot.verdict}: ${shot.operations} calls ${shot.reason}`.trimEnd();
+      return `${event.verdict}: ${event.operations} calls ${event.reason}`.trimEnd();
     default:
       return undefined;
   }

@@ -3,8 +3,8 @@ import { setting } from '../../../../benchmarks/harness/benchmark.js';
 import { sleep, systemClock } from '../../../clock.js';
 import { createCluster } from '../../../cluster/cluster.js';
 import { clusterSeed, clusterSize } from '../../../cluster/options.js';
-import { Studio } from '../../../lab/live/broadcaster.js';
-import { Hands } from '../../../lab/live/controls.js';
+import { Broadcaster } from '../../../lab/live/broadcaster.js';
+import { Controls } from '../../../lab/live/controls.js';
 import { leadersOf } from '../../../lab/recording/headline.js';
 import type { Order } from '../../../lab/recording/live.js';
 import type { Scene } from '../../../lab/recording/scene.js';
@@ -35,14 +35,14 @@ Examples:
   balsa top > snapshot.txt`,
   run: async ({ nodes: size, seed }, terminal) => {
     await using cluster = await createCluster({ size, ...(seed === undefined ? {} : { seed }) });
-    using studio = new Studio(cluster, { isAlwaysFilming: true, onEmpty: () => {} });
-    await using hands = new Hands(cluster, studio);
+    using broadcaster = new Broadcaster(cluster, { isAlwaysFilming: true, onEmpty: () => {} });
+    await using controls = new Controls(cluster, broadcaster);
     const view = new TopView(cluster.nodes);
-    using _film = studio.show((shots) => view.add(shots));
-    await hands.carryOut({ order: 'load', isOn: true });
+    using _viewing = broadcaster.show((events) => view.add(events));
+    await controls.carryOut({ order: 'load', isOn: true });
     const { stdout, signal } = terminal;
     if (stdout.isTerminal) {
-      await show(view, (order) => hands.carryOut(order), terminal);
+      await show(view, (order) => controls.carryOut(order), terminal);
       return undefined;
     }
     const deadlineMs = systemClock.nowMs() + patienceMs;

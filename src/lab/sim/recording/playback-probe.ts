@@ -1,5 +1,5 @@
 /**
- * Films a playback. Tapes tell when a node received a message. When it was sent follows from the
+ * Records a playback. Tapes tell when a node received a message. When it was sent follows from the
  * turn in which the sender, played back, sends it again.
  */
 import type { Frame } from '../../../actor/mailbox/mailbox.js';
@@ -7,7 +7,7 @@ import type { ActorId } from '../../../actor/space.js';
 import type { BootedReplica } from '../../../replica/boot.js';
 import type { BeginRecord } from '../../../replica/input-log/input-log.js';
 import type { StoredLog } from '../../../storage/storage.js';
-import type { Film, Shot } from '../../recording/recording.js';
+import type { RecordedEvent, Recording } from '../../recording/recording.js';
 import { Camera, wordsOf } from './probe.js';
 
 /** A turn of a node that was played back. */
@@ -59,17 +59,19 @@ export class TapeCamera {
   }
 
   /** `seen`: what the tapes cannot know, such as faults and calls, in ms of the same clock. */
-  finish(title: string, seen: readonly Shot[]): Film {
+  finish(title: string, seen: readonly RecordedEvent[]): Recording {
     this.#deliver(Number.POSITIVE_INFINITY);
     for (const id of [...this.#turnedAt.keys()]) this.#bury(id);
-    for (const shot of seen) this.#camera.add(this.#shifted(shot));
+    for (const event of seen) this.#camera.add(this.#shifted(event));
     return this.#camera.finish(title, [...this.#names.values()]);
   }
 
-  #shifted(shot: Shot): Shot {
-    const at = this.#at(shot.at);
-    if (shot.kind === 'call') return { ...shot, at, begunAt: this.#at(shot.begunAt) };
-    return shot.kind === 'verdict' ? { ...shot, at, since: this.#at(shot.since) } : { ...shot, at };
+  #shifted(event: RecordedEvent): RecordedEvent {
+    const at = this.#at(event.at);
+    if (event.kind === 'call') return { ...event, at, begunAt: this.#at(event.begunAt) };
+    return event.kind === 'verdict'
+      ? { ...event, at, since: this.#at(event.since) }
+      : { ...event, at };
   }
 
   #at(atMs: number): number {

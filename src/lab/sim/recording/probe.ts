@@ -1,20 +1,25 @@
 /**
- * Films nodes that run on this thread, under virtual time or from tapes. After each turn of a node
- * it tells what has changed.
+ * Records nodes that run on this thread, under virtual time or from tapes. After each turn of a
+ * node it tells what has changed.
  */
 import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { BootedReplica } from '../../../replica/boot.js';
 import { tailOf } from '../../../replica/log-tail.js';
 import { decodeMessage, frameName } from '../../../replica/wire.js';
 import type { StoredLog } from '../../../storage/storage.js';
-import { Reel } from '../../recording/buffer.js';
-import type { Film, MessageShot, NodeShot, Shot } from '../../recording/recording.js';
+import { RecordingBuffer } from '../../recording/buffer.js';
+import type {
+  MessageEvent,
+  NodeEvent,
+  RecordedEvent,
+  Recording,
+} from '../../recording/recording.js';
 import { describeMessage } from '../trace.js';
 
 /** What a node is now. `life` is absent while it is down. */
 export interface SeenNode {
   readonly id: string;
-  readonly state: NodeShot['state'];
+  readonly state: NodeEvent['state'];
   readonly life: BootedReplica | undefined;
   readonly log: StoredLog | undefined;
   /** Why it cannot run. */
@@ -24,35 +29,35 @@ export interface SeenNode {
 /** So many last entries of a log are shown. */
 const entriesMax = 12;
 
-type Sent = MessageShot & { readonly at: number };
+type Sent = MessageEvent & { readonly at: number };
 
 export class Camera {
-  readonly #reel = new Reel();
-  readonly #seen = new Map<string, NodeShot>();
+  readonly #buffer = new RecordingBuffer();
+  readonly #seen = new Map<string, NodeEvent>();
   /** How the log of each node ended when it was seen last. */
   readonly #ends = new Map<string, string>();
   /** Messages on their way, by what names them. */
   readonly #underWay = new Map<unknown, Sent[]>();
   #endsAt = 0;
 
-  /** When the last shot was made. */
+  /** When the last event was made. */
   get endsAt(): number {
     return this.#endsAt;
   }
 
-  add(shot: Shot): void {
-    this.#endsAt = Math.max(this.#endsAt, shot.at);
-    this.#reel.add(shot);
+  add(event: RecordedEvent): void {
+    this.#endsAt = Math.max(this.#endsAt, event.at);
+    this.#buffer.add(event);
   }
 
   /** Tells what has changed since this node was seen last. */
   look(at: number, node: SeenNode): void {
     const before = this.#seen.get(node.id);
-    const shot = nodeShot(node, before);
-    if (!isEqual(shot, before)) {
-      this.#seen.set(node.id, shot);
-      this.add({ at, ...shot });
-      this.#tellElection(at, shot, before);
+    const event = nodeEvent(node, before);
+    if (!isEqual(event, before)) {
+      this.#seen.set(node.id, event);
+      this.add({ at, ...event });
+      this.#tellElection(at, event, before);
     }
     const { log } = node;
     if (log === undefined) return;
@@ -64,7 +69,7 @@ export class Camera {
 
   /** A frame leaves a node for another one. `name` names it until it arrives. */
   sent(at: number, name: unknown, frame: Frame, [from, to]: readonly [string, string]): void {
-    const shot = {
+    const event = {
       at,
       kind: 'message',
       from,
@@ -73,24 +78,25 @@ export class Camera {
       until: null,
     } as const;
     const others = this.#underWay.get(name);
-    if (others === undefined) this.#underWay.set(name, [shot]);
-    else others.push(shot);
+    if (others === undefined) this.#underWay.set(name, [event]);
+    else others.push(event);
   }
 
   arrived(at: number, name: unknown): void {
     const waiting = this.#underWay.get(name);
-    const shot = waiting?.pop();
+    const event = waiting?.pop();
     if (waiting?.length === 0) this.#underWay.delete(name);
-    if (shot !== undefined) this.add({ ...shot, until: Math.max(at, shot.at) });
+    if (event !== undefined) this.add({ ...event, until: Math.max(at, event.at) });
   }
 
   /** Messages that are still on their way never arrive. */
-  finish(title: string, nodes: readonly string[]): Film {
-    for (const shots of this.#underWay.values()) for (const shot of shots) this.#reel.add(shot);
-    return this.#reel.finish(title, nodes);
+  finish(title: string, nodes: readonly string[]): Recording {
+    for (const events of this.#underWay.values())
+      for (const event of events) this.#buffer.add(event);
+    return this.#buffer.finish(title, nodes);
   }
 
-  #tellElection(at: number, { id, role, term }: NodeShot, before: NodeShot | undefined): void {
+  #tellElection(at: number, { id, role, term }: NodeEvent, before: NodeEvent | undefined): void {
     const isNew = role !== before?.role || term !== before.term;
     if (before?.role === 'leader' && isNew) {
       this.add({ at, kind: 'election', id, term: before.term, step: 'stepped down' });
@@ -107,7 +113,7 @@ export function wordsOf(
   frame: Frame,
   from: string,
   to: string,
-): Pick<MessageShot, 'type' | 'text'> {
+): Pick<MessageEvent, 'type' | 'text'> {
   const type = frameName(frame.kind).replace(/(?:^|-)([a-z])/g, (_, letter: string) => {
     return letter.toUpperCase();
   });
@@ -115,7 +121,7 @@ export function wordsOf(
   return { type, text: message === undefined ? '' : describeMessage(message) };
 }
 
-function nodeShot({ id, state, life, failure }: SeenNode, before?: NodeShot): NodeShot {
+function nodeEvent({ id, state, life, failure }: SeenNode, before?: NodeEvent): NodeEvent {
   const base = { kind: 'node', id, state, failure: failure ?? null } as const;
   if (life === undefined) {
     const { term = 0, votedFor = null, commitIndex = 0, lastApplied = 0 } = before ?? {};
@@ -131,7 +137,7 @@ function nodeShot({ id, state, life, failure }: SeenNode, before?: NodeShot): No
   return { ...base, role, term, votedFor, leaderId, ...log };
 }
 
-function isEqual(one: NodeShot, other: NodeShot | undefined): boolean {
+function isEqual(one: NodeEvent, other: NodeEvent | undefined): boolean {
   if (other === undefined) return false;
-  return (Object.keys(one) as (keyof NodeShot)[]).every((name) => one[name] === other[name]);
+  return (Object.keys(one) as (keyof NodeEvent)[]).every((name) => one[name] === other[name]);
 }
