@@ -137,8 +137,8 @@ export function answerReads(batch: Batch, reader: AnswerReader, codec: Codec): v
 export function dropReads(batch: Batch, count: number): void {
   const { memory } = batch;
   const first = readHeaderBytes + batchHeaderBytes;
-  const from = roundUp(sentRead(batch, count - 1).termsEnd, 4);
-  const to = roundUp(sentRead(batch, batch.commands - 1).termsEnd, 4);
+  const from = roundUp(sentRead(batch, count - 1).argumentsEnd, 4);
+  const to = roundUp(sentRead(batch, batch.commands - 1).argumentsEnd, 4);
   const end = first + memory.copy(memory, first, from, to);
   batch.byteLength = roundUp(end, batchAlignment);
   batch.commands -= count;

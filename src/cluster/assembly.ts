@@ -14,11 +14,11 @@ import { type ErrorRecord, RaftError, unpackError } from '../errors.js';
 import { EventHub } from '../events.js';
 import { atExit } from '../exit.js';
 import type { NodeId } from '../raft/index.js';
-import { successorAmong } from '../replica/failover.js';
+import { failoverCandidate } from '../replica/failover.js';
 import { prepareTapes } from '../replica/input-log/input-log-file.js';
 import type { LeadershipNotice } from '../replica/node/node.js';
 import type { StorageNotice } from '../replica/node/refused-node.js';
-import type { RoomNotice } from '../replica/usage-monitor.js';
+import type { UsageNotice } from '../replica/usage-monitor.js';
 import { assertSyncAllowed } from '../storage/directory/directory-lock.js';
 import type { DiskFaults } from '../storage/file-system/faulty.js';
 import { restoreCluster } from './backups/restore.js';
@@ -104,7 +104,7 @@ export class Assembly implements AsyncDisposable {
     };
     this.supervisor.subscribe((event) => this.#onSupervisor(event));
     this.supervisor.messenger.onReceive(({ message }) => {
-      const notice = message as LeadershipNotice | StorageNotice | RoomNotice;
+      const notice = message as LeadershipNotice | StorageNotice | UsageNotice;
       if (notice.kind === 'leadership') this.#onLeadership(notice);
       else if (notice.kind === 'storage') this.#onStorageFailure(notice);
       else if (notice.kind === 'store-nearly-full')
@@ -262,7 +262,7 @@ export class Assembly implements AsyncDisposable {
       const isReady = supervisor.child(id).state === 'ready' && !failures.has(id);
       return isReady && !supervisor.space.isPaused(actor);
     });
-    const successor = successorAmong(living.map(({ id, gauges }) => ({ id, ...gauges() })));
+    const successor = failoverCandidate(living.map(({ id, gauges }) => ({ id, ...gauges() })));
     for (const { id } of living) {
       const news = [endedTerm, id === successor];
       // A node that dies or does not answer does not need the news.

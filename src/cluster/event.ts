@@ -3,7 +3,7 @@ import { channel } from 'node:diagnostics_channel';
 import { debuglog } from 'node:util';
 import type { DownReason } from '../actor/supervisor/supervisor-event.js';
 import type { NodeId } from '../raft/index.js';
-import type { RoomWarning } from '../replica/usage-monitor.js';
+import type { UsageWarning } from '../replica/usage-monitor.js';
 
 /** Why a node's thread ended; see `actor/supervisor/supervisor-event.ts`. */
 export type { DownReason };
@@ -30,7 +30,7 @@ export type ClusterEvent = At &
         readonly message: string;
       }
     /** A resource is 80 % full. It warns again only after it was below 70 %. */
-    | ({ readonly kind: 'store-nearly-full'; readonly nodeId: NodeId } & RoomWarning)
+    | ({ readonly kind: 'store-nearly-full'; readonly nodeId: NodeId } & UsageWarning)
     /** A node won an election. */
     | { readonly kind: 'leader-elected'; readonly nodeId: NodeId; readonly term: number }
     /** A leader went back to being a follower. */

@@ -14,12 +14,12 @@ import type { NodeContents } from '../storage/node-contents.js';
 import { batchesOf, type Format1Batch, format1Flag, format1Op } from './format-1-batch.js';
 import { type Format1Effect, type Format1Limits, Format1Replay } from './format-1-replay.js';
 import {
-  type ImageSource,
-  isFormat1Image,
+  isFormat1Snapshot,
   isUndefined,
-  readFormat1Image,
+  readFormat1Snapshot,
+  type SnapshotSource,
 } from './format-1-snapshot.js';
-import { convertedImage } from './format-2-snapshot.js';
+import { convertedSnapshot } from './format-2-snapshot.js';
 
 export interface ConversionOptions extends Format1Log, Format1Limits {
   /** Makes the custom machine. Only an import in the log needs it. */
@@ -39,12 +39,12 @@ export function* convertFormat1(
   old: NodeContents,
   options: ConversionOptions,
 ): Generator<unknown, NodeContents> {
-  const base = old.snapshot && isFormat1Image(old.snapshot) ? old.snapshot : undefined;
+  const base = old.snapshot && isFormat1Snapshot(old.snapshot) ? old.snapshot : undefined;
   // A snapshot of format 1 has lost what later batches depend on, such as their sessions.
   const keepsLater = options.isMixed && base === undefined;
   const casKeys = yield* casKeysOf(old);
   const replay = new Format1Replay({ ...options, casKeys }, base);
-  let snapshot = base ? { name: base.name, ...convertedImage(base) } : old.snapshot;
+  let snapshot = base ? { name: base.name, ...convertedSnapshot(base) } : old.snapshot;
   let entries: Entry[] = [];
   for (const { entry, batches } of parse(old)) {
     let payload: Buffer[] = [];
@@ -61,7 +61,7 @@ export function* convertFormat1(
         else if (options.isStore || (yield* isAccepted(effect.image, options))) {
           // The commands after the import stay in its entry.
           const { index, term } = entries.at(-1) ?? snapshot?.name ?? { index: 0, term: 0 };
-          snapshot = { name: { index, term }, ...convertedImage(effect.image) };
+          snapshot = { name: { index, term }, ...convertedSnapshot(effect.image) };
           [entries, payload, changes] = [[], [], []];
         }
       }
@@ -114,9 +114,12 @@ function misread(replay: Format1Replay, batch: Format1Batch): void {
 }
 
 /** An import that the machine refused had no effect. Only the machine can tell. */
-function* isAccepted(image: ImageSource, options: ConversionOptions): Generator<unknown, boolean> {
+function* isAccepted(
+  image: SnapshotSource,
+  options: ConversionOptions,
+): Generator<unknown, boolean> {
   const pieces: Buffer[] = [];
-  for (const part of readFormat1Image(image)) {
+  for (const part of readFormat1Snapshot(image)) {
     if (part.kind === 'machine') pieces.push(Buffer.from(part.bytes));
   }
   const machine = (yield options.loadMachine()) as Machine;

@@ -10,7 +10,11 @@ import {
   format1Flag,
   format1Op,
 } from './format-1-batch.js';
-import { type Format1Session, type ImageSource, readFormat1Image } from './format-1-snapshot.js';
+import {
+  type Format1Session,
+  readFormat1Snapshot,
+  type SnapshotSource,
+} from './format-1-snapshot.js';
 
 /** The options of the cluster that decide which commands are applied. */
 export interface Format1Limits {
@@ -28,7 +32,7 @@ export interface ReplayOptions extends Format1Limits {
 /** A change of the state. An import into a custom machine counts if the machine accepts it. */
 export type Format1Effect =
   | { readonly kind: 'set' | 'delete' | 'command'; readonly command: Format1Command }
-  | { readonly kind: 'import'; readonly image: ImageSource };
+  | { readonly kind: 'import'; readonly image: SnapshotSource };
 
 interface Staged {
   readonly importId: number;
@@ -48,9 +52,9 @@ export class Format1Replay {
   #staged: Staged | undefined;
 
   /** Throws `RAFT_STORAGE_CORRUPT` if the snapshot is no image. */
-  constructor(options: ReplayOptions, snapshot: ImageSource | undefined) {
+  constructor(options: ReplayOptions, snapshot: SnapshotSource | undefined) {
     this.#options = options;
-    for (const part of snapshot ? readFormat1Image(snapshot) : []) {
+    for (const part of snapshot ? readFormat1Snapshot(snapshot) : []) {
       if (part.kind === 'header') this.#lastClientId = part.lastClientId;
       else if (part.kind === 'record') this.#keep(this.#values, part.key, part.value);
       else if (part.kind === 'session') this.#sessions.set(part.clientId, part.session);
@@ -153,7 +157,7 @@ export class Format1Replay {
     const image = { parts: () => [whole] };
     const values = new Map<string, Buffer>();
     try {
-      for (const part of readFormat1Image(image)) {
+      for (const part of readFormat1Snapshot(image)) {
         if (part.kind === 'header' && part.isStore !== this.#options.isStore) return undefined;
         if (part.kind === 'record') this.#keep(values, part.key, part.value);
       }

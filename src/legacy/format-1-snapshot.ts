@@ -13,10 +13,10 @@
  *
  * A store counts its keys and its sessions, a machine its sessions.
  */
-import { corruptImage, pieceBytes } from '../protocol/snapshot-format.js';
+import { corruptSnapshot, pieceBytes } from '../protocol/snapshot-format.js';
 
 /** Bytes that can be read several times. Each part is valid until the next one. */
-export interface ImageSource {
+export interface SnapshotSource {
   parts(): Iterable<Uint8Array>;
 }
 
@@ -41,7 +41,7 @@ const noResult = 0xffff_ffff;
 const storedUndefined = Buffer.from([0x05, 0xd4, 0x00, 0x00]);
 
 /** Later images begin with the length of a short header, which is never one of these letters. */
-export function isFormat1Image(source: ImageSource): boolean {
+export function isFormat1Snapshot(source: SnapshotSource): boolean {
   const [first = new Uint8Array()] = source.parts();
   return Object.hasOwn(versions, Buffer.from(first.subarray(0, 4)).toString('latin1'));
 }
@@ -52,13 +52,13 @@ export function isUndefined(value: Buffer): boolean {
 }
 
 /** Reads a whole image. Throws `RAFT_STORAGE_CORRUPT` for what is none. */
-export function* readFormat1Image(source: ImageSource): Generator<Format1Part, void> {
+export function* readFormat1Snapshot(source: SnapshotSource): Generator<Format1Part, void> {
   const input = new Input(source);
   const magic = input.take(4).toString('latin1');
   const version = input.u32();
   const newest = versions[magic];
   if (newest === undefined || (version !== newest && version !== newest - 1)) {
-    throw corruptImage('it does not begin as a state of data format 1');
+    throw corruptSnapshot('it does not begin as a state of data format 1');
   }
   const isStore = magic === 'blsa';
   const [first, second] = [input.u32(), input.u32()];
@@ -75,7 +75,7 @@ export function* readFormat1Image(source: ImageSource): Generator<Format1Part, v
     yield { kind: 'staged', importId, bytes: input.take(input.f64()) };
   }
   for (let bytes = input.some(); bytes.length > 0; bytes = input.some()) {
-    if (isStore) throw corruptImage('bytes follow its end');
+    if (isStore) throw corruptSnapshot('bytes follow its end');
     yield { kind: 'machine', bytes };
   }
 }
@@ -109,7 +109,7 @@ class Input {
   #bytes: Buffer = Buffer.alloc(0);
   #at = 0;
 
-  constructor(source: ImageSource) {
+  constructor(source: SnapshotSource) {
     this.#parts = source.parts()[Symbol.iterator]();
   }
 
@@ -135,7 +135,7 @@ class Input {
   }
 
   #advance(byteLength: number): number {
-    if (!(byteLength >= 0 && this.#fill(byteLength))) throw corruptImage('its end is missing');
+    if (!(byteLength >= 0 && this.#fill(byteLength))) throw corruptSnapshot('its end is missing');
     this.#at += byteLength;
     return this.#at - byteLength;
   }

@@ -8,10 +8,10 @@ import { numbersAsBytes } from '../protocol/answer.js';
 import { entryBytes, writeEntry } from '../protocol/entry.js';
 import { PieceBuffer, pieceBytes, valuePieces } from '../protocol/snapshot-format.js';
 import {
-  type ImageSource,
-  isFormat1Image,
+  isFormat1Snapshot,
   isUndefined,
-  readFormat1Image,
+  readFormat1Snapshot,
+  type SnapshotSource,
 } from './format-1-snapshot.js';
 
 /** The version in the header of an image of format 2. */
@@ -20,20 +20,20 @@ const version = 6;
 const revision = 2;
 
 /** An image of any format as one that a node can read. */
-export function readableImage(source: ImageSource): ImageSource {
-  return isFormat1Image(source) ? convertedImage(source) : source;
+export function readableSnapshot(source: SnapshotSource): SnapshotSource {
+  return isFormat1Snapshot(source) ? convertedSnapshot(source) : source;
 }
 
 /** The result is made when it is first read, and kept in memory. */
-export function convertedImage(source: ImageSource): ImageSource {
+export function convertedSnapshot(source: SnapshotSource): SnapshotSource {
   let pieces: readonly Uint8Array[] | undefined;
   return { parts: () => (pieces ??= Array.from(convert(source), (bytes) => Buffer.from(bytes))) };
 }
 
-function* convert(source: ImageSource): Generator<Uint8Array, void> {
+function* convert(source: SnapshotSource): Generator<Uint8Array, void> {
   const entries = new Entries();
   let isStore = true;
-  for (const part of readFormat1Image(source)) {
+  for (const part of readFormat1Snapshot(source)) {
     if (part.kind === 'header') {
       isStore = part.isStore;
       yield* valuePieces(headOf(isStore ? [] : ['']));

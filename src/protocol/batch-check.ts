@@ -38,7 +38,7 @@ function hasCommands(view: DataView, start: number, end: number, count: number):
     if (at + commandHeaderBytes > end) return false;
     const head = view.getUint32(at, true);
     let length = commandHeaderBytes + (head >>> 16) + view.getUint32(at + 4, true);
-    if (((head >>> 8) & commandFlag.hasTerms) !== 0) {
+    if (((head >>> 8) & commandFlag.hasArguments) !== 0) {
       if (at + longHeaderBytes > end) return false;
       length += longHeaderBytes - commandHeaderBytes + view.getUint32(at + 8, true);
     }

@@ -25,7 +25,7 @@ import { EncodedValue, encodeValue, type Value, valueByteLength, valueToBytes } 
 const keyBytes = whole({ min: 1, max: 0xffff, default: 1024 });
 const valueBytes = whole({ min: 1, max: 0x7fff_ffff, default: 2 ** 20 });
 
-/** Bytes before the key of a command, without terms and with them. */
+/** Bytes before the key of a command, without arguments and with them. */
 const headBytes = 8;
 const longHeadBytes = 12;
 
@@ -101,59 +101,61 @@ export class BatchWriter {
   }
 
   /**
-   * Adds a `set`; false if it does not fit. `terms` are those of `op.set`.
+   * Adds a `set`; false if it does not fit. `args` are those of `op.set`.
    *
    * Throws `RAFT_KEY_TOO_LONG`, `RAFT_INVALID_OPTION` (a key that is not well-formed, or
    * neither a string nor bytes), `RAFT_VALUE_TOO_LARGE` or `RAFT_VALUE_NOT_CLONEABLE`.
    */
-  set(key: KeyText, value: Value, terms?: readonly number[]): boolean {
+  set(key: KeyText, value: Value, args?: readonly number[]): boolean {
     if (value === undefined) {
       throw invalidValue('value', value, 'a value; `delete` removes a key');
     }
-    return this.add(op.set, key, value, terms);
+    return this.add(op.set, key, value, args);
   }
 
   /** Adds a compare-and-set; false if it does not fit. Throws as `set` does. */
   cas(key: KeyText, { expected, value }: CasOptions): boolean {
     const keyEnd = this.#writeKey(key, this.#at + longHeadBytes);
     const valueEnd = this.#writeValue(value, keyEnd);
-    let termsEnd = this.#writeValue(expected, valueEnd);
+    let argumentsEnd = this.#writeValue(expected, valueEnd);
     let flags = value === undefined ? commandFlag.deletes : 0;
     if (expected === undefined) flags |= commandFlag.expectsAbsent;
     else if (EncodedValue.bytesOf(expected) === undefined) flags |= commandFlag.isOfBalsa;
-    if (termsEnd < 0 && valueEnd >= 0) {
+    if (argumentsEnd < 0 && valueEnd >= 0) {
       const bytes = valueToBytes(expected);
       const aloneBytes = batchHeaderBytes + valueEnd - this.#at + bytes.length;
       if (roundUp(aloneBytes, 8) > this.#batchBytesMax) {
-        termsEnd = this.#writeBytes(hashOf(bytes), valueEnd);
+        argumentsEnd = this.#writeBytes(hashOf(bytes), valueEnd);
         flags |= commandFlag.expectsHash;
       }
     }
-    return this.#complete(op.cas, flags | commandFlag.hasTerms, key, keyEnd, valueEnd, termsEnd);
+    return this.#complete(
+      op.cas,
+      flags | commandFlag.hasArguments,
+      key,
+      keyEnd,
+      valueEnd,
+      argumentsEnd,
+    );
   }
 
   /** Adds a command with a key. `undefined` stands for no value. */
-  add(code: number, key: KeyText, value?: Value, terms?: readonly number[]): boolean {
-    const keyStart = this.#at + (terms === undefined ? headBytes : longHeadBytes);
+  add(code: number, key: KeyText, value?: Value, args?: readonly number[]): boolean {
+    const keyStart = this.#at + (args === undefined ? headBytes : longHeadBytes);
     const keyEnd = this.#writeKey(key, keyStart);
     const valueEnd = this.#writeValue(value, keyEnd);
-    if (terms === undefined) return this.#complete(code, 0, key, keyEnd, valueEnd, valueEnd);
-    const termsEnd = this.#writeNumbers(terms, valueEnd);
-    return this.#complete(code, commandFlag.hasTerms, key, keyEnd, valueEnd, termsEnd);
+    if (args === undefined) return this.#complete(code, 0, key, keyEnd, valueEnd, valueEnd);
+    const argumentsEnd = this.#writeNumbers(args, valueEnd);
+    return this.#complete(code, commandFlag.hasArguments, key, keyEnd, valueEnd, argumentsEnd);
   }
 
   /** Adds a command for a span of keys. */
-  addSpan(
-    code: number,
-    { start, end }: KeySpan,
-    terms: readonly number[] = [],
-    flags = 0,
-  ): boolean {
+  addSpan(code: number, { start, end }: KeySpan, args: readonly number[] = [], flags = 0): boolean {
     const keyEnd = this.#writeBytes(start, this.#at + longHeadBytes);
     const valueEnd = end === undefined ? keyEnd : this.#writeBytes(end, keyEnd);
-    const termsEnd = this.#writeNumbers(terms, valueEnd);
-    const all = flags | commandFlag.hasTerms | (end === undefined ? commandFlag.isOpen : 0);
-    return this.#complete(code, all, start, keyEnd, valueEnd, termsEnd);
+    const argumentsEnd = this.#writeNumbers(args, valueEnd);
+    const all = flags | commandFlag.hasArguments | (end === undefined ? commandFlag.isOpen : 0);
+    return this.#complete(code, all, start, keyEnd, valueEnd, argumentsEnd);
   }
 
   /** Writes the header and returns the offset after the batch, which may be stamped again later. */
@@ -173,18 +175,18 @@ export class BatchWriter {
     key: KeyText,
     keyEnd: number,
     valueEnd: number,
-    termsEnd: number,
+    argumentsEnd: number,
   ): boolean {
-    if (termsEnd < 0) return false;
-    const hasTerms = (flags & commandFlag.hasTerms) !== 0;
-    const keyBytes = keyEnd - this.#at - (hasTerms ? longHeadBytes : headBytes);
+    if (argumentsEnd < 0) return false;
+    const hasArguments = (flags & commandFlag.hasArguments) !== 0;
+    const keyBytes = keyEnd - this.#at - (hasArguments ? longHeadBytes : headBytes);
     const isAscii = typeof key === 'string' && keyBytes === key.length;
     const all = isAscii ? flags | commandFlag.asciiKey : flags;
     this.#view.setUint32(this.#at, code | (all << 8) | (keyBytes << 16), true);
     this.#view.setUint32(this.#at + 4, valueEnd - keyEnd, true);
-    if (hasTerms) this.#view.setUint32(this.#at + 8, termsEnd - valueEnd, true);
-    const next = this.#at + roundUp(termsEnd - this.#at, 4);
-    for (let i = termsEnd; i < next; i++) this.#bytes[i] = 0;
+    if (hasArguments) this.#view.setUint32(this.#at + 8, argumentsEnd - valueEnd, true);
+    const next = this.#at + roundUp(argumentsEnd - this.#at, 4);
+    for (let i = argumentsEnd; i < next; i++) this.#bytes[i] = 0;
     this.#at = next;
     this.#count++;
     return true;

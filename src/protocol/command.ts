@@ -10,12 +10,12 @@
  *              | u32   | u32   | f64      | f64         | f64          | f64    |
  *
  *     command  0    1       2           4             8              (12)
- *              | op | flags | key bytes | value bytes | terms bytes | key | value | terms |
- *              | u8 | u8    | u16       | u32         | u32         |
+ *              | op | flags | key bytes | value bytes | args bytes | key | value | args |
+ *              | u8 | u8    | u16       | u32         | u32        |
  *
- * Only a command with the flag `hasTerms` has terms, and says how long they are. The length of a
- * batch includes its header. Command i has the serial number `firstSerial + i`. `lowestSerial` is
- * the lowest one that the client still waits for: the session forgets all below (dissertation
+ * Only a command with the flag `hasArguments` has arguments, and says how long they are. The length
+ * of a batch includes its header. Command i has the serial number `firstSerial + i`. `lowestSerial`
+ * is the lowest one that the client still waits for: the session forgets all below (dissertation
  * §6.3). The leader writes its time when it takes the batch into its log.
  */
 import { RaftError } from '../errors.js';
@@ -40,18 +40,18 @@ export const batchField = {
  * key before which it ends. The numbers are stored: append only.
  */
 export const op = {
-  /** Terms: `ifRevision`, `leaseId`, `ttlMs`. */
+  /** Arguments: `ifRevision`, `leaseId`, `ttlMs`. */
   set: 1,
-  /** Terms: `ifRevision`. */
+  /** Arguments: `ifRevision`. */
   delete: 2,
-  /** The terms are the expected value. */
+  /** The arguments are the expected value. */
   cas: 3,
   /**
-   * Opens a session. The key is its name, or empty. With terms, which are empty, it continues an
-   * evicted session of that name. Logs of data format 2 have none.
+   * Opens a session. The key is its name, or empty. With arguments, which are empty, it continues
+   * an evicted session of that name. Logs of data format 2 have none.
    */
   register: 4,
-  /** Terms: the revision to read. */
+  /** Arguments: the revision to read. */
   get: 5,
   /** For a custom machine. The key is its name. */
   command: 6,
@@ -59,58 +59,61 @@ export const op = {
   query: 7,
   /** The first command of a batch whose other commands happen together, or not at all. */
   atomic: 8,
-  /** Within an atomic batch. Terms: the revision that the key must have. */
+  /** Within an atomic batch. Arguments: the revision that the key must have. */
   check: 9,
-  /** The value is the number to add. Terms: `ttlMs` for a key that it creates. */
+  /** The value is the number to add. Arguments: `ttlMs` for a key that it creates. */
   increment: 10,
   deleteSpan: 11,
   /**
-   * Opens a lease. The key names the thread that it depends on, or is empty. Terms: `ttlMs`, and
-   * the ticket: a number that the thread has chosen.
+   * Opens a lease. The key names the thread that it depends on, or is empty. Arguments: `ttlMs`,
+   * and the ticket: a number that the thread has chosen.
    */
   lease: 12,
-  /** Lets the time of a lease begin anew. The key is as for `lease`. Terms: `leaseId`. */
+  /** Lets the time of a lease begin anew. The key is as for `lease`. Arguments: `leaseId`. */
   renew: 13,
-  /** Ends a lease. Terms: `leaseId`. */
+  /** Ends a lease. Arguments: `leaseId`. */
   revoke: 14,
-  /** Forgets history. Terms: the oldest revision that stays. */
+  /** Forgets history. Arguments: the oldest revision that stays. */
   compact: 15,
   /** Takes the serial number of another batch. If that was not applied yet, it never will be. */
   claim: 16,
-  /** Reads a page of a span. Terms: the most entries, the revision. */
+  /** Reads a page of a span. Arguments: the most entries, the revision. */
   page: 17,
   /**
-   * A part of an import, which the key names. Terms: its offset, the bytes of all parts, the most
-   * bytes of both states, and the ms after which the import is given up.
+   * A part of an import, which the key names. Arguments: its offset, the bytes of all parts, the
+   * most bytes of both states, and the ms after which the import is given up.
    */
   stage: 19,
-  /** Ends an import. Terms: the bytes of all parts. With another number, it is given up. */
+  /** Ends an import. Arguments: the bytes of all parts. With another number, it is given up. */
   adopt: 20,
   /**
-   * The first command of a leader. The key names the run of the cluster. Terms: the monotonic
+   * The first command of a leader. The key names the run of the cluster. Arguments: the monotonic
    * clock, and the calendar minus that clock. Its batch has no time.
    */
   clock: 21,
-  /** The calendar has jumped. Terms: the calendar minus the monotonic clock. */
+  /** The calendar has jumped. Arguments: the calendar minus the monotonic clock. */
   calendar: 22,
   /**
-   * Joins the line of the lock that the key names. The value names the thread. Terms: as `lease`.
+   * Joins the line of the lock that the key names. The value names the thread. Arguments: as
+   * `lease`.
    */
   lock: 23,
-  /** Ends a lease, or a place in a line. The key names the thread. Terms: the ticket. */
+  /** Ends a lease, or a place in a line. The key names the thread. Arguments: the ticket. */
   release: 24,
-  /** Ends the holder of the lock that the key names. Terms: its token, or 0 for any. */
+  /** Ends the holder of the lock that the key names. Arguments: its token, or 0 for any. */
   breakLock: 25,
   /** Ends all leases and locks of the thread that the key names. */
   leave: 26,
-  /** Reads a page of the locks that are held. Terms: the shard at which it begins. */
+  /** Reads a page of the locks that are held. Arguments: the shard at which it begins. */
   locks: 27,
   /**
-   * Reads tickets for locks of the thread that the key names. Terms: how many it believes to have,
-   * and to hold, and then the tickets. If both counts are right, the answer is empty.
+   * Reads tickets for locks of the thread that the key names. Arguments: how many it believes to
+   * have, and to hold, and then the tickets. If both counts are right, the answer is empty.
    */
   tickets: 28,
-  /** The leader's limit for the bytes of keys and values (`store/quota.ts`). Terms: the bytes. */
+  /**
+   * The leader's limit for the bytes of keys and values (`store/quota.ts`). Arguments: the bytes.
+   */
   limit: 29,
   /** Stands for a command that the leader had no room for. It ends as `full`. */
   full: 30,
@@ -128,14 +131,14 @@ export function opName(code: number): string {
 export const commandFlag = {
   /** Every byte of the key is below 0x80, so it can be read without decoding. */
   asciiKey: 1,
-  hasTerms: 2,
-  /** cas: the key must not be there; the terms are empty. */
+  hasArguments: 2,
+  /** cas: the key must not be there; the arguments are empty. */
   expectsAbsent: 4,
   /** cas: the key is deleted instead of set; there are no value bytes. */
   deletes: 8,
   /** cas: the codec is `balsa` (`expected-value.ts`). Logs of data formats 1 and 2 have none. */
   isOfBalsa: 16,
-  /** cas: the terms are the hash of the expected value. */
+  /** cas: the arguments are the hash of the expected value. */
   expectsHash: 32,
   /** A span: it has no end. */
   isOpen: 16,
@@ -192,8 +195,8 @@ export class BatchReader {
   keyEnd = 0;
   /** The value begins where the key ends. */
   valueEnd = 0;
-  /** The terms begin where the value ends. */
-  termsEnd = 0;
+  /** The arguments begin where the value ends. */
+  argumentsEnd = 0;
 
   #end = 0;
   /** Where the next command begins. */
@@ -253,7 +256,7 @@ export class BatchReader {
     this.keyStart -= shift;
     this.keyEnd -= shift;
     this.valueEnd -= shift;
-    this.termsEnd -= shift;
+    this.argumentsEnd -= shift;
     this.#end -= shift;
     this.#at -= shift;
   }
@@ -269,25 +272,25 @@ export class BatchReader {
     const valueBytes = view.getUint32(at + 4, true);
     const flags = (head >>> 8) & 0xff;
     let keyStart = at + 8;
-    let termsBytes = 0;
-    if ((flags & commandFlag.hasTerms) !== 0) {
+    let argumentsBytes = 0;
+    if ((flags & commandFlag.hasArguments) !== 0) {
       if (at + 12 > this.batchEnd) throw malformed('a command that ends in its header');
-      termsBytes = view.getUint32(at + 8, true);
+      argumentsBytes = view.getUint32(at + 8, true);
       keyStart = at + 12;
     }
     const keyEnd = keyStart + (head >>> 16);
     const valueEnd = keyEnd + valueBytes;
-    const termsEnd = valueEnd + termsBytes;
-    if (termsEnd > this.batchEnd) {
-      throw malformed(`a command that ends ${termsEnd - this.batchEnd} bytes after its batch`);
+    const argumentsEnd = valueEnd + argumentsBytes;
+    if (argumentsEnd > this.batchEnd) {
+      throw malformed(`a command that ends ${argumentsEnd - this.batchEnd} bytes after its batch`);
     }
     this.op = head & 0xff;
     this.flags = flags;
     this.keyStart = keyStart;
     this.keyEnd = keyEnd;
     this.valueEnd = valueEnd;
-    this.termsEnd = termsEnd;
-    this.#at = at + roundUp(termsEnd - at, 4);
+    this.argumentsEnd = argumentsEnd;
+    this.#at = at + roundUp(argumentsEnd - at, 4);
     return true;
   }
 
@@ -295,10 +298,10 @@ export class BatchReader {
     return (this.flags & flag) !== 0;
   }
 
-  /** A number of the terms, or 0 if they have none at this place. */
-  term(place: number): number {
-    const at = this.valueEnd + 8 * place;
-    return at + 8 <= this.termsEnd ? this.view.getFloat64(at, true) : 0;
+  /** The numeric argument at this position, or 0 if there is none. */
+  argument(position: number): number {
+    const at = this.valueEnd + 8 * position;
+    return at + 8 <= this.argumentsEnd ? this.view.getFloat64(at, true) : 0;
   }
 
   /** The key of the command. */

@@ -5,7 +5,7 @@
  *     write           client -> node   a client batch (command.ts)
  *     redirect-write  node -> leader   the same bytes; the correlation id is the forwarding node's
  *     read            client -> node   u32 consistency, u32 reserved, then a get batch
- *     write-reply     node -> client   a write response (reply.ts)
+ *     write-reply     node -> client   a write response (answer.ts)
  *     part-of-reply   node -> client   u32 offset, u32 total, then that part of a response: to a
  *                                      read always, to a write if it is long
  *     refusal         node -> client   u32 reason, u32 leader actor or `noActor`

@@ -10,7 +10,7 @@ import { roundUp } from './command.js';
 import { decodeValue, encodeValue, type Value, valueByteLength } from './value.js';
 
 /** The state of a machine at one moment. The machine goes on meanwhile. */
-export interface StateImage {
+export interface StateSnapshot {
   /**
    * The next bytes, valid until the next call; `undefined` at the end. A piece has about 256 KiB,
    * or more if a single record is longer.
@@ -21,7 +21,7 @@ export interface StateImage {
 }
 
 /** Reads a state into a machine. The machine keeps its own state until `finish`. */
-export interface StateIntake {
+export interface SnapshotReader {
   /** Reads the next bytes, any number. Throws `RAFT_STORAGE_CORRUPT` if they make no sense. */
   write(bytes: Uint8Array): void;
   /**
@@ -41,7 +41,7 @@ const valuesBytes = 2 ** 13;
 const lengthBytes = 4;
 
 /** All bytes of an image. */
-export function bytesOf(image: StateImage): Uint8Array {
+export function bytesOf(image: StateSnapshot): Uint8Array {
   const pieces: Uint8Array[] = [];
   for (let piece = image.next(); piece !== undefined; piece = image.next()) {
     pieces.push(new Uint8Array(piece));
@@ -158,11 +158,11 @@ export class PieceCursor {
     try {
       return decodeValue(this.bytes, start, end);
     } catch {
-      throw corruptImage('a value in it makes no sense');
+      throw corruptSnapshot('a value in it makes no sense');
     }
   }
 }
 
-export function corruptImage(found: string): RaftError {
+export function corruptSnapshot(found: string): RaftError {
   return new RaftError('RAFT_STORAGE_CORRUPT', `this snapshot cannot be read: ${found}`);
 }

@@ -10,27 +10,27 @@ import type { ByteRange } from './bytes.js';
 export const ticketState = { waiting: 0, held: 1, ended: 2 } as const;
 export type TicketState = (typeof ticketState)[keyof typeof ticketState];
 
-export interface TicketNews {
+export interface TicketUpdate {
   /** The number that the thread has given to its request. */
   readonly ticket: number;
   readonly token: number;
   readonly state: TicketState;
 }
 
-const newsBytes = 24;
+const updateBytes = 24;
 
-export function writeNews(news: readonly TicketNews[]): Buffer {
-  const bytes = Buffer.allocUnsafe(newsBytes * news.length);
+export function writeTicketUpdates(news: readonly TicketUpdate[]): Buffer {
+  const bytes = Buffer.allocUnsafe(updateBytes * news.length);
   for (const [at, { ticket, token, state }] of news.entries()) {
-    bytes.writeDoubleLE(ticket, newsBytes * at);
-    bytes.writeDoubleLE(token, newsBytes * at + 8);
-    bytes.writeDoubleLE(state, newsBytes * at + 16);
+    bytes.writeDoubleLE(ticket, updateBytes * at);
+    bytes.writeDoubleLE(token, updateBytes * at + 8);
+    bytes.writeDoubleLE(state, updateBytes * at + 16);
   }
   return bytes;
 }
 
-export function* readNews({ bytes, start, end }: ByteRange): Generator<TicketNews> {
-  for (let at = start; at + newsBytes <= end; at += newsBytes) {
+export function* readTicketUpdates({ bytes, start, end }: ByteRange): Generator<TicketUpdate> {
+  for (let at = start; at + updateBytes <= end; at += updateBytes) {
     const state = bytes.readDoubleLE(at + 16) as TicketState;
     yield { ticket: bytes.readDoubleLE(at), token: bytes.readDoubleLE(at + 8), state };
   }

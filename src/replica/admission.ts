@@ -16,7 +16,7 @@ import { storeBytesDefault } from '../store/capacity.js';
 import { mayAdd } from '../store/quota.js';
 import type { ReplicaOptions } from './replica.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
-import { type Room, type Shortage, shortage } from './usage-monitor.js';
+import { type Shortage, shortage, type UsageMonitor } from './usage-monitor.js';
 
 /** Bytes that come in between two looks at the room. Looking for each batch would cost time. */
 const creditBytes = 2 ** 16;
@@ -32,7 +32,7 @@ const lastResorts: readonly number[] = [op.deleteSpan, op.register];
 
 export class Admission {
   readonly #options: ReplicaOptions;
-  readonly #room: Room;
+  readonly #room: UsageMonitor;
   readonly #checkpoint: Checkpoint;
   readonly #reader = new BatchReader();
   #creditBytes = 0;
@@ -42,7 +42,7 @@ export class Admission {
   #wanted: number = storeBytesDefault;
   #handoverTick = 0;
 
-  constructor(options: ReplicaOptions, room: Room, checkpoint: Checkpoint) {
+  constructor(options: ReplicaOptions, room: UsageMonitor, checkpoint: Checkpoint) {
     this.#options = options;
     this.#room = room;
     this.#checkpoint = checkpoint;
@@ -158,7 +158,7 @@ function withoutAdditions(reader: BatchReader): ByteRange {
   let from = reader.bytes.copy(bytes, 0, 0, batchHeaderBytes);
   let at = from;
   while (reader.nextCommand()) {
-    const next = roundUp(reader.termsEnd, 4);
+    const next = roundUp(reader.argumentsEnd, 4);
     if (mayAdd(reader)) at = bytes.writeBigUInt64LE(BigInt(op.full), at);
     else at += reader.bytes.copy(bytes, at, from, next);
     from = next;

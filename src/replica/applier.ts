@@ -2,14 +2,14 @@
  * From committed to applied: entries go to the state machine in order, and outcomes to who asked. A
  * node that lags behind the leader's log gets its state in the parts of a snapshot instead (§7).
  */
-import type { StateIntake } from '../protocol/snapshot-format.js';
+import type { SnapshotReader } from '../protocol/snapshot-format.js';
 import type { SnapshotPart } from '../raft/index.js';
 import type { SnapshotSink } from '../storage/storage.js';
 import type { Proposals } from './proposals.js';
 import type { ReplicaParts } from './replica.js';
 import type { Replies } from './replies.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
-import { intakeFor } from './snapshots/snapshot-reader.js';
+import { readerForInstall } from './snapshots/snapshot-reader.js';
 
 /** The keys of so many steps take 1 to 4 ms. */
 const stepsMax = 2_048;
@@ -17,7 +17,7 @@ const stepsMax = 2_048;
 /** A snapshot that is coming in: it is stored, and becomes the state. */
 interface Coming {
   readonly sink: SnapshotSink;
-  readonly intake: StateIntake;
+  readonly intake: SnapshotReader;
 }
 
 export class Applier {
@@ -96,7 +96,7 @@ export class Applier {
     if (offset === 0) {
       this.#coming = {
         sink: storage.beginSnapshot({ index, term }),
-        intake: intakeFor(this.#parts),
+        intake: readerForInstall(this.#parts),
       };
     }
     const coming = this.#coming;

@@ -14,7 +14,7 @@ import {
 import type { Exchange } from './channel.js';
 import { type Member, Replica, type ReplicaLimits, type ReplicaOptions } from './replica.js';
 import { restoreSnapshot } from './snapshots/snapshot-reader.js';
-import type { RoomOptions } from './usage-monitor.js';
+import type { UsageOptions } from './usage-monitor.js';
 
 /** What stays the same in all lives of a node. Structured-cloneable. */
 export interface ReplicaRecord {
@@ -24,7 +24,7 @@ export interface ReplicaRecord {
   readonly raft: Omit<RaftOptions, 'id' | 'configuration' | 'drawElectionTicks'>;
   readonly store: StoreOptions;
   readonly limits: ReplicaLimits;
-  readonly shortages?: RoomOptions['shortages'];
+  readonly shortages?: UsageOptions['shortages'];
   /** The unit of the core's timers, in ms. */
   readonly tickMs: number;
   /** When this life began, on the monotonic clock that all nodes of the run share. */
@@ -38,8 +38,8 @@ export interface ReplicaRecord {
 }
 
 /** What belongs to one life. */
-export interface Life extends Pick<ReplicaOptions, 'onLeadership' | 'onDurable'> {
-  readonly onWarning?: RoomOptions['onWarning'];
+export interface Incarnation extends Pick<ReplicaOptions, 'onLeadership' | 'onDurable'> {
+  readonly onWarning?: UsageOptions['onWarning'];
   /** From 1. */
   readonly incarnation: number;
   /** Reads that clock. If it is given, the life begins when the state has been restored. */
@@ -63,7 +63,7 @@ export interface BootedReplica {
 }
 
 /** Restores the state machine and the core from storage, and joins them. */
-export function bootReplica(record: ReplicaRecord, life: Life): BootedReplica {
+export function bootReplica(record: ReplicaRecord, life: Incarnation): BootedReplica {
   const { self, members, limits } = record;
   const { storage, exchange, onLeadership, onDurable } = life;
   const { machines, memory } = life;
@@ -95,7 +95,7 @@ export function bootReplica(record: ReplicaRecord, life: Life): BootedReplica {
 
 function createCore(
   { self, members, raft, seed, isOneProcess = false }: ReplicaRecord,
-  { storage, incarnation }: Life,
+  { storage, incarnation }: Incarnation,
 ): Raft {
   // Every incarnation draws anew, or a node that restarts would repeat its timeouts (§5.2).
   const prng = new Prng(seed).fork(`election ${self.id} ${incarnation}`);

@@ -21,7 +21,7 @@ interface Window {
   readonly bits: Int32Array;
 }
 
-export class FirstCopies {
+export class DuplicateFilter {
   readonly #windows = new Map<ActorId, Window>();
 
   /** Whether no copy of this request was here before. Id 0 names none: it is always new. */

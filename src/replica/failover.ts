@@ -8,7 +8,7 @@ interface Candidate {
 }
 
 /** The node whose log is most up to date (§5.4.1), because it is the most likely to win. */
-export function successorAmong(nodes: readonly Candidate[]): NodeId | undefined {
+export function failoverCandidate(nodes: readonly Candidate[]): NodeId | undefined {
   const [best] = nodes.toSorted((a, b) => {
     return b.lastLogTerm - a.lastLogTerm || b.lastLogIndex - a.lastLogIndex;
   });

@@ -4,8 +4,8 @@ import type { NodeId, Raft, Ready } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
 import type { StoreStateMachine } from '../store/store-state-machine.js';
 import type { Exchange } from './channel.js';
-import type { LeaseKeeperOptions } from './leases/lease-keeper.js';
-import type { RoomOptions } from './usage-monitor.js';
+import type { LeaseExpiryOptions } from './leases/lease-keeper.js';
+import type { UsageOptions } from './usage-monitor.js';
 
 /** A node of the configuration and the actor that plays it. */
 export interface Member {
@@ -41,8 +41,8 @@ export interface ReplicaOptions extends ReplicaParts {
   readonly self: Member;
   readonly members: readonly Member[];
   readonly exchange: Exchange;
-  readonly room?: RoomOptions;
-  readonly clock: Omit<LeaseKeeperOptions, 'machine'>;
+  readonly room?: UsageOptions;
+  readonly clock: Omit<LeaseExpiryOptions, 'machine'>;
   /** Called when role, leader or term changed. */
   readonly onLeadership: (leadership: NonNullable<Ready['leadership']>) => void;
   /** Called when durability came later than the call that asked for it: flush again. */

@@ -3,7 +3,7 @@ import { isOneBatch } from '../protocol/batch-check.js';
 import { type ByteRange, viewOf } from '../protocol/bytes.js';
 import type { RefusalReason } from '../protocol/frames.js';
 import type { Admission } from './admission.js';
-import type { LeaseKeeper } from './leases/lease-keeper.js';
+import type { LeaseExpiry } from './leases/lease-keeper.js';
 import type { Proposals } from './proposals.js';
 import type { ReplicaParts } from './replica.js';
 import { nobody, type Origin, type Replies } from './replies.js';
@@ -13,7 +13,7 @@ export interface ProposerParts extends ReplicaParts {
   readonly proposals: Proposals;
   readonly replies: Replies;
   readonly checkpoint: Checkpoint;
-  readonly keeper: LeaseKeeper;
+  readonly keeper: LeaseExpiry;
   readonly admission: Admission;
   /** Stores and sends what was proposed. */
   readonly pump: () => void;
@@ -25,7 +25,7 @@ export class Proposer {
   /** Whether a batch of the leader itself found no room in this term. */
   wasRefused = false;
   readonly #parts: ProposerParts;
-  /** Whether the time in the next batch will be understood (`LeaseKeeper.clockBatch`). */
+  /** Whether the time in the next batch will be understood (`LeaseExpiry.clockBatch`). */
   #hasClock = false;
 
   constructor(parts: ProposerParts) {

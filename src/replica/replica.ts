@@ -21,19 +21,19 @@ import type { Storage } from '../storage/storage.js';
 import type { Work } from '../store/work.js';
 import { Admission } from './admission.js';
 import { Applier } from './applier.js';
-import { FirstCopies } from './duplicate-filter.js';
+import { DuplicateFilter } from './duplicate-filter.js';
 import { Forwards } from './forwards.js';
 import type { Gauges } from './gauges.js';
-import { LeaseKeeper } from './leases/lease-keeper.js';
-import { LockNews } from './leases/lock-news.js';
+import { LeaseExpiry } from './leases/lease-keeper.js';
+import { LockNotifier } from './leases/lock-news.js';
 import type { Member, ReplicaLimits, ReplicaOptions, ReplicaParts } from './parts.js';
 import { Proposals } from './proposals.js';
 import { Proposer } from './proposer.js';
 import { Reads } from './reads.js';
 import { type Origin, originOf, Replies } from './replies.js';
 import { Checkpoint } from './snapshots/checkpoint.js';
-import type { SnapshotOrder } from './snapshots/export-job.js';
-import { Room } from './usage-monitor.js';
+import type { ExportJob } from './snapshots/export-job.js';
+import { UsageMonitor } from './usage-monitor.js';
 import { areSmall, Wakes } from './wakes.js';
 import { Watches } from './watches/watches.js';
 import { decodeMessage, encodeMessage, type MessageSource } from './wire.js';
@@ -53,17 +53,17 @@ export class Replica {
 
   readonly #proposals: Proposals;
   readonly #forwards: Forwards;
-  readonly #requests = new FirstCopies();
+  readonly #requests = new DuplicateFilter();
   readonly #replies: Replies;
   readonly #reads: Reads;
   readonly watches: Watches;
   readonly #wakes: Wakes;
   readonly #checkpoint: Checkpoint;
-  readonly #room: Room;
+  readonly #room: UsageMonitor;
   readonly #applier: Applier;
-  readonly #leases: LeaseKeeper;
+  readonly #leases: LeaseExpiry;
   readonly #proposer: Proposer;
-  readonly #lockNews: LockNews;
+  readonly #lockNews: LockNotifier;
   readonly #source: MessageSource;
   /** Ticks that `receive` has given to the core. The next `tick` must not count them again. */
   #lateTicks = 0;
@@ -109,9 +109,9 @@ export class Replica {
     this.watches = new Watches(options, this.#replies);
     this.#wakes = new Wakes(exchange, members.length);
     this.#checkpoint = new Checkpoint(options);
-    this.#room = new Room(options, this.#checkpoint);
+    this.#room = new UsageMonitor(options, this.#checkpoint);
     this.#applier = new Applier(options, this.#checkpoint, this.#proposals, this.#replies);
-    this.#leases = new LeaseKeeper({ ...options.clock, machine: options.machine });
+    this.#leases = new LeaseExpiry({ ...options.clock, machine: options.machine });
     this.#proposer = new Proposer({
       ...options,
       proposals: this.#proposals,
@@ -121,8 +121,8 @@ export class Replica {
       admission: new Admission(options, this.#room, this.#checkpoint),
       pump: () => this.#pump(),
     });
-    this.#lockNews = new LockNews(this.#replies, options.clock.run);
-    options.machine.onLockNews = (ticket, state) => {
+    this.#lockNews = new LockNotifier(this.#replies, options.clock.run);
+    options.machine.onLockUpdate = (ticket, state) => {
       if (this.#isLeader) this.#lockNews.add(ticket, state);
     };
     const partBytesMax = Math.min(snapshotPartBytes, limits.entryBytesMax);
@@ -206,13 +206,13 @@ export class Replica {
   }
 
   /** Queues an export. The caller must make sure that `flush` runs soon. */
-  order(order: SnapshotOrder): void {
-    this.#checkpoint.order(order);
+  queueExport(order: ExportJob): void {
+    this.#checkpoint.queueExport(order);
   }
 
   /** Cancels the exports to this file. */
-  cancelOrder(partPath: string, reason: Error): void {
-    this.#checkpoint.cancelOrders(reason, ({ options }) => options.partPath === partPath);
+  cancelExport(partPath: string, reason: Error): void {
+    this.#checkpoint.cancelExports(reason, ({ options }) => options.partPath === partPath);
   }
 
   get lastApplied(): number {
@@ -274,7 +274,7 @@ export class Replica {
     this.#replies.refuseAll(this.#proposals.takeAll(), 'in-doubt');
     this.#forwards.giveUpOthers(undefined);
     this.#reads.close();
-    this.#checkpoint.cancelOrders(
+    this.#checkpoint.cancelExports(
       new RaftError(
         'RAFT_NODE_DOWN',
         `${this.#options.self.id} stopped while it exported a snapshot`,

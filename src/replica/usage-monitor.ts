@@ -3,7 +3,7 @@
  * and tells the other nodes when it is short of room. The leader acts on that (`admission.ts`).
  */
 import type { NodeId } from '../raft/index.js';
-import type { DiskRoom } from '../storage/storage.js';
+import type { DiskUsage } from '../storage/storage.js';
 import { storeBytesDefault } from '../store/capacity.js';
 import type { ReplicaOptions } from './replica.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
@@ -16,22 +16,22 @@ export type Shortage = (typeof shortage)[keyof typeof shortage];
 export type Resource = 'bytes' | 'keys' | 'memory' | 'disk';
 
 /** A resource has reached 80 %. */
-export interface RoomWarning {
+export interface UsageWarning {
   readonly resource: Resource;
   /** How much of it is in use. At 1, new data is refused. */
   readonly usedRatio: number;
 }
 
 /** What a node tells its supervisor of it. */
-export interface RoomNotice extends RoomWarning {
+export interface UsageNotice extends UsageWarning {
   readonly kind: 'store-nearly-full';
   readonly nodeId: NodeId;
 }
 
-export interface RoomOptions {
+export interface UsageOptions {
   /** One word for each member, with its `Shortage`. Absent: a node knows only its own. */
   readonly shortages?: SharedArrayBuffer | undefined;
-  readonly onWarning?: ((notice: RoomNotice) => void) | undefined;
+  readonly onWarning?: ((notice: UsageNotice) => void) | undefined;
 }
 
 const warningRatio = 0.8;
@@ -47,7 +47,7 @@ const reliefTicks = 20;
 /** The memory that the delete of a key takes until the history forgets it. */
 const deleteBytes = 40;
 
-export class Room {
+export class UsageMonitor {
   readonly storeBytesMax: number;
   /** The bytes of the store, and the highest ratio of all resources, at the last look. */
   storeBytes = 0;
@@ -125,7 +125,7 @@ export class Room {
   }
 
   /** A disk is full when the next snapshot would not fit, or the log is down to its reserve. */
-  #diskRatio(disk: DiskRoom): number {
+  #diskRatio(disk: DiskUsage): number {
     const { snapshotBytes, savedBytes } = this.#checkpoint;
     disk.isScarce = disk.isExhausted || disk.freeBytes < snapshotBytes + diskComfortBytes;
     const { replacedBytes } = disk;

@@ -12,9 +12,9 @@ import type { FileSystem } from './file-system/file-system.js';
 import { dataFormat } from './format.js';
 import { recoverState } from './recovery.js';
 import { listSnapshots, partName, snapshotPath } from './snapshot/snapshot-files.js';
-import type { DiskRoom } from './storage.js';
+import type { DiskUsage } from './storage.js';
 import { attempt } from './storage-error.js';
-import { type SegmentWish, type SpareOptions, segmentBytesMin } from './wal/spare-segment.js';
+import { type SegmentRequest, type SpareOptions, segmentBytesMin } from './wal/spare-segment.js';
 import { voteRoomBytes, type Wal } from './wal/wal.js';
 import { isOutOfRoom, preparedName } from './wal/wal-segment.js';
 
@@ -42,7 +42,7 @@ export interface DiskOwner {
   onScarce(): void;
 }
 
-export class DiskSpace implements DiskRoom {
+export class DiskSpace implements DiskUsage {
   /** The lengths of the segments, for the log. */
   readonly segments: Omit<SpareOptions, 'fs' | 'directory'>;
   readonly reserveBytes: number;
@@ -185,7 +185,7 @@ export class DiskSpace implements DiskRoom {
     }
   }
 
-  #lengthOfNext({ bytesBefore, bytesMin }: SegmentWish): number {
+  #lengthOfNext({ bytesBefore, bytesMin }: SegmentRequest): number {
     const { least, first, most } = segmentBytes;
     const usual = this.#isScarce ? first : Math.min(most, Math.max(first, 2 * bytesBefore));
     const share = this.#ask() / (2 * (this.#options.nodesOnDisk ?? 1));

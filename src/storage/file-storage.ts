@@ -21,8 +21,8 @@ import { openMemoryStorage } from './memory/memory-storage.js';
 import { fillMemory, recoverState } from './recovery.js';
 import {
   listSnapshots,
-  SnapshotShelf,
-  SnapshotWriter,
+  SnapshotFiles,
+  SnapshotFileWriter,
   snapshotPath,
 } from './snapshot/snapshot-files.js';
 import {
@@ -108,7 +108,7 @@ export function openFileStorage(options: FileStorageOptions): Storage {
 
 class FileStorage implements Storage {
   readonly log: StoredLog;
-  readonly snapshots: SnapshotShelf;
+  readonly snapshots: SnapshotFiles;
   readonly disk: DiskSpace;
   readonly #options: FileStorageOptions;
   readonly #fs: FileSystem;
@@ -116,7 +116,7 @@ class FileStorage implements Storage {
   readonly #snapshotBytesMax: number;
   readonly #wal: Wal;
   #snapshotBytes = 0;
-  #writer: SnapshotWriter | undefined;
+  #writer: SnapshotFileWriter | undefined;
   /**
    * The log on disk is kept after this index, in case the newest snapshot turns out to be damaged.
    */
@@ -156,7 +156,7 @@ class FileStorage implements Storage {
     this.#wal = wal;
     this.#memory = memory;
     this.log = memory.log;
-    this.snapshots = new SnapshotShelf(this.#fs, options, (action) => {
+    this.snapshots = new SnapshotFiles(this.#fs, options, (action) => {
       this.#assertUsable();
       return this.#attempt('reading a snapshot', action);
     });
@@ -208,12 +208,12 @@ class FileStorage implements Storage {
     });
     this.#writer = undefined;
     this.#save(() => {
-      this.#writer = new SnapshotWriter(this.#fs, this.#options, name);
+      this.#writer = new SnapshotFileWriter(this.#fs, this.#options, name);
     });
     return this.#writer === undefined ? sinkWithoutRoom : this.#sinkOf(this.#writer, name);
   }
 
-  #sinkOf(writer: SnapshotWriter, name: SnapshotName): SnapshotSink {
+  #sinkOf(writer: SnapshotFileWriter, name: SnapshotName): SnapshotSink {
     const abandon = (): void => {
       if (this.#failure === undefined) this.#attempt(writingSnapshot, () => writer.abandon());
     };
@@ -254,7 +254,7 @@ class FileStorage implements Storage {
   }
 
   /** Replaces the newest snapshot by this one, whose file is complete. */
-  #adopt({ byteLength }: SnapshotWriter, { index, term }: SnapshotName): void {
+  #adopt({ byteLength }: SnapshotFileWriter, { index, term }: SnapshotName): void {
     const before = this.log.snapshotIndex;
     const continues = this.log.termAt(index) === term;
     saveSnapshot(this.#memory, { index, term, bytes: new Uint8Array() });

@@ -7,7 +7,11 @@ import { directoryIdOf, type Identity } from './directory/identity.js';
 import type { FileSystem } from './file-system/file-system.js';
 import { dataFormat } from './format.js';
 import { RowReader, recoverState } from './recovery.js';
-import { type SnapshotHome, SnapshotReader, SnapshotWriter } from './snapshot/snapshot-files.js';
+import {
+  type SnapshotDirectory,
+  SnapshotFileReader,
+  SnapshotFileWriter,
+} from './snapshot/snapshot-files.js';
 import type { SnapshotName } from './storage.js';
 import { attempt, lost } from './storage-error.js';
 import { Wal } from './wal/wal.js';
@@ -42,7 +46,7 @@ export function readContents(fs: FileSystem, directory: string, identity: Identi
   const rows = wal.rows.filter(({ index }) => index > name.index);
   const { index, term } = rows.at(-1) ?? name;
   function* parts(): Generator<Uint8Array> {
-    using reader = new SnapshotReader(fs, home, name);
+    using reader = new SnapshotFileReader(fs, home, name);
     yield* reader.parts();
   }
   return {
@@ -74,7 +78,7 @@ export function mostUpToDate<T extends { readonly contents: NodeContents }>(
   });
 }
 
-export interface ContentsPlace extends SnapshotHome {
+export interface ContentsTarget extends SnapshotDirectory {
   /** Default: 16 MiB. More, if an entry would not fit. */
   readonly segmentBytes?: number | undefined;
   /** What the headers of the files say. Default: the present format. */
@@ -87,11 +91,11 @@ const stepBytes = 2 ** 20;
 /** Writes a log into a directory without one. The node has not voted in its term. */
 export function* writeContents(
   fs: FileSystem,
-  { version = dataFormat, segmentBytes = 2 ** 24, ...home }: ContentsPlace,
+  { version = dataFormat, segmentBytes = 2 ** 24, ...home }: ContentsTarget,
   { currentTerm, snapshot, entries }: NodeContents,
 ): Generator<void> {
   if (snapshot !== undefined) {
-    using writer = new SnapshotWriter(fs, home, snapshot.name, version);
+    using writer = new SnapshotFileWriter(fs, home, snapshot.name, version);
     for (const bytes of snapshot.parts()) {
       writer.write(bytes);
       yield;

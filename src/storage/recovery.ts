@@ -10,8 +10,8 @@ import { isRaftError } from '../errors.js';
 import type { FileSystem, OpenFile } from './file-system/file-system.js';
 import {
   listSnapshots,
-  type SnapshotHome,
-  SnapshotReader,
+  type SnapshotDirectory,
+  SnapshotFileReader,
   snapshotPath,
 } from './snapshot/snapshot-files.js';
 import { type SnapshotName, type Storage, saveSnapshot } from './storage.js';
@@ -93,11 +93,11 @@ function reachesFrom({ rows, bounds }: RecoveredWal, { index }: SnapshotName): b
   return first <= index + 1 && index <= bounds.lastIndex;
 }
 
-function verifySnapshot(fs: FileSystem, home: SnapshotHome, name: SnapshotName): number {
+function verifySnapshot(fs: FileSystem, home: SnapshotDirectory, name: SnapshotName): number {
   if (name.index === 0) return 0;
   const path = snapshotPath(home.directory, name);
   if (!fs.exists(path)) throw corrupt(path, 0, 'this snapshot is gone');
-  using reader = new SnapshotReader(fs, home, name);
+  using reader = new SnapshotFileReader(fs, home, name);
   reader.verify();
   return reader.byteLength;
 }

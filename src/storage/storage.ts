@@ -52,7 +52,7 @@ export interface StorageUsage {
 }
 
 /** The room that a storage has on its disk. */
-export interface DiskRoom {
+export interface DiskUsage {
   /** Free bytes of the disk, divided by the nodes that use it. Infinity: it is not known. */
   readonly freeBytes: number;
   /** Bytes of the files that a new snapshot replaces: the newest one, and older segments. */
@@ -149,7 +149,7 @@ export interface Storage {
   readonly snapshots: StoredSnapshots;
   readonly usage: StorageUsage;
   /** Absent: the storage has no disk. */
-  readonly disk?: DiskRoom | undefined;
+  readonly disk?: DiskUsage | undefined;
 
   /** Replaces term and vote, both or neither. */
   saveHardState(hardState: HardState): void;

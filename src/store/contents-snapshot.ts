@@ -9,20 +9,20 @@
 import { numbersAsBytes } from '../protocol/answer.js';
 import { EntryReader, entryBytes, wasDeleted, writeEntry } from '../protocol/entry.js';
 import {
-  corruptImage,
+  corruptSnapshot,
   PieceBuffer,
   type PieceCursor,
   pieceBytes,
-  type StateImage,
+  type StateSnapshot,
   valuePieces,
 } from '../protocol/snapshot-format.js';
 import type { Contents } from './contents.js';
 import type { Records } from './keys/records.js';
 import type { LeaseRow } from './leases/lease-table.js';
-import type { MachineHost, MachineIntake } from './machine-host.js';
+import type { MachineHost, MachineReader } from './machine-host.js';
 import { addEntry } from './range-read.js';
 import type { StagedImport } from './staged-import.js';
-import type { ContentsIntake } from './state-machine.js';
+import type { ContentsReader } from './state-machine.js';
 
 export type Machines = ReadonlyMap<string, MachineHost>;
 
@@ -50,7 +50,11 @@ interface Numbers {
   readonly staged?: Omit<StagedImport, 'parts'> & { readonly parts: number };
 }
 
-export function imageOf(contents: Contents, machines: Machines, bytesMax: number): StateImage {
+export function snapshotOf(
+  contents: Contents,
+  machines: Machines,
+  bytesMax: number,
+): StateSnapshot {
   const { records, leases, compacted } = contents;
   const { revision } = records;
   const { rows, lastLeaseId } = leases;
@@ -126,12 +130,16 @@ function* entriesOf(records: Records, from: number, to: number): Generator<Uint8
   return undefined;
 }
 
-/** Reads what `imageOf` wrote into contents that are empty. */
-export function intakeOf(contents: Contents, machines: Machines, done: () => void): ContentsIntake {
+/** Reads what `snapshotOf` wrote into contents that are empty. */
+export function contentsReaderOf(
+  contents: Contents,
+  machines: Machines,
+  done: () => void,
+): ContentsReader {
   const { records, leases } = contents;
   const entry = new EntryReader();
   /** Of the machines, in the order in which they were written. */
-  let parts: readonly MachineIntake[] = [];
+  let parts: readonly MachineReader[] = [];
   let partsLeft = 0;
   let numbers: Numbers | undefined;
   let leasesLeft = 0;
@@ -177,7 +185,7 @@ export function intakeOf(contents: Contents, machines: Machines, done: () => voi
       }
     },
     finish: () => {
-      if (!isComplete) throw corruptImage('its end is missing');
+      if (!isComplete) throw corruptSnapshot('its end is missing');
       records.revision = numbers?.revision ?? 0;
       for (const part of parts) part.finish();
       done();
@@ -187,14 +195,14 @@ export function intakeOf(contents: Contents, machines: Machines, done: () => voi
 
 function checkCount(found: number, { view, valueStart }: EntryReader): void {
   const written = view.getFloat64(valueStart, true);
-  if (found !== written) throw corruptImage(`it has ${found} entries; expected ${written}`);
+  if (found !== written) throw corruptSnapshot(`it has ${found} entries; expected ${written}`);
 }
 
 /** A machine that came later is not in the snapshot, and begins without a state. */
 function machineNamed(name: string, machines: Machines): MachineHost {
   const machine = machines.get(name);
   if (machine !== undefined) return machine;
-  throw corruptImage(
+  throw corruptSnapshot(
     `it has the state machine '${name}'; this cluster has [${[...machines.keys()]}]`,
   );
 }

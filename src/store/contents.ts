@@ -82,9 +82,9 @@ export class Contents {
   problemWith(command: BatchReader, added = 0): Outcome | undefined {
     switch (command.op) {
       case op.set:
-        if (!command.has(commandFlag.hasTerms)) return this.#roomProblem(command, added);
+        if (!command.has(commandFlag.hasArguments)) return this.#roomProblem(command, added);
         if (!this.#hasRevision(command)) return outcome.mismatch;
-        if (!this.#hasLease(command.term(1))) return outcome.leaseEnded;
+        if (!this.#hasLease(command.argument(1))) return outcome.leaseEnded;
         return this.#roomProblem(command, added);
       case op.cas:
         if (!this.#isExpected(command)) return outcome.mismatch;
@@ -96,8 +96,8 @@ export class Contents {
       case op.check:
         return this.#hasRevision(command) ? undefined : outcome.mismatch;
       case op.compact:
-        if (command.term(0) > this.records.revision) return outcome.future;
-        return command.term(0) > this.compacted ? undefined : outcome.compacted;
+        if (command.argument(0) > this.records.revision) return outcome.future;
+        return command.argument(0) > this.compacted ? undefined : outcome.compacted;
       case op.deleteSpan:
         return undefined;
       default:
@@ -110,8 +110,8 @@ export class Contents {
     this.result = undefined;
     switch (command.op) {
       case op.set:
-        if (!command.has(commandFlag.hasTerms)) return this.#set(command, 0);
-        return this.#set(command, this.#leaseFor(command.term(2), time) || command.term(1));
+        if (!command.has(commandFlag.hasArguments)) return this.#set(command, 0);
+        return this.#set(command, this.#leaseFor(command.argument(2), time) || command.argument(1));
       case op.cas:
         if (!command.has(commandFlag.deletes)) return this.#set(command, 0);
         // It expected no key, and there is none.
@@ -121,7 +121,7 @@ export class Contents {
       case op.delete:
         return this.#delete(command);
       case op.compact:
-        this.compacted = command.term(0);
+        this.compacted = command.argument(0);
         return outcome.done;
       default:
         return outcome.done;
@@ -183,7 +183,7 @@ export class Contents {
 
   /** Whether a key has the revision that the command requires; 0 for a key without a value. */
   #hasRevision(command: BatchReader): boolean {
-    const wanted = command.has(commandFlag.hasTerms) ? command.term(0) : anyRevision;
+    const wanted = command.has(commandFlag.hasArguments) ? command.argument(0) : anyRevision;
     if (wanted === anyRevision) return true;
     const version = this.records.newest(this.keyOf(command));
     return wanted === (version === 0 ? 0 : revisionOf(this.records.memory, version));
@@ -197,12 +197,12 @@ export class Contents {
     }
     const start = valueStartOf(version);
     const end = start + valueBytesOf(records.memory, version);
-    const { bytes, valueEnd, termsEnd } = command;
+    const { bytes, valueEnd, argumentsEnd } = command;
     const isHash = command.has(commandFlag.expectsHash);
     const stored = records.memory.bytes;
-    if (!isHash && stored.compare(bytes, valueEnd, termsEnd, start, end) === 0) return true;
+    if (!isHash && stored.compare(bytes, valueEnd, argumentsEnd, start, end) === 0) return true;
     return isExpected(bytesIn({ bytes: stored, start, end }), {
-      bytes: bytesIn({ bytes, start: valueEnd, end: termsEnd }),
+      bytes: bytesIn({ bytes, start: valueEnd, end: argumentsEnd }),
       isHash,
       isOfBalsa: command.has(commandFlag.isOfBalsa),
     });
@@ -264,7 +264,7 @@ export class Contents {
     const key = this.keyOf(command);
     const version = this.records.newest(key);
     const leaseId =
-      version === 0 ? this.#leaseFor(command.term(0), time) : this.records.leaseOf(version);
+      version === 0 ? this.#leaseFor(command.argument(0), time) : this.records.leaseOf(version);
     this.records.set(key, source, 0, keyBytes, keyBytes, pair.length, leaseId);
     this.result = number;
     return outcome.ok;

@@ -11,7 +11,7 @@ import { type Outcome, outcome } from '../protocol/outcome.js';
 import {
   bytesOf,
   type PieceCursor,
-  type StateImage,
+  type StateSnapshot,
   valuePieces,
 } from '../protocol/snapshot-format.js';
 import { decodeValue, encodeValue, type Value, valueByteLength } from '../protocol/value.js';
@@ -23,7 +23,7 @@ const answerBytesMax = 2 ** 24;
 const messageMax = 1000;
 
 /** Reads the state of a machine, which keeps its own until `finish`. */
-export interface MachineIntake {
+export interface MachineReader {
   /** Reads what has arrived. Returns true when the state is complete. */
   read(cursor: PieceCursor): boolean;
   finish(): void;
@@ -72,7 +72,7 @@ export class MachineHost {
   }
 
   /** The state of this moment. Its pieces are values, and `null` follows the last one. */
-  contents(): StateImage {
+  contents(): StateSnapshot {
     const pieces = this.#pieces();
     // A generator does nothing until its first piece is read, so that happens at once.
     const first = pieces.next();
@@ -93,7 +93,7 @@ export class MachineHost {
   }
 
   /** Reads what `contents` wrote. */
-  intake(): MachineIntake {
+  intake(): MachineReader {
     const pieces: Uint8Array[] = [];
     return {
       read: (cursor) => {

@@ -43,7 +43,7 @@ export function exceeds(command: BatchReader, { records, bytesMax }: Contents): 
   const { byteLength } = records;
   // The first part of an import asks for the room of all parts.
   if (command.op === op.stage) {
-    return command.term(0) === 0 && byteLength + command.term(1) > bytesMax;
+    return command.argument(0) === 0 && byteLength + command.argument(1) > bytesMax;
   }
   const wanted = byteLength + valueEnd - keyStart;
   if (wanted + leaseBytes <= bytesMax || !mayAdd(command)) return false;

@@ -71,8 +71,8 @@ export function addEntry(
  * a value has the key after which the next page begins.
  */
 export function readPage(question: BatchReader, records: Records, answer: AnswerWriter): void {
-  const limit = question.term(0);
-  const revision = question.term(1) || records.revision;
+  const limit = question.argument(0);
+  const revision = question.argument(1) || records.revision;
   const isReverse = question.has(commandFlag.isReverse);
   const isCount = question.has(commandFlag.isCount);
   const hasValues = !question.has(commandFlag.isKeysOnly);

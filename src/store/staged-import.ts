@@ -31,11 +31,11 @@ export interface StagedImport {
 /** Does `op.stage`. The first part of an import ends any other import. */
 export function stagePart(contents: Contents, command: BatchReader, nowMs: number): Outcome {
   const id = command.key();
-  const offset = command.term(0);
+  const offset = command.argument(0);
   if (offset === 0) {
-    const bytesMax = Math.min(command.term(2), stateBytesMax);
-    if (contents.records.byteLength + command.term(1) > bytesMax) return outcome.full;
-    contents.staged = { id, endsAtMs: nowMs + command.term(3), parts: [], byteLength: 0 };
+    const bytesMax = Math.min(command.argument(2), stateBytesMax);
+    if (contents.records.byteLength + command.argument(1) > bytesMax) return outcome.full;
+    contents.staged = { id, endsAtMs: nowMs + command.argument(3), parts: [], byteLength: 0 };
   }
   const { staged } = contents;
   if (staged?.id !== id || staged.byteLength !== offset) return outcome.mismatch;
@@ -61,7 +61,7 @@ export function* adoptImport(
   const { contents } = target;
   const staged = contents.staged?.id === command.key() ? contents.staged : undefined;
   if (staged !== undefined) contents.staged = undefined;
-  if (staged?.byteLength !== command.term(0)) {
+  if (staged?.byteLength !== command.argument(0)) {
     answer.push(outcome.mismatch);
     return;
   }

@@ -24,14 +24,14 @@ import { type ByteRange, copyOf } from '../protocol/bytes.js';
 import { BatchReader, checkPayload, commandFlag, op } from '../protocol/command.js';
 import { type Outcome, outcome } from '../protocol/outcome.js';
 import {
-  corruptImage,
+  corruptSnapshot,
   PieceCursor,
-  type StateImage,
-  type StateIntake,
+  type SnapshotReader,
+  type StateSnapshot,
   valuePieces,
 } from '../protocol/snapshot-format.js';
 import { Digest, digestSessions } from './digest.js';
-import type { ShardImage } from './sessions/evicted-names.js';
+import type { ShardSnapshot } from './sessions/evicted-names.js';
 import {
   type Session,
   type SessionLimits,
@@ -59,7 +59,7 @@ interface Header extends TimeRow {
 }
 
 /** Reads the contents of an image. */
-export interface ContentsIntake {
+export interface ContentsReader {
   /** Reads what has arrived, as far as it is complete. */
   read(cursor: PieceCursor): void;
   /** Replaces the old contents. Throws `RAFT_STORAGE_CORRUPT` if something is missing. */
@@ -67,13 +67,13 @@ export interface ContentsIntake {
 }
 
 /** An entry's place in the log. */
-export interface EntryPlace {
+export interface EntryPosition {
   readonly index: number;
   readonly term: number;
 }
 
 /** The entry that is being applied, and how far its present batch has come. */
-interface OpenEntry extends EntryPlace {
+interface OpenEntry extends EntryPosition {
   readonly answered: ((answer: Uint8Array) => void) | undefined;
   commands: number;
   stage: 'next' | 'open' | 'commands' | 'answer';
@@ -138,7 +138,7 @@ export abstract class StateMachine {
    */
   apply(
     payload: ByteRange,
-    { index, term }: EntryPlace,
+    { index, term }: EntryPosition,
     answered?: (answer: Uint8Array) => void,
   ): number {
     if (!(index > this.#lastApplied && Number.isSafeInteger(index))) {
@@ -199,7 +199,7 @@ export abstract class StateMachine {
    *
    * `bytesMax` is the room for the snapshot. Where there is little, it has fewer old changes.
    */
-  snapshot(bytesMax: number = Number.POSITIVE_INFINITY): StateImage {
+  snapshot(bytesMax: number = Number.POSITIVE_INFINITY): StateSnapshot {
     const contents = this.contents(bytesMax);
     const { lastClientId, image: rows } = this.#sessions;
     const time = { ...this.time.row, term: this.#term };
@@ -217,7 +217,7 @@ export abstract class StateMachine {
   }
 
   /** Begins to read another state. */
-  restore(): StateIntake {
+  restore(): SnapshotReader {
     const cursor = new PieceCursor();
     const sessions = new SessionTable(this.#limits);
     const contents = this.intake();
@@ -238,7 +238,7 @@ export abstract class StateMachine {
         sessions.restore(row);
       }
       for (; shardsLeft > 0; shardsLeft -= 1) {
-        const shard = cursor.value() as ShardImage | undefined;
+        const shard = cursor.value() as ShardSnapshot | undefined;
         if (shard === undefined) return;
         sessions.evicted.restore(shard);
       }
@@ -252,7 +252,7 @@ export abstract class StateMachine {
       },
       finish: () => {
         if (header === undefined || sessionsLeft + shardsLeft > 0 || cursor.left > 0) {
-          throw corruptImage(`it ends ${cursor.left} bytes into a part`);
+          throw corruptSnapshot(`it ends ${cursor.left} bytes into a part`);
         }
         contents.finish();
         this.#sessions = sessions;
@@ -320,8 +320,8 @@ export abstract class StateMachine {
   /** Adds the answer to the read at the reader. */
   protected abstract read(question: BatchReader, answer: AnswerWriter): void;
   /** The state without the sessions and the time. */
-  protected abstract contents(bytesMax: number): StateImage;
-  protected abstract intake(): ContentsIntake;
+  protected abstract contents(bytesMax: number): StateSnapshot;
+  protected abstract intake(): ContentsReader;
   protected abstract digestContents(): Work<string>;
 
   /** False if the entry has to pause. This is no generator, which would slow down single writes. */
@@ -421,11 +421,15 @@ export abstract class StateMachine {
     const { time } = this;
     this.#answer.push(outcome.done);
     if (command.op === op.calendar) {
-      time.correctCalendar(command.term(0));
+      time.correctCalendar(command.argument(0));
       return;
     }
     this.leaderBegan();
-    const reading = { run: command.key(), clockMs: command.term(0), offsetMs: command.term(1) };
+    const reading = {
+      run: command.key(),
+      clockMs: command.argument(0),
+      offsetMs: command.argument(1),
+    };
     if (reading.run === time.run) return;
     const { run: lastRun, nowMs: lastMs } = time;
     time.beginRun(reading);
@@ -437,7 +441,7 @@ export abstract class StateMachine {
 
   #register(batch: BatchReader, answer: AnswerWriter): void {
     const sessions = this.#sessions;
-    const session = batch.has(commandFlag.hasTerms)
+    const session = batch.has(commandFlag.hasArguments)
       ? sessions.resume(batch.key(), this.time.sessionMs)
       : sessions.register(batch.key(), this.time.sessionMs);
     if (session === undefined) answer.push(outcome.full);
@@ -465,5 +469,5 @@ export function readHeader(cursor: PieceCursor): Header | undefined {
   if (value === undefined) return undefined;
   const header = Object(value) as Header;
   if (header.version >= versionMin && header.version <= version) return header;
-  throw corruptImage(`it has version ${header.version}; ${versionMin} to ${version} are known`);
+  throw corruptSnapshot(`it has version ${header.version}; ${versionMin} to ${version} are known`);
 }

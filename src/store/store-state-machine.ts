@@ -10,12 +10,12 @@ import { type AnswerWriter, numbersAsBytes } from '../protocol/answer.js';
 import type { ByteRange } from '../protocol/bytes.js';
 import { BatchReader, op } from '../protocol/command.js';
 import { type Outcome, outcome } from '../protocol/outcome.js';
-import { PieceBuffer, type StateImage } from '../protocol/snapshot-format.js';
+import { PieceBuffer, type StateSnapshot } from '../protocol/snapshot-format.js';
 import { readUtf8 } from '../protocol/text.js';
 import { decodeValue, type Value } from '../protocol/value.js';
 import { Contents, isForKeys } from './contents.js';
 import { digestOf } from './contents-digest.js';
-import { imageOf, intakeOf } from './contents-snapshot.js';
+import { contentsReaderOf, snapshotOf } from './contents-snapshot.js';
 import { type HistoryLimits, historyLimitsOf } from './keys/history.js';
 import { firstRevision, type Records } from './keys/records.js';
 import { valueBytesOf, valueStartOf } from './keys/version.js';
@@ -34,7 +34,7 @@ import { exceeds, leaseBytes } from './quota.js';
 import { addEntry, readPage } from './range-read.js';
 import type { SessionLimits } from './sessions/session.js';
 import { adoptImport, stagePart } from './staged-import.js';
-import { type ContentsIntake, StateMachine } from './state-machine.js';
+import { type ContentsReader, StateMachine } from './state-machine.js';
 import type { Work } from './work.js';
 
 const keysLimit = 2 ** 23;
@@ -66,7 +66,7 @@ const keysOption = whole({ min: 1, max: keysLimit, default: keysLimit });
 
 export class StoreStateMachine extends StateMachine {
   /** Hears when a ticket gets its lock after a wait, or loses it by force. */
-  onLockNews: LeaseTable['onNews'];
+  onLockUpdate: LeaseTable['onUpdate'];
   readonly #keysMax: number;
   readonly #memory: Pages;
   readonly #machines: ReadonlyMap<string, MachineHost>;
@@ -259,7 +259,7 @@ export class StoreStateMachine extends StateMachine {
     const { time, budget } = this;
     const target = { contents: this.#contents, machines: this.#machines, time, budget };
     if (command.op === op.limit) {
-      this.#contents.bytesMax = command.term(0);
+      this.#contents.bytesMax = command.argument(0);
       answer.push(outcome.done);
       return undefined;
     }
@@ -342,15 +342,15 @@ export class StoreStateMachine extends StateMachine {
     else answer.push(outcome.refused);
   }
 
-  protected contents(bytesMax: number): StateImage {
-    return imageOf(this.#contents, this.#machines, bytesMax);
+  protected contents(bytesMax: number): StateSnapshot {
+    return snapshotOf(this.#contents, this.#machines, bytesMax);
   }
 
-  protected intake(): ContentsIntake {
+  protected intake(): ContentsReader {
     this.#coming?.records.clear();
     const coming = this.#newContents();
     this.#coming = coming;
-    return intakeOf(coming, this.#machines, () => {
+    return contentsReaderOf(coming, this.#machines, () => {
       const old = this.#contents;
       this.#coming = undefined;
       this.#contents = coming;
@@ -366,14 +366,14 @@ export class StoreStateMachine extends StateMachine {
 
   #newContents(): Contents {
     const contents = new Contents(this.#memory, this.#keysMax);
-    contents.leases.onNews = (ticket, state) => this.onLockNews?.(ticket, state);
+    contents.leases.onUpdate = (ticket, state) => this.onLockUpdate?.(ticket, state);
     return contents;
   }
 
   #get(question: BatchReader, answer: AnswerWriter): void {
     const { records } = this.#contents;
     const { memory } = records;
-    const revision = question.term(0) || records.revision;
+    const revision = question.argument(0) || records.revision;
     const version = records.at(this.#contents.keyOf(question), revision);
     const start = valueStartOf(version);
     if (version === 0) answer.push(outcome.absent);
@@ -383,7 +383,7 @@ export class StoreStateMachine extends StateMachine {
   /** Whether a read names a revision that is forgotten, or does not exist yet. */
   #problemWithRevision(question: BatchReader): Outcome | undefined {
     const { records, compacted } = this.#contents;
-    const revision = question.term(question.op === op.page ? 1 : 0);
+    const revision = question.argument(question.op === op.page ? 1 : 0);
     if (revision === 0) return undefined;
     // Nothing happened before the first revision.
     if (Math.max(revision, firstRevision) < Math.max(compacted, records.history.oldest))

@@ -151,9 +151,9 @@ function stepsOf(id: string): Command[] {
   const { bytes, end } = payloadOf([{ commands: [set('from', id)] }]);
   const stage = (start: number, stop: number): Command => {
     const value = new EncodedValue(bytes.subarray(start, stop));
-    return { kind: 'stage', key: id, value, terms: [start, end, 1e6, 1_000] };
+    return { kind: 'stage', key: id, value, args: [start, end, 1e6, 1_000] };
   };
-  return [stage(0, 16), stage(16, end), { kind: 'adopt', key: id, terms: [end] }];
+  return [stage(0, 16), stage(16, end), { kind: 'adopt', key: id, args: [end] }];
 }
 
 test('the parts of an import are in a snapshot, and only the last import goes on', (t) => {

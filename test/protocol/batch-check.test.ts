@@ -15,8 +15,8 @@ import { type Command, get, payloadOf, register, set } from './batches.js';
 const commands: readonly Command[] = [
   set('key', 'value'),
   { kind: 'cas', key: 'k', expected: 'a', value: 'bc' },
-  { kind: 'delete', key: 'odd', terms: [5] },
-  { kind: 'deleteSpan', key: 'a', end: 'b', terms: [] },
+  { kind: 'delete', key: 'odd', args: [5] },
+  { kind: 'deleteSpan', key: 'a', end: 'b', args: [] },
   get('g'),
   register,
 ];
@@ -86,6 +86,6 @@ test('a length of almost 2^32 does not come out as a step back', (t) => {
   const cut = Buffer.alloc(48);
   cut.writeUInt32LE(48, batchField.byteLength);
   cut.writeUInt32LE(1, batchField.count);
-  cut.writeUInt16LE(op.cas | (commandFlag.hasTerms << 8), batchHeaderBytes);
-  t.false(accepts(cut), 'a command with terms that ends in its header');
+  cut.writeUInt16LE(op.cas | (commandFlag.hasArguments << 8), batchHeaderBytes);
+  t.false(accepts(cut), 'a command with arguments that ends in its header');
 });

@@ -7,16 +7,16 @@ import { type BatchLimits, BatchWriter } from '../../src/protocol/batch-writer.j
 import { type ByteRange, viewOf } from '../../src/protocol/bytes.js';
 import { type BatchStamp, batchField, batchHeaderBytes, op } from '../../src/protocol/command.js';
 import { outcomeName } from '../../src/protocol/outcome.js';
-import { readNews } from '../../src/protocol/ticket.js';
+import { readTicketUpdates } from '../../src/protocol/ticket.js';
 import { decodeValue, type Value } from '../../src/protocol/value.js';
-import type { EntryPlace, StateMachine } from '../../src/store/state-machine.js';
+import type { EntryPosition, StateMachine } from '../../src/store/state-machine.js';
 
 export type Command =
   | {
       readonly kind: Exclude<keyof typeof op, 'cas' | SpanKind>;
       readonly key: string;
       readonly value?: Value;
-      readonly terms?: readonly number[];
+      readonly args?: readonly number[];
     }
   | { readonly kind: 'cas'; readonly key: string; readonly expected: Value; readonly value: Value }
   | SpanCommand;
@@ -28,7 +28,7 @@ export interface SpanCommand {
   readonly key: string;
   /** The span ends before this key. `undefined`: it has no end. */
   readonly end: string | undefined;
-  readonly terms: readonly number[];
+  readonly args: readonly number[];
   readonly flags?: number;
 }
 
@@ -47,14 +47,14 @@ export interface Answer {
   readonly result?: unknown;
 }
 
-export const set = (key: string, value: Value, terms?: readonly number[]): Command => {
-  return { kind: 'set', key, value, ...(terms && { terms }) };
+export const set = (key: string, value: Value, args?: readonly number[]): Command => {
+  return { kind: 'set', key, value, ...(args && { args }) };
 };
 export const del = (key: string): Command => ({ kind: 'delete', key });
 export const get = (key: string): Command => ({ kind: 'get', key });
 /** The first command of a leader whose monotonic clock and calendar show these times. */
 export const clock = (run: string, clockMs = 0, calendarMs: number = clockMs): Command => {
-  return { kind: 'clock', key: run, terms: [clockMs, calendarMs - clockMs] };
+  return { kind: 'clock', key: run, args: [clockMs, calendarMs - clockMs] };
 };
 export const register: Command = { kind: 'register', key: '' };
 
@@ -62,11 +62,11 @@ export function addCommand(writer: BatchWriter, command: Command): boolean {
   const code = op[command.kind];
   if (command.kind === 'cas') return writer.cas(command.key, command);
   if ('end' in command) {
-    const { key, end, terms, flags } = command;
+    const { key, end, args, flags } = command;
     const span = { start: Buffer.from(key), end: end === undefined ? end : Buffer.from(end) };
-    return writer.addSpan(code, span, terms, flags);
+    return writer.addSpan(code, span, args, flags);
   }
-  return writer.add(code, command.key, command.value, command.terms);
+  return writer.add(code, command.key, command.value, command.args);
 }
 
 /** One entry made of these batches, at an offset of 8 bytes in shared memory of its own. */
@@ -108,7 +108,11 @@ export function apply(machine: StateMachine, index: number, ...batches: Batch[])
 }
 
 /** The same at any place, with the answers to each batch in a list of their own. */
-export function applyEach(machine: StateMachine, at: EntryPlace, ...batches: Batch[]): Answer[][] {
+export function applyEach(
+  machine: StateMachine,
+  at: EntryPosition,
+  ...batches: Batch[]
+): Answer[][] {
   const answers: Answer[][] = [];
   machine.apply(payloadOf(batches), at, (answer) => {
     const bytes = Buffer.from(answer);
@@ -152,7 +156,7 @@ function resultOf(kind: Command['kind'] | undefined, outcome: string, bytes: Buf
   if (['registered', 'future', 'compacted'].includes(outcome) || withNumbers.has(kind)) {
     return [...new Float64Array(Uint8Array.from(bytes).buffer)];
   }
-  if (kind === 'lock') return [...readNews({ bytes, start: 0, end: bytes.length })][0];
+  if (kind === 'lock') return [...readTicketUpdates({ bytes, start: 0, end: bytes.length })][0];
   if (kind === 'page') return bytes;
   return decodeValue(bytes, 0, bytes.length);
 }

@@ -34,12 +34,12 @@ const key = fc.oneof(
   fc.string({ minLength: 8, maxLength: 8 }),
 );
 const value = fc.oneof(fc.string(), fc.uint8Array(), fc.integer());
-const terms = fc.array(fc.double(), { maxLength: 3 });
+const args = fc.array(fc.double(), { maxLength: 3 });
 const command: fc.Arbitrary<Command> = fc.oneof(
   record({ kind: fc.constantFrom('set' as const, 'increment' as const), key, value }),
   record({ kind: fc.constantFrom('delete' as const, 'get' as const, 'register' as const), key }),
-  record({ kind: fc.constantFrom('set' as const, 'lease' as const), key, value, terms }),
-  record({ kind: fc.constantFrom('check' as const, 'renew' as const), key, terms }),
+  record({ kind: fc.constantFrom('set' as const, 'lease' as const), key, value, args }),
+  record({ kind: fc.constantFrom('check' as const, 'renew' as const), key, args }),
   record({
     kind: fc.constant('cas' as const),
     key,
@@ -50,7 +50,7 @@ const command: fc.Arbitrary<Command> = fc.oneof(
     kind: fc.constantFrom('deleteSpan' as const, 'page' as const),
     key,
     end: fc.option(key, { nil: undefined }),
-    terms,
+    args,
     flags: fc.constantFrom(0, commandFlag.isReverse, commandFlag.isKeysOnly | commandFlag.isCount),
   }),
 );
@@ -79,13 +79,15 @@ function codeOf(act: () => unknown): string | undefined {
 const kinds = new Map<number, Command['kind']>(
   Object.entries(op).map(([name, code]) => [code, name as keyof typeof op]),
 );
-const ownFlags = ~(commandFlag.asciiKey | commandFlag.hasTerms | commandFlag.isOpen);
+const ownFlags = ~(commandFlag.asciiKey | commandFlag.hasArguments | commandFlag.isOpen);
 
 function readCommand(reader: BatchReader): Command {
-  const { bytes, flags, keyEnd, valueEnd, termsEnd } = reader;
+  const { bytes, flags, keyEnd, valueEnd, argumentsEnd } = reader;
   const kind = kinds.get(reader.op) ?? 'set';
   const value = (): Value => decodeValue(bytes, keyEnd, valueEnd);
-  const terms = Array.from({ length: (termsEnd - valueEnd) / 8 }, (_, at) => reader.term(at));
+  const args = Array.from({ length: (argumentsEnd - valueEnd) / 8 }, (_, at) =>
+    reader.argument(at),
+  );
   if (kind === 'cas') {
     return {
       kind,
@@ -93,20 +95,20 @@ function readCommand(reader: BatchReader): Command {
       value: reader.has(commandFlag.deletes) ? undefined : value(),
       expected: reader.has(commandFlag.expectsAbsent)
         ? undefined
-        : decodeValue(bytes, valueEnd, termsEnd),
+        : decodeValue(bytes, valueEnd, argumentsEnd),
     };
   }
   if (kind === 'deleteSpan' || kind === 'page') {
     const end = reader.has(commandFlag.isOpen)
       ? undefined
       : bytes.toString('utf8', keyEnd, valueEnd);
-    return { kind, key: reader.key(), end, terms, flags: flags & ownFlags };
+    return { kind, key: reader.key(), end, args, flags: flags & ownFlags };
   }
   return {
     kind,
     key: reader.key(),
     ...(valueEnd > keyEnd && { value: value() }),
-    ...(reader.has(commandFlag.hasTerms) && { terms }),
+    ...(reader.has(commandFlag.hasArguments) && { args }),
   };
 }
 
@@ -387,11 +389,11 @@ test('a batch is an error as soon as its header is read, before any command is',
   t.is(headed(40, 129), code);
 });
 
-test('terms that begin after the end of the memory are an error, too', (t) => {
+test('arguments that begin after the end of the memory are an error, too', (t) => {
   const bytes = Buffer.alloc(48);
   bytes.writeUInt32LE(48, batchField.byteLength);
   bytes.writeUInt32LE(1, batchField.count);
-  bytes.writeUInt16LE(op.cas | (commandFlag.hasTerms << 8), batchHeaderBytes);
+  bytes.writeUInt16LE(op.cas | (commandFlag.hasArguments << 8), batchHeaderBytes);
 
   t.is(
     codeOf(() => checkPayload(rangeOf(bytes))),
@@ -423,7 +425,7 @@ test('random damage is an error or other commands, never a read beyond the paylo
     reader.reset({ bytes, start: 0, end: bytes.length });
     const code = codeOf(() => {
       while (reader.nextBatch()) {
-        while (reader.nextCommand()) assert(reader.termsEnd <= bytes.length);
+        while (reader.nextCommand()) assert(reader.argumentsEnd <= bytes.length);
       }
     });
     assert(code === undefined || code === 'RAFT_BROKEN_INVARIANT');

@@ -89,7 +89,7 @@ class Writer {
   }
 }
 
-function isImageOfItsMoment(before: Step[], after: Step[]): void {
+function isSnapshotOfItsMoment(before: Step[], after: Step[]): void {
   const machine = storeWith(new Rows());
   const writer = new Writer();
   let index = 0;
@@ -118,7 +118,7 @@ function isImageOfItsMoment(before: Step[], after: Step[]): void {
 }
 
 test('a snapshot is the state at its beginning, whatever is applied between its pieces', (t) => {
-  const property = fc.property(steps, steps, isImageOfItsMoment);
+  const property = fc.property(steps, steps, isSnapshotOfItsMoment);
 
   t.notThrows(() => fc.assert(property, { numRuns: times(100, 1_000) }));
 });

@@ -1,6 +1,6 @@
 /** A state of data format 1 that is longer than a piece, cut into parts at any byte. */
 import test from 'ava';
-import { convertedImage } from '../../src/legacy/format-2-snapshot.js';
+import { convertedSnapshot } from '../../src/legacy/format-2-snapshot.js';
 import { bytesOf } from '../../src/protocol/snapshot-format.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 
@@ -33,14 +33,14 @@ function restored(image: Buffer): StoreStateMachine {
   }
   const machine = new StoreStateMachine();
   const intake = machine.restore();
-  for (const bytes of convertedImage({ parts }).parts()) intake.write(bytes);
+  for (const bytes of convertedSnapshot({ parts }).parts()) intake.write(bytes);
   intake.finish();
   return machine;
 }
 
 test('a large state is converted whole, with its keys in the order of a snapshot', (t) => {
   const image = imageOf(entries);
-  const converted = Buffer.concat([...convertedImage({ parts: () => [image] }).parts()]);
+  const converted = Buffer.concat([...convertedSnapshot({ parts: () => [image] }).parts()]);
 
   const machine = restored(image);
 

@@ -7,7 +7,7 @@ import test from 'ava';
 import { replaceFrom } from '../../src/cluster/backups/restore.js';
 import { NodeDirectories } from '../../src/cluster/directories/node-directories.js';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
-import { readableImage } from '../../src/legacy/format-2-snapshot.js';
+import { readableSnapshot } from '../../src/legacy/format-2-snapshot.js';
 import { Prng } from '../../src/prng.js';
 import { type Identity, readIdentity } from '../../src/storage/directory/identity.js';
 import type { FileSystem } from '../../src/storage/file-system/file-system.js';
@@ -190,7 +190,7 @@ test('an import that is cut off at any change leaves the old state or the new on
     name: reader.name,
     words: reader.words,
     byteLength: 0,
-    ...readableImage(reader),
+    ...readableSnapshot(reader),
   };
   const replace = (): void => {
     for (const _ of replaceFrom(disk, backup, { clusterId: 'next', directories, segmentBytes }));

@@ -4,7 +4,7 @@ import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import type { Raft } from '../../src/raft/index.js';
 import type { ReplicaLimits } from '../../src/replica/replica.js';
 import { Checkpoint } from '../../src/replica/snapshots/checkpoint.js';
-import { SnapshotOrder } from '../../src/replica/snapshots/export-job.js';
+import { ExportJob } from '../../src/replica/snapshots/export-job.js';
 import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
 import { BackupReader } from '../../src/storage/snapshot/backup-file.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
@@ -41,10 +41,10 @@ test('an order whose snapshot is overtaken gets the next one, as it then stands'
   const disk = new SimulatedDisk();
   disk.makeDirectory('/out');
   const place = { path: '/out/backup', partPath: '/out/backup.part', minIndex: 39 };
-  const order = new SnapshotOrder(disk, { machines: {} }, place);
+  const order = new ExportJob(disk, { machines: {} }, place);
 
   t.false(checkpoint.step(40), 'nobody wants a snapshot yet');
-  checkpoint.order(order);
+  checkpoint.queueExport(order);
   t.false(checkpoint.step(38), 'what is wanted was not applied yet');
   checkpoint.note(limits.checkpointBytes);
   t.true(checkpoint.step(40));
@@ -70,10 +70,10 @@ function exporting(snapshotBytesMax = 2 ** 20) {
   const checkpoint = new Checkpoint({ raft, storage, machine, limits });
   const disk = new SimulatedDisk();
   disk.makeDirectory('/out');
-  const queue = (name: string): SnapshotOrder => {
+  const queue = (name: string): ExportJob => {
     const place = { path: `/out/${name}`, partPath: `/out/${name}.part`, minIndex: 1 };
-    const order = new SnapshotOrder(disk, { machines: {} }, place);
-    checkpoint.order(order);
+    const order = new ExportJob(disk, { machines: {} }, place);
+    checkpoint.queueExport(order);
     return order;
   };
   return { storage, checkpoint, queue, order: queue('first') };

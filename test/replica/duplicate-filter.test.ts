@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import type { Frame } from '../../src/actor/mailbox/mailbox.js';
-import { FirstCopies } from '../../src/replica/duplicate-filter.js';
+import { DuplicateFilter } from '../../src/replica/duplicate-filter.js';
 
 function request(id: number, { source = 7, life = 1 } = {}): Frame {
   return {
@@ -23,7 +23,7 @@ test('of any requests in nearly any order, each is taken in once', (t) => {
   t.notThrows(() =>
     fc.assert(
       fc.property(start, sent, (first, steps) => {
-        const copies = new FirstCopies();
+        const copies = new DuplicateFilter();
         const seen = new Set<number>();
         for (const step of steps) {
           const id = ((first + step - 1) % (2 ** 31 - 1)) + 1;
@@ -36,7 +36,7 @@ test('of any requests in nearly any order, each is taken in once', (t) => {
 });
 
 test('what comes too late to tell is passed over', (t) => {
-  const copies = new FirstCopies();
+  const copies = new DuplicateFilter();
 
   t.true(copies.isFirst(request(1)));
   t.true(copies.isFirst(request(10_000)));
@@ -47,7 +47,7 @@ test('what comes too late to tell is passed over', (t) => {
 });
 
 test('senders, and the lives of one, count for themselves', (t) => {
-  const copies = new FirstCopies();
+  const copies = new DuplicateFilter();
   copies.isFirst(request(5));
 
   t.true(copies.isFirst(request(5, { source: 8 })));
@@ -58,7 +58,7 @@ test('senders, and the lives of one, count for themselves', (t) => {
 });
 
 test('requests without an id are all taken in', (t) => {
-  const copies = new FirstCopies();
+  const copies = new DuplicateFilter();
 
   t.true(copies.isFirst(request(0)));
   t.true(copies.isFirst(request(0)));

@@ -1,7 +1,7 @@
 /** Copies of snapshots for files outside: disks that fail, snapshots that come to nothing. */
 import test from 'ava';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
-import { SnapshotOrder } from '../../src/replica/snapshots/export-job.js';
+import { ExportJob } from '../../src/replica/snapshots/export-job.js';
 import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
 import type { FileSystem } from '../../src/storage/file-system/file-system.js';
 import { BackupReader } from '../../src/storage/snapshot/backup-file.js';
@@ -16,7 +16,7 @@ function diskWithDirectory(): SimulatedDisk {
 }
 
 /** Writes what stays the same under every name. */
-function write(order: SnapshotOrder, fill: number, pieces = 3): void {
+function write(order: ExportJob, fill: number, pieces = 3): void {
   for (let piece = 0; piece < pieces; piece += 1) order.write(new Uint8Array(2 ** 20).fill(fill));
 }
 
@@ -27,7 +27,7 @@ function read(fs: FileSystem): Buffer {
 
 test('a snapshot that came to nothing is begun anew, and only the later one is in the file', async (t) => {
   const disk = diskWithDirectory();
-  const order = new SnapshotOrder(disk, words, options);
+  const order = new ExportJob(disk, words, options);
 
   order.begin({ index: 5, term: 1 });
   write(order, 1);
@@ -42,12 +42,12 @@ test('a snapshot that came to nothing is begun anew, and only the later one is i
 
 test('a full disk leaves nothing behind, and what was there before', async (t) => {
   const disk = diskWithDirectory();
-  const before = new SnapshotOrder(disk, words, options);
+  const before = new ExportJob(disk, words, options);
   before.begin({ index: 1, term: 1 });
   write(before, 7, 1);
   before.finish({ index: 1, term: 1 });
   const faulty = new FaultyFileSystem(disk, () => {});
-  const order = new SnapshotOrder(faulty, words, options);
+  const order = new ExportJob(faulty, words, options);
 
   order.begin({ index: 5, term: 1 });
   write(order, 1);
@@ -64,7 +64,7 @@ test('a full disk leaves nothing behind, and what was there before', async (t) =
 
 test('an order that is cancelled leaves nothing behind, and ends once', async (t) => {
   const disk = diskWithDirectory();
-  const order = new SnapshotOrder(disk, words, options);
+  const order = new ExportJob(disk, words, options);
   order.begin({ index: 5, term: 1 });
   write(order, 1);
 

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { BatchReader, op } from '../../src/protocol/command.js';
 import { ownerName } from '../../src/protocol/frames.js';
-import { LeaseKeeper } from '../../src/replica/leases/lease-keeper.js';
+import { LeaseExpiry } from '../../src/replica/leases/lease-keeper.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { apply, clock } from '../protocol/batches.js';
 
@@ -10,11 +10,11 @@ const owner = ownerName('run', actor, 2);
 const newsTicks = 100;
 
 /** A leader with the first lease of the second life of a client. */
-function open(): { readonly keeper: LeaseKeeper; readonly revoked: (ticks: number) => string[] } {
+function open(): { readonly keeper: LeaseExpiry; readonly revoked: (ticks: number) => string[] } {
   const machine = new StoreStateMachine();
-  const lease = { kind: 'lease', key: owner, terms: [10_000] } as const;
+  const lease = { kind: 'lease', key: owner, args: [10_000] } as const;
   apply(machine, 1, { commands: [clock('run'), lease] });
-  const keeper = new LeaseKeeper({ machine, run: 'run', startedAtMs: 0, tickMs: 10 });
+  const keeper = new LeaseExpiry({ machine, run: 'run', startedAtMs: 0, tickMs: 10 });
   const revoked = (ticks: number): string[] => {
     const batch = keeper.batch(ticks);
     if (batch === undefined) return [];

@@ -1,8 +1,8 @@
 import test from 'ava';
-import { TurnWatch } from '../../src/replica/node/turn-meter.js';
+import { TurnMeter } from '../../src/replica/node/turn-meter.js';
 
 test('turns that save are counted apart, each with the longest and the long ones', (t) => {
-  const watch = new TurnWatch();
+  const watch = new TurnMeter();
   t.teardown(() => watch.close());
 
   watch.note(3, false);
@@ -18,7 +18,7 @@ test('turns that save are counted apart, each with the longest and the long ones
 });
 
 test('a save lasts from its first turn to its last, and is reported once', (t) => {
-  const watch = new TurnWatch();
+  const watch = new TurnMeter();
   t.teardown(() => watch.close());
 
   watch.note(20, true);
@@ -38,7 +38,7 @@ test('a save lasts from its first turn to its last, and is reported once', (t) =
 });
 
 test.serial('a turn that saves and blocks the thread is a delay of the saving time', async (t) => {
-  const watch = new TurnWatch();
+  const watch = new TurnMeter();
   t.teardown(() => watch.close());
 
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30);

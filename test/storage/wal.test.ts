@@ -4,7 +4,7 @@ import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { Prng } from '../../src/prng.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import {
-  type RecordPlace,
+  type RecordPosition,
   recordHeaderBytes,
   recordType,
   scanRecords,
@@ -68,10 +68,10 @@ function areLikeTorn(bytes: Buffer, sequence: number, flips: readonly Flip[]): b
   for (const { file, at, mask } of flips) {
     if (file === sequence - 1) damaged.writeUInt8(damaged.readUInt8(at) ^ mask, at);
   }
-  const records: RecordPlace[] = [];
+  const records: RecordPosition[] = [];
   const segment = { sequence, directoryId: options.directoryId };
   scanRecords(bytes, segmentHeaderBytes, segment, (place) => records.push(place));
-  const isSound = ({ offset, bodyEnd }: RecordPlace): boolean =>
+  const isSound = ({ offset, bodyEnd }: RecordPosition): boolean =>
     damaged.compare(bytes, offset, bodyEnd, offset, bodyEnd) === 0;
   const first = records.find((place) => !isSound(place))?.offset;
   if (first === undefined) return false;

@@ -32,7 +32,7 @@ test('a key ends exactly at its deadline, whatever leaders, runs and snapshots c
       const commands: Partial<Record<typeof kind, Command>> = {
         set: setFor(key, ttlMs),
         plain: set(key, 1),
-        add: { kind: 'increment', key, value: 1, terms: [ttlMs] },
+        add: { kind: 'increment', key, value: 1, args: [ttlMs] },
         delete: del(key),
         run: clock(`run ${at}`, nowMs),
       };
@@ -110,7 +110,7 @@ test('a key of data format 2 gets its whole time once more, and never again', (t
 
 test('a named write is not done again after a start with a calendar that is years ahead', (t) => {
   const machine = started();
-  apply(machine, 2, { commands: [{ kind: 'register', key: 'import', terms: [] }] });
+  apply(machine, 2, { commands: [{ kind: 'register', key: 'import', args: [] }] });
   const add = { kind: 'increment', key: 'paid', value: 1 } as const;
   const write = { clientId: 1, firstSerial: 1, commands: [add] };
   const first = apply(machine, 3, write);

@@ -19,9 +19,9 @@ class Shop {
   }
 
   /** Registers the name as a client does, writes, and returns the outcome. */
-  write(name: string, serial = 1, commands: Command[] = [pay], terms: object = { terms: [] }) {
+  write(name: string, serial = 1, commands: Command[] = [pay], args: object = { args: [] }) {
     const { machine, timeMs } = this;
-    const register: Command = { kind: 'register', key: name, ...terms };
+    const register: Command = { kind: 'register', key: name, ...args };
     const [opened] = apply(machine, ++this.index, { commands: [register], timeMs });
     if (opened?.outcome !== 'registered') return opened?.outcome;
     const [clientId = 0] = opened.result as number[];

@@ -11,7 +11,7 @@ import { changesAfter } from '../replica/watcher.js';
 
 const forMs = (key: string, ttlMs: number): Command => set(key, 1, [-1, 0, ttlMs]);
 const lease = (ttlMs: number, owner = ''): Command => {
-  return { kind: 'lease', key: owner, terms: [ttlMs] };
+  return { kind: 'lease', key: owner, args: [ttlMs] };
 };
 const under = (key: string, leaseId: number): Command => set(key, 1, [-1, leaseId, 0]);
 
@@ -88,7 +88,7 @@ test('a lease of a thread has no end until somebody else renews it', (t) => {
   apply(machine, 1, { commands: [lease(100, 'run 7 1'), under('a', 1)], timeMs: 0 });
   t.deepEqual(pass(machine, 2, 1e9), ['a']);
 
-  apply(machine, 3, { commands: [{ kind: 'renew', key: '', terms: [1] }], timeMs: 1e9 });
+  apply(machine, 3, { commands: [{ kind: 'renew', key: '', args: [1] }], timeMs: 1e9 });
 
   t.deepEqual(pass(machine, 4, 1e9 + 99), ['a']);
   t.deepEqual(pass(machine, 5, 1e9 + 100), []);

@@ -11,7 +11,7 @@ const ttlMs = 100;
 
 function lock(name: string, owner: string, ticket: number): Command {
   const value = new EncodedValue(Buffer.from(owner));
-  return { kind: 'lock', key: name, value, terms: [ttlMs, ticket] };
+  return { kind: 'lock', key: name, value, args: [ttlMs, ticket] };
 }
 
 interface Place {
@@ -28,7 +28,7 @@ test('the lines are those of a plain list, and each new holder is told once', (t
     const machine = new StoreStateMachine();
     let places: Place[] = [];
     const told = new Set<number>();
-    machine.onLockNews = ({ token }, state) => {
+    machine.onLockUpdate = ({ token }, state) => {
       if (state !== ticketState.held) return;
       t.false(told.has(token));
       told.add(token);
@@ -44,10 +44,10 @@ test('the lines are those of a plain list, and each new holder is told once', (t
         t.like(result, { token: own?.token ?? revision });
         if (own === undefined && lineOf(name).length === 1) told.add(revision);
       } else if (kind === 'release') {
-        run({ kind: 'release', key: owner, terms: [ticket] });
+        run({ kind: 'release', key: owner, args: [ticket] });
         places = places.filter((place) => place !== own);
       } else if (kind === 'break') {
-        run({ kind: 'breakLock', key: name, terms: [0] });
+        run({ kind: 'breakLock', key: name, args: [0] });
         places = places.filter((place) => place !== lineOf(name)[0]);
       } else if (kind === 'leave') {
         run({ kind: 'leave', key: owner });

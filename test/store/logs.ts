@@ -32,19 +32,19 @@ const part = fc.oneof(
     kind: fc.constant('set' as const),
     key,
     value,
-    terms: fc.tuple(ifRevision, fc.constantFrom(0, 0, 1, 2), fc.constant(0)),
+    args: fc.tuple(ifRevision, fc.constantFrom(0, 0, 1, 2), fc.constant(0)),
   }),
   record({
     kind: fc.constant('set' as const),
     key,
     value,
-    terms: fc.tuple(ifRevision, fc.constant(0), ttlMs),
+    args: fc.tuple(ifRevision, fc.constant(0), ttlMs),
   }),
   record({ kind: fc.constant('set' as const), key, value }),
-  record({ kind: fc.constant('delete' as const), key, terms: fc.tuple(ifRevision) }),
+  record({ kind: fc.constant('delete' as const), key, args: fc.tuple(ifRevision) }),
   record({ kind: fc.constant('increment' as const), key, value: fc.constantFrom(1, -3) }),
 );
-const check = record({ kind: fc.constant('check' as const), key, terms: fc.tuple(ifRevision) });
+const check = record({ kind: fc.constant('check' as const), key, args: fc.tuple(ifRevision) });
 const optional = fc.option(value, { nil: undefined });
 const command: fc.Arbitrary<Command> = fc.oneof(
   { weight: 5, arbitrary: part },
@@ -53,23 +53,23 @@ const command: fc.Arbitrary<Command> = fc.oneof(
     kind: fc.constant('deleteSpan' as const),
     key,
     end: fc.option(key, { nil: undefined }),
-    terms: fc.constant([]),
+    args: fc.constant([]),
   }),
   record({
     kind: fc.constant('lease' as const),
     key: fc.constantFrom('', '', 'run 7 1'),
-    terms: fc.tuple(ttlMs),
+    args: fc.tuple(ttlMs),
   }),
   record({
     kind: fc.constant('renew' as const),
     key: fc.constantFrom('', 'run 7 1'),
-    terms: fc.tuple(leaseId),
+    args: fc.tuple(leaseId),
   }),
-  record({ kind: fc.constant('revoke' as const), key: fc.constant(''), terms: fc.tuple(leaseId) }),
+  record({ kind: fc.constant('revoke' as const), key: fc.constant(''), args: fc.tuple(leaseId) }),
   record({
     kind: fc.constant('compact' as const),
     key: fc.constant(''),
-    terms: fc.tuple(fc.nat({ max: 12 })),
+    args: fc.tuple(fc.nat({ max: 12 })),
   }),
   record({ kind: fc.constantFrom('get' as const, 'command' as const), key, value: fc.constant(1) }),
   fc.constant(register),
@@ -119,8 +119,8 @@ export const logs: fc.Arbitrary<Entry[]> = fc
 /** Puts the revisions in that a client would have read. */
 export function asWritten(commands: readonly Command[], { present }: StoreModel): Command[] {
   return commands.map((command) => {
-    if (!('terms' in command) || command.terms?.[0] !== itsRevision) return command;
-    const [, ...terms] = command.terms;
-    return { ...command, terms: [present.get(command.key)?.revision ?? 0, ...terms] };
+    if (!('args' in command) || command.args?.[0] !== itsRevision) return command;
+    const [, ...args] = command.args;
+    return { ...command, args: [present.get(command.key)?.revision ?? 0, ...args] };
   });
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
-import { bytesOf, type StateImage } from '../../src/protocol/snapshot-format.js';
+import { bytesOf, type StateSnapshot } from '../../src/protocol/snapshot-format.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { type Answer, applyEach, ask, type Batch, payloadOf } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
@@ -82,7 +82,7 @@ function readsAsModel(machine: StoreStateMachine, model: StoreModel, question: Q
 
   const rows = keysIn(state, question).map((each) => state.get(each));
   assert.deepEqual(readSpan(machine, question), problem ?? (isReverse ? rows.reverse() : rows));
-  const [one] = ask(machine, 1, { kind: 'get', key, terms: [revision] });
+  const [one] = ask(machine, 1, { kind: 'get', key, args: [revision] });
   const value = state.get(key)?.value;
   const expected = problem ?? [value === undefined ? 'absent' : 'ok', value];
   assert.deepEqual([one?.outcome, one?.result], expected);
@@ -118,7 +118,7 @@ test('replicas agree at every index, whoever answers and whoever restored (pitfa
     const silent = new StoreStateMachine(limits);
     let restarting = new StoreStateMachine(limits);
     /** Each is read to its end when the log is over. */
-    const images: [StateImage, Uint8Array][] = [];
+    const images: [StateSnapshot, Uint8Array][] = [];
     const model = new StoreModel(limits);
     play(log, model, (batches, at) => {
       if (when[at.index]) {

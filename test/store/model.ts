@@ -169,7 +169,7 @@ export class StoreModel {
     const full = isFull ? { outcome: 'full' } : undefined;
     switch (command.kind) {
       case 'set': {
-        const [ifRevision = -1, leaseId = 0] = command.terms ?? [];
+        const [ifRevision = -1, leaseId = 0] = command.args ?? [];
         if (ifRevision >= 0 && ifRevision !== (row?.revision ?? 0)) return this.#mismatch(command);
         return this.leases.has(leaseId) ? full : { outcome: 'lease-ended' };
       }
@@ -181,15 +181,15 @@ export class StoreModel {
         return full;
       case 'delete':
       case 'check': {
-        const [ifRevision = -1] = command.terms ?? [];
+        const [ifRevision = -1] = command.args ?? [];
         const isMet = ifRevision < 0 || ifRevision === (row?.revision ?? 0);
         return isMet ? undefined : this.#mismatch(command);
       }
       case 'renew':
       case 'revoke':
-        return this.leases.has(command.terms?.[0] ?? 0) ? undefined : { outcome: 'lease-ended' };
+        return this.leases.has(command.args?.[0] ?? 0) ? undefined : { outcome: 'lease-ended' };
       case 'compact': {
-        const [revision = 0] = command.terms ?? [];
+        const [revision = 0] = command.args ?? [];
         if (revision > this.revision) return { outcome: 'future', result: [this.revision] };
         const isOld = revision <= this.compacted;
         return isOld ? { outcome: 'compacted', result: [this.oldest] } : undefined;
@@ -206,7 +206,7 @@ export class StoreModel {
     const { key } = command;
     switch (command.kind) {
       case 'set':
-        return this.#set(key, command.value, this.#leaseOf(command.terms));
+        return this.#set(key, command.value, this.#leaseOf(command.args));
       case 'cas':
         if (command.value !== undefined) return this.#set(key, command.value, 0);
         return this.#delete(key) ? { outcome: 'ok' } : { outcome: 'done' };
@@ -224,14 +224,14 @@ export class StoreModel {
         return { outcome: keys.length > 0 ? 'ok' : 'absent', result: [keys.length] };
       }
       case 'lease':
-        return { outcome: 'done', result: [this.leases.open(command.terms?.[0] ?? 0, key)] };
+        return { outcome: 'done', result: [this.leases.open(command.args?.[0] ?? 0, key)] };
       case 'renew':
-        this.leases.renew(command.terms?.[0] ?? 0, key);
+        this.leases.renew(command.args?.[0] ?? 0, key);
         return { outcome: 'done' };
       case 'revoke':
-        return this.#end(command.terms?.[0] ?? 0);
+        return this.#end(command.args?.[0] ?? 0);
       case 'compact':
-        this.compacted = command.terms?.[0] ?? 0;
+        this.compacted = command.args?.[0] ?? 0;
         return { outcome: 'done' };
       default:
         return { outcome: 'done' };

@@ -14,8 +14,8 @@ import { logs } from './logs.js';
 const count = 6_000;
 const stepsMax = 50;
 const keys = Array.from({ length: count }, (_, at) => `key/${at}`);
-const deleteAll: Command = { kind: 'deleteSpan', key: '', end: undefined, terms: [] };
-const lease: Command = { kind: 'lease', key: 'thread', terms: [100, 1] };
+const deleteAll: Command = { kind: 'deleteSpan', key: '', end: undefined, args: [] };
+const lease: Command = { kind: 'lease', key: 'thread', args: [100, 1] };
 
 /** Applies an entry with a small budget, and destroys its memory after the first turn. */
 function applySlowly(
@@ -40,31 +40,28 @@ function importOf(commands: readonly Command[]): Command[] {
   const { bytes, end } = payloadOf([{ commands: commands.slice(0, 9) }, { commands }]);
   const parts = Array.from({ length: Math.ceil(end / 999) }, (_, at): Command => {
     const value = new EncodedValue(bytes.subarray(999 * at, Math.min(end, 999 * (at + 1))));
-    return { kind: 'stage', key: 'id', value, terms: [999 * at, end, 2 ** 30, 1_000] };
+    return { kind: 'stage', key: 'id', value, args: [999 * at, end, 2 ** 30, 1_000] };
   });
-  return [...parts, { kind: 'adopt', key: 'id', terms: [end] }];
+  return [...parts, { kind: 'adopt', key: 'id', args: [end] }];
 }
 
-const ends: Record<string, readonly [terms: number[] | undefined, end: Batch]> = {
+const ends: Record<string, readonly [args: number[] | undefined, end: Batch]> = {
   'a range delete': [undefined, { commands: [deleteAll] }],
   'an atomic range delete': [undefined, { commands: [{ kind: 'atomic', key: '' }, deleteAll] }],
-  'the end of a lease': [
-    [-1, 1, 0],
-    { commands: [{ kind: 'release', key: 'thread', terms: [1] }] },
-  ],
+  'the end of a lease': [[-1, 1, 0], { commands: [{ kind: 'release', key: 'thread', args: [1] }] }],
   'the end of a thread': [[-1, 1, 0], { commands: [{ kind: 'leave', key: 'thread' }] }],
   'a lease of an earlier run': [[-1, 1, 0], { commands: [clock('second', 100)] }],
   'mass expiry': [[-1, 0, 100], { commands: [], timeMs: 100 }],
   'an import': [undefined, { commands: importOf(keys.map((key) => set(`new/${key}`, 2))) }],
 };
 
-for (const [name, [terms, end]] of Object.entries(ends)) {
+for (const [name, [args, end]] of Object.entries(ends)) {
   test(`${name} changes few keys in a turn, and readers see all of it or none`, (t) => {
     const memory = reserveStoreMemory();
     const machine = new StoreStateMachine({}, { memory });
     machine.promisedTerm = 1;
     machine.readableTerm = 1;
-    apply(machine, 1, { commands: [clock('first'), lease, ...keys.map((k) => set(k, 1, terms))] });
+    apply(machine, 1, { commands: [clock('first'), lease, ...keys.map((k) => set(k, 1, args))] });
     const reader = new StoreReader([memory]);
     const lengthOf = (key: string): number => {
       const bytes = Buffer.from(key);
@@ -88,7 +85,7 @@ for (const [name, [terms, end]] of Object.entries(ends)) {
 test('the memory of deleted keys is freed a piece in each turn', (t) => {
   const machine = new StoreStateMachine();
   apply(machine, 1, { commands: keys.map((key) => set(key, 1)) }, { commands: [deleteAll] });
-  const compact = { kind: 'compact', key: '', terms: [machine.revision] } as const;
+  const compact = { kind: 'compact', key: '', args: [machine.revision] } as const;
   const { history } = machine.records;
 
   applySlowly(machine, [2, 1, stepsMax], [{ commands: [compact] }], () => machine.tidy());
@@ -108,14 +105,14 @@ test('a store that was emptied uses few pages, however large it was', (t) => {
   const many = Array.from({ length: 100_000 }, (_, at) => set(`${at}`, 1));
   apply(machine, 1, { commands: many }, { commands: [deleteAll] });
 
-  apply(machine, 2, { commands: [{ kind: 'compact', key: '', terms: [machine.revision] }] });
+  apply(machine, 2, { commands: [{ kind: 'compact', key: '', args: [machine.revision] }] });
 
   t.true(machine.records.memory.count < 32, `${machine.records.memory.count} pages`);
 });
 
 test('a session with many answers is saved in short pieces, and comes back whole', (t) => {
   const machine = new StoreStateMachine();
-  apply(machine, 1, { commands: [{ kind: 'register', key: 'import', terms: [] }] });
+  apply(machine, 1, { commands: [{ kind: 'register', key: 'import', args: [] }] });
   const writes = keys.map((_, at) => ({
     clientId: 1,
     firstSerial: at + 1,
@@ -176,7 +173,7 @@ test('the digest of a large state is read in pieces, as it was at their beginnin
 
   t.false(work.next().done);
   apply(machine, 2, { commands: [deleteAll] });
-  apply(machine, 3, { commands: [{ kind: 'compact', key: '', terms: [machine.revision] }] });
+  apply(machine, 3, { commands: [{ kind: 'compact', key: '', args: [machine.revision] }] });
 
   t.is(finish(work), before);
 });

@@ -46,7 +46,7 @@ test('keys are counted in parts of 20,000', (t) => {
       kind: 'page',
       key,
       end: undefined,
-      terms: [1e9, 50_001],
+      args: [1e9, 50_001],
       flags,
     });
     const bytes = page?.result as Buffer;
@@ -64,7 +64,7 @@ test('a page has 256 KiB and a value more at most', (t) => {
     apply(machine, at + 1, { commands: [set(nameOf(at), 'v'.repeat(100_000))] });
   }
 
-  const [page] = ask(machine, 10, { ...everything, kind: 'page', terms: [1e9, 0] });
+  const [page] = ask(machine, 10, { ...everything, kind: 'page', args: [1e9, 0] });
 
   t.is(page?.outcome, 'done');
   // The last entry says only where the next page begins.

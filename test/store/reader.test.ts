@@ -224,7 +224,7 @@ test('readers see no torn value and nothing old, whatever is written meanwhile',
       const key = `${(index * 50 + i) % 20_011}`;
       return index % 1000 < 500 ? set(key, key.repeat(index % 60)) : del(key);
     });
-    const compact: Command = { kind: 'compact', key: '', terms: [machine.revision - 100] };
+    const compact: Command = { kind: 'compact', key: '', args: [machine.revision - 100] };
     apply(machine, index, { commands: together(index) }, { commands: [...others, compact] });
     Atomics.store(words, 0, index);
     if (index % 100 === 0) await new Promise((resolve) => setImmediate(resolve));

@@ -53,7 +53,7 @@ test('client records survive two compactions with plain writes between (C50, pit
 
 test('an answer that is remembered does not say how much history this replica has', (t) => {
   const machines = [new StoreStateMachine(), new StoreStateMachine()];
-  const compact = (revision: number) => ({ kind: 'compact', key: '', terms: [revision] }) as const;
+  const compact = (revision: number) => ({ kind: 'compact', key: '', args: [revision] }) as const;
 
   const answers = machines.map((machine, at) => {
     apply(machine, 1, { commands: [register] });
@@ -152,7 +152,7 @@ test('a snapshot has the state, and no more changes than the history keeps (C93)
   t.true(snapshotOf(machine).length <= 2 ** 20 + 500);
 
   const { revision } = machine;
-  apply(machine, 301, { commands: [{ kind: 'compact', key: '', terms: [revision] }] });
+  apply(machine, 301, { commands: [{ kind: 'compact', key: '', args: [revision] }] });
 
   t.true(snapshotOf(machine).length <= 500);
 });
@@ -161,7 +161,7 @@ test('keys that come and go between the pieces of a snapshot are not in it twice
   const machine = new StoreStateMachine();
   const keys = Array.from({ length: 100 }, (_, at) => `key${100 + at}`);
   apply(machine, 1, { commands: keys.map((key) => set(key, 'v'.repeat(10_000))) });
-  const compact = { kind: 'compact', key: '', terms: [machine.revision] } as const;
+  const compact = { kind: 'compact', key: '', args: [machine.revision] } as const;
   apply(machine, 2, { commands: [compact] });
   const expected = snapshotOf(machine);
 
@@ -192,7 +192,7 @@ test('a restored store has the history, and knows where that ends', (t) => {
   t.is(changesAfter(heir, oldest - 1).missed, oldest);
   for (const revision of [oldest, oldest + 1, machine.revision - 1]) {
     t.deepEqual(changesAfter(heir, revision), changesAfter(machine, revision));
-    const read = { kind: 'get', key: 'key3', terms: [revision] } as const;
+    const read = { kind: 'get', key: 'key3', args: [revision] } as const;
     t.deepEqual(ask(heir, 1, read), ask(machine, 1, read));
   }
 });

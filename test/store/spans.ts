@@ -21,7 +21,7 @@ export function readSpan(machine: StoreStateMachine, question: Question): unknow
   const found: unknown[] = [];
   let { key, end } = question;
   for (;;) {
-    const [page] = ask(machine, 1, { kind: 'page', key, end, terms: [limit, revision], flags });
+    const [page] = ask(machine, 1, { kind: 'page', key, end, args: [limit, revision], flags });
     if (page?.outcome !== 'ok' && page?.outcome !== 'done') return [page?.outcome, page?.result];
     const entries = entriesOf(page.result as Buffer, codecs.balsa);
     if (page.outcome === 'ok') return [...found, ...entries];

@@ -18,7 +18,7 @@ import { dataFormat } from '../../storage/format.js';
 import {
   exportStoredSnapshot,
   type KnownDirectory,
-  placeOfBackup,
+  pathsOfBackup,
 } from '../../storage/snapshot/backup-file.js';
 import { openCopy, openInPlace } from '../closed-cluster.js';
 import type { CommandMaker } from '../command.js';
@@ -83,7 +83,7 @@ async function exportFrom(dataDir: string, file: string): Promise<string> {
   const isStore = Object.keys(identity.machines ?? {}).length === 0;
   const why = isStore ? await exportClosed(dataDir, known, file) : 'has a custom state machine';
   if (why === undefined) return `${file} has all that was acknowledged in ${dataDir}`;
-  const { index } = exportStoredSnapshot(known, placeOfBackup(file));
+  const { index } = exportStoredSnapshot(known, pathsOfBackup(file));
   return `${file} has the state after entry ${index}, and nothing later: ${dataDir} ${why}`;
 }
 

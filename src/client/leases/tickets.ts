@@ -13,7 +13,12 @@ import { isRaftError, type Settled } from '../../errors.js';
 import type { ByteRange } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
-import { readNews, type TicketNews, type TicketState, ticketState } from '../../protocol/ticket.js';
+import {
+  readTicketUpdates,
+  type TicketState,
+  type TicketUpdate,
+  ticketState,
+} from '../../protocol/ticket.js';
 import type { CommandAnswer } from '../answers.js';
 import type { ClientCore } from '../core.js';
 
@@ -30,7 +35,7 @@ interface Place {
   /** 0 until a node has confirmed it. */
   token: number;
   state: TicketState;
-  readonly onNews: (news: TicketNews) => void;
+  readonly onNews: (news: TicketUpdate) => void;
 }
 
 export class Tickets {
@@ -68,7 +73,7 @@ export class Tickets {
   /** Reads what a node says. It may come twice, late, or out of order. */
   hear(body: ByteRange): void {
     const wasWaiting = this.#isWaiting;
-    for (const news of readNews(body)) this.#note(news);
+    for (const news of readTicketUpdates(body)) this.#note(news);
     if (this.#timer === undefined || wasWaiting !== this.#isWaiting) this.#plan();
   }
 
@@ -121,7 +126,7 @@ export class Tickets {
     return this.#places.size > this.#held;
   }
 
-  #note(news: TicketNews): void {
+  #note(news: TicketUpdate): void {
     const place = this.#places.get(news.ticket);
     if (place === undefined) return;
     place.token = news.token;
@@ -174,7 +179,7 @@ export class Tickets {
   /** A ticket that a node lacks has ended, if that node has applied the revision of its token. */
   #compare(tickets: readonly number[], { bytes, revision }: CommandAnswer): void {
     const known = new Set<number>();
-    for (const news of readNews({ bytes, start: 0, end: bytes.length })) {
+    for (const news of readTicketUpdates({ bytes, start: 0, end: bytes.length })) {
       known.add(news.ticket);
       this.#note(news);
     }

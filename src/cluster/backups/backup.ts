@@ -5,9 +5,9 @@ import { limitClock } from '../../clock.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import { checkOption, checkOptions, text, whole } from '../../options.js';
 import type { NodeId } from '../../raft/index.js';
-import type { ExportedSnapshot, SnapshotOrderOptions } from '../../replica/snapshots/export-job.js';
+import type { ExportedSnapshot, ExportJobOptions } from '../../replica/snapshots/export-job.js';
 import { nodeFileSystem } from '../../storage/file-system/file-system.js';
-import { placeOfBackup } from '../../storage/snapshot/backup-file.js';
+import { pathsOfBackup } from '../../storage/snapshot/backup-file.js';
 import { type WaitOptions, waitOptions } from '../../waiting.js';
 import type { Assembly } from '../assembly.js';
 
@@ -44,7 +44,7 @@ export async function exportSnapshot(
   const target = resolve(checkOption(path, 'path', file));
   const { timeoutMs, signal } = checkOptions(exportOptions, options);
   const limit = limitOf(timeoutMs, signal);
-  const place = placeOfBackup(target);
+  const place = pathsOfBackup(target);
   for (;;) {
     const minIndex = await parts.client.readIndex(limit());
     const leader = await parts.waitForLeader(limit());
@@ -82,7 +82,7 @@ function isDeath(error: unknown): boolean {
 async function orderAt(
   { assembly }: BackupParts,
   nodeId: NodeId,
-  order: SnapshotOrderOptions & { readonly givenUp: SharedArrayBuffer },
+  order: ExportJobOptions & { readonly givenUp: SharedArrayBuffer },
   { timeoutMs, signal }: Limit,
 ): Promise<ExportedSnapshot> {
   signal?.throwIfAborted();

@@ -1,8 +1,8 @@
 /** A new cluster that begins with the state of a backup. */
 import { isRaftError, RaftError } from '../../errors.js';
-import { readableImage } from '../../legacy/format-2-snapshot.js';
+import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
 import { invalidOption } from '../../options.js';
-import { corruptImage, PieceCursor } from '../../protocol/snapshot-format.js';
+import { corruptSnapshot, PieceCursor } from '../../protocol/snapshot-format.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import {
   checkCodec,
@@ -115,7 +115,7 @@ export async function openBackup(
   const reader = openFile(file, option);
   const close = (): void => reader[Symbol.dispose]();
   try {
-    const image = readableImage(reader);
+    const image = readableSnapshot(reader);
     let byteLength = 0;
     await inTurns(function* () {
       for (const bytes of image.parts()) {
@@ -124,7 +124,7 @@ export async function openBackup(
         yield;
       }
     });
-    if (byteLength === 0) throw corruptImage('it has no beginning');
+    if (byteLength === 0) throw corruptSnapshot('it has no beginning');
     const { name, words } = reader;
     return { name, words, byteLength, parts: () => image.parts(), [Symbol.dispose]: close };
   } catch (error) {
@@ -136,7 +136,7 @@ export async function openBackup(
 function checkBeginning(bytes: Uint8Array): void {
   const cursor = new PieceCursor();
   cursor.add(bytes.subarray(0, headerBytesMax));
-  if (!readHeader(cursor)) throw corruptImage('it has no beginning');
+  if (!readHeader(cursor)) throw corruptSnapshot('it has no beginning');
 }
 
 function openFile(file: string, option: string): BackupReader {

@@ -6,7 +6,7 @@
  * other work of the thread can come in between.
  */
 import { Prng } from '../../prng.js';
-import { successorAmong } from '../../replica/failover.js';
+import { failoverCandidate } from '../../replica/failover.js';
 import { Invariants } from './checks/invariants.js';
 import type { Report } from './checks/ledger.js';
 import { SimClient } from './client.js';
@@ -150,7 +150,7 @@ export class Stage {
     const living = this.nodes.flatMap(({ life }) => (life ? [life.raft.status()] : []));
     // On threads, the supervisor may know only an older state of the logs.
     const isKnown = prng.chance(0.8);
-    const successor = isKnown ? successorAmong(living) : prng.pick(this.nodes).id;
+    const successor = isKnown ? failoverCandidate(living) : prng.pick(this.nodes).id;
     for (const node of this.nodes) {
       const delayMs = prng.pick([0, 0, 0, 0, 10, 300, 2_000, Number.POSITIVE_INFINITY]);
       if (delayMs === Number.POSITIVE_INFINITY) continue;

@@ -44,9 +44,9 @@ export async function importState(state: ExportedState, options: ImportOptions):
     if (left <= 0) throw late(timeoutMs);
     return Math.min(left, dayMs);
   };
-  const send = async (code: number, terms: number[], part?: Uint8Array): Promise<number> => {
+  const send = async (code: number, args: number[], part?: Uint8Array): Promise<number> => {
     const call = { timeoutMs: leftMs(), signal, node: undefined };
-    const answer = await client.importStep({ code, id, part, terms }, call);
+    const answer = await client.importStep({ code, id, part, terms: args }, call);
     if (answer.outcome === outcome.mismatch) throw overtaken();
     return answer.index;
   };
@@ -64,7 +64,7 @@ export async function importState(state: ExportedState, options: ImportOptions):
 interface Steps {
   /** Throws if the import has to end. */
   readonly leftMs: () => number;
-  readonly send: (code: number, terms: number[], part: Uint8Array) => Promise<number>;
+  readonly send: (code: number, args: number[], part: Uint8Array) => Promise<number>;
 }
 
 /** Sends all parts, and resolves to their length. */

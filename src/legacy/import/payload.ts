@@ -26,11 +26,11 @@ interface Command {
   readonly code: number;
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  readonly terms?: readonly number[] | undefined;
+  readonly args?: readonly number[] | undefined;
 }
 
 const batchBytes = 2 ** 18;
-/** More than the headers and terms of a batch with one command need. */
+/** More than the headers and arguments of a batch with one command need. */
 const headerBytesMax = 128;
 
 /** Other work on this thread goes on meanwhile. `check` throws to end it. */
@@ -79,8 +79,8 @@ function* setsOf({ records, leases, time }: StoreStateMachine): Generator<Comman
     if (endsAtMs === Number.POSITIVE_INFINITY || (endsAtMs ?? Infinity) <= nowMs) continue;
     const start = valueStartOf(version);
     const value = memory.bytes.subarray(start, start + valueBytesOf(memory, version));
-    const terms = endsAtMs === undefined ? undefined : [anyRevision, 0, endsAtMs - nowMs];
-    yield { code: op.set, key: records.textOf(key), value, terms };
+    const args = endsAtMs === undefined ? undefined : [anyRevision, 0, endsAtMs - nowMs];
+    yield { code: op.set, key: records.textOf(key), value, args };
   }
 }
 
@@ -90,8 +90,8 @@ function* batchesOf(commands: Iterable<Command>): Generator<Buffer> {
   const finish = (): Buffer =>
     memory.subarray(0, writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 }));
   writer.reset(memory);
-  for (const { code, key, value, terms } of commands) {
-    while (!writer.add(code, key, new EncodedValue(value), terms)) {
+  for (const { code, key, value, args } of commands) {
+    while (!writer.add(code, key, new EncodedValue(value), args)) {
       yield finish();
       const needed = headerBytesMax + key.length + value.length;
       memory = Buffer.allocUnsafeSlow(Math.max(batchBytes, needed));

@@ -21,7 +21,7 @@ const ownersMax = 16;
 /** More than a command without its key needs, and than the header of its batch. */
 const commandBytes = 96;
 
-export interface LeaseKeeperOptions {
+export interface LeaseExpiryOptions {
   readonly machine: StoreStateMachine;
   /** Names this run of the cluster. Threads of other runs are gone. */
   readonly run: string;
@@ -32,8 +32,8 @@ export interface LeaseKeeperOptions {
   readonly tickMs: number;
 }
 
-export class LeaseKeeper {
-  readonly #options: LeaseKeeperOptions;
+export class LeaseExpiry {
+  readonly #options: LeaseExpiryOptions;
   readonly #writer = new BatchWriter();
   /** The newest end for which a batch was proposed. */
   #calledMs = Number.NEGATIVE_INFINITY;
@@ -53,7 +53,7 @@ export class LeaseKeeper {
   #ended = new Set<string>();
   #nextLook = Number.POSITIVE_INFINITY;
 
-  constructor(options: LeaseKeeperOptions) {
+  constructor(options: LeaseExpiryOptions) {
     this.#options = options;
   }
 
@@ -133,11 +133,11 @@ export class LeaseKeeper {
   }
 
   /** A batch with a command for each key. */
-  #batchOf(code: number, keys: readonly string[], terms?: readonly number[]): ByteRange {
+  #batchOf(code: number, keys: readonly string[], args?: readonly number[]): ByteRange {
     const room = keys.reduce((sum, key) => sum + commandBytes + Buffer.byteLength(key), 0);
     const bytes = Buffer.alloc(commandBytes + room);
     this.#writer.reset(bytes);
-    for (const key of keys) this.#writer.add(code, key, undefined, terms);
+    for (const key of keys) this.#writer.add(code, key, undefined, args);
     const end = this.#writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
     return { bytes, start: 0, end };
   }

@@ -3,17 +3,17 @@
  * thread also asks now and then (`client/leases/tickets.ts`).
  */
 import { clientFrame, ownerOf } from '../../protocol/frames.js';
-import { type TicketNews, type TicketState, writeNews } from '../../protocol/ticket.js';
+import { type TicketState, type TicketUpdate, writeTicketUpdates } from '../../protocol/ticket.js';
 import type { TicketRow } from '../../store/leases/lock-table.js';
 import type { Replies } from '../replies.js';
 
 /** News in one frame. It fits into the smallest entry, and so into every ring. */
 const newsMax = 128;
 
-export class LockNews {
+export class LockNotifier {
   readonly #replies: Replies;
   readonly #run: string;
-  readonly #byOwner = new Map<string, TicketNews[]>();
+  readonly #byOwner = new Map<string, TicketUpdate[]>();
 
   constructor(replies: Replies, run: string) {
     this.#replies = replies;
@@ -33,7 +33,7 @@ export class LockNews {
       const { ownersRun, actor, incarnation } = ownerOf(owner);
       if (ownersRun !== this.#run) continue;
       for (let at = 0; at < news.length; at += newsMax) {
-        const body = writeNews(news.slice(at, at + newsMax));
+        const body = writeTicketUpdates(news.slice(at, at + newsMax));
         const origin = { actor, incarnation, requestId: 0 };
         this.#replies.send(origin, 'control', clientFrame.lockNews, body);
       }

@@ -29,10 +29,10 @@ import { openTapeFile, tapeName } from '../input-log/input-log-file.js';
 import { type LogTail, tailOf } from '../log-tail.js';
 import {
   type ExportedSnapshot,
-  SnapshotOrder,
-  type SnapshotOrderOptions,
+  ExportJob,
+  type ExportJobOptions,
 } from '../snapshots/export-job.js';
-import type { RoomNotice } from '../usage-monitor.js';
+import type { UsageNotice } from '../usage-monitor.js';
 import { loadMachine } from './machine-module.js';
 import {
   isStorageFailure,
@@ -42,7 +42,7 @@ import {
 } from './node-storage.js';
 import { packRefusal, RefusedNode, type StorageNotice } from './refused-node.js';
 import { Timekeeper } from './timekeeper.js';
-import { type TurnReport, TurnWatch } from './turn-meter.js';
+import { TurnMeter, type TurnReport } from './turn-meter.js';
 
 /** What a node is started with. Structured-cloneable. */
 export interface NodeRecord extends ReplicaRecord, StorageRecord {
@@ -73,7 +73,7 @@ export interface LeadershipNotice extends NonNullable<Ready['leadership']> {
 export type ClusterHandlers = {
   readonly leadership: (notice: LeadershipNotice) => void;
   readonly storage: (notice: StorageNotice) => void;
-  readonly 'store-nearly-full': (notice: RoomNotice) => void;
+  readonly 'store-nearly-full': (notice: UsageNotice) => void;
 };
 
 /** What the cluster can call in a node. */
@@ -91,7 +91,7 @@ export interface NodeControl {
   /** Why the node does not serve, if its storage or its state machine could not be opened. */
   refusal(): ErrorRecord | undefined;
   /** Writes the state to a file; rejects with `RAFT_STORAGE_FAILED`. */
-  exportSnapshot(order: SnapshotOrderOptions): Promise<ExportedSnapshot>;
+  exportSnapshot(order: ExportJobOptions): Promise<ExportedSnapshot>;
   /** Gives up the file that goes to this path: nobody waits for it. */
   cancelExport(partPath: string): void;
   /** Makes the disk of this node fail like this from now on; false if it has none. */
@@ -154,7 +154,7 @@ class Node implements Behavior {
   /** On a shared thread, each running export has a queue. The key is its `partPath`. */
   readonly #exports = new Map<string, QueuedFileSystem>();
   #isAbandoned = false;
-  #watch: TurnWatch | undefined;
+  #watch: TurnMeter | undefined;
   /** Takes over when the storage or a custom state machine has failed. */
   #refused: RefusedNode | undefined;
 
@@ -205,7 +205,7 @@ class Node implements Behavior {
     return this.#refused ? Number.POSITIVE_INFINITY : this.#time.dueMs();
   }
 
-  #workWatched(watch: TurnWatch): boolean {
+  #workWatched(watch: TurnMeter): boolean {
     const { replica } = this.#booted;
     const wasSaving = replica.isSaving;
     watch.begin();
@@ -237,7 +237,7 @@ class Node implements Behavior {
     leases: () => this.#inPieces(this.#booted.machine.timesLeft()),
     logTail: (entriesMax: number) => tailOf(this.#opened.storage.log, entriesMax),
     turns: () => {
-      this.#watch ??= new TurnWatch();
+      this.#watch ??= new TurnMeter();
       return this.#watch.take();
     },
     refusal: () => undefined,
@@ -246,13 +246,13 @@ class Node implements Behavior {
       this.#opened.disk.faults = faults;
       return true;
     },
-    exportSnapshot: (options: SnapshotOrderOptions) => this.#export(options),
+    exportSnapshot: (options: ExportJobOptions) => this.#export(options),
     cancelExport: (partPath: string) => {
       const reason = new RaftError('RAFT_TIMEOUT', 'nobody waits any longer for this snapshot');
       // If the partial file is missing, the export has either not begun or already renamed it.
       // After the rename, the export must finish.
       if (nodeFileSystem.exists(partPath)) this.#cancelExport(partPath, reason);
-      else this.#booted.replica.cancelOrder(partPath, reason);
+      else this.#booted.replica.cancelExport(partPath, reason);
     },
     transferLeadership: (to: string) => {
       const result = this.#booted.raft.transferLeadership(to);
@@ -315,14 +315,14 @@ class Node implements Behavior {
     }
   }
 
-  async #export(options: SnapshotOrderOptions): Promise<ExportedSnapshot> {
+  async #export(options: ExportJobOptions): Promise<ExportedSnapshot> {
     const { recordTo, isShared } = this.#context.data;
     if (recordTo !== undefined) throw notOnTape();
     const queue = isShared ? new QueuedFileSystem() : undefined;
     if (queue) this.#exports.set(options.partPath, queue);
     const words = { machines: this.#names, codec: options.codec };
-    const order = new SnapshotOrder(queue ?? nodeFileSystem, words, options);
-    this.#booted.replica.order(order);
+    const order = new ExportJob(queue ?? nodeFileSystem, words, options);
+    this.#booted.replica.queueExport(order);
     this.#context.wake();
     try {
       return await order.done.finally(() => queue?.flush());
@@ -335,7 +335,7 @@ class Node implements Behavior {
 
   #cancelExport(partPath: string, reason: Error): void {
     this.#exports.get(partPath)?.drop(reason);
-    this.#booted.replica.cancelOrder(partPath, reason);
+    this.#booted.replica.cancelExport(partPath, reason);
   }
 
   /** The next life reads a saved state; what is only in the log it has to apply again. */

@@ -41,7 +41,7 @@ const savesMax = 1_000;
 const resolutionMs = 1;
 
 /** While it is open, a timer wakes the thread every ms, even if the cluster rests. */
-export class TurnWatch {
+export class TurnMeter {
   readonly #saving = new Times();
   readonly #otherwise = new Times();
   readonly #cpuWait = new CpuWait();

@@ -132,9 +132,9 @@ function commandRecord(reader: BatchReader): RecordFields {
 }
 
 function shownExpected(reader: BatchReader): RecordValue {
-  const { bytes, valueEnd, termsEnd } = reader;
-  if (!reader.has(commandFlag.expectsHash)) return shownValue(bytes, valueEnd, termsEnd);
-  return { sha256: bytes.toString('hex', valueEnd, termsEnd) };
+  const { bytes, valueEnd, argumentsEnd } = reader;
+  if (!reader.has(commandFlag.expectsHash)) return shownValue(bytes, valueEnd, argumentsEnd);
+  return { sha256: bytes.toString('hex', valueEnd, argumentsEnd) };
 }
 
 /** The bytes of a value. A store may have another codec than that of balsa. */

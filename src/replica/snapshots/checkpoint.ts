@@ -6,11 +6,11 @@
  *                                                            snapshotIndex
  */
 
-import type { StateImage } from '../../protocol/snapshot-format.js';
+import type { StateSnapshot } from '../../protocol/snapshot-format.js';
 import type { SnapshotSink, StorageResult } from '../../storage/storage.js';
 import { keyPaddingBytes } from '../../store/capacity.js';
 import type { ReplicaParts } from '../replica.js';
-import type { SnapshotOrder } from './export-job.js';
+import type { ExportJob } from './export-job.js';
 
 /**
  * Room that is kept free in the log: in entries of the largest size, in rows, and as a share of the
@@ -32,8 +32,8 @@ interface Saving {
   readonly term: number;
   /** Undefined if this is only an export. An export must work when the node's disk is full. */
   sink: SnapshotSink | undefined;
-  readonly image: StateImage;
-  readonly orders: readonly SnapshotOrder[];
+  readonly image: StateSnapshot;
+  readonly orders: readonly ExportJob[];
   /** The value of `#bytesSince` when saving began. */
   readonly bytesBefore: number;
   /** The bytes of the log when saving began, and those that the snapshot will probably have. */
@@ -64,7 +64,7 @@ export class Checkpoint {
   #bytesSince = 0;
   #entriesSince = 0;
   #saving: Saving | undefined;
-  #orders: SnapshotOrder[] = [];
+  #orders: ExportJob[] = [];
   /** Bytes that a follower has accepted in this turn. They are not stored yet. */
   #unstoredBytes = 0;
   /** The same, as they will be on a disk. */
@@ -175,12 +175,12 @@ export class Checkpoint {
   }
 
   /** Queues an export. It starts once `minIndex` is applied. */
-  order(order: SnapshotOrder): void {
+  queueExport(order: ExportJob): void {
     this.#orders.push(order);
   }
 
   /** Nobody waits any longer for these orders. */
-  cancelOrders(reason: Error, isMeant: (order: SnapshotOrder) => boolean = () => true): void {
+  cancelExports(reason: Error, isMeant: (order: ExportJob) => boolean = () => true): void {
     for (const order of [...this.#orders, ...(this.#saving?.orders ?? [])]) {
       if (isMeant(order)) order.fail(reason);
     }

@@ -1,8 +1,8 @@
 /** An order for a backup: a node writes a snapshot to a file. */
 import { RaftError } from '../../errors.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
-import { type BackupWords, BackupWriter } from '../../storage/snapshot/backup-file.js';
-import type { FilePlace } from '../../storage/snapshot/piece-file.js';
+import { type BackupDescription, BackupWriter } from '../../storage/snapshot/backup-file.js';
+import type { FilePaths } from '../../storage/snapshot/piece-file.js';
 import type { SnapshotName } from '../../storage/storage.js';
 import { storageFailure } from '../../storage/storage-error.js';
 
@@ -14,30 +14,30 @@ export interface ExportedSnapshot {
   readonly byteLength: number;
 }
 
-export interface SnapshotOrderOptions extends FilePlace {
+export interface ExportJobOptions extends FilePaths {
   /** The last entry that must be in the file. */
   readonly minIndex: number;
   /** One word in shared memory. It becomes 1 when nobody waits any longer. */
   readonly givenUp?: SharedArrayBuffer;
   /** The codec of the values, if it is known. */
-  readonly codec?: BackupWords['codec'];
+  readonly codec?: BackupDescription['codec'];
 }
 
 /**
  * Writes the pieces of a snapshot. A failure here ends only the order, and the node goes on.
  * Settles `done` once.
  */
-export class SnapshotOrder {
-  readonly options: SnapshotOrderOptions;
+export class ExportJob {
+  readonly options: ExportJobOptions;
   readonly done: Promise<ExportedSnapshot>;
   readonly #fs: FileSystem;
-  readonly #words: BackupWords;
+  readonly #words: BackupDescription;
   #writer: BackupWriter | undefined;
   #isSettled = false;
   #resolve: (result: ExportedSnapshot) => void = () => {};
   #reject: (reason: Error) => void = () => {};
 
-  constructor(fs: FileSystem, words: BackupWords, options: SnapshotOrderOptions) {
+  constructor(fs: FileSystem, words: BackupDescription, options: ExportJobOptions) {
     this.#fs = fs;
     this.#words = words;
     this.options = options;

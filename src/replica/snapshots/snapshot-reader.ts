@@ -1,5 +1,5 @@
 /** How a stored snapshot, or one that the leader sends, becomes the state of a node. */
-import { bytesOf, type StateIntake } from '../../protocol/snapshot-format.js';
+import { bytesOf, type SnapshotReader } from '../../protocol/snapshot-format.js';
 import type { Storage } from '../../storage/storage.js';
 import { reserveStoreMemory } from '../../store/memory/memory.js';
 import type { StateMachine } from '../../store/state-machine.js';
@@ -31,9 +31,9 @@ export function restoreSnapshot(storage: Storage, machine: StateMachine): void {
  * one at the end, and reads the new one from its storage. That takes one long turn, but nobody can
  * count on a node that lags so far.
  */
-export function intakeFor({ machine, storage }: ReplicaParts): StateIntake {
+export function readerForInstall({ machine, storage }: ReplicaParts): SnapshotReader {
   const { memory } = machine.records;
-  let intake: StateIntake | undefined = machine.restore();
+  let intake: SnapshotReader | undefined = machine.restore();
   return {
     write: (bytes) => {
       if (intake !== undefined && memory.wideBytes < memory.shared.maxByteLength / 3) {

@@ -2,7 +2,7 @@
 import { isRaftError } from '../../errors.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import { mayBeFlipped, refuseNewer } from '../format.js';
-import { listSnapshots, SnapshotReader, snapshotPath } from '../snapshot/snapshot-files.js';
+import { listSnapshots, SnapshotFileReader, snapshotPath } from '../snapshot/snapshot-files.js';
 import {
   listSegments,
   readSegmentHeader,
@@ -25,7 +25,7 @@ export function refuseNewerFiles(fs: FileSystem, directories: Iterable<string>):
     for (const name of onlyNewer(() => listSnapshots(fs, directory)) ?? []) {
       onlyNewer(() => {
         checkedHeader(fs, snapshotPath(directory, name));
-        using _reader = new SnapshotReader(fs, { directory, directoryId: 0 }, name);
+        using _reader = new SnapshotFileReader(fs, { directory, directoryId: 0 }, name);
       });
     }
   }

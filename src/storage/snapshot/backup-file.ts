@@ -5,8 +5,8 @@
  */
 import { dirname, join } from 'node:path';
 import { RaftError } from '../../errors.js';
-import { wordsOfAnyFormat } from '../../legacy/export-words.js';
-import { readableImage } from '../../legacy/format-2-snapshot.js';
+import { descriptionOfAnyFormat } from '../../legacy/export-words.js';
+import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
 import {
   directoryIdOf,
   type Identity,
@@ -19,11 +19,11 @@ import { dataFormat } from '../format.js';
 import type { SnapshotName } from '../storage.js';
 import { attempt, storageFailure } from '../storage-error.js';
 import { corrupt } from '../wal/wal-segment.js';
-import { type FilePlace, type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
-import { listSnapshots, SnapshotReader } from './snapshot-files.js';
+import { type FilePaths, type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
+import { listSnapshots, SnapshotFileReader } from './snapshot-files.js';
 
 /** The description in a backup. */
-export interface BackupWords {
+export interface BackupDescription {
   readonly machines: MachineNames;
   /** The codec of the values. Absent: it is not known. */
   readonly codec?: StoredCodec | undefined;
@@ -33,7 +33,7 @@ export interface BackupWords {
 export interface BackupState {
   /** The last entry that it contains. */
   readonly name: SnapshotName;
-  readonly words: BackupWords;
+  readonly words: BackupDescription;
   /** Bytes of all parts. */
   readonly byteLength: number;
   /** Each part is valid until the next one. It may be called several times. */
@@ -43,14 +43,19 @@ export interface BackupState {
 const magic = 'balsaBAK';
 
 /** Where to write a backup. Removes the leftovers of exports that were killed in its directory. */
-export function placeOfBackup(path: string): FilePlace {
+export function pathsOfBackup(path: string): FilePaths {
   const directory = dirname(path);
   attempt('exporting a snapshot', path, () => removeLeftovers(directory));
   return { path, partPath: join(directory, markedName('backup.part')) };
 }
 
 export class BackupWriter extends PieceWriter {
-  constructor(fs: FileSystem, place: FilePlace, name: SnapshotName, backupWords: BackupWords) {
+  constructor(
+    fs: FileSystem,
+    place: FilePaths,
+    name: SnapshotName,
+    backupWords: BackupDescription,
+  ) {
     const text = JSON.stringify(backupWords);
     const words = Buffer.alloc(Math.ceil(Buffer.byteLength(text) / 8) * 8, ' ');
     words.write(text);
@@ -64,11 +69,11 @@ export class BackupWriter extends PieceWriter {
  * `RAFT_STORAGE_FAILED` if it cannot be read.
  */
 export class BackupReader extends PieceReader {
-  readonly words: BackupWords;
+  readonly words: BackupDescription;
 
   constructor(fs: FileSystem, path: string) {
     super(fs, path, { magic, require: requireBackup });
-    this.words = wordsOfAnyFormat(JSON.parse(this.head.words.toString()));
+    this.words = descriptionOfAnyFormat(JSON.parse(this.head.words.toString()));
   }
 }
 
@@ -113,7 +118,7 @@ interface Found extends KnownDirectory {
  */
 export function exportStoredSnapshot(
   nodes: readonly KnownDirectory[],
-  place: FilePlace,
+  place: FilePaths,
 ): SnapshotName & { readonly byteLength: number } {
   const found = nodes
     .flatMap((node) => {
@@ -139,16 +144,16 @@ export function exportStoredSnapshot(
   );
 }
 
-function copy({ directory, identity, name }: Found, place: FilePlace): number {
+function copy({ directory, identity, name }: Found, place: FilePaths): number {
   let writer: BackupWriter | undefined;
   try {
     const directoryId = directoryIdOf(identity.clusterId, identity.nodeId);
-    using reader = new SnapshotReader(readOnlyFileSystem, { directory, directoryId }, name);
+    using reader = new SnapshotFileReader(readOnlyFileSystem, { directory, directoryId }, name);
     writer = new BackupWriter(nodeFileSystem, place, name, {
       machines: identity.machines ?? {},
       codec: identity.codec,
     });
-    for (const bytes of readableImage(reader).parts()) writer.write(bytes);
+    for (const bytes of readableSnapshot(reader).parts()) writer.write(bytes);
     writer.finish();
     return writer.byteLength;
   } catch (error) {

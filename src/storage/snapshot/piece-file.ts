@@ -38,7 +38,7 @@ interface PieceFileHead {
 }
 
 /** The place of a file, and its name until it is complete. */
-export interface FilePlace {
+export interface FilePaths {
   readonly path: string;
   readonly partPath: string;
 }
@@ -46,7 +46,7 @@ export interface FilePlace {
 /** Writes a file from beginning to end, and its header last. */
 export class PieceWriter implements Disposable {
   readonly #fs: FileSystem;
-  readonly #place: FilePlace;
+  readonly #place: FilePaths;
   readonly #head: PieceFileHead;
   readonly #file: OpenFile;
   readonly #piece = Buffer.allocUnsafeSlow(pieceBytes + crcBytes);
@@ -55,7 +55,7 @@ export class PieceWriter implements Disposable {
   #byteLength = 0;
   #isAbandoned = false;
 
-  constructor(fs: FileSystem, place: FilePlace, head: PieceFileHead) {
+  constructor(fs: FileSystem, place: FilePaths, head: PieceFileHead) {
     this.#fs = fs;
     this.#place = place;
     this.#head = head;

@@ -14,7 +14,7 @@ const magic = 'balsaSNP';
 export const partName = 'unfinished.snapshot-part';
 
 /** A directory, and the number that marks its files. */
-export interface SnapshotHome {
+export interface SnapshotDirectory {
   readonly directory: string;
   readonly directoryId: number;
 }
@@ -35,10 +35,10 @@ export function snapshotPath(directory: string, { index, term }: SnapshotName): 
 }
 
 /** Writes a snapshot piece by piece. The file gets its name in `finish`. */
-export class SnapshotWriter extends PieceWriter {
+export class SnapshotFileWriter extends PieceWriter {
   constructor(
     fs: FileSystem,
-    home: SnapshotHome,
+    home: SnapshotDirectory,
     name: SnapshotName,
     version: number = dataFormat,
   ) {
@@ -50,8 +50,8 @@ export class SnapshotWriter extends PieceWriter {
 }
 
 /** Throws `RAFT_STORAGE_CORRUPT` unless the file is this snapshot of this directory. */
-export class SnapshotReader extends PieceReader {
-  constructor(fs: FileSystem, home: SnapshotHome, name: SnapshotName) {
+export class SnapshotFileReader extends PieceReader {
+  constructor(fs: FileSystem, home: SnapshotDirectory, name: SnapshotName) {
     const require = (head: FoundHead | undefined, path: string): FoundHead => {
       if (!head?.isSound) throw corrupt(path, 0, 'the file does not begin as a snapshot');
       refuseNewer(path, head.version);
@@ -70,24 +70,24 @@ export class SnapshotReader extends PieceReader {
   }
 }
 
-function wordsOf({ directoryId }: SnapshotHome): Buffer {
+function wordsOf({ directoryId }: SnapshotDirectory): Buffer {
   const words = Buffer.alloc(8);
   words.writeUInt32LE(directoryId, 0);
   return words;
 }
 
 /** Reads the snapshot files of one node. */
-export class SnapshotShelf implements StoredSnapshots, Disposable {
+export class SnapshotFiles implements StoredSnapshots, Disposable {
   readonly #fs: FileSystem;
-  readonly #home: SnapshotHome;
+  readonly #home: SnapshotDirectory;
   /** Uses the disk. Any error there ends the storage. */
   readonly #attempt: <T>(action: () => T) => T;
   /** The snapshot that was read last. It stays readable when its file is removed. */
-  #last: SnapshotReader | undefined;
+  #last: SnapshotFileReader | undefined;
   /** A snapshot that stays open while others are read. */
-  #kept: SnapshotReader | undefined;
+  #kept: SnapshotFileReader | undefined;
 
-  constructor(fs: FileSystem, home: SnapshotHome, attempt: <T>(action: () => T) => T) {
+  constructor(fs: FileSystem, home: SnapshotDirectory, attempt: <T>(action: () => T) => T) {
     this.#fs = fs;
     this.#home = home;
     this.#attempt = attempt;
@@ -124,17 +124,20 @@ export class SnapshotShelf implements StoredSnapshots, Disposable {
     this.#kept?.[Symbol.dispose]();
   }
 
-  #readerOf(name: SnapshotName): SnapshotReader | undefined {
+  #readerOf(name: SnapshotName): SnapshotFileReader | undefined {
     if (isReaderOf(this.#kept, name)) return this.#kept;
     if (isReaderOf(this.#last, name)) return this.#last;
     this.release();
     if (!this.#fs.exists(snapshotPath(this.#home.directory, name))) return undefined;
-    this.#last = new SnapshotReader(this.#fs, this.#home, name);
+    this.#last = new SnapshotFileReader(this.#fs, this.#home, name);
     return this.#last;
   }
 }
 
 /** Whether the reader is the one for this name. No reader matches no name. */
-function isReaderOf(reader: SnapshotReader | undefined, name: SnapshotName | undefined): boolean {
+function isReaderOf(
+  reader: SnapshotFileReader | undefined,
+  name: SnapshotName | undefined,
+): boolean {
   return reader?.name.index === name?.index && reader?.name.term === name?.term;
 }

@@ -6,12 +6,16 @@ import { refuseNewerFiles } from '../directory/newer-files.js';
 import { finishedFiles } from '../directory/replacement.js';
 import { type FileSystem, readOnlyFileSystem } from '../file-system/file-system.js';
 import { recoverState } from '../recovery.js';
-import { listSnapshots, type SnapshotHome, SnapshotReader } from '../snapshot/snapshot-files.js';
+import {
+  listSnapshots,
+  type SnapshotDirectory,
+  SnapshotFileReader,
+} from '../snapshot/snapshot-files.js';
 import type { SnapshotName } from '../storage.js';
 import { lost, storageFailure } from '../storage-error.js';
 import {
   type LogBounds,
-  type RecordPlace,
+  type RecordPosition,
   readBounds,
   readEntryRow,
   readHardState,
@@ -166,14 +170,14 @@ function verifyOnce(fs: FileSystem, directory: string): LogSummary | undefined {
 }
 
 /** Checks all of them: a start uses the newest, or an older one if that is damaged. */
-function verifySnapshots(fs: FileSystem, home: SnapshotHome): void {
+function verifySnapshots(fs: FileSystem, home: SnapshotDirectory): void {
   for (const name of listSnapshots(fs, home.directory)) {
-    using reader = new SnapshotReader(fs, home, name);
+    using reader = new SnapshotFileReader(fs, home, name);
     reader.verify();
   }
 }
 
-function fieldsOf(place: RecordPlace, bytes: Buffer): Record<string, unknown> {
+function fieldsOf(place: RecordPosition, bytes: Buffer): Record<string, unknown> {
   const { bodyStart, bodyEnd } = place;
   switch (place.type) {
     case recordType.head:

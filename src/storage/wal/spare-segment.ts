@@ -10,7 +10,7 @@ import type { SegmentName } from './wal-record.js';
 import { isOutOfRoom, preparedName, SegmentMaker, type SegmentOptions } from './wal-segment.js';
 
 /** Which segment is wanted. */
-export interface SegmentWish {
+export interface SegmentRequest {
   readonly name: SegmentName;
   /** The length of the segment before it. */
   readonly bytesBefore: number;
@@ -19,7 +19,7 @@ export interface SegmentWish {
 
 export interface SpareOptions extends SegmentOptions {
   /** Chooses the length of a segment, `bytesMin` or more. Default: all have `segmentBytes`. */
-  readonly lengthOfNext?: (wish: SegmentWish) => number;
+  readonly lengthOfNext?: (wish: SegmentRequest) => number;
   /** Called when the disk had no room for it. */
   readonly onRefusal?: () => void;
 }
@@ -57,14 +57,14 @@ export class SpareSegment implements Disposable {
   }
 
   /** Makes a part of it. True when it is ready. */
-  step(wish: SegmentWish): boolean {
+  step(wish: SegmentRequest): boolean {
     if (this.#callsToWait === 0) return this.#attempt(() => this.#makerFor(wish).step());
     this.#callsToWait -= 1;
     return false;
   }
 
   /** Makes all of it. False if the disk has no room. */
-  complete(wish: SegmentWish): boolean {
+  complete(wish: SegmentRequest): boolean {
     if (this.#callsToWait > 0) return false;
     return this.#attempt(() => {
       const maker = this.#makerFor(wish);
@@ -74,7 +74,7 @@ export class SpareSegment implements Disposable {
   }
 
   /** Makes all of it, and gives it its name. Throws if the disk has no room. */
-  take(wish: SegmentWish): { readonly file: OpenFile; readonly byteLength: number } {
+  take(wish: SegmentRequest): { readonly file: OpenFile; readonly byteLength: number } {
     const maker = this.#makerFor(wish);
     const file = maker.finish();
     this.#maker = undefined;
@@ -105,7 +105,7 @@ export class SpareSegment implements Disposable {
     this.#maker?.[Symbol.dispose]();
   }
 
-  #makerFor(wish: SegmentWish): SegmentMaker {
+  #makerFor(wish: SegmentRequest): SegmentMaker {
     const { lengthOfNext } = this.#options;
     // The room of the old file counts when the length is chosen.
     if (lengthOfNext && this.byteLength < Math.max(1, wish.bytesMin)) this.discard();

@@ -44,7 +44,7 @@ export interface SegmentName {
 }
 
 /** A record in the bytes of its segment. */
-export interface RecordPlace {
+export interface RecordPosition {
   readonly type: number;
   readonly offset: number;
   readonly bodyStart: number;
@@ -78,7 +78,11 @@ export function sealRecord(
 }
 
 /** The record at `offset` of a segment; `undefined` if there is no valid one. */
-function readRecord(bytes: Buffer, offset: number, segment: SegmentName): RecordPlace | undefined {
+function readRecord(
+  bytes: Buffer,
+  offset: number,
+  segment: SegmentName,
+): RecordPosition | undefined {
   const isHere = offset + 16 <= bytes.length && bytes.readUInt32LE(offset + 12) === offset;
   return isHere ? readAnyRecord(bytes, offset, segment) : undefined;
 }
@@ -88,7 +92,7 @@ function readAnyRecord(
   bytes: Buffer,
   offset: number,
   { sequence, directoryId }: SegmentName,
-): RecordPlace | undefined {
+): RecordPosition | undefined {
   if (offset + recordHeaderBytes > bytes.length) return undefined;
   const bodyBytes = bytes.readUInt32LE(offset + 4);
   const end = offset + recordBytes(bodyBytes);
@@ -128,7 +132,7 @@ export function scanRecords(
   bytes: Buffer,
   offset: number,
   segment: SegmentName,
-  visit: (place: RecordPlace) => void,
+  visit: (place: RecordPosition) => void,
 ): SegmentEnd {
   let end = offset;
   let durableOffset = 0;
@@ -277,7 +281,7 @@ export function entryHead({ index, term, kind }: Entry): Buffer {
   return bytes;
 }
 
-export function readEntryRow(place: RecordPlace, bytes: Buffer, sequence: number): RecoveredRow {
+export function readEntryRow(place: RecordPosition, bytes: Buffer, sequence: number): RecoveredRow {
   const { bodyStart, bodyEnd } = place;
   return {
     index: bytes.readDoubleLE(bodyStart),

@@ -11,7 +11,7 @@ import {
   emptyLog,
   type LogBounds,
   type LogState,
-  type RecordPlace,
+  type RecordPosition,
   type RecoveredRow,
   readBounds,
   readEntryRow,
@@ -50,7 +50,7 @@ export interface RecoveredWal extends LogState {
 }
 
 /** Called for each record of the log, in order. */
-export type RecordVisitor = (place: RecordPlace, bytes: Buffer, sequence: number) => void;
+export type RecordVisitor = (place: RecordPosition, bytes: Buffer, sequence: number) => void;
 
 /** Reads a log; `undefined` if the directory has none. Throws `RAFT_STORAGE_CORRUPT`. */
 export function recoverWal(
@@ -132,7 +132,7 @@ class Recovery {
   }
 
   /** The first record of a segment also says how much of the previous one must be undamaged. */
-  #begin(place: RecordPlace, bytes: Buffer, path: string): void {
+  #begin(place: RecordPosition, bytes: Buffer, path: string): void {
     if (place.type !== recordType.head) {
       throw corrupt(path, place.offset, 'the segment does not begin with its head');
     }
@@ -159,7 +159,7 @@ class Recovery {
     );
   }
 
-  #take(place: RecordPlace, bytes: Buffer, known: KnownSegment, path: string): void {
+  #take(place: RecordPosition, bytes: Buffer, known: KnownSegment, path: string): void {
     switch (place.type) {
       case recordType.hardState:
         this.#hardState = readHardState(bytes, place.bodyStart, place.bodyEnd);
@@ -185,7 +185,7 @@ class Recovery {
     this.#bounds = bounds;
   }
 
-  #takeEntry(place: RecordPlace, bytes: Buffer, known: KnownSegment, path: string): void {
+  #takeEntry(place: RecordPosition, bytes: Buffer, known: KnownSegment, path: string): void {
     const row = readEntryRow(place, bytes, known.sequence);
     const { index } = row;
     if (index > this.#bounds.lastIndex + 1 || index <= this.#bounds.snapshotIndex) {

@@ -9,7 +9,7 @@
 import type { Entry, HardState } from '../../raft/index.js';
 import { holding, type OpenFile } from '../file-system/file-system.js';
 import { dataFormat } from '../format.js';
-import { type SegmentWish, type SpareOptions, SpareSegment } from './spare-segment.js';
+import { type SegmentRequest, type SpareOptions, SpareSegment } from './spare-segment.js';
 import {
   boundsBody,
   emptyLog,
@@ -246,7 +246,7 @@ export class Wal implements Disposable {
   }
 
   /** The next segment, if it has to take a record of `recordBytes`. */
-  #wish(recordBytes: number): SegmentWish {
+  #wish(recordBytes: number): SegmentRequest {
     const name = { ...this.#name, sequence: this.#name.sequence + 1 };
     const bytesMin = recordBytes === 0 ? 0 : recordBytes + beginningBytes;
     return { name, bytesBefore: this.#segmentBytes, bytesMin };

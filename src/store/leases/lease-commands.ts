@@ -8,7 +8,7 @@ import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { outcome } from '../../protocol/outcome.js';
-import { type TicketNews, ticketState, writeNews } from '../../protocol/ticket.js';
+import { type TicketUpdate, ticketState, writeTicketUpdates } from '../../protocol/ticket.js';
 import type { Contents } from '../contents.js';
 import type { StoreTime } from '../store-time.js';
 import type { Budget, Work } from '../work.js';
@@ -55,7 +55,7 @@ export function doForLeases(
   else if (command.op === op.breakLock) return breakLock(target, command, answer);
   else {
     const isByTicket = command.op === op.release;
-    const number = command.term(0);
+    const number = command.argument(0);
     const lease = isByTicket ? leases.byTicket(command.key(), number) : leases.get(number);
     if (lease !== undefined && command.op !== op.renew) return end(target, [lease], answer);
     if (lease !== undefined) leases.renew(nowMs, lease.leaseId, command.key());
@@ -70,7 +70,7 @@ function openLease(
   nowMs: number,
   answer: AnswerWriter,
 ): void {
-  const [owner, ttlMs, ticket] = [command.key(), command.term(0), command.term(1)];
+  const [owner, ttlMs, ticket] = [command.key(), command.argument(0), command.argument(1)];
   const opening = { ttlMs, owner, isOfWrite: false, ...(ticket !== 0 && { ticket }) };
   const { leaseId } = leases.byTicket(owner, ticket) ?? leases.open(nowMs, opening);
   answer.push(outcome.done, numbersAsBytes(leaseId));
@@ -82,32 +82,32 @@ function openLease(
 function joinLine({ contents, time }: Target, command: BatchReader, answer: AnswerWriter): void {
   const { leases, records } = contents;
   const owner = command.bytes.toString('utf8', command.keyEnd, command.valueEnd);
-  const ticket = command.term(1);
+  const ticket = command.argument(1);
   const known = leases.byTicket(owner, ticket) as TicketRow | undefined;
   if (known === undefined) records.revision += 1;
   const row =
     known ??
     leases.open<TicketRow>(time.nowMs, {
-      ttlMs: command.term(0),
+      ttlMs: command.argument(0),
       owner,
       isOfWrite: false,
       ticket,
       lock: command.key(),
       token: records.revision,
     });
-  answer.push(known ? outcome.done : outcome.ok, writeNews([newsOf(leases, row)]));
+  answer.push(known ? outcome.done : outcome.ok, writeTicketUpdates([newsOf(leases, row)]));
 }
 
 function* breakLock(target: Target, command: BatchReader, answer: AnswerWriter): Work {
   const { leases } = target.contents;
   const holder = leases.get(leases.locks.holderOf(command.key())) as TicketRow | undefined;
-  const token = command.term(0);
+  const token = command.argument(0);
   if (holder === undefined || (token !== 0 && token !== holder.token)) {
     answer.push(outcome.absent);
     return;
   }
   // The holder hears of it before the next one.
-  leases.onNews?.(holder, ticketState.ended);
+  leases.onUpdate?.(holder, ticketState.ended);
   yield* end(target, [holder], answer);
 }
 
@@ -129,23 +129,26 @@ export function readLocks(
   question: BatchReader,
   answer: AnswerWriter,
 ): void {
-  answer.push(outcome.ok, Buffer.from(JSON.stringify(locks.page(question.term(0), rowsWanted))));
+  answer.push(
+    outcome.ok,
+    Buffer.from(JSON.stringify(locks.page(question.argument(0), rowsWanted))),
+  );
 }
 
 /** Answers `op.tickets`. */
 export function readTickets(leases: LeaseTable, question: BatchReader, answer: AnswerWriter): void {
   const owner = question.key();
   const { tickets, held } = leases.countsOf(owner);
-  if (tickets === question.term(0) && held === question.term(1)) {
+  if (tickets === question.argument(0) && held === question.argument(1)) {
     answer.push(outcome.done);
     return;
   }
-  const news: TicketNews[] = [];
-  for (let at = 2; question.term(at) !== 0; at += 1) {
-    const row = leases.byTicket(owner, question.term(at));
+  const news: TicketUpdate[] = [];
+  for (let at = 2; question.argument(at) !== 0; at += 1) {
+    const row = leases.byTicket(owner, question.argument(at));
     if (row !== undefined && isTicket(row)) news.push(newsOf(leases, row));
   }
-  answer.push(outcome.ok, writeNews(news));
+  answer.push(outcome.ok, writeTicketUpdates(news));
 }
 
 /**
@@ -172,7 +175,7 @@ export function* timesLeft(
   yield Float64Array.from(piece);
 }
 
-function newsOf({ locks }: LeaseTable, row: TicketRow): TicketNews {
+function newsOf({ locks }: LeaseTable, row: TicketRow): TicketUpdate {
   const state = locks.isHolder(row) ? ticketState.held : ticketState.waiting;
   return { ticket: row.ticket ?? 0, token: row.token, state };
 }

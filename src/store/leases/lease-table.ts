@@ -47,7 +47,7 @@ export class LeaseTable {
   /** Rises whenever a thread without leases gets one. */
   ownersAdded = 0;
   /** Hears when a ticket gets its lock after a wait, or loses it by force. */
-  onNews: ((ticket: TicketRow, state: TicketState) => void) | undefined;
+  onUpdate: ((ticket: TicketRow, state: TicketState) => void) | undefined;
   /** In the order in which they were opened. */
   readonly #leases = new Map<number, LeaseRow>();
   readonly #owners = new Map<string, Holdings>();
@@ -155,7 +155,7 @@ export class LeaseTable {
     if (next === undefined) return;
     const holdings = this.#owners.get(next.owner);
     if (holdings) holdings.held += 1;
-    this.onNews?.(next as TicketRow, ticketState.held);
+    this.onUpdate?.(next as TicketRow, ticketState.held);
   }
 
   #firstEnd(): Due | undefined {

@@ -19,7 +19,7 @@ export interface EvictedName {
 }
 
 /** A shard in a snapshot: its number, and the bytes of its rows. */
-export type ShardImage = readonly [shard: number, rows: Uint8Array];
+export type ShardSnapshot = readonly [shard: number, rows: Uint8Array];
 
 interface Shard {
   numbers: Float64Array;
@@ -91,8 +91,8 @@ export class EvictedNames {
   }
 
   /** The shards of this moment, in their order. Nothing in them changes later. */
-  get images(): ShardImage[] {
-    const images = Array.from(this.#shards, ([number, shard]): ShardImage => {
+  get images(): ShardSnapshot[] {
+    const images = Array.from(this.#shards, ([number, shard]): ShardSnapshot => {
       shard.isShared = true;
       return [number, new Uint8Array(shard.numbers.buffer, 0, 8 * shard.length)];
     });
@@ -100,7 +100,7 @@ export class EvictedNames {
   }
 
   /** Adds a shard of a snapshot. */
-  restore([number, rows]: ShardImage): void {
+  restore([number, rows]: ShardSnapshot): void {
     const shard = shardOf(new Float64Array(new Uint8Array(rows).buffer));
     this.#shards.set(number, shard);
     this.size += shard.length / rowNumbers;

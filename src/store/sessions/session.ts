@@ -66,7 +66,7 @@ export interface SessionRow {
 }
 
 /** The sessions of one moment. Their rows are made while they are read. */
-export interface SessionImage extends Iterable<SessionRow> {
+export interface SessionsSnapshot extends Iterable<SessionRow> {
   readonly rowCount: number;
 }
 
@@ -305,7 +305,7 @@ export class SessionTable {
   }
 
   /** All sessions of this moment, from least to most recently used; those with a name come last. */
-  get image(): SessionImage {
+  get image(): SessionsSnapshot {
     const all = [...this.#unnamed.sessions.values(), ...this.#named.sessions.values()];
     const copies = all.map(({ copy }) => copy);
     return {
