@@ -14,7 +14,7 @@ test('a refusal that names the leader is followed at once', async (t) => {
   t.is(cluster.client.leaderId, 'n3');
 });
 
-test('two nodes that name each other do not lead the client in circles (C76)', async (t) => {
+test('two nodes that name each other do not lead the client in circles', async (t) => {
   await using cluster = await ready();
   cluster.fate = ({ node }) => ({ refuse: 'not-leader', leader: node === 'n1' ? 'n2' : 'n1' });
 
@@ -28,7 +28,7 @@ test('two nodes that name each other do not lead the client in circles (C76)', a
   t.is(call.summary, 'done');
 });
 
-test('a client that is cut from the leader is served by the others, without waiting each time (C76)', async (t) => {
+test('a client that is cut from the leader is served by the others, without waiting each time', async (t) => {
   await using cluster = await ready();
   cluster.fate = ({ node }) => (node === 'n1' ? 'lose' : 'answer');
 
@@ -69,7 +69,7 @@ test('a node that answers again is asked again as the leader, and one batch find
   );
 });
 
-test('a cut-off node with a higher term does not lock the client out (C76)', async (t) => {
+test('a cut-off node with a higher term does not lock the client out', async (t) => {
   await using cluster = await ready();
 
   cluster.node('n3').hint(undefined, 99);

@@ -110,7 +110,7 @@ test.serial(
 );
 
 test.serial(
-  'C14, C16: a deposed leader rejoins, and what it took alone never shows (MIT TestRejoin3B)',
+  'a deposed leader rejoins, and what it took alone never shows (MIT TestRejoin3B)',
   async (t) => {
     await using cluster = await createCluster(quick);
     const old = await cluster.waitForLeader();
@@ -132,7 +132,7 @@ test.serial(
 );
 
 test.serial(
-  'C62: a cut-off leader gives no linearizable answer, and an old one only when asked for',
+  'a cut-off leader gives no linearizable answer, and an old one only when asked for',
   async (t) => {
     await using cluster = await createCluster(quick);
     const old = await cluster.waitForLeader();
@@ -151,7 +151,7 @@ test.serial(
   },
 );
 
-test.serial('C38: restarting a follower disturbs nobody (openraft t50)', async (t) => {
+test.serial('restarting a follower disturbs nobody (openraft t50)', async (t) => {
   // Long enough that no busy machine makes the others miss their leader by itself.
   const electionTimeout = { minMs: 1000, maxMs: 2000 };
   await using cluster = await createCluster({ ...quick, electionTimeout });
@@ -175,7 +175,7 @@ test.serial('C38: restarting a follower disturbs nobody (openraft t50)', async (
   t.deepEqual(await writer.lost(), []);
 });
 
-test.serial('C21: agreement on lossy links (MIT TestUnreliableAgree3C)', async (t) => {
+test.serial('agreement on lossy links (MIT TestUnreliableAgree3C)', async (t) => {
   await using cluster = await createCluster({ ...quick, size: 5 });
   await cluster.waitForLeader();
   using storm = cluster.link({ lossRate: 0.1, delayMs: { kind: 'uniform', minMs: 0, maxMs: 26 } });

@@ -1,6 +1,4 @@
-/**
- * Commits: rows C17, C18, C23 of the conformance list, pitfalls 11, 14, 15, 16, 18.
- */
+/** Commits: pitfalls 11, 14, 15, 16, 18 of docs/museum.md. */
 import test from 'ava';
 import { append, appended, heartbeat, only, readIndexAnswer } from './harness/messages.js';
 import { TestNetwork } from './harness/network.js';
@@ -14,7 +12,7 @@ for (const size of [1, 3, 5]) {
   for (let acceptors = 1; acceptors <= size; acceptors += 1) {
     const isCommitted = acceptors * 2 > size;
     const title = `${acceptors} of ${size} have it: ${isCommitted ? 'committed' : 'not committed'}`;
-    test(`C17: ${title} (etcd TestLeaderAcknowledgeCommit)`, (t) => {
+    test(`${title} (etcd TestLeaderAcknowledgeCommit)`, (t) => {
       const node = leader({ voters: votersOf(size) });
       node.propose('x');
 
@@ -33,7 +31,7 @@ for (const { matchIndex, expected } of [
   { matchIndex: 3, expected: 3 },
 ]) {
   const title = `entries of terms 1 2 3, ${matchIndex} acknowledged, ${expected} committed`;
-  test(`C18a: ${title} (etcd TestLeaderOnlyCommitsLogFromCurrentTerm)`, (t) => {
+  test(`${title} (etcd TestLeaderOnlyCommitsLogFromCurrentTerm)`, (t) => {
     const node = leader({ terms: [1, 2], term: 3 });
 
     node.step(appended({ term: 3, matchIndex, from: 'n2' }));
@@ -47,8 +45,8 @@ for (const isDropped of [true, false]) {
   const source = isDropped
     ? 'TestCannotCommitWithoutNewTermEntry'
     : 'TestCommitWithoutNewTermEntry';
-  const title = isDropped ? 'b: without an entry of its term' : 'c: by its empty entry';
-  test(`C18${title} a new leader ${isDropped ? 'never commits' : 'commits'} old ones (etcd ${source})`, (t) => {
+  const title = isDropped ? 'without an entry of its term' : 'by its empty entry';
+  test(`${title} a new leader ${isDropped ? 'never commits' : 'commits'} old ones (etcd ${source})`, (t) => {
     const net = new TestNetwork({ ...basic, size: 5 });
     net.elect('n1');
     net.tick();
@@ -66,7 +64,7 @@ for (const isDropped of [true, false]) {
   });
 }
 
-test('C23: paged apply hands out each entry once, in order, and loses no tail (etcd TestCommitPagination)', (t) => {
+test('paged apply hands out each entry once, in order, and loses no tail (etcd TestCommitPagination)', (t) => {
   const node = leader({ voters: ['n1'] });
   node.applyMax = 3;
   for (let i = 0; i < 20; i += 1) node.propose(`c${i}`);
@@ -79,7 +77,7 @@ test('C23: paged apply hands out each entry once, in order, and loses no tail (e
   t.is(node.raft.status().lastApplied, 21);
 });
 
-test('C23: right after a restart with commit 10 of 11 nothing is skipped (etcd …AfterRestart)', (t) => {
+test('right after a restart with commit 10 of 11 nothing is skipped (etcd …AfterRestart)', (t) => {
   const terms = Array.from({ length: 11 }, () => 1);
   const node = new TestNode({ terms, voters: ['n1', 'n2', 'n3'], applied: 0 });
   node.applyMax = 4;

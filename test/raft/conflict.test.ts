@@ -1,6 +1,4 @@
-/**
- * Log conflicts: rows C25 to C28 and C30 of the conformance list, pitfalls 12, 13, 24.
- */
+/** Log conflicts: pitfalls 12, 13, 24 of docs/museum.md. */
 import test from 'ava';
 import type { MessageOf } from '../../src/raft/index.js';
 import { append, appended, heartbeat, heartbeatAnswer, only } from './harness/messages.js';
@@ -17,7 +15,7 @@ function answerOf(node: TestNode): MessageOf<'append-entries-response'> {
   return answer;
 }
 
-test('C25a: the leader of figure 7 makes all logs equal (etcd TestLeaderSyncFollowerLog)', (t) => {
+test('the leader of figure 7 makes all logs equal (etcd TestLeaderSyncFollowerLog)', (t) => {
   const logs: Record<string, number[]> = {
     n1: [1, 1, 1, 4, 4, 5, 5, 6, 6, 6],
     n2: [1, 1, 1, 4, 4, 5, 5, 6, 6],
@@ -40,7 +38,7 @@ test('C25a: the leader of figure 7 makes all logs equal (etcd TestLeaderSyncFoll
   }
 });
 
-test('C25b: an entry of an older term wins (etcd TestLeaderElectionOverwriteNewerLogs)', (t) => {
+test('an entry of an older term wins (etcd TestLeaderElectionOverwriteNewerLogs)', (t) => {
   const states: Record<string, [number[], number]> = {
     n1: [[1], 1],
     n2: [[1], 1],
@@ -76,7 +74,7 @@ for (const { what, prev, terms, expected } of [
   { what: 'conflict at the first', prev: [0, 0], terms: [3, 3], expected: [3, 3] },
   { what: 'conflict, shorter', prev: [0, 0], terms: [3], expected: [3] },
 ] as const) {
-  test(`C26: ${what}: only from the first real conflict on is deleted (etcd TestFollowerAppendEntries)`, (t) => {
+  test(`${what}: only from the first real conflict on is deleted (etcd TestFollowerAppendEntries)`, (t) => {
     const node = follower({ terms: [1, 2], hardState: { currentTerm: 3 } });
 
     node.step(append({ term: 3, prev, terms }));
@@ -86,7 +84,7 @@ for (const { what, prev, terms, expected } of [
   });
 }
 
-test('C26: a heartbeat leaves the tail alone (willemt …_heartbeat_does_not_overwrite_logs)', (t) => {
+test('a heartbeat leaves the tail alone (willemt …_heartbeat_does_not_overwrite_logs)', (t) => {
   const node = follower({ terms: [1, 2] });
 
   node.step(heartbeat({ term: 3 }), append({ term: 3, prev: [1, 1] }));
@@ -94,7 +92,7 @@ test('C26: a heartbeat leaves the tail alone (willemt …_heartbeat_does_not_ove
   t.deepEqual(node.terms, [1, 2]);
 });
 
-test('C26, pitfall 13: a conflict at or below commit breaks an invariant (willemt …_commited_entries)', (t) => {
+test('pitfall 13: a conflict at or below commit breaks an invariant (willemt …_commited_entries)', (t) => {
   const node = follower({ terms: [1, 1, 1] });
   node.step(append({ term: 1, prev: [3, 1], leaderCommit: 2 }));
 
@@ -175,7 +173,7 @@ for (const { what, mine, theirs, probes } of [
   },
   { what: 'the same log', mine: [1, 2, 3], theirs: [1, 2, 3], probes: [3] },
 ]) {
-  test(`C27: ${what}: ${probes.length} probe(s) (etcd TestFastLogRejection)`, (t) => {
+  test(`${what}: ${probes.length} probe(s) (etcd TestFastLogRejection)`, (t) => {
     const node = leader({ terms: mine, term: 9, voters: ['n1', 'n2'] });
     const other = follower({ id: 'n2', terms: theirs, hardState: { currentTerm: 8 } });
     const tried: number[] = [];
@@ -201,7 +199,7 @@ for (const { what, mine, theirs, probes } of [
   });
 }
 
-test('C27: a follower that compacted past prev is believed, not crashed (etcd TestFastLogRejection)', (t) => {
+test('a follower that compacted past prev is believed, not crashed (etcd TestFastLogRejection)', (t) => {
   const node = follower({ base: { index: 5, term: 3 }, terms: [3], hardState: { currentTerm: 4 } });
 
   node.step(append({ term: 4, prev: [3, 2], terms: [2, 3, 3, 4] }));
@@ -210,7 +208,7 @@ test('C27: a follower that compacted past prev is believed, not crashed (etcd Te
   t.is(answerOf(node).matchIndex, 7);
 });
 
-test('C28: swapped appends: a stale refusal never lowers nextIndex (etcd …ReorderedMessage)', (t) => {
+test('swapped appends: a stale refusal never lowers nextIndex (etcd …ReorderedMessage)', (t) => {
   const node = leader({ voters: ['n1', 'n2'] });
   node.step(appended({ term: 1, matchIndex: 1 }));
   node.propose('x');
@@ -234,7 +232,7 @@ test('C28: swapped appends: a stale refusal never lowers nextIndex (etcd …Reor
   t.is(only(node.sent(), 'append-entries')[0]?.prevLogIndex, 2);
 });
 
-test('C28: a refusal that arrives twice, or late, costs no second probe (etcd)', (t) => {
+test('a refusal that arrives twice, or late, costs no second probe (etcd)', (t) => {
   const node = leader({ terms: [1, 1, 1, 1, 1, 1], term: 2, voters: ['n1', 'n2'] });
   const refusal = { term: 2, success: false, conflictTerm: 1 };
 
@@ -246,7 +244,7 @@ test('C28: a refusal that arrives twice, or late, costs no second probe (etcd)',
   t.is(progressOf(node, 'n2').nextIndex, 5);
 });
 
-test('C28: a refusal of what was verified since is ignored (openraft t99_issue_1500)', (t) => {
+test('a refusal of what was verified since is ignored (openraft t99_issue_1500)', (t) => {
   const node = leader({ terms: [1, 1] });
   node.step(appended({ term: 2, matchIndex: 3 }));
 
@@ -260,7 +258,7 @@ for (const [what, message] of [
   ['an empty append', append({ term: 3, prev: [1, 1], leaderCommit: 9 })],
   ['a heartbeat', heartbeat({ term: 3, leaderCommit: 9 })],
 ] as const) {
-  test(`C30: ${what} with a high commit never reaches into an unverified tail (etcd TestHandleMsgApp)`, (t) => {
+  test(`${what} with a high commit never reaches into an unverified tail (etcd TestHandleMsgApp)`, (t) => {
     const node = follower({ terms: [1, 2, 2, 2] });
     node.step(append({ term: 3, prev: [1, 1] }));
 
@@ -271,7 +269,7 @@ for (const [what, message] of [
   });
 }
 
-test('C30: the tail of the term before is unverified for the leader of the next (ra follower_aer)', (t) => {
+test('the tail of the term before is unverified for the leader of the next (ra follower_aer)', (t) => {
   const node = follower();
   node.step(append({ term: 1, from: 'n3', terms: [1, 1, 1] }));
 
@@ -287,7 +285,7 @@ for (const { prev, terms, expected, success } of [
   { prev: [6, 3], terms: [3, 4], expected: [3, 3, 4], success: true },
   { prev: [2, 1], terms: [1, 2], expected: [3, 3], success: true },
 ] as const) {
-  test(`pitfall 24, C46: prev ${prev.join('/')} around a base of 5/2: ${success}`, (t) => {
+  test(`pitfall 24: prev ${prev.join('/')} around a base of 5/2: ${success}`, (t) => {
     const node = follower({
       base: { index: 5, term: 2 },
       terms: [3, 3],

@@ -1,12 +1,10 @@
-/**
- * What counts only once the disk has it: rows C22, C31, C35, pitfalls 17 and 19.
- */
+/** What counts only once the disk has it: pitfalls 17 and 19 of docs/museum.md. */
 import test from 'ava';
 import { append, appended, only, requestVote, vote } from './harness/messages.js';
 import { TestNetwork } from './harness/network.js';
 import { candidate, follower, leader, storedVote } from './harness/roles.js';
 
-test('C22a: the own write of a leader deposed since changes nothing (etcd …SelfAckAfterTermChange)', (t) => {
+test('the own write of a leader deposed since changes nothing (etcd …SelfAckAfterTermChange)', (t) => {
   const node = leader({ voters: ['n1', 'n2', 'n3'] });
   node.isDiskSlow = true;
   node.propose('x');
@@ -18,7 +16,7 @@ test('C22a: the own write of a leader deposed since changes nothing (etcd …Sel
   t.is(node.raft.status().stableIndex, 1);
 });
 
-test('C22b: one node crashes between append and fsync: nobody was told ok (etcd Issue14370)', (t) => {
+test('one node crashes between append and fsync: nobody was told ok (etcd Issue14370)', (t) => {
   const node = leader({ voters: ['n1'] });
   node.isDiskSlow = true;
 
@@ -30,7 +28,7 @@ test('C22b: one node crashes between append and fsync: nobody was told ok (etcd 
   t.is(node.raft.lastLogIndex, 1);
 });
 
-test('C22b: one node commits as soon as its disk has it', (t) => {
+test('one node commits as soon as its disk has it', (t) => {
   const node = leader({ voters: ['n1'] });
   node.isDiskSlow = true;
   node.propose('x');
@@ -40,7 +38,7 @@ test('C22b: one node commits as soon as its disk has it', (t) => {
   t.deepEqual(node.texts, ['x']);
 });
 
-test('C22c: a late own vote does not count after a lost election (etcd …SelfVoteAfterLostElection)', (t) => {
+test('a late own vote does not count after a lost election (etcd …SelfVoteAfterLostElection)', (t) => {
   const node = follower();
   node.isDiskSlow = true;
   node.campaign();
@@ -114,7 +112,7 @@ test('pitfall 17: others may commit before the own disk has it', (t) => {
   t.is(node.raft.status().stableIndex, 1);
 });
 
-test('C31, pitfall 17: an index written three times while the disk is slow (etcd …append_aba_race)', (t) => {
+test('pitfall 17: an index written three times while the disk is slow (etcd …append_aba_race)', (t) => {
   const node = follower();
   node.isDiskSlow = true;
   node.step(append({ term: 1, from: 'n2', terms: [1] }));
@@ -137,7 +135,7 @@ test('C31, pitfall 17: an index written three times while the disk is slow (etcd
   t.deepEqual(acknowledged(), [[3, 1]]);
 });
 
-test('C31: the completion of an entry replaced since confirms nothing, a change of leader included', (t) => {
+test('the completion of an entry replaced since confirms nothing, a change of leader included', (t) => {
   const node = follower();
   node.isDiskSlow = true;
   node.step(append({ term: 1, from: 'n2', terms: [1, 1] }));
@@ -193,7 +191,7 @@ test('a report never confirms entries that were not handed out', (t) => {
 });
 
 for (const point of ['before saving', 'between saving and replying', 'after the reply'] as const) {
-  test(`C35: a voter that crashes ${point} never votes twice in a term (etcd RaftBeforeSave)`, (t) => {
+  test(`a voter that crashes ${point} never votes twice in a term (etcd RaftBeforeSave)`, (t) => {
     const node = follower();
     node.isDiskSlow = true;
     node.step(requestVote({ term: 1, from: 'n2' }));
@@ -213,7 +211,7 @@ for (const point of ['before saving', 'between saving and replying', 'after the 
   });
 }
 
-test('C35, pitfall 19: a node that applied what its disk had not yet restarts (ra …with_unwritten)', (t) => {
+test('pitfall 19: a node that applied what its disk had not yet restarts (ra …with_unwritten)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.node('n1').isDiskSlow = true;

@@ -1,7 +1,4 @@
-/**
- * Elections among several nodes: rows C2, C3, C8 to C12 of the conformance list, pitfalls 7 to 9,
- * 32.
- */
+/** Elections among several nodes: pitfalls 7 to 9 and 32 of docs/museum.md. */
 import test from 'ava';
 import type { Message } from '../../src/raft/index.js';
 import { only, preVote, preVoteAnswer, vote } from './harness/messages.js';
@@ -15,7 +12,7 @@ function leaderOf(net: TestNetwork, ticksMax = 60): string {
   return net.leader?.id ?? '';
 }
 
-test('C2: leader lost, back, quorum lost, quorum back (MIT raft TestReElection3A)', (t) => {
+test('leader lost, back, quorum lost, quorum back (MIT raft TestReElection3A)', (t) => {
   const net = new TestNetwork({ size: 3, seed: 2 });
   const first = leaderOf(net);
   const others = [...net.nodes.keys()].filter((id) => id !== first);
@@ -36,7 +33,7 @@ test('C2: leader lost, back, quorum lost, quorum back (MIT raft TestReElection3A
   t.true(['n1', 'n2', 'n3'].includes(leaderOf(net)));
 });
 
-test('C3: nine rounds of three random isolations of seven (MIT raft TestManyElections3A)', (t) => {
+test('nine rounds of three random isolations of seven (MIT raft TestManyElections3A)', (t) => {
   const net = new TestNetwork({ size: 7, seed: 3 });
   leaderOf(net);
   for (let round = 0; round < 9; round += 1) {
@@ -51,7 +48,7 @@ test('C3: nine rounds of three random isolations of seven (MIT raft TestManyElec
 
 for (const preVoteOn of [true, false]) {
   const effect = preVoteOn ? 'does not raise' : 'raises (so the test can fail)';
-  test(`C8: isolation with pre-vote ${preVoteOn} ${effect} the term (openraft t12_pre_vote)`, (t) => {
+  test(`isolation with pre-vote ${preVoteOn} ${effect} the term (openraft t12_pre_vote)`, (t) => {
     const net = new TestNetwork({ size: 3, preVote: preVoteOn });
     const head = leaderOf(net);
     const lonely = head === 'n3' ? 'n2' : 'n3';
@@ -70,7 +67,7 @@ for (const preVoteOn of [true, false]) {
 }
 
 for (const preVoteOn of [true, false]) {
-  test(`C9: two candidates, a cut between them, pre-vote ${preVoteOn} (etcd TestDuelingCandidates)`, (t) => {
+  test(`two candidates, a cut between them, pre-vote ${preVoteOn} (etcd TestDuelingCandidates)`, (t) => {
     const net = new TestNetwork({ size: 3, preVote: preVoteOn, checkQuorum: false });
     net.cut('n1-n3');
 
@@ -93,7 +90,7 @@ for (const preVoteOn of [true, false]) {
   });
 }
 
-test('C10a: a leader of three that hears nobody resigns (etcd TestLeaderStepdownWhenQuorumLost)', (t) => {
+test('a leader of three that hears nobody resigns (etcd TestLeaderStepdownWhenQuorumLost)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.isolate('n1');
@@ -104,7 +101,7 @@ test('C10a: a leader of three that hears nobody resigns (etcd TestLeaderStepdown
   t.is(net.node('n1').raft.leaderId, undefined);
 });
 
-test('C10b: a leader of three that hears one stays (etcd TestLeaderStepdownWhenQuorumActive)', (t) => {
+test('a leader of three that hears one stays (etcd TestLeaderStepdownWhenQuorumActive)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.isolate('n3');
@@ -114,7 +111,7 @@ test('C10b: a leader of three that hears one stays (etcd TestLeaderStepdownWhenQ
   t.is(net.leader?.id, 'n1');
 });
 
-test('C10c: two nodes apart know no leader (hashicorp TestRaft_LeaderLeaseExpire)', (t) => {
+test('two nodes apart know no leader (hashicorp TestRaft_LeaderLeaseExpire)', (t) => {
   const net = new TestNetwork({ size: 2 });
   leaderOf(net);
   net.isolate('n1');
@@ -124,7 +121,7 @@ test('C10c: two nodes apart know no leader (hashicorp TestRaft_LeaderLeaseExpire
   for (const { raft } of net.nodes.values()) t.is(raft.leaderId, undefined);
 });
 
-test('C11a: the others replace a leader that cannot speak (tigerbeetle, receive-only)', (t) => {
+test('the others replace a leader that cannot speak (tigerbeetle, receive-only)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
 
@@ -135,7 +132,7 @@ test('C11a: the others replace a leader that cannot speak (tigerbeetle, receive-
   t.is(net.node('n1').raft.role, 'follower');
 });
 
-test('C11b: a follower that cannot speak but hears never campaigns (tigerbeetle, asymmetric)', (t) => {
+test('a follower that cannot speak but hears never campaigns (tigerbeetle, asymmetric)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
 
@@ -151,7 +148,7 @@ test('C11b: a follower that cannot speak but hears never campaigns (tigerbeetle,
   t.is(net.node('n1').raft.currentTerm, 1);
 });
 
-test('C11c: a follower that cannot hear asks in vain (openraft t14_one_way_isolation)', (t) => {
+test('a follower that cannot hear asks in vain (openraft t14_one_way_isolation)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
 
@@ -182,7 +179,7 @@ test('pitfall 8: a node that sends but cannot hear raises no term, costs no lead
 });
 
 for (const preVoteOn of [true, false]) {
-  test(`C12: a stuck candidate is freed, pre-vote ${preVoteOn} (etcd TestFreeStuckCandidateWithCheckQuorum)`, (t) => {
+  test(`a stuck candidate is freed, pre-vote ${preVoteOn} (etcd TestFreeStuckCandidateWithCheckQuorum)`, (t) => {
     const each = (id: string) => ({
       terms: id === 'n3' ? [1] : [1, 1],
       hardState: { currentTerm: id === 'n3' ? 3 : 1 },
@@ -252,7 +249,7 @@ test('pitfall 7: stale consent starts no second campaign', (t) => {
   t.deepEqual([node.raft.role, node.raft.currentTerm], ['pre-candidate', 1]);
 });
 
-test('C22d: consent to a pre-vote is no vote (etcd TestCandidateDeliversPreCandidateSelfVote…)', (t) => {
+test('consent to a pre-vote is no vote (etcd TestCandidateDeliversPreCandidateSelfVote…)', (t) => {
   const node = follower({ preVote: true });
   node.isDiskSlow = true;
   node.tick(10);

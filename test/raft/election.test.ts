@@ -1,6 +1,4 @@
-/**
- * Elections: rows C4 to C7 of the conformance list, and pitfalls 1 to 6, on single cores.
- */
+/** Elections on single cores: pitfalls 1 to 6 of docs/museum.md. */
 import test from 'ava';
 import { Prng } from '../../src/prng.js';
 import { append, appended, heartbeat, only, requestVote, vote } from './harness/messages.js';
@@ -17,7 +15,7 @@ function answersOf(count: number): ('yes' | 'no' | 'silent')[][] {
 }
 
 for (const size of [1, 3, 5]) {
-  test(`C4: every outcome of a voting round of ${size} (etcd TestLeaderElectionInOneRoundRPC)`, (t) => {
+  test(`every outcome of a voting round of ${size} (etcd TestLeaderElectionInOneRoundRPC)`, (t) => {
     for (const answers of answersOf(size - 1)) {
       const node = candidate({ voters: votersOf(size) });
 
@@ -35,7 +33,7 @@ for (const size of [1, 3, 5]) {
   });
 }
 
-test('C4: a vote that arrives twice counts once (etcd TestLeaderElectionInOneRoundRPC)', (t) => {
+test('a vote that arrives twice counts once (etcd TestLeaderElectionInOneRoundRPC)', (t) => {
   const node = candidate({ voters: votersOf(5) });
 
   node.step(vote({ term: 1, from: 'n2' }), vote({ term: 1, from: 'n2' }));
@@ -53,7 +51,7 @@ for (const { votedFor, from, granted } of [
   { votedFor: 'n2', from: 'n3', granted: false },
   { votedFor: 'n3', from: 'n2', granted: false },
 ]) {
-  test(`C5a: with its vote at ${votedFor}, ${from} asking: ${granted} (etcd TestFollowerVote)`, (t) => {
+  test(`with its vote at ${votedFor}, ${from} asking: ${granted} (etcd TestFollowerVote)`, (t) => {
     const hardState = { currentTerm: 1, ...(votedFor === undefined ? {} : { votedFor }) };
     const node = follower({ hardState });
     node.isDiskSlow = true;
@@ -68,8 +66,8 @@ for (const { votedFor, from, granted } of [
 }
 
 for (const role of ['follower', 'candidate'] as const) {
-  test(`C6a: every election timeout of a ${role} occurs (etcd TestFollowerElectionTimeoutRandomized)`, (t) => {
-    const prng = new Prng('C6a');
+  test(`every election timeout of a ${role} occurs (etcd TestFollowerElectionTimeoutRandomized)`, (t) => {
+    const prng = new Prng('timeouts');
     const seen = new Set<number>();
     for (let round = 0; round < 500; round += 1) {
       const make = role === 'follower' ? follower : candidate;
@@ -95,10 +93,10 @@ for (const role of ['follower', 'candidate'] as const) {
   });
 }
 
-test('C6b: few timeouts of five nodes collide (etcd TestFollowersElectionTimeoutNonconflict)', (t) => {
+test('few timeouts of five nodes collide (etcd TestFollowersElectionTimeoutNonconflict)', (t) => {
   const rounds = 1000;
   let collisions = 0;
-  const generators = votersOf(5).map((id) => new Prng('C6b').fork(id));
+  const generators = votersOf(5).map((id) => new Prng('collisions').fork(id));
   for (let round = 0; round < rounds; round += 1) {
     const nodes = generators.map((prng) =>
       follower({ drawElectionTicks: (min, max) => prng.int(min, max) }),
@@ -114,7 +112,7 @@ test('C6b: few timeouts of five nodes collide (etcd TestFollowersElectionTimeout
   t.true(collisions / rounds <= 0.3, `${collisions} of ${rounds}`);
 });
 
-test('C7: a candidate that follows a rival keeps its vote (etcd TestCandidateFallback)', (t) => {
+test('a candidate that follows a rival keeps its vote (etcd TestCandidateFallback)', (t) => {
   const node = candidate();
 
   node.step(append({ term: 1, from: 'n2' }), requestVote({ term: 1, from: 'n3' }));
@@ -124,7 +122,7 @@ test('C7: a candidate that follows a rival keeps its vote (etcd TestCandidateFal
   t.is(only(node.sent(), 'request-vote-response')[0]?.granted, false);
 });
 
-test('C7: a deposed leader votes once in the new term (MicroRaft, …itShouldNotDeleteItsVote)', (t) => {
+test('a deposed leader votes once in the new term (MicroRaft, …itShouldNotDeleteItsVote)', (t) => {
   const node = leader();
   const log = { lastLogIndex: 1, lastLogTerm: 1 };
 

@@ -1,6 +1,4 @@
-/**
- * Flow control: rows C69, C70 and C89 of the conformance list, pitfalls 20 and 21.
- */
+/** Flow control: pitfalls 20 and 21 of docs/museum.md. */
 import test from 'ava';
 import { appended, heartbeatAnswer, only } from './harness/messages.js';
 import { TestNetwork } from './harness/network.js';
@@ -21,7 +19,7 @@ function streaming(options: Parameters<typeof leader>[0] = {}): TestNode {
 const sentIndexes = (node: TestNode): number[][] =>
   only(node.sent(), 'append-entries').map(({ entries }) => entries.map(({ index }) => index));
 
-test('C69: nothing is sent beyond the window of entries (etcd raft_flow_control_test.go)', (t) => {
+test('nothing is sent beyond the window of entries (etcd raft_flow_control_test.go)', (t) => {
   const node = streaming({ inflightEntriesMax: 3 });
 
   for (let i = 0; i < 6; i += 1) node.propose('x');
@@ -30,7 +28,7 @@ test('C69: nothing is sent beyond the window of entries (etcd raft_flow_control_
   t.is(progressOf(node, 'n2').inflightEntries, 3);
 });
 
-test('C69: an acknowledgement frees exactly what it covers (etcd TestMsgAppFlowControlMoveForward)', (t) => {
+test('an acknowledgement frees exactly what it covers (etcd TestMsgAppFlowControlMoveForward)', (t) => {
   const node = streaming({ inflightEntriesMax: 3 });
   for (let i = 0; i < 9; i += 1) node.propose('x');
   node.sent();
@@ -44,7 +42,7 @@ test('C69: an acknowledgement frees exactly what it covers (etcd TestMsgAppFlowC
   t.deepEqual(sentIndexes(node), [[6, 7]]);
 });
 
-test('C69: nothing is sent beyond the window of bytes, 1 kB and 5 kB mixed', (t) => {
+test('nothing is sent beyond the window of bytes, 1 kB and 5 kB mixed', (t) => {
   const node = streaming({ inflightBytesMax: 8000 });
 
   for (const bytes of [1000, 5000, 1000, 5000, 1000]) node.propose(text(bytes));
@@ -56,7 +54,7 @@ test('C69: nothing is sent beyond the window of bytes, 1 kB and 5 kB mixed', (t)
   t.is(progressOf(node, 'n2').inflightBytes, 7000);
 });
 
-test('C69: an entry larger than the window travels alone', (t) => {
+test('an entry larger than the window travels alone', (t) => {
   const node = streaming({ inflightBytesMax: 100, appendBytesMax: 100 });
 
   node.propose(text(1000));
@@ -67,7 +65,7 @@ test('C69: an entry larger than the window travels alone', (t) => {
   t.deepEqual(sentIndexes(node), [[3]]);
 });
 
-test('C69: an answered heartbeat with a full window lets one empty probe through (etcd)', (t) => {
+test('an answered heartbeat with a full window lets one empty probe through (etcd)', (t) => {
   const node = streaming({ inflightEntriesMax: 2 });
   for (let i = 0; i < 4; i += 1) node.propose('x');
   node.tick(2);
@@ -83,7 +81,7 @@ test('C69: an answered heartbeat with a full window lets one empty probe through
   );
 });
 
-test('C69: counters are zero once all is acknowledged, whatever was lost', (t) => {
+test('counters are zero once all is acknowledged, whatever was lost', (t) => {
   const node = streaming({ inflightEntriesMax: 4 });
   for (let i = 0; i < 10; i += 1) node.propose('xyz');
 
@@ -100,7 +98,7 @@ test('C69: counters are zero once all is acknowledged, whatever was lost', (t) =
 
 for (const isCompacted of [false, true]) {
   const what = isCompacted ? ', the log compacted meanwhile' : '';
-  test(`C69: a starved follower catches up without a further write${what} (etcd replicate_pause)`, (t) => {
+  test(`a starved follower catches up without a further write${what} (etcd replicate_pause)`, (t) => {
     const net = new TestNetwork({ size: 3, inflightEntriesMax: 3 });
     net.elect('n1');
     net.propose('n1', 'first');
@@ -135,7 +133,7 @@ test('a probe is one message, however much there is to send', (t) => {
   t.is(progressOf(node, 'n2').state, 'probe');
 });
 
-test('C70: the limit of uncommitted bytes refuses one more, not the noop (etcd TestUncommittedEntryLimit)', (t) => {
+test('the limit of uncommitted bytes refuses one more, not the noop (etcd TestUncommittedEntryLimit)', (t) => {
   const node = streaming({ uncommittedBytesMax: 1024 });
   for (let i = 0; i < 1024; i += 1) t.true(node.propose('x').accepted);
 
@@ -147,7 +145,7 @@ test('C70: the limit of uncommitted bytes refuses one more, not the noop (etcd T
   t.true(node.propose('x').accepted);
 });
 
-test('C70: a batch above the limit is taken when nothing is uncommitted (etcd)', (t) => {
+test('a batch above the limit is taken when nothing is uncommitted (etcd)', (t) => {
   const node = streaming({ uncommittedBytesMax: 1024 });
 
   t.true(node.propose(text(2048)).accepted);
@@ -157,14 +155,14 @@ test('C70: a batch above the limit is taken when nothing is uncommitted (etcd)',
   t.true(node.propose('x').accepted);
 });
 
-test('C70: entries of earlier leaders do not use up the limit (raft-rs …after_leader_election)', (t) => {
+test('entries of earlier leaders do not use up the limit (raft-rs …after_leader_election)', (t) => {
   const node = leader({ ...two, terms: [1, 1, 1, 1], uncommittedBytesMax: 10 });
 
   t.true(node.propose(text(9)).accepted);
   t.false(node.propose(text(9)).accepted);
 });
 
-test('C70: the limit is free again for the next leader after a change of leader (etcd)', (t) => {
+test('the limit is free again for the next leader after a change of leader (etcd)', (t) => {
   const net = new TestNetwork({
     size: 3,
     uncommittedBytesMax: 10,
@@ -184,7 +182,7 @@ test('C70: the limit is free again for the next leader after a change of leader 
   t.true(net.propose('n1', text(10)).accepted);
 });
 
-test('C89: a follower marked unreachable streams again after one heartbeat (etcd …recovers_from_probing)', (t) => {
+test('a follower marked unreachable streams again after one heartbeat (etcd …recovers_from_probing)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.tick(2);
@@ -211,7 +209,7 @@ test('a send that keeps failing costs one message a heartbeat, not a storm', (t)
   t.deepEqual(sentIndexes(node), [[2, 3, 4, 5, 6, 7]]);
 });
 
-test('C89: news of a commit that got lost comes with the next heartbeat (etcd lagging_commit)', (t) => {
+test('news of a commit that got lost comes with the next heartbeat (etcd lagging_commit)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.tick(2);

@@ -1,6 +1,4 @@
-/**
- * Leases: row C63 of the conformance list and pitfall 31.
- */
+/** Leases: pitfall 31 of docs/museum.md. */
 import test from 'ava';
 import { appended, heartbeat, heartbeatAnswer, only, requestVote } from './harness/messages.js';
 import { TestNetwork } from './harness/network.js';
@@ -27,7 +25,7 @@ function beat(node: TestNode): number {
   throw new Error('no heartbeat');
 }
 
-test('C63: no lease before a quorum has answered a heartbeat', (t) => {
+test('no lease before a quorum has answered a heartbeat', (t) => {
   const node = settled();
   t.is(node.raft.leaseReadIndex(), undefined);
   const sentAt = beat(node);
@@ -38,7 +36,7 @@ test('C63: no lease before a quorum has answered a heartbeat', (t) => {
   t.is(node.raft.leaseReadIndex(), 1);
 });
 
-test('C63, pitfall 31: the lease runs from sending, not from the answer', (t) => {
+test('pitfall 31: the lease runs from sending, not from the answer', (t) => {
   const early = settled();
   const late = settled();
   const sentAt = beat(early);
@@ -121,7 +119,7 @@ test('late news of the end of a leader starts no campaign against its successor'
   t.is(node.raft.currentTerm, 4);
 });
 
-test('C63: the drift allowed is taken off the lease', (t) => {
+test('the drift allowed is taken off the lease', (t) => {
   const node = settled({ leaseDriftTicks: 3 });
   const sentAt = beat(node);
   node.step(heartbeatAnswer({ term: 1, sentAt }));
@@ -133,7 +131,7 @@ test('C63: the drift allowed is taken off the lease', (t) => {
   t.is(node.raft.leaseReadIndex(), undefined);
 });
 
-test('C63: the lease is that of the slowest node of the fastest quorum', (t) => {
+test('the lease is that of the slowest node of the fastest quorum', (t) => {
   const node = settled({ voters: ['n1', 'n2', 'n3', 'n4', 'n5'] });
   const first = beat(node);
   node.step(heartbeatAnswer({ term: 1, sentAt: first, from: 'n2' }));
@@ -149,7 +147,7 @@ test('C63: the lease is that of the slowest node of the fastest quorum', (t) => 
   t.is(node.raft.leaseReadIndex(), undefined);
 });
 
-test('C63: a stalled thread that wakes up has lost its lease', (t) => {
+test('a stalled thread that wakes up has lost its lease', (t) => {
   const node = settled();
   const sentAt = beat(node);
   node.step(heartbeatAnswer({ term: 1, sentAt }));
@@ -161,7 +159,7 @@ test('C63: a stalled thread that wakes up has lost its lease', (t) => {
   t.is(node.raft.leaseReadIndex(), undefined);
 });
 
-test('C63: no lease without CheckQuorum (raft-rs …without_check_quorum)', (t) => {
+test('no lease without CheckQuorum (raft-rs …without_check_quorum)', (t) => {
   const node = settled({ checkQuorum: false });
   const sentAt = beat(node);
 
@@ -170,7 +168,7 @@ test('C63: no lease without CheckQuorum (raft-rs …without_check_quorum)', (t) 
   t.is(node.raft.leaseReadIndex(), undefined);
 });
 
-test('C63: no lease at a follower, and none before the own first commit', (t) => {
+test('no lease at a follower, and none before the own first commit', (t) => {
   t.is(follower({ checkQuorum: true }).raft.leaseReadIndex(), undefined);
 
   const node = leader({ checkQuorum: true, terms: [1, 1] });
@@ -263,7 +261,7 @@ function restart(node: TestNode): void {
   node.restart();
 }
 
-test('C63: within the drift allowed no lease read is stale, with skewed clocks, cuts and transfers', (t) => {
+test('within the drift allowed no lease read is stale, with skewed clocks, cuts and transfers', (t) => {
   let reads = 0;
   for (let seed = 0; seed < 12; seed += 1) {
     // The slowest clock loses two ticks in ten against the fastest.
@@ -281,7 +279,7 @@ for (const { ticks, drift, isStale } of [
   { ticks: 0.8, drift: 2, isStale: false },
 ]) {
   const outcome = isStale ? 'a stale read happens, so these tests can fail' : 'no read is stale';
-  test(`C63: a cut-off leader at ${ticks} of the speed, drift of ${drift} allowed: ${outcome}`, (t) => {
+  test(`a cut-off leader at ${ticks} of the speed, drift of ${drift} allowed: ${outcome}`, (t) => {
     const net = new TestNetwork({ size: 3, leaseDriftTicks: drift });
     net.elect('n1');
     net.tick(2);

@@ -1,6 +1,4 @@
-/**
- * Quorum arithmetic against the naive way to count: row C17 and pitfall 16.
- */
+/** Quorum arithmetic against the naive way to count: pitfall 16 of docs/museum.md. */
 import test from 'ava';
 import fc from 'fast-check';
 import { createConfiguration } from '../../src/raft/configuration.js';
@@ -23,7 +21,7 @@ function naive(nodes: readonly string[], values: ReadonlyMap<string, number>): n
   return 0;
 }
 
-test('C17, pitfall 16: what a majority reached, 1 to 9 voters (etcd quorum/quick_test.go)', (t) => {
+test('pitfall 16: what a majority reached, 1 to 9 voters (etcd quorum/quick_test.go)', (t) => {
   fc.assert(
     fc.property(voters, reached, (members, values) => {
       const configuration = createConfiguration({ voters: members });
@@ -35,7 +33,7 @@ test('C17, pitfall 16: what a majority reached, 1 to 9 voters (etcd quorum/quick
   t.pass();
 });
 
-test('C17: what both majorities of a joint configuration reached (etcd joint_commit.txt)', (t) => {
+test('what both majorities of a joint configuration reached (etcd joint_commit.txt)', (t) => {
   fc.assert(
     fc.property(voters, voters, reached, (incoming, outgoing, values) => {
       const configuration = createConfiguration({ voters: incoming, outgoing });
@@ -48,7 +46,7 @@ test('C17: what both majorities of a joint configuration reached (etcd joint_com
   t.pass();
 });
 
-test('C17: learners never count, whatever they have reached', (t) => {
+test('learners never count, whatever they have reached', (t) => {
   fc.assert(
     fc.property(voters, reached, (members, values) => {
       const learners = ids.filter((id) => !members.includes(id));

@@ -1,6 +1,4 @@
-/**
- * ReadIndex: rows C60, C61, C64 and C95 of the conformance list, pitfalls 29 and 30.
- */
+/** ReadIndex: pitfalls 29 and 30 of docs/museum.md. */
 import test from 'ava';
 import {
   append,
@@ -31,7 +29,7 @@ const roundsOf = (node: TestNode): number[] => [
   ),
 ];
 
-test('C60: reads at every node return the commit index of the moment (etcd TestReadOnlyOptionSafe)', (t) => {
+test('reads at every node return the commit index of the moment (etcd TestReadOnlyOptionSafe)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
 
@@ -43,7 +41,7 @@ test('C60: reads at every node return the commit index of the moment (etcd TestR
   }
 });
 
-test('C60: learners ask, and do not count for the confirmation (etcd TestReadOnlyWithLearner)', (t) => {
+test('learners ask, and do not count for the confirmation (etcd TestReadOnlyWithLearner)', (t) => {
   const net = new TestNetwork({ voters: ['n1'], learners: ['n2'] });
   net.elect('n1');
   for (let i = 0; i < 10; i += 1) net.propose('n1', `${i}`);
@@ -59,7 +57,7 @@ test('C60: learners ask, and do not count for the confirmation (etcd TestReadOnl
   t.is(node.reads.get(readId), undefined);
 });
 
-test('C61, pitfall 29: a new leader reads only after its own first commit (etcd TestReadOnlyForNewLeader)', (t) => {
+test('pitfall 29: a new leader reads only after its own first commit (etcd TestReadOnlyForNewLeader)', (t) => {
   const net = new TestNetwork({ size: 3, each: () => ({ terms: [1, 1] }) });
   net.drop = ({ kind }) => kind === 'append-entries';
   net.tick(10);
@@ -189,7 +187,7 @@ test('a lost round is repeated by the next heartbeats', (t) => {
   t.is(net.node('n1').reads.get(readId), 1);
 });
 
-test('C64: reads of a leader that steps down end, its own and those of followers (MicroRaft)', (t) => {
+test('reads of a leader that steps down end, its own and those of followers (MicroRaft)', (t) => {
   const node = settled();
   const own = node.read();
   const waiting = node.read();
@@ -204,7 +202,7 @@ test('C64: reads of a leader that steps down end, its own and those of followers
   t.is(node.raft.status().readsWaiting, 0);
 });
 
-test('C64: reads end when CheckQuorum makes the leader resign', (t) => {
+test('reads end when CheckQuorum makes the leader resign', (t) => {
   const node = settled({ checkQuorum: true });
   const readId = node.read();
 
@@ -213,7 +211,7 @@ test('C64: reads end when CheckQuorum makes the leader resign', (t) => {
   t.true(node.readsAborted.has(readId));
 });
 
-test('C64: a read forwarded to an old leader goes on to the new one (etcd …ReadIndexToOldLeader)', (t) => {
+test('a read forwarded to an old leader goes on to the new one (etcd …ReadIndexToOldLeader)', (t) => {
   const node = follower();
   node.step(append({ term: 1, from: 'n2' }));
   const readId = node.read();
@@ -228,7 +226,7 @@ test('C64: a read forwarded to an old leader goes on to the new one (etcd …Rea
   t.is(node.reads.get(readId), 1);
 });
 
-test('C64: reads of a follower end when it gives up its leader', (t) => {
+test('reads of a follower end when it gives up its leader', (t) => {
   const node = follower();
   node.step(append({ term: 1 }));
   const forwarded = node.read();
@@ -239,7 +237,7 @@ test('C64: reads of a follower end when it gives up its leader', (t) => {
   t.deepEqual([...node.readsAborted].sort(), [forwarded, waiting]);
 });
 
-test('C64: reads of a learner end when no leader is heard', (t) => {
+test('reads of a learner end when no leader is heard', (t) => {
   const node = follower({ voters: ['n2'], learners: ['n1'] });
   node.step(append({ term: 1 }));
   const readId = node.read();
@@ -263,7 +261,7 @@ test('an answer of the term before settles nothing', (t) => {
   t.is(node.reads.get(readId), undefined);
 });
 
-test('C64: a refused answer ends the read', (t) => {
+test('a refused answer ends the read', (t) => {
   const node = follower();
   node.step(append({ term: 1 }));
   const readId = node.read();
@@ -274,7 +272,7 @@ test('C64: a refused answer ends the read', (t) => {
   t.true(node.readsAborted.has(readId));
 });
 
-test('C64: beyond readsMax reads are refused, at the leader and for followers', (t) => {
+test('beyond readsMax reads are refused, at the leader and for followers', (t) => {
   const node = settled({ readsMax: 2 });
   node.read();
   node.read();
@@ -306,7 +304,7 @@ test('without a leader in sight a read is refused at once', (t) => {
   t.deepEqual(candidate().raft.readIndex(), { accepted: false, reason: 'no-leader' });
 });
 
-test('C95: a thousand reads share a handful of rounds (MicroRaft LinearizableQueryTest)', (t) => {
+test('a thousand reads share a handful of rounds (MicroRaft LinearizableQueryTest)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   const rounds = new Set<number>();
@@ -323,7 +321,7 @@ test('C95: a thousand reads share a handful of rounds (MicroRaft LinearizableQue
   t.is(rounds.size, 1);
 });
 
-test('C95: reads of a follower share one request', (t) => {
+test('reads of a follower share one request', (t) => {
   const node = follower();
   node.step(append({ term: 1 }));
   for (let i = 0; i < 10; i += 1) node.raft.readIndex();
@@ -333,7 +331,7 @@ test('C95: reads of a follower share one request', (t) => {
   t.is(only(node.sent(), 'read-index').length, 1);
 });
 
-test('a cut-off leader never confirms a read, a new one reads what it committed (C62)', (t) => {
+test('a cut-off leader never confirms a read, a new one reads what it committed', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.isolate('n1');

@@ -1,6 +1,4 @@
-/**
- * Sections 5.1, 5.2, 5.4.1 and 5.6 of the Raft paper: one test a sentence that binds a server.
- */
+/** Sections 5.1, 5.2, 5.4.1 and 5.6 of the Raft paper: one test a sentence that binds a server. */
 import test from 'ava';
 import { append, only, requestVote, vote } from './harness/messages.js';
 import { TestNetwork } from './harness/network.js';
@@ -177,7 +175,7 @@ for (const { mine, theirs, granted, why } of [
   { mine: [], theirs: [0, 0], granted: true, why: 'both empty' },
 ]) {
   const title = `${why}: ${granted ? 'granted' : 'refused'}`;
-  test(`§5.4.1 and C5b: ${title} (etcd TestVoter)`, (t) => {
+  test(`§5.4.1: ${title} (etcd TestVoter)`, (t) => {
     const node = follower({ terms: mine });
     const [lastLogIndex = 0, lastLogTerm = 0] = theirs;
 

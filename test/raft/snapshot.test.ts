@@ -240,7 +240,7 @@ test('of two snapshots that come before one is handed out the later is installed
   t.like(node.sent().at(-1), { to: 'n3', kind: 'append-entries-response', matchIndex: 3 });
 });
 
-test('C88: any history in which logs are compacted before everybody has them', (t) => {
+test('any history in which logs are compacted before everybody has them', (t) => {
   let installs = 0;
   const rate = (max: number): fc.Arbitrary<number> =>
     fc.integer({ min: 0, max: 100 }).map((percent) => (percent * max) / 100);

@@ -1,6 +1,4 @@
-/**
- * Leadership transfer: rows C65 to C67 of the conformance list and pitfall 10.
- */
+/** Leadership transfer: pitfall 10 of docs/museum.md. */
 import test from 'ava';
 import {
   append,
@@ -19,7 +17,7 @@ for (const protects of [false, true]) {
   const mode = protects ? 'with pre-vote and CheckQuorum' : 'without';
   const options = { size: 3, preVote: protects, checkQuorum: protects };
 
-  test(`C65: to an equal follower, ${mode} (etcd TestLeaderTransferToUpToDateNode)`, (t) => {
+  test(`to an equal follower, ${mode} (etcd TestLeaderTransferToUpToDateNode)`, (t) => {
     const net = new TestNetwork(options);
     net.elect('n1');
 
@@ -35,7 +33,7 @@ for (const protects of [false, true]) {
     t.true(net.propose('n2', 'x').accepted);
   });
 
-  test(`C65: to one that lacks entries, which gets them first, ${mode} (etcd …ToSlowFollower)`, (t) => {
+  test(`to one that lacks entries, which gets them first, ${mode} (etcd …ToSlowFollower)`, (t) => {
     const net = new TestNetwork(options);
     net.elect('n1');
     net.isolate('n3');
@@ -50,7 +48,7 @@ for (const protects of [false, true]) {
   });
 }
 
-test('C65: asked at a follower it names the leader (etcd …ToUpToDateNodeFromFollower)', (t) => {
+test('asked at a follower it names the leader (etcd …ToUpToDateNodeFromFollower)', (t) => {
   const node = follower();
 
   t.deepEqual(node.transfer('n2'), { accepted: false, reason: 'not-leader' });
@@ -59,7 +57,7 @@ test('C65: asked at a follower it names the leader (etcd …ToUpToDateNodeFromFo
   t.deepEqual(node.transfer('n3'), { accepted: false, reason: 'not-leader', leaderId: 'n2' });
 });
 
-test('C65: the order leaves only when the target has the last entry', (t) => {
+test('the order leaves only when the target has the last entry', (t) => {
   const node = leader();
   node.step(appended({ term: 1, matchIndex: 1 }));
   node.propose('x');
@@ -81,7 +79,7 @@ for (const { to, reason } of [
   { to: 'n9', reason: 'unknown-node' },
   { to: 'n4', reason: 'learner' },
 ] as const) {
-  test(`C66: ${to} cannot take over: ${reason} (etcd TestLeaderTransferToSelf, …NonExistingNode)`, (t) => {
+  test(`${to} cannot take over: ${reason} (etcd TestLeaderTransferToSelf, …NonExistingNode)`, (t) => {
     const node = leader({ learners: ['n4'] });
 
     const result = node.transfer(to);
@@ -93,7 +91,7 @@ for (const { to, reason } of [
   });
 }
 
-test('C66, pitfall 10: the order to take over does nothing at a learner (raft-rs …_to_learner)', (t) => {
+test('pitfall 10: the order to take over does nothing at a learner (raft-rs …_to_learner)', (t) => {
   const learner = follower({ voters: ['n2', 'n3'], learners: ['n1'] });
 
   learner.step(timeoutNow({ term: 1 }));
@@ -104,7 +102,7 @@ test('C66, pitfall 10: the order to take over does nothing at a learner (raft-rs
   t.is(learner.raft.currentTerm, 1);
 });
 
-test('C66: nor at a node that is no member (etcd TestTransferNonMember)', (t) => {
+test('nor at a node that is no member (etcd TestTransferNonMember)', (t) => {
   const outsider = follower({ voters: ['n2', 'n3', 'n4'] });
 
   outsider.step(timeoutNow({ term: 1 }));
@@ -112,7 +110,7 @@ test('C66: nor at a node that is no member (etcd TestTransferNonMember)', (t) =>
   t.is(outsider.raft.role, 'follower');
 });
 
-test('C66: the same target again does not extend the time limit (etcd …SecondTransferToSameNode)', (t) => {
+test('the same target again does not extend the time limit (etcd …SecondTransferToSameNode)', (t) => {
   const node = leader();
   node.transfer('n2');
 
@@ -125,7 +123,7 @@ test('C66: the same target again does not extend the time limit (etcd …SecondT
   t.is(node.raft.status().transferee, undefined);
 });
 
-test('C66: another target replaces the first (etcd …SecondTransferToAnotherNode)', (t) => {
+test('another target replaces the first (etcd …SecondTransferToAnotherNode)', (t) => {
   const net = new TestNetwork({ ...basic, size: 3 });
   net.elect('n1');
   net.isolate('n3');
@@ -140,7 +138,7 @@ test('C66: another target replaces the first (etcd …SecondTransferToAnotherNod
   t.is(net.leader?.id, 'n2');
 });
 
-test('C67: to an isolated node: refused meanwhile, over after an election timeout (etcd …Timeout)', (t) => {
+test('to an isolated node: refused meanwhile, over after an election timeout (etcd …Timeout)', (t) => {
   const net = new TestNetwork({ size: 3 });
   net.elect('n1');
   net.isolate('n3');
@@ -158,7 +156,7 @@ test('C67: to an isolated node: refused meanwhile, over after an election timeou
   t.deepEqual(net.node('n1').texts, ['x']);
 });
 
-test('C67: entries under way commit while a transfer is pending (etcd TestLeaderTransferIgnoreProposal)', (t) => {
+test('entries under way commit while a transfer is pending (etcd TestLeaderTransferIgnoreProposal)', (t) => {
   const node = leader();
   node.propose('x');
 

@@ -42,7 +42,7 @@ for (const sizes of [
   [4, 5],
   [6, 7],
 ]) {
-  test(`C88: loss, repeats, reordering, cuts, crashes, slow disks: ${sizes} nodes (tigerbeetle vopr)`, (t) => {
+  test(`loss, repeats, reordering, cuts, crashes, slow disks: ${sizes} nodes (tigerbeetle vopr)`, (t) => {
     fc.assert(
       fc.property(history(sizes), (options) => {
         requireConvergence(runTurmoil(options), 300);
@@ -53,7 +53,7 @@ for (const sizes of [
   });
 }
 
-test('C88: a learner takes part and counts for nothing', (t) => {
+test('a learner takes part and counts for nothing', (t) => {
   fc.assert(
     fc.property(history([3]), (options) => {
       const voters = ['n1', 'n2', 'n3'];
@@ -103,7 +103,7 @@ test('late votes may elect a leader of a past term, who lacks what was committed
   t.deepEqual(net.node('n1').texts, ['kept']);
 });
 
-test('C88: the same seed gives the same trace, byte for byte', (t) => {
+test('the same seed gives the same trace, byte for byte', (t) => {
   const options: TurmoilOptions = {
     seed: 88,
     size: 5,
@@ -146,7 +146,7 @@ test('the histories are worth something: commits, reads, many terms', (t) => {
   t.true(readsServed > 100, `${readsServed} reads`);
 });
 
-test('C85: after any faulty run all converge without a write (openraft liveness.rs)', (t) => {
+test('after any faulty run all converge without a write (openraft liveness.rs)', (t) => {
   for (let seed = 0; seed < 20; seed += 1) {
     const outcome: Outcome = runTurmoil({
       seed: 8500 + seed,
@@ -171,7 +171,7 @@ test('C85: after any faulty run all converge without a write (openraft liveness.
   }
 });
 
-test('C87: a connected majority is enough, the others cut off or dead (tigerbeetle random core)', (t) => {
+test('a connected majority is enough, the others cut off or dead (tigerbeetle random core)', (t) => {
   for (let seed = 0; seed < 20; seed += 1) {
     const { net } = runTurmoil({
       seed: 8700 + seed,
@@ -206,7 +206,7 @@ test('C87: a connected majority is enough, the others cut off or dead (tigerbeet
   }
 });
 
-test('C16: the tail of a deposed leader never appears (MIT raft TestRejoin3B), 20 seeds', (t) => {
+test('the tail of a deposed leader never appears (MIT raft TestRejoin3B), 20 seeds', (t) => {
   for (let seed = 0; seed < 20; seed += 1) {
     const { net } = runTurmoil({ seed, size: 3, steps: 20 });
     net.heal();
@@ -227,7 +227,7 @@ test('C16: the tail of a deposed leader never appears (MIT raft TestRejoin3B), 2
   }
 });
 
-test('C29: long wrong tails are backed up quickly (MIT raft TestBackup3B)', (t) => {
+test('long wrong tails are backed up quickly (MIT raft TestBackup3B)', (t) => {
   const net = runTurmoil({ seed: 29, size: 5, steps: 30 }).net;
   net.heal();
   net.until(() => net.isConverged, 100);

@@ -149,7 +149,7 @@ test('what was proposed in a drain that deposes the leader is in doubt, and not 
   t.is(leader.machine.size, 0);
 });
 
-test('C24: a follower passes a write on, and answers it itself (etcd TestProposalByProxy)', (t) => {
+test('a follower passes a write on, and answers it itself (etcd TestProposalByProxy)', (t) => {
   const fleet = new Fleet();
   fleet.elect();
   const node = follower(fleet);
@@ -271,7 +271,7 @@ test('pitfall 33: a write that is sent again is applied once, and answered as th
 });
 
 for (const role of ['leader', 'follower'] as const) {
-  test(`C60: a ${role} serves a linearizable read at its own state (etcd TestReadOnlyOptionSafe)`, (t) => {
+  test(`a ${role} serves a linearizable read at its own state (etcd TestReadOnlyOptionSafe)`, (t) => {
     const fleet = new Fleet();
     const leader = fleet.elect();
     const node = role === 'leader' ? leader : follower(fleet);
@@ -285,7 +285,7 @@ for (const role of ['leader', 'follower'] as const) {
   });
 }
 
-test('C64: a read at a node without a quorum ends with a word, and may be asked again', (t) => {
+test('a read at a node without a quorum ends with a word, and may be asked again', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.set(leader.id, 'a', 1));
@@ -299,7 +299,7 @@ test('C64: a read at a node without a quorum ends with a word, and may be asked 
   t.deepEqual(stale.kind === 'values' && stale.values, [1]);
 });
 
-test('C63: a lease read is served at once while the lease holds, and waits when it does not', (t) => {
+test('a lease read is served at once while the lease holds, and waits when it does not', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   fleet.answer(fleet.set(leader.id, 'a', 1));
@@ -373,7 +373,7 @@ test('a member that is away keeps the log of the others, and catches up from it'
   t.true(leader.replica.gauges.firstLogIndex > 150);
 });
 
-test('C33: a node that restarts has its state from snapshot and log, each command applied once', (t) => {
+test('a node that restarts has its state from snapshot and log, each command applied once', (t) => {
   const fleet = new Fleet({ checkpointBytes: 2 ** 16 });
   fleet.elect();
   const clientId = register(fleet, 'n1');

@@ -31,7 +31,7 @@ function populated(): StoreStateMachine {
   return machine;
 }
 
-test('client records survive two compactions with plain writes between (C50, pitfall 25)', (t) => {
+test('client records survive two compactions with plain writes between (pitfall 25)', (t) => {
   const original = populated();
   const once = restored(original);
   for (const machine of [original, once]) {
@@ -143,7 +143,7 @@ test('the order in which keys came does not count, what stands at which key does
   t.not(digestOf(set('a', 1), set('b', 1)), digestOf());
 });
 
-test('a snapshot has the state, and no more changes than the history keeps (C93)', (t) => {
+test('a snapshot has the state, and no more changes than the history keeps', (t) => {
   const machine = new StoreStateMachine({ historyBytes: 2 ** 20 });
   for (let index = 1; index <= 300; index += 1) {
     const commands = Array.from({ length: 100 }, () => set('key', 'v'.repeat(100)));
@@ -197,7 +197,7 @@ test('a restored store has the history, and knows where that ends', (t) => {
   }
 });
 
-test('100,000 clients with one write each cost less than 200 bytes a client (C93)', (t) => {
+test('100,000 clients with one write each cost less than 200 bytes a client', (t) => {
   setFlagsFromString('--expose-gc');
   const gc: () => void = runInNewContext('gc');
   const used = (): number => {

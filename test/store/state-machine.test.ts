@@ -39,7 +39,7 @@ function withClient(options: object = {}): StoreStateMachine {
   return machine;
 }
 
-test('client records: unknown, new, again, below the lowest outstanding, expired (C75)', (t) => {
+test('client records: unknown, new, again, below the lowest outstanding, expired', (t) => {
   const machine = withClient({ sessionsMax: 2 });
   const ofClient = (
     clientId: number,
@@ -67,7 +67,7 @@ test('client records: unknown, new, again, below the lowest outstanding, expired
   t.deepEqual(contents(machine), { k: 3 });
 });
 
-test('two clients with equal serial numbers do not know of each other (C75)', (t) => {
+test('two clients with equal serial numbers do not know of each other', (t) => {
   const machine = withClient();
   apply(machine, 2, { commands: [register] });
 
@@ -118,7 +118,7 @@ test('a command that is sent again after its reply was lost is applied once (pit
   t.deepEqual(contents(machine), { n: 99 });
 });
 
-test('conditional writes: created, mismatch, missing key (C72 a)', (t) => {
+test('conditional writes: created, mismatch, missing key', (t) => {
   const machine = new StoreStateMachine();
   const put = (key: string, expected: unknown, value: unknown): Batch => ({
     commands: [{ kind: 'cas', key, expected, value }],
@@ -135,7 +135,7 @@ test('conditional writes: created, mismatch, missing key (C72 a)', (t) => {
   t.is(machine.entries().get('other'), undefined);
 });
 
-test('100 conditional writes over a link that loses messages are each done once (C72 b)', (t) => {
+test('100 conditional writes over a link that loses messages are each done once', (t) => {
   const machine = withClient();
   let index = 1;
   let dice = 7;
@@ -165,7 +165,7 @@ test('100 conditional writes over a link that loses messages are each done once 
   t.deepEqual(contents(machine), { k: 100 });
 });
 
-test('a batch keeps the outcomes of its own commands, wherever it stands in the entry (C74)', (t) => {
+test('a batch keeps the outcomes of its own commands, wherever it stands in the entry', (t) => {
   const machine = withClient();
 
   const answers = applyEach(
@@ -239,7 +239,7 @@ test('a malformed entry throws before anything of it was applied (pitfall 37)', 
   t.deepEqual(outcomes(machine, 2, good), ['ok']);
 });
 
-test('an entry is not applied twice, and none below the last one (C33)', (t) => {
+test('an entry is not applied twice, and none below the last one', (t) => {
   const machine = withClient();
   apply(machine, 5, { commands: [set('a', 1)] });
 
