@@ -61,7 +61,7 @@ export interface EventSource<E extends TaggedEvent> {
 /** The key of the listeners that hear every kind; no event can have it. */
 const anyKind = Symbol('any kind');
 
-const onceOptions: OptionTable<{
+export const onceOptions: OptionTable<{
   readonly signal: AbortSignal | undefined;
   readonly when: ((...args: never[]) => unknown) | undefined;
 }> = { signal: optional(abortSignal), when: optional(callback) };

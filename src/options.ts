@@ -16,8 +16,14 @@ export interface Option<T> {
   readonly expected: string;
   /** Holds when nothing is given. An option without a default has to be given. */
   readonly default?: T;
+  /** What the reference says in place of a default that differs between machines or runs. */
+  readonly defaultInWords?: string;
   /** `null` does not stand for the default, because its author may mean something else. */
   readonly refusesNull?: boolean;
+  /** The options that it consists of, if it is a `group`. The reference lists them. */
+  readonly table?: object | undefined;
+  /** The same for each kind, if it has `variants`. */
+  readonly tables?: Readonly<Record<string, object>>;
   /** The value to go on with, or `undefined` to refuse it; `name` is for the names of its parts. */
   readonly accept: (value: unknown, name: string) => T | undefined;
 }
@@ -35,6 +41,7 @@ export interface Range {
   /** Default: no end. */
   readonly max?: number;
   readonly default?: number;
+  readonly defaultInWords?: string;
   /** What the range is for, where that is not plain: 'fewer do not survive their leader'. */
   readonly why?: string;
 }
@@ -66,6 +73,7 @@ export function checkOptions<T>(table: OptionTable<T>, given: unknown, name = ''
 export function group<T>(table: OptionTable<T>, standard?: object): Option<T> {
   return {
     expected: 'an object with options',
+    table,
     accept: (given = standard, name) => {
       if (typeof given !== 'object' || given === null || Array.isArray(given)) return undefined;
       const prefix = name === '' ? '' : `${name}.`;
@@ -105,6 +113,7 @@ export function variants<T extends { readonly kind: string }>(
   const kinds = oneOf(Object.keys(tables) as T['kind'][]);
   return {
     expected: 'an object with a kind',
+    tables,
     accept: (value, name) => {
       if (typeof value !== 'object' || value === null) return undefined;
       const kind = checkOption(kinds, `${name}.kind`, (value as Partial<T>).kind);
@@ -183,8 +192,8 @@ export const abortSignal: Option<AbortSignal> = {
 };
 
 /** The same option, which need not be given. */
-export function optional<T>({ expected, accept }: Option<T>): Option<T | undefined> {
-  return { expected, accept, default: undefined };
+export function optional<T>({ expected, accept, table }: Option<T>): Option<T | undefined> {
+  return { expected, accept, table, default: undefined };
 }
 
 /** The error for a value that cannot be used. */

@@ -119,6 +119,7 @@ export const dataDir: Setting<string> = {
   help: 'where to make a temporary directory',
   ...directory,
   default: tmpdir(),
+  defaultInWords: 'the temporary directory of the system',
 };
 
 /** Throws `RAFT_INVALID_OPTION` for more data than a benchmark should put into memory. */

@@ -70,7 +70,8 @@ const makers: readonly CommandMaker[] = [
   compileCommand,
 ];
 
-function createProgram(terminal: Terminal, end: (exitCode: number) => void): Command {
+/** All commands. `end` hears the exit code of the one that ran. */
+export function createProgram(terminal: Terminal, end: (exitCode: number) => void): Command {
   const program = new Command('balsa')
     .description('A Raft cluster on worker threads: watch it, hurt it, measure it.')
     .version(version(), '-V, --version', 'print the version')

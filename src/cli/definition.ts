@@ -58,15 +58,26 @@ export function define<S extends Settings, Words extends readonly unknown[], Oth
 
 function addSettings(command: Command, settings: Settings): void {
   for (const [name, setting] of Object.entries(settings)) {
-    const { help, expected, isBare = false, default: standard } = setting;
+    const { help, default: standard } = setting;
     if (typeof standard === 'boolean') {
       command.addOption(new Flag(standard ? `--no-${kebab(name)}` : flagOf(name), help));
       continue;
     }
+    command.addOption(new ValueFlag(name, setting));
+  }
+}
+
+/** A flag that takes a value. It keeps its setting, whose range and default the reference lists. */
+export class ValueFlag extends Flag {
+  readonly setting: Setting<unknown>;
+
+  constructor(name: string, setting: Setting<unknown>) {
+    const { help, expected, isBare = false, default: standard } = setting;
     const value = isBare ? '[value]' : '<value>';
     const otherwise = standard === undefined ? '' : ` (default: ${standard})`;
-    const flag = new Flag(`${flagOf(name)} ${value}`, `${help}: ${expected}${otherwise}`);
-    command.addOption(flag.makeOptionMandatory(!('default' in setting)));
+    super(`${flagOf(name)} ${value}`, `${help}: ${expected}${otherwise}`);
+    this.setting = setting;
+    this.makeOptionMandatory(!('default' in setting));
   }
 }
 

@@ -45,7 +45,10 @@ export async function connect(target?: ClientPort | ConnectOptions): Promise<Cli
 
 type Wanted = WaitLimit & { readonly name: string | undefined };
 
-const wantedOption = group<Wanted>({ ...waitOptions, name: optional(text('a name')) }, {});
+export const wantedOption: Option<Wanted> = group<Wanted>(
+  { ...waitOptions, name: optional(text('a name')) },
+  {},
+);
 
 const targetOption: Option<ClientPort | Wanted> = {
   expected: 'what cluster.port() resolves to, or an object with options',

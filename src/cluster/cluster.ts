@@ -51,7 +51,7 @@ export interface CrashOptions {
   readonly restart?: boolean;
 }
 
-const crashOptions: OptionTable<Required<CrashOptions>> = { restart: flag(true) };
+export const crashOptions: OptionTable<Required<CrashOptions>> = { restart: flag(true) };
 
 /** A running cluster. Closing it settles every request, stops every thread and frees everything. */
 export class Cluster

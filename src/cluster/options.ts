@@ -234,7 +234,7 @@ export const clusterSize: Option<number> = whole({ min: 1, max: 9, default: 3 })
 /** The seed that fixes the random choices of a cluster. */
 export const clusterSeed: Option<number> = whole({ min: 0, max: 2 ** 32 - 1 });
 
-const table: OptionTable<CheckedOptions> = {
+export const clusterOptions: OptionTable<CheckedOptions> = {
   name: optional(text('a name')),
   nodes: optional(nodeNames()),
   size: ({ nodes }) => (nodes === undefined ? clusterSize : sizeOf(nodes)),
@@ -269,7 +269,7 @@ const table: OptionTable<CheckedOptions> = {
   restoreFrom: optional(text('the path of a file that balsa exported')),
   syncPolicy: { ...oneOf<SyncPolicy>(['always', 'interval', 'none']), default: 'always' },
   syncIntervalMs: whole({ min: 1, max: 60_000, default: 100 }),
-  seed: () => ({ ...clusterSeed, default: randomSeed() }),
+  seed: () => ({ ...clusterSeed, default: randomSeed(), defaultInWords: 'a random one' }),
   restart: group<Required<RestartOptions>>(
     {
       intensity: whole({ min: 0, max: 1_000_000, default: 100 }),
@@ -308,7 +308,7 @@ function urlSuchAs(example: string): Option<string> {
  * `RAFT_OVERLOADED` if the address space of the process is too small for them.
  */
 export function resolveOptions(options: ClusterOptions = {}): ResolvedOptions {
-  const { stateMachine, ...checked } = checkOptions(table, options);
+  const { stateMachine, ...checked } = checkOptions(clusterOptions, options);
   const machines =
     stateMachine === undefined ? checked.machines : { ...checked.machines, '': stateMachine };
   const newClusterId = `${randomSeed().toString(16)}-${randomSeed().toString(16)}`;

@@ -12,6 +12,7 @@ import {
   checkOption,
   checkOptions,
   listOf,
+  type Option,
   type OptionTable,
   optional,
   text,
@@ -45,17 +46,19 @@ export interface LeaderOptions extends WaitOptions {
 
 const nodeList = optional(listOf(text('the name of a node'), 'names of nodes'));
 
-const leaderOptions: OptionTable<
+export const leaderOptions: OptionTable<
   WaitLimit & { readonly afterTerm: number; readonly among: readonly NodeId[] | undefined }
 > = { ...waitOptions, afterTerm: whole({ min: 0, default: 0 }), among: nodeList };
 
-const appliedOptions: OptionTable<WaitLimit & { readonly nodes: readonly NodeId[] | undefined }> = {
+export const appliedOptions: OptionTable<
+  WaitLimit & { readonly nodes: readonly NodeId[] | undefined }
+> = {
   ...waitOptions,
   nodes: nodeList,
 };
 
 const logIndex = whole({ min: 0 });
-const logLength = whole({ min: 1, max: 1_000, default: 20 });
+export const logLength: Option<number> = whole({ min: 1, max: 1_000, default: 20 });
 
 /** The part of a cluster that observes and changes nothing. */
 export abstract class ClusterView extends StoreAccess {

@@ -99,7 +99,7 @@ const credentials = group<Certificates>({
   privateKey: ({ certChain }) => together(certChain, 'certChain', pem),
 });
 
-const table: OptionTable<ResolvedEtcdOptions> = {
+export const etcdOptions: OptionTable<ResolvedEtcdOptions> = {
   credentials: optional(credentials),
   username: optional(text('the name of a user')),
   password: ({ username }) => together(username, 'username', text('the password of the user')),
@@ -116,7 +116,7 @@ const table: OptionTable<ResolvedEtcdOptions> = {
 };
 
 export function resolveEtcdOptions(options?: EtcdOptions): ResolvedEtcdOptions {
-  return checkOptions(table, options ?? {});
+  return checkOptions(etcdOptions, options ?? {});
 }
 
 const standardPort = 2379;

@@ -47,7 +47,7 @@ export type CheckedDelay = number | Required<Distribution>;
 
 const anyMs = msFrom(0);
 
-const distributions = variants<Required<Distribution>>({
+export const distributions: Option<Required<Distribution>> = variants<Required<Distribution>>({
   fixed: { ms: anyMs },
   uniform: { minMs: anyMs, maxMs: ({ minMs }) => msFrom(minMs) },
   exponential: {

@@ -10,7 +10,7 @@ export interface ReleaseOptions {
   readonly deliver?: boolean;
 }
 
-const releaseOptions: OptionTable<Required<ReleaseOptions>> = { deliver: flag(true) };
+export const releaseOptions: OptionTable<Required<ReleaseOptions>> = { deliver: flag(true) };
 
 /** Whether held frames are delivered. Throws `RAFT_INVALID_OPTION`. */
 export function isDelivered(options: ReleaseOptions = {}): boolean {

@@ -140,7 +140,7 @@ const bytesPerSecond = decimal({ min: 1, max: 1e12 });
 /** The default of `queueBytesMax`. */
 const queueBytesMax = 2 ** 20;
 
-const effectOption = variants<CheckedEffect>({
+export const effectOption: Option<CheckedEffect> = variants<CheckedEffect>({
   drop: { rate },
   delay: { delay: delayOption },
   duplicate: { rate, copies: whole({ min: 1, max: 100, default: 1 }) },
@@ -155,20 +155,22 @@ const effectOption = variants<CheckedEffect>({
 
 /** Checks a rule. Throws `RAFT_INVALID_OPTION`, or `RAFT_UNKNOWN_NODE` for an unknown end. */
 export function checkRule(rule: Rule, participants: Participants): CheckedRule {
-  const checked = checkOptions<Omit<CheckedRule, 'covers'> & Scope>(
-    {
-      effect: effectOption,
-      ...scopeIn(participants),
-      skip: whole({ min: 0, default: 0 }),
-      limit: limitOption,
-      seed: optional(seedOption),
-      name: ({ effect }) => ({ ...text('a name'), default: effect.kind }),
-    },
-    rule,
-    'rule',
-  );
-  const { between, ...rest } = checked;
+  const { between, ...rest } = checkOptions(ruleOptions(participants), rule, 'rule');
   return { ...rest, covers: between };
+}
+
+/** The options of a `Rule` between these ends. */
+export function ruleOptions(
+  participants: Participants,
+): OptionTable<Omit<CheckedRule, 'covers'> & Scope> {
+  return {
+    effect: effectOption,
+    ...scopeIn(participants),
+    skip: whole({ min: 0, default: 0 }),
+    limit: limitOption,
+    seed: optional(seedOption),
+    name: ({ effect }) => ({ ...text('a name'), default: effect.kind }),
+  };
 }
 
 const limitOption: Option<number> = {
@@ -293,9 +295,9 @@ type CheckedLink = Scope & { readonly reorderWithinMs: number } & {
   readonly [Name in EffectName]: CheckedEffect | undefined;
 };
 
-/** The rules that make links lossy, slow, … as asked for: one for each option that is given. */
-export function checkLink(options: LinkOptions, participants: Participants): CheckedRule[] {
-  const table: OptionTable<CheckedLink> = {
+/** The `LinkOptions` between these ends. */
+export function linkOptions(participants: Participants): OptionTable<CheckedLink> {
+  return {
     ...scopeIn(participants),
     reorderWithinMs: { ...withinMs, default: 10 },
     lossRate: effectOf(rate, (rate) => ({ kind: 'drop', rate })),
@@ -308,7 +310,11 @@ export function checkLink(options: LinkOptions, participants: Participants): Che
       return { kind: 'throttle', bytesPerSecond, queueBytesMax };
     }),
   };
-  const checked = checkOptions(table, options, 'link');
+}
+
+/** The rules that make links lossy, slow, … as asked for: one for each option that is given. */
+export function checkLink(options: LinkOptions, participants: Participants): CheckedRule[] {
+  const checked = checkOptions(linkOptions(participants), options, 'link');
   const { between, kinds, content, reorderWithinMs: _, ...effects } = checked;
   return Object.values(effects).flatMap((effect) => {
     if (effect === undefined) return [];

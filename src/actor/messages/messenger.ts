@@ -62,7 +62,7 @@ const asksMax = 65_536;
 /** This many answers of one actor may wait for room. */
 const answersWaitingMax = 4_096;
 
-const askOptions: OptionTable<{ timeoutMs: number; signal: AbortSignal | undefined }> = {
+export const askOptions: OptionTable<{ timeoutMs: number; signal: AbortSignal | undefined }> = {
   timeoutMs: decimal({ min: Number.MIN_VALUE, default: 5_000 }),
   signal: optional(abortSignal),
 };

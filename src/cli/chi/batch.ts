@@ -16,7 +16,12 @@ const options = {
   repeat: setting('runs of each script', whole({ min: 1, max: 1_000_000, default: 1 })),
   parallel: setting(
     'runs at the same time',
-    whole({ min: 1, max: 64, default: Math.min(64, availableParallelism()) }),
+    whole({
+      min: 1,
+      max: 64,
+      default: Math.min(64, availableParallelism()),
+      defaultInWords: 'one for each core',
+    }),
   ),
   timeout: setting('seconds for one run', decimal({ min: 0.1, max: 86_400, default: 120 })),
   seed: setting('of run 1 of each script; run n adds n - 1', optional(clusterSeed)),

@@ -1,23 +1,27 @@
 /** The command line of the tool: from its words to an exit code. */
 import { Command } from 'commander';
 import { runToEnd, type Surroundings } from '../command.js';
+import type { Terminal } from '../terminal/terminal.js';
 import { addChiOptions, type ChiOptions } from './options.js';
 import { runChi, strictConfiguration } from './session.js';
 
 /** Runs the tool to its end and resolves to its exit code. Never rejects. */
 export function runTool(args: readonly string[], surroundings: Surroundings): Promise<number> {
-  return runToEnd(args, surroundings, (terminal, end) =>
-    addChiOptions(new Command('balsa-chistributed'))
-      .description('Runs scripts of chistributed 0.2.0 on a cluster in this process.')
-      .helpOption('--help', 'print this help')
-      .exitOverride()
-      .configureOutput({
-        writeOut: (text) => terminal.stdout.write(text),
-        writeErr: (text) => terminal.stderr.write(text),
-      })
-      .action(async (options: ChiOptions) => {
-        const configuration = strictConfiguration(options);
-        end(await runChi(terminal, options, { configuration, isStrict: true }));
-      }),
-  );
+  return runToEnd(args, surroundings, createTool);
+}
+
+/** The command. `end` hears its exit code. */
+export function createTool(terminal: Terminal, end: (exitCode: number) => void): Command {
+  return addChiOptions(new Command('balsa-chistributed'))
+    .description('Runs scripts of chistributed 0.2.0 on a cluster in this process.')
+    .helpOption('--help', 'print this help')
+    .exitOverride()
+    .configureOutput({
+      writeOut: (text) => terminal.stdout.write(text),
+      writeErr: (text) => terminal.stderr.write(text),
+    })
+    .action(async (options: ChiOptions) => {
+      const configuration = strictConfiguration(options);
+      end(await runChi(terminal, options, { configuration, isStrict: true }));
+    });
 }

@@ -39,7 +39,12 @@ const options = {
   seeds: setting(`by default ${freshSeeds} new ones`, optional(seedRange)),
   parallel: setting(
     'threads',
-    whole({ min: 1, max: 64, default: Math.min(64, availableParallelism()) }),
+    whole({
+      min: 1,
+      max: 64,
+      default: Math.min(64, availableParallelism()),
+      defaultInWords: 'one for each core',
+    }),
   ),
   minutes: setting('stop after this time', optional(decimal({ min: 0.01, max: 10_000 }))),
   json: setting('print one JSON object', flag(false)),

@@ -31,7 +31,10 @@ export interface BackupParts {
 }
 
 const path = text('the path of a file');
-const exportOptions = { ...waitOptions, timeoutMs: whole({ min: 1, default: 60_000 }) };
+export const exportOptions: typeof waitOptions = {
+  ...waitOptions,
+  timeoutMs: whole({ min: 1, default: 60_000 }),
+};
 /** The time in which a leader has to confirm that it has given up an export. */
 const cancelMsMax = 1_000;
 

@@ -13,7 +13,7 @@ export type { DiskFaults };
 
 const chance = optional(decimal({ min: 0, max: 1 }));
 
-const table: OptionTable<DiskFaults> = {
+export const diskFaultOptions: OptionTable<DiskFaults> = {
   // Each disk has its own seed, counted from this one.
   seed: optional(whole({ min: 0, max: 2 ** 32 - 1 })),
   errorChance: chance,
@@ -35,7 +35,7 @@ const companions: readonly (readonly [keyof DiskFaults, readonly (keyof DiskFaul
 
 /** Returns valid faults. Throws `RAFT_INVALID_OPTION` for others. */
 export function checkFaults(faults: DiskFaults): DiskFaults {
-  const checked = checkOptions(table, faults, 'faults');
+  const checked = checkOptions(diskFaultOptions, faults, 'faults');
   const { seed: _, ...effects } = checked;
   const [named] = Object.keys(faults).filter((name) => name !== 'seed');
   if (named !== undefined && Object.values(effects).every((value) => value === undefined)) {

@@ -81,7 +81,7 @@ export interface InjectedMessage extends MessageRecord {
   readonly destination: NodeId;
 }
 
-const messageOptions: OptionTable<InjectedMessage> = {
+export const messageOptions: OptionTable<InjectedMessage> = {
   source: text('the name of a node'),
   destination: text('the name of a node'),
   type: text('the type of a message'),

@@ -30,7 +30,7 @@ interface PoolOptions {
   readonly signal: AbortSignal | undefined;
 }
 
-const table: OptionTable<CheckLimits & PoolOptions> = {
+export const historyCheckOptions: OptionTable<CheckLimits & PoolOptions> = {
   ...bounds,
   threads: optional(whole({ min: 1 })),
   signal: optional(abortSignal),
@@ -83,7 +83,7 @@ export async function checkHistory(
   operations: readonly Operation[],
   options: HistoryCheckOptions = {},
 ): Promise<HistoryResult> {
-  const { timeoutMs, cacheMax, threads, signal } = checkOptions(table, options);
+  const { timeoutMs, cacheMax, threads, signal } = checkOptions(historyCheckOptions, options);
   const list = checkOption(anyList<Operation>('operations'), 'operations', operations);
   const deadlineMs = systemClock.nowMs() + timeoutMs;
   const keys: (KeyResult | undefined)[] = [];

@@ -27,7 +27,7 @@ export interface DashboardOptions {
 
 export const portOption: Option<number> = whole({ min: 0, max: 65_535, default: 0 });
 
-const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
+export const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
   port: portOption,
   isAlwaysFilming: flag(false),
 };
