@@ -4,6 +4,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import test, { type ExecutionContext } from 'ava';
 import { Prng } from '../../src/prng.js';
+import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
 import { QueuedFileSystem, readAhead } from '../../src/storage/file-system/queued-file-system.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import { saveSnapshot } from '../../src/storage/storage.js';
@@ -137,6 +138,29 @@ test.serial('readAhead reads and closes each file, and skips directories', async
   await readAhead(`${directory}/missing`);
 
   t.deepEqual(unread, [0, 0]);
+});
+
+test('a file whose rename waits in the queue keeps its space on a disk that is made full', async (t) => {
+  const directory = directoryOf(t);
+  const queue = new QueuedFileSystem(['draft']);
+  const disk = new FaultyFileSystem(queue, () => {});
+  {
+    using draft = disk.open(`${directory}/draft`, 'create');
+    draft.write(new Uint8Array(100), 0);
+    draft.sync();
+  }
+  disk.rename(`${directory}/draft`, `${directory}/segment`);
+  {
+    using segment = disk.open(`${directory}/segment`, 'existing');
+    disk.faults = { freeBytes: 0 };
+
+    t.notThrows(() => segment.write(new Uint8Array(100), 0));
+    t.throws(() => segment.write(new Uint8Array(1), 100), { code: 'ENOSPC' });
+  }
+  disk.remove(`${directory}/segment`);
+
+  t.is(disk.freeBytes(directory), 100);
+  await queue.flush();
 });
 
 const onLinux = process.platform === 'linux' ? test.serial : test.serial.skip;

@@ -41,6 +41,8 @@ export class FaultyFileSystem implements FileSystem {
   #freeBytes = Number.POSITIVE_INFINITY;
   #silent = 0;
   #spoiled = 0;
+  /** The lengths of the files that were made here. A file system with a queue learns them late. */
+  readonly #lengths = new Map<string, number>();
 
   /** `stall` waits for this many ms, on the clock that the storage uses. */
   constructor(inner: FileSystem, stall: (ms: number) => void) {
@@ -67,8 +69,9 @@ export class FaultyFileSystem implements FileSystem {
     if (mode === 'create') {
       this.#mayBeFull('open', path);
       this.#freeBytes += this.#bytesOf(path);
+      this.#lengths.delete(path);
     }
-    return this.#wrap(this.#inner.open(path, mode));
+    return this.#wrap(this.#inner.open(path, mode), mode);
   }
 
   exists(path: string): boolean {
@@ -78,12 +81,17 @@ export class FaultyFileSystem implements FileSystem {
   rename(from: string, to: string): void {
     this.#mayFail('rename', from);
     this.#inner.rename(from, to);
+    const length = this.#lengths.get(from);
+    this.#lengths.delete(from);
+    if (length === undefined) this.#lengths.delete(to);
+    else this.#lengths.set(to, length);
   }
 
   remove(path: string): void {
     this.#mayFail('unlink', path);
     this.#freeBytes += this.#bytesOf(path);
     this.#inner.remove(path);
+    this.#lengths.delete(path);
   }
 
   list(directory: string): string[] {
@@ -107,18 +115,20 @@ export class FaultyFileSystem implements FileSystem {
 
   /** The length of a file, if the free bytes are counted. */
   #bytesOf(path: string): number {
-    if (this.#faults.freeBytes === undefined || !this.#inner.exists(path)) return 0;
+    if (this.#faults.freeBytes === undefined) return 0;
+    const length = this.#lengths.get(path);
+    if (length !== undefined || !this.#inner.exists(path)) return length ?? 0;
     using file = this.#inner.open(path, 'existing');
     return file.size();
   }
 
   #grow(file: OpenFile, end: number): void {
-    const more = Math.max(0, end - file.size());
+    const more = Math.max(0, end - Math.max(file.size(), this.#lengths.get(file.path) ?? 0));
     if (more > this.#freeBytes) throw noSpace('write', file.path);
     this.#freeBytes -= more;
   }
 
-  #wrap(file: OpenFile): OpenFile {
+  #wrap(file: OpenFile, mode: 'existing' | 'create'): OpenFile {
     return {
       path: file.path,
       size: () => file.size(),
@@ -126,7 +136,12 @@ export class FaultyFileSystem implements FileSystem {
         this.#mayFail('read', file.path);
         return file.read(target, at);
       },
-      write: (bytes, at) => this.#write(file, bytes, at),
+      write: (bytes, at) => {
+        this.#write(file, bytes, at);
+        if (mode === 'existing') return;
+        const length = this.#lengths.get(file.path) ?? 0;
+        this.#lengths.set(file.path, Math.max(length, at + bytes.byteLength));
+      },
       sync: () => {
         this.#mayStall();
         this.#mayFail('fdatasync', file.path);
