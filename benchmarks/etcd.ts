@@ -7,13 +7,13 @@
 import { loadGrpc } from '../src/etcd/connection/grpc.js';
 import { count } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
+import type { ValuesOf } from '../src/setting.js';
 import {
   type Benchmark,
   benchmark,
   type Context,
   latencyColumns,
   type Result,
-  type ValuesOf,
 } from './harness/benchmark.js';
 import { cpuSecondsOf, openEtcdLoad } from './harness/etcd/etcd-load.js';
 import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';

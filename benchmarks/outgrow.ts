@@ -8,13 +8,8 @@ import { openEtcdStore } from '../src/etcd/store.js';
 import { count, fixed, micros } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { whole } from '../src/options.js';
-import {
-  type Benchmark,
-  benchmark,
-  type Context,
-  setting,
-  type ValuesOf,
-} from './harness/benchmark.js';
+import { setting, type ValuesOf } from '../src/setting.js';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
 import {
   countLatency,

@@ -6,8 +6,9 @@ import { ms } from '../src/format/figures.js';
 import { whole } from '../src/options.js';
 import { Prng } from '../src/prng.js';
 import { BatchWriter } from '../src/protocol/batch-writer.js';
+import { setting } from '../src/setting.js';
 import { StoreStateMachine } from '../src/store/store-state-machine.js';
-import { type Benchmark, benchmark, setting } from './harness/benchmark.js';
+import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 
 const entrySets = 1_000;

@@ -5,7 +5,8 @@ import type { PlannedOperation, Scenario } from '../src/lab/sim/scenario.js';
 import { runScenario } from '../src/lab/sim/simulation.js';
 import { drawScenario } from '../src/lab/sim/swarm/swarm.js';
 import { whole } from '../src/options.js';
-import { type Benchmark, benchmark, setting } from './harness/benchmark.js';
+import { setting } from '../src/setting.js';
+import { type Benchmark, benchmark } from './harness/benchmark.js';
 import { stopwatch } from './harness/stopwatch.js';
 
 const scenarios = { swarm: drawScenario, calm };

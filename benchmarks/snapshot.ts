@@ -5,13 +5,8 @@ import { ms } from '../src/format/figures.js';
 import { invalidOption } from '../src/options.js';
 import { Prng } from '../src/prng.js';
 import type { LongTurns, Save, TurnReport, TurnTimes } from '../src/replica/node/turn-meter.js';
-import {
-  type Benchmark,
-  benchmark,
-  type Context,
-  latencyColumns,
-  type ValuesOf,
-} from './harness/benchmark.js';
+import type { ValuesOf } from '../src/setting.js';
+import { type Benchmark, benchmark, type Context, latencyColumns } from './harness/benchmark.js';
 import {
   countLatency,
   emptyLatencies,

@@ -7,7 +7,8 @@ import { ms } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { whole } from '../src/options.js';
 import { openScript } from '../src/replica/node/node-script.js';
-import { type Benchmark, benchmark, setting } from './harness/benchmark.js';
+import { setting } from '../src/setting.js';
+import { type Benchmark, benchmark } from './harness/benchmark.js';
 
 interface Case {
   readonly what: string;

@@ -7,6 +7,7 @@
 import type { Store } from '../src/api/store.js';
 import { count, mebibytes, micros } from '../src/format/figures.js';
 import { flag, invalidOption, optional, whole } from '../src/options.js';
+import { setting } from '../src/setting.js';
 import { createBaseline } from './harness/baseline.js';
 import {
   type Benchmark,
@@ -14,7 +15,6 @@ import {
   type Context,
   latencyColumns,
   type Result,
-  setting,
 } from './harness/benchmark.js';
 import type { DiskFigures } from './harness/disk.js';
 import { type Clients, clientHere, clientsOn, openLoadPool } from './harness/load/clients.js';

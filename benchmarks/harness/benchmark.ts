@@ -21,29 +21,12 @@ import { fixed, micros } from '../../src/format/figures.js';
 import type { Plot } from '../../src/format/plot/plot.js';
 import { spreadOf } from '../../src/format/spread.js';
 import type { Table } from '../../src/format/table.js';
-import type { Option } from '../../src/options.js';
+import type { Setting } from '../../src/setting.js';
 import type { DiskFigures } from './disk.js';
 import { type Drawing, type DrawnExample, plotOf } from './drawing.js';
 import type { LatencyMicros } from './load/latency.js';
 import type { LoadVerdict } from './load/verdict.js';
 import { assertFits } from './settings.js';
-
-/** An option of a command; `valueBytes` is `--value-bytes`. */
-export interface Setting<Value> extends Option<Value> {
-  readonly help: string;
-  /** Whether the option can stand alone, without a value. Default: false. */
-  readonly isBare?: boolean;
-}
-
-/** An option of a command, with what `--help` says of it. */
-export function setting<Value>(help: string, option: Option<Value>): Setting<Value> {
-  return { help, ...option };
-}
-
-/** What the options of a benchmark are when it runs. */
-export type ValuesOf<Settings> = {
-  readonly [Name in keyof Settings]: Settings[Name] extends Setting<infer Value> ? Value : never;
-};
 
 /** What a run has around it. */
 export interface Context {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { clusterSize } from '../../src/cluster/options.js';
 import { mebibytes } from '../../src/format/figures.js';
 import { decimal, invalidOption, type Option, oneOf, optional, whole } from '../../src/options.js';
-import { type Setting, setting } from './benchmark.js';
+import { type Setting, setting } from '../../src/setting.js';
 
 export const nodes: Setting<number> = setting('nodes of the cluster', clusterSize);
 

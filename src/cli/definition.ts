@@ -1,7 +1,7 @@
 /** What a command is: its help, its options, and what it does. Ranges are in `options.ts`. */
 import { type Command, Option as Flag } from 'commander';
-import type { Setting, ValuesOf } from '../../benchmarks/harness/benchmark.js';
 import { invalidValue, type Option } from '../options.js';
+import type { Setting, ValuesOf } from '../setting.js';
 import { type CommandMaker, exitCode } from './command.js';
 import type { Terminal } from './terminal/terminal.js';
 

@@ -15,7 +15,7 @@ import { EventHub } from '../events.js';
 import { atExit } from '../exit.js';
 import type { NodeId } from '../raft/index.js';
 import { failoverCandidate } from '../replica/failover.js';
-import { prepareTapes } from '../replica/input-log/input-log-file.js';
+import { prepareInputLogs } from '../replica/input-log/input-log-file.js';
 import type { LeadershipNotice } from '../replica/node/node.js';
 import type { StorageNotice } from '../replica/node/refused-node.js';
 import type { UsageNotice } from '../replica/usage-monitor.js';
@@ -152,7 +152,7 @@ export class Assembly implements AsyncDisposable {
         nodes.flatMap(({ memory }) => memory ?? []),
       );
     }
-    if (recordTo !== undefined) await prepareTapes(recordTo, 'recordTo');
+    if (recordTo !== undefined) await prepareInputLogs(recordTo, 'recordTo');
     await this.#data?.open();
     const inheritance = await inheritanceOf(this.options);
     const worker = threadOf(this.options);

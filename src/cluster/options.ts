@@ -139,9 +139,9 @@ export interface ClusterOptions {
   readonly seed?: number;
   readonly restart?: RestartOptions;
   /**
-   * A directory in which each life of a node leaves a tape of all its input. The command
+   * A directory in which each life of a node leaves an input log of all its input. The command
    * `balsa sim playback` plays it back. This costs a write for every turn of a node, and works for
-   * key-value stores in memory only. Default: no tapes.
+   * key-value stores in memory only. Default: no input logs.
    */
   readonly recordTo?: string;
   /** Time that a node's thread may take to start. Whole ms > 0, default 30,000. */
@@ -185,7 +185,7 @@ interface ChangedOptions {
   readonly dataDir: Readonly<Record<string, string>> | undefined;
   /** Absent: the cluster begins empty. */
   readonly restoreFrom: string | undefined;
-  /** Absent: no tapes. */
+  /** Absent: no input logs. */
   readonly recordTo: string | undefined;
   /** The URLs of their modules. The one of `stateMachine` has the empty name. */
   readonly machines: Readonly<Record<string, string>>;

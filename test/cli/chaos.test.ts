@@ -56,7 +56,13 @@ test.serial('disks that fail: nodes stop and start again, and nothing is lost', 
 });
 
 test('a run with disks that fail cannot be recorded', async (t) => {
-  const { exitCode, stderr } = await balsaHere(['chaos', '--nemesis', 'disk', '--record', 'tapes']);
+  const { exitCode, stderr } = await balsaHere([
+    'chaos',
+    '--nemesis',
+    'disk',
+    '--record',
+    'inputs',
+  ]);
 
   t.is(exitCode, 2);
   t.regex(stderr, /--record works only with nodes in memory/);
@@ -91,7 +97,7 @@ test('options that cannot be are refused before anything is started', async (t) 
     [['--nodes', '0'], /--nodes is '0'; expected a whole number from 1 to 9/],
     [['--history', '/nowhere/at/all'], /--history cannot be written: ENOENT/],
     [['--html', '/nowhere/page.html'], /--html cannot be written: ENOENT/],
-    [['--nemesis', 'none', '--record', '/dev/null/tapes'], /--record cannot be written: /],
+    [['--nemesis', 'none', '--record', '/dev/null/inputs'], /--record cannot be written: /],
   ] as const) {
     const { exitCode, stderr } = await balsaHere(['chaos', ...flags]);
     t.is(exitCode, 2);
@@ -126,7 +132,7 @@ test.serial('a run in which no fault of --nemesis has happened does not pass', a
   t.regex(stderr, /no fault has happened/);
 });
 
-test.serial('a recording that lacks the tape of a node does not pass', async (t) => {
+test.serial('a recording that lacks the input log of a node does not pass', async (t) => {
   const folder = directoryOf(t);
   await balsa(['chaos', '--seconds', '0.1', '--nemesis', 'none', '--record', folder]);
   await rm(join(folder, 'n2.1.tape'));
@@ -134,5 +140,5 @@ test.serial('a recording that lacks the tape of a node does not pass', async (t)
   const { exitCode, stderr } = await balsa(['sim', 'playback', folder]);
 
   t.is(exitCode, 2);
-  t.regex(stderr, /n2 has sent messages, but has no tape/);
+  t.regex(stderr, /n2 has sent messages, but has no input log/);
 });

@@ -13,7 +13,7 @@ for (const [fifo, args] of [
   ['history', ['check', 'history']],
   ['script.chi', ['run', 'script.chi']],
   ['nodes.yml', ['run', 'script.chi', '--config-file', 'nodes.yml']],
-  ['tapes/n1.1.tape', ['sim', 'playback', 'tapes']],
+  ['inputs/n1.1.tape', ['sim', 'playback', 'inputs']],
   ['backup', ['snapshot', 'import', 'backup', '--data-dir', 'new']],
   ['data/n1/identity.json', ['snapshot', 'export', 'backup', '--data-dir', 'data']],
   ['data/n1/identity.json', ['log', 'rebuild', 'data/n2', 'data/n1']],

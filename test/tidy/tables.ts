@@ -12,6 +12,7 @@ const leaves = [
   'options',
   'permission',
   'prng',
+  'setting',
 ];
 
 /** Who may import whom. `(types)`: types only. A new room gets a row, or nothing may be in it. */
@@ -28,6 +29,7 @@ export const importTable: ImportTable = {
   permission: [],
   options: ['errors'],
   prng: [],
+  setting: ['options (types)'],
   waiting: ['clock', 'errors', 'options'],
   raft: [],
   actor: ['clock', 'disposal', 'errors', 'events', 'lazy-memory', 'options', 'permission'],

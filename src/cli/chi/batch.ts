@@ -1,9 +1,9 @@
 /** `balsa chi batch`: the scripts of a folder, many times. */
 
 import { availableParallelism } from 'node:os';
-import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
 import { clusterSeed } from '../../cluster/options.js';
 import { decimal, flag, invalidOption, optional, text, whole } from '../../options.js';
+import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../definition.js';
 import { tryFile, tryFolder, writeOutput } from '../output-file.js';

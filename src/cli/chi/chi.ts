@@ -1,9 +1,10 @@
 /** `balsa chi`: the simulator of the course, with its options, on a cluster in this process. */
-import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
+
 import { clusterSeed } from '../../cluster/options.js';
 import { Simulated } from '../../lab/chistributed/simulated.js';
 import { Threads } from '../../lab/chistributed/threads.js';
 import { flag, optional } from '../../options.js';
+import { setting, type ValuesOf } from '../../setting.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../definition.js';
 import { batchCommand } from './batch.js';

@@ -1,10 +1,10 @@
 /** `balsa run FILE.chi`: runs a script of chistributed on a cluster in this process. */
 
-import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
 import { clusterSeed } from '../../cluster/options.js';
 import { Simulated } from '../../lab/chistributed/simulated.js';
 import { Threads } from '../../lab/chistributed/threads.js';
 import { flag, optional } from '../../options.js';
+import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../definition.js';
 import { addConfigOptions, type ConfigOptions } from './options.js';

@@ -2,7 +2,6 @@
 
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
-import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
 import { stopwatch } from '../../../benchmarks/harness/stopwatch.js';
 import { orNothing } from '../../cluster/directories/stored-codec.js';
 import { RaftError } from '../../errors.js';
@@ -13,6 +12,7 @@ import { type Json, parseJson } from '../../lab/check/json.js';
 import type { Operation } from '../../lab/check/operation.js';
 import type { PageHistory } from '../../lab/check/page/history-page.js';
 import { decimal, type Option, optional, text } from '../../options.js';
+import { setting, type ValuesOf } from '../../setting.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../definition.js';
 import { refuseEndless } from '../input-file.js';

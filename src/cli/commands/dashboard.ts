@@ -1,10 +1,11 @@
 /** `balsa dashboard`: a cluster to look at and to hurt, on a page in the browser. */
-import { setting } from '../../../benchmarks/harness/benchmark.js';
+
 import { createCluster } from '../../cluster/cluster.js';
 import { clusterSeed, clusterSize } from '../../cluster/options.js';
 import { portOption } from '../../lab/live/dashboard.js';
 import { checkPort } from '../../lab/live/server.js';
 import { flag, optional, text } from '../../options.js';
+import { setting } from '../../setting.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../definition.js';
 import { showLivePage, untilEnded } from '../pages/live-page.js';

@@ -1,11 +1,11 @@
 /** `balsa snapshot`: the state of a cluster on disk as a file, and back. */
 import { existsSync } from 'node:fs';
-import { setting } from '../../../benchmarks/harness/benchmark.js';
 import { foundFrom, openBackup, replaceFrom } from '../../cluster/backups/restore.js';
 import { inTurns } from '../../cluster/directories/in-turns.js';
 import { clusterSize, resolveOptions } from '../../cluster/options.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import { flag, text } from '../../options.js';
+import { setting } from '../../setting.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import {
   checkCodec,

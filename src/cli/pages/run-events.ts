@@ -1,6 +1,6 @@
 /**
- * Faults, calls and the verdict of a recorded run. The tapes of the nodes cannot know them, so they
- * lie beside the tapes, one event on each line. Their times are those of the tapes.
+ * Faults, calls and the verdict of a recorded run. The input logs of the nodes cannot know them, so
+ * they lie beside the input logs, one event on each line. Their times are those of the input logs.
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ const fileName = 'shots.jsonl';
 interface Seen {
   readonly faults: readonly RecordedEvent[];
   readonly checked: CheckedHistory;
-  /** When the time of the history was 0, on the clock of the tapes. */
+  /** When the time of the history was 0, on the clock of the input logs. */
   readonly zeroMs: number;
 }
 
@@ -43,7 +43,7 @@ export async function writeEvents(
   return exitCode.ok;
 }
 
-/** Empty if there are none: a program that records its own cluster writes only tapes. */
+/** Empty if there are none: a program that records its own cluster writes only input logs. */
 export async function readEvents(directory: string): Promise<RecordedEvent[]> {
   const text = await readWritten(join(directory, fileName)).catch(() => '');
   const lines = text.split('\n').slice(0, -1);

@@ -1,10 +1,10 @@
 /** `balsa report`: tests and measures everything, and writes it up for people. */
 import { resolve } from 'node:path';
-import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
 import { describeCommit, describeMachine } from '../../../benchmarks/harness/machine.js';
 import { calendarMs } from '../../clock.js';
 import { clusterSeed, resolveOptions } from '../../cluster/options.js';
 import { invalidValue, oneOf, optional, text } from '../../options.js';
+import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../definition.js';
 import { tryFile, writeOutput } from '../output-file.js';

@@ -2,13 +2,13 @@
 
 import { basename, join, resolve } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
 import { RaftError } from '../../errors.js';
-import { playBack, type TapedLine } from '../../lab/sim/playback.js';
-import { TapeCamera } from '../../lab/sim/recording/playback-probe.js';
+import { type Departure, type LoggedLine, playBack } from '../../lab/sim/playback.js';
+import { PlaybackProbe } from '../../lab/sim/recording/playback-probe.js';
 import { flag } from '../../options.js';
-import type { TapeRecord } from '../../replica/input-log/input-log.js';
-import { readTape, tapesIn } from '../../replica/input-log/input-log-file.js';
+import type { InputRecord } from '../../replica/input-log/input-log.js';
+import { inputLogsIn, readInputLog } from '../../replica/input-log/input-log-file.js';
+import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../definition.js';
 import { readWritten } from '../input-file.js';
@@ -26,7 +26,7 @@ export const playbackCommand: CommandMaker = define({
     'Gives each node the same frames, ticks and calls in the same turns as on its thread. ' +
     'After each turn the node must be in the same state as then. The invariants of Raft ' +
     'are checked, too.',
-  words: { '<dir>': 'the directory with the tapes' },
+  words: { '<dir>': 'the directory with the input logs' },
   options,
   run,
 });
@@ -37,88 +37,106 @@ async function run(
   directory: string,
 ): Promise<number> {
   if (html !== undefined) await tryFile('--html', html);
-  const tapes = await readTapes(directory);
-  const camera = html === undefined ? undefined : new TapeCamera();
-  const result = await playBack(paced(inOrder(tapes), signal), camera);
+  const inputLogs = await readInputLogs(directory);
+  const probe = html === undefined ? undefined : new PlaybackProbe();
+  const result = await playBack(paced(inOrder(inputLogs), signal), probe);
   const { departure, turns, frames, elections, commitIndex, digests } = result;
-  const cut = tapes.filter(({ records }) => records.at(-1)?.kind !== 'end').length;
-  const where = departure && `${departure.tape}, line ${departure.line}: ${departure.text}\n`;
+  const cut = inputLogs.filter(({ records }) => records.at(-1)?.kind !== 'end').length;
+  const where = departure && `${departure.inputLog}, line ${departure.line}: ${departure.text}\n`;
   const ends = cut === 0 ? '' : `, ${cut} of them cut off by the end of a thread`;
-  const report = { ...result, tapes: tapes.length, tapesCutOff: cut, departure: departure ?? null };
+  const report = {
+    ...result,
+    tapes: inputLogs.length,
+    tapesCutOff: cut,
+    departure: departureJson(departure),
+  };
   stdout.write(
     json
       ? `${JSON.stringify(report)}\n`
-      : `${tapes.length} tapes${ends}\n${turns} turns with ${frames} frames, ` +
+      : `${inputLogs.length} input logs${ends}\n${turns} turns with ${frames} frames, ` +
           `${elections} elections, ${commitIndex} entries; ${digests} digests compared\n` +
           `${where ?? 'every turn had the same result as on its thread\n'}`,
   );
-  if (html !== undefined && camera !== undefined) {
+  if (html !== undefined && probe !== undefined) {
     await writeRecording(
       html,
-      camera.finish(basename(resolve(directory)), await readEvents(directory)),
+      probe.finish(basename(resolve(directory)), await readEvents(directory)),
     );
   }
   return departure === undefined ? exitCode.ok : exitCode.failed;
 }
 
-interface ReadTape {
-  readonly tape: string;
-  readonly records: readonly TapeRecord[];
+/** `--json` names the input log `tape`, after the suffix of its file. */
+function departureJson(departure: Departure | undefined): object | null {
+  if (departure === undefined) return null;
+  const { inputLog, ...where } = departure;
+  return { tape: inputLog, ...where };
 }
 
-async function readTapes(directory: string): Promise<ReadTape[]> {
-  const names = await tapesIn(directory).catch((cause: NodeJS.ErrnoException) => {
+interface ReadLog {
+  readonly inputLog: string;
+  readonly records: readonly InputRecord[];
+}
+
+async function readInputLogs(directory: string): Promise<ReadLog[]> {
+  const names = await inputLogsIn(directory).catch((cause: NodeJS.ErrnoException) => {
     throw unusable(directory, `cannot be read (${cause.code})`);
   });
-  if (names.length === 0) throw unusable(directory, 'has no tapes');
-  const tapes: ReadTape[] = [];
-  for (const tape of names) {
-    const text = await readWritten(join(directory, tape)).catch((cause: Error) => {
-      throw unusable(tape, `cannot be read: ${cause.message}`);
+  if (names.length === 0) throw unusable(directory, 'has no input logs');
+  const inputLogs: ReadLog[] = [];
+  for (const inputLog of names) {
+    const text = await readWritten(join(directory, inputLog)).catch((cause: Error) => {
+      throw unusable(inputLog, `cannot be read: ${cause.message}`);
     });
-    tapes.push({ tape, records: readTape(text, tape) });
+    inputLogs.push({ inputLog, records: readInputLog(text, inputLog) });
   }
-  checkRuns(tapes);
-  checkLives(tapes);
-  return tapes;
+  checkRuns(inputLogs);
+  checkNoneMissing(inputLogs);
+  return inputLogs;
 }
 
-/** Tapes of two runs would look like one that went wrong. */
-function checkRuns(tapes: readonly ReadTape[]): void {
+/** Input logs of two runs would look like one that went wrong. */
+function checkRuns(inputLogs: readonly ReadLog[]): void {
   // A thread that was killed as it began may have left no whole line.
-  const begun = tapes.filter(({ records }) => records.length > 0);
+  const begun = inputLogs.filter(({ records }) => records.length > 0);
   const [first, ...others] = begun;
-  if (first === undefined) throw unusable('every tape', 'is empty; expected one with a whole line');
+  if (first === undefined)
+    throw unusable('every input log', 'is empty; expected one with a whole line');
   const stranger = others.find((other) => runOf(other) !== runOf(first));
   if (stranger === undefined) return;
   throw unusable(
-    stranger.tape,
-    `comes from another run than ${first.tape}; expected tapes of one run`,
+    stranger.inputLog,
+    `comes from another run than ${first.inputLog}; expected input logs of one run`,
   );
 }
 
-/** Without a tape, the turns of its node would pass unseen. */
-function checkLives(tapes: readonly ReadTape[]): void {
-  const records = tapes.flatMap(({ records }) => records);
+/** Without an input log, the turns of its node would pass unseen. */
+function checkNoneMissing(inputLogs: readonly ReadLog[]): void {
+  const records = inputLogs.flatMap(({ records }) => records);
   if (!records.some(({ kind }) => kind === 'turn')) {
-    throw unusable('no tape', 'has a turn, so there is nothing to check');
+    throw unusable('no input log', 'has a turn, so there is nothing to check');
   }
   const begins = records.filter((record) => record.kind === 'begin');
-  const taped = new Set(begins.map(({ record }) => record.self.actor));
+  const logged = new Set(begins.map(({ record }) => record.self.actor));
   const frames = records.flatMap((record) => (record.kind === 'turn' ? record.frames : []));
   const heard = new Set(frames.map(({ source }) => source));
-  const lost = begins[0]?.record.members.find(({ actor }) => heard.has(actor) && !taped.has(actor));
-  if (lost !== undefined) throw unusable(lost.id, 'has sent messages, but has no tape');
+  const lost = begins[0]?.record.members.find(
+    ({ actor }) => heard.has(actor) && !logged.has(actor),
+  );
+  if (lost !== undefined) throw unusable(lost.id, 'has sent messages, but has no input log');
 }
 
-function runOf({ records: [first] }: ReadTape): string | undefined {
+function runOf({ records: [first] }: ReadLog): string | undefined {
   return first?.kind === 'begin' ? first.run : undefined;
 }
 
 /** Lines played before Ctrl-C is listened for. */
 const linesPerPause = 1_024;
 
-async function* paced(lines: readonly TapedLine[], signal: AbortSignal): AsyncGenerator<TapedLine> {
+async function* paced(
+  lines: readonly LoggedLine[],
+  signal: AbortSignal,
+): AsyncGenerator<LoggedLine> {
   for (const [at, line] of lines.entries()) {
     if (at % linesPerPause === 0) {
       await setImmediate();
@@ -128,13 +146,13 @@ async function* paced(lines: readonly TapedLine[], signal: AbortSignal): AsyncGe
   }
 }
 
-/** All lines of all tapes, in the order of their times. */
-function inOrder(tapes: readonly ReadTape[]): TapedLine[] {
-  const timed = tapes.flatMap(({ tape, records }) => {
+/** All lines of all input logs, in the order of their times. */
+function inOrder(inputLogs: readonly ReadLog[]): LoggedLine[] {
+  const timed = inputLogs.flatMap(({ inputLog, records }) => {
     let atMs = 0;
     return records.map((record, at) => {
       if (record.kind !== 'call') atMs = record.atMs;
-      return { tape, line: at + 1, record, atMs };
+      return { inputLog, line: at + 1, record, atMs };
     });
   });
   return timed.sort((one, other) => one.atMs - other.atMs);

@@ -1,10 +1,10 @@
 /** `balsa sim replay`: one seed again, with everything that happens. */
 
-import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
 import { type RecordedRun, recordScenario } from '../../lab/sim/recording/recorded-run.js';
 import { type RunResult, runScenario } from '../../lab/sim/simulation.js';
 import { drawScenario } from '../../lab/sim/swarm/swarm.js';
 import { flag, type Option, whole } from '../../options.js';
+import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define, readWord } from '../definition.js';
 import { tryFile } from '../output-file.js';

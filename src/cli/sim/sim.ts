@@ -1,11 +1,11 @@
 /** `balsa sim`: clusters under virtual time, one a seed, with everything that can go wrong. */
 import { availableParallelism } from 'node:os';
 import { Piscina } from 'piscina';
-import { setting, type ValuesOf } from '../../../benchmarks/harness/benchmark.js';
 import { builtFile, poolOptions } from '../../built-file.js';
 import { systemClock } from '../../clock.js';
 import type { SeedReport, SeedsTask } from '../../lab/sim/simulation.js';
 import { decimal, flag, type Option, optional, whole } from '../../options.js';
+import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../definition.js';
 import { createProgress } from '../terminal/progress.js';

@@ -1,6 +1,6 @@
 /** Where the nodes of a script live: on threads, or simulated under virtual time. */
 import type { Clock } from '../../clock.js';
-import type { ClusterVerbs } from '../faults/nemesis.js';
+import type { ClusterMethods } from '../faults/nemesis.js';
 import type { Printer } from './printer.js';
 import type { JsonValue } from './python.js';
 
@@ -19,7 +19,7 @@ export interface Runtime {
 export type OpenCluster = (seed: number | undefined) => Promise<ScriptCluster>;
 
 /** What a script does to a cluster. A simulated one has these verbs, too. */
-export interface ScriptCluster extends ClusterVerbs {
+export interface ScriptCluster extends ClusterMethods {
   readonly options: { readonly seed: number };
   get(key: string, options: { readonly node: string }): Promise<unknown>;
   set(key: string, value: unknown, options: { readonly node: string }): Promise<unknown>;

@@ -31,7 +31,7 @@ export interface InForce {
  * What scripts and faults do to a cluster, in the verbs of `Cluster`. On threads a verb may return
  * a promise. Under virtual time it is done when it returns.
  */
-export interface ClusterVerbs {
+export interface ClusterMethods {
   status(): { readonly leaderId: string | undefined; readonly nodes: readonly NodeReport[] };
   partition(shape: PartitionShape, options: PartitionOptions): InForce;
   link(options: LinkOptions): InForce;
@@ -43,7 +43,7 @@ export interface ClusterVerbs {
 }
 
 /** What a nemesis acts on. */
-export interface FaultTarget extends ClusterVerbs {
+export interface FaultTarget extends ClusterMethods {
   transferLeadership(to: string): unknown;
   /** `{}` also starts the nodes that stopped because of their disks. */
   disk(ids: readonly string[], faults: DiskFaults): unknown;

@@ -8,9 +8,9 @@ import type { HistoryEvent } from '../check/event.js';
 import { type Answer, Caller } from './call.js';
 import type { Doubt } from './doubt.js';
 import {
-  Commons,
   keysEnd,
   needsOf,
+  SharedState,
   type WorkloadCall,
   type WorkloadName,
   workloads,
@@ -58,7 +58,7 @@ export class HistoryRecorder {
   readonly #options: RecordOptions;
   /** When the time of the history is 0, on the clock. */
   readonly startMs: number;
-  readonly #commons = new Commons();
+  readonly #shared = new SharedState();
   readonly #lastKeys = new Set<string>();
   /** Each ends when `settle()` has ended an operation. One that has rejected stays. */
   readonly #settling = new Set<Promise<void>>();
@@ -141,7 +141,7 @@ export class HistoryRecorder {
   async #live(store: Store, firstProcess: number): Promise<void> {
     const { workload, seed, clock, signal } = this.#options;
     const prng = new Prng(seed).fork(`client ${firstProcess}`);
-    const doing = workloads[workload](prng.fork('workload'), this.#commons);
+    const doing = workloads[workload](prng.fork('workload'), this.#shared);
     const caller = new Caller(store, clock);
     const client = `c${firstProcess + 1}`;
     let process = firstProcess;

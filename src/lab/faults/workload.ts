@@ -16,7 +16,7 @@ export type WorkloadCall = Request & { readonly earlyEnd?: EarlyEnd };
 export type Requester = Generator<WorkloadCall, never, Answer>;
 
 /** What all processes of a run share. */
-export class Commons {
+export class SharedState {
   #value = 0;
   #requests = 0;
   readonly #perKey: number;
@@ -45,7 +45,7 @@ export const keysEnd = '~';
 
 /** The workloads by name. */
 export const workloads: {
-  readonly [name in WorkloadName]: (prng: Prng, commons: Commons) => Requester;
+  readonly [name in WorkloadName]: (prng: Prng, shared: SharedState) => Requester;
 } = { register, cas, append, bank, transactions, watches, leases, locks, outcomes, bursts };
 
 export const workloadNames = [
@@ -76,12 +76,12 @@ export function needsOf(workload: WorkloadName): WorkloadNeeds {
 }
 
 /** Gets, sets of values that nobody else writes, and deletes. */
-function* register(prng: Prng, commons: Commons): Requester {
+function* register(prng: Prng, shared: SharedState): Requester {
   for (;;) {
-    const key = commons.key('r', prng);
+    const key = shared.key('r', prng);
     const drawn = prng.next();
     if (drawn < 0.5) yield { op: 'get', key };
-    else if (drawn < 0.9) yield { op: 'set', key, value: commons.unique() };
+    else if (drawn < 0.9) yield { op: 'set', key, value: shared.unique() };
     else yield { op: 'delete', key };
   }
 }
@@ -90,10 +90,10 @@ function* register(prng: Prng, commons: Commons): Requester {
  * Few values, so that many cas match that should, and some that should not if they could. Some
  * delete the key.
  */
-function* cas(prng: Prng, commons: Commons): Requester {
+function* cas(prng: Prng, shared: SharedState): Requester {
   const seen = new Map<string, Json>();
   for (;;) {
-    const key = commons.key('c', prng);
+    const key = shared.key('c', prng);
     const drawn = prng.next();
     const value = prng.int(0, 9);
     if (drawn < 0.35) {
@@ -114,7 +114,7 @@ function* cas(prng: Prng, commons: Commons): Requester {
 /** Lists are given up at this length: each cas carries two of them. */
 const elementsMax = 40;
 
-function* append(prng: Prng, commons: Commons): Requester {
+function* append(prng: Prng, shared: SharedState): Requester {
   let generation = 0;
   for (;;) {
     const key = `a${generation}-${prng.int(0, 2)}`;
@@ -123,7 +123,7 @@ function* append(prng: Prng, commons: Commons): Requester {
     const list = Array.isArray(value) ? (value as readonly Json[]) : [];
     if (list.length >= elementsMax) generation += 1;
     else if (prng.chance(0.8)) {
-      yield { op: 'cas', key, expected: value, value: [...list, commons.unique()] };
+      yield { op: 'cas', key, expected: value, value: [...list, shared.unique()] };
     }
   }
 }
@@ -132,9 +132,9 @@ const openingBalance = 100;
 const accountNames = ['ann', 'bob', 'cid', 'dot', 'eve'] as const;
 type Balances = { readonly [name in (typeof accountNames)[number]]: number };
 
-function* bank(prng: Prng, commons: Commons): Requester {
+function* bank(prng: Prng, shared: SharedState): Requester {
   for (;;) {
-    const key = commons.key('b', prng);
+    const key = shared.key('b', prng);
     const { type, value = null } = yield { op: 'get', key };
     if (type !== 'ok') continue;
     if (value === null) {
@@ -169,11 +169,11 @@ function exchange(keys: readonly string[], value: number): Request {
 }
 
 /** Writes of several keys at once, some on conditions, and reads that may see half of them. */
-function* transactions(prng: Prng, commons: Commons): Requester {
+function* transactions(prng: Prng, shared: SharedState): Requester {
   const keys = ['t0', 't1', 't2', 't3', 't4', 't5'];
   for (;;) {
     const [one = '', other = ''] = prng.shuffle(keys);
-    const value = commons.unique();
+    const value = shared.unique();
     const drawn = prng.next();
     if (drawn < 0.3) {
       yield interrupt(exchange([one, other], value), prng, 0.2);
@@ -197,13 +197,13 @@ function* transactions(prng: Prng, commons: Commons): Requester {
 }
 
 /** Half of the processes write; the others watch a range, and go on where a watch has ended. */
-function* watches(prng: Prng, commons: Commons): Requester {
+function* watches(prng: Prng, shared: SharedState): Requester {
   const keys = ['w0', 'w1', 'w2', 'w3', 'w4'];
   const ranges = [{ prefix: 'w' }, { prefix: 'w1' }, { gte: 'w2', lt: 'w4' }];
   const isWatcher = prng.chance(0.5);
   for (;;) {
     const [one = '', other = ''] = prng.shuffle(keys);
-    const value = commons.unique();
+    const value = shared.unique();
     if (isWatcher) {
       const range = prng.pick(ranges);
       let since: number | undefined;
@@ -223,17 +223,17 @@ function* watches(prng: Prng, commons: Commons): Requester {
 }
 
 /** Keys that end with a lease or after a time. */
-function* leases(prng: Prng, commons: Commons): Requester {
-  let lease = `lease ${commons.unique()}`;
+function* leases(prng: Prng, shared: SharedState): Requester {
+  let lease = `lease ${shared.unique()}`;
   for (;;) {
     const key = `l${prng.int(0, 5)}`;
-    const value = commons.unique();
+    const value = shared.unique();
     const drawn = prng.next();
     if (drawn < 0.2) yield { op: 'set', key, value, leaseId: lease };
     else if (drawn < 0.4) yield { op: 'set', key, value, ttlMs: prng.int(5, 200) };
     else if (drawn < 0.5) {
       yield { op: 'revoke', key: lease };
-      lease = `lease ${commons.unique()}`;
+      lease = `lease ${shared.unique()}`;
     } else if (drawn < 0.6) yield { op: 'entries', key: '', range: { prefix: 'l' } };
     else yield read(key, prng);
   }
@@ -255,13 +255,13 @@ const groupKeys = 12;
 const groupPadding = 'x'.repeat(100);
 
 /** Groups of keys that come and go together, by range or by deadline, and locks of their names. */
-function* bursts(prng: Prng, commons: Commons): Requester {
+function* bursts(prng: Prng, shared: SharedState): Requester {
   for (;;) {
     const name = `g${prng.int(0, 3)}`;
     const range = { prefix: `${name}/` };
     const drawn = prng.next();
     if (drawn < 0.2) {
-      const value = `${commons.unique()} ${groupPadding}`;
+      const value = `${shared.unique()} ${groupPadding}`;
       const ttl = prng.chance(0.3) ? { ttlMs: prng.int(1, 20) } : {};
       const steps = Array.from({ length: groupKeys }, (_, place) => {
         return { op: 'set', key: `${name}/${place}`, value, ...ttl } as const;
@@ -282,12 +282,12 @@ function* bursts(prng: Prng, commons: Commons): Requester {
 const namedMax = 8;
 
 /** Calls that throw, time out or are aborted, and named writes that are repeated. */
-function* outcomes(prng: Prng, commons: Commons): Requester {
+function* outcomes(prng: Prng, shared: SharedState): Requester {
   const named: Request[] = [];
   const lock = { op: 'lock', key: `${keysEnd}0` } as const;
   for (;;) {
     const [key = '', other = ''] = prng.shuffle(['o0', 'o1', 'o2']);
-    const value = commons.unique();
+    const value = shared.unique();
     const write = prng.pick<Request>([
       { op: 'set', key, value },
       { op: 'increment', key: 'orders', value: 1 },

@@ -2,7 +2,7 @@
  * Plays back what was recorded on threads. Each node gets the same frames, ticks and calls in the
  * same turns, and must be in the same state after each turn.
  *
- * Tapes of a whole cluster are played in the order of their times, and the ledger watches: one
+ * Input logs of a whole cluster are played in the order of their times, and the ledger watches: one
  * leader per term, log matching, leader completeness, commits that never change, equal states.
  */
 
@@ -13,26 +13,26 @@ import { type BootedReplica, bootReplica } from '../../replica/boot.js';
 import type { Channel, Exchange } from '../../replica/channel.js';
 import {
   type BeginRecord,
-  restoreImage,
+  type InputRecord,
+  type LoggedFrame,
+  restoreContents,
   stateOf,
-  type TapedFrame,
-  type TapeRecord,
 } from '../../replica/input-log/input-log.js';
 import { createMemory, openMemoryStorage, type Storage } from '../../storage/index.js';
 import { Ledger } from './checks/ledger.js';
-import type { TapeCamera } from './recording/playback-probe.js';
+import type { PlaybackProbe } from './recording/playback-probe.js';
 
-/** A record, with its tape and line. */
-export interface TapedLine {
-  readonly tape: string;
+/** A record, with its input log and line. */
+export interface LoggedLine {
+  readonly inputLog: string;
   /** From 1. */
   readonly line: number;
-  readonly record: TapeRecord;
+  readonly record: InputRecord;
 }
 
 /** Where a node departs from what was recorded. */
-export interface TapeDeparture {
-  readonly tape: string;
+export interface Departure {
+  readonly inputLog: string;
   readonly line: number;
   /** What differs, or the invariant that broke. */
   readonly text: string;
@@ -40,7 +40,7 @@ export interface TapeDeparture {
 
 export interface PlaybackResult {
   /** The first one; the playback ends with it. */
-  readonly departure: TapeDeparture | undefined;
+  readonly departure: Departure | undefined;
   readonly turns: number;
   readonly frames: number;
   readonly elections: number;
@@ -49,12 +49,12 @@ export interface PlaybackResult {
   readonly digests: number;
 }
 
-/** Plays lines, which are in the order in which they happened. `camera` records it. */
+/** Plays lines, which are in the order in which they happened. `probe` records it. */
 export async function playBack(
-  lines: Iterable<TapedLine> | AsyncIterable<TapedLine>,
-  camera?: TapeCamera,
+  lines: Iterable<LoggedLine> | AsyncIterable<LoggedLine>,
+  probe?: PlaybackProbe,
 ): Promise<PlaybackResult> {
-  const playback = new Playback(camera);
+  const playback = new Playback(probe);
   for await (const line of lines) {
     playback.play(line);
     if (playback.result.departure !== undefined) break;
@@ -65,13 +65,13 @@ export async function playBack(
 class Playback {
   readonly #players = new Map<string, Player>();
   readonly #ledger: Ledger;
-  readonly #camera: TapeCamera | undefined;
+  readonly #probe: PlaybackProbe | undefined;
   readonly #counts = { turns: 0, frames: 0, digests: 0 };
-  #departure: TapeDeparture | undefined;
-  #current: TapedLine | undefined;
+  #departure: Departure | undefined;
+  #current: LoggedLine | undefined;
 
-  constructor(camera: TapeCamera | undefined) {
-    this.#camera = camera;
+  constructor(probe: PlaybackProbe | undefined) {
+    this.#probe = probe;
     this.#ledger = new Ledger((invariant, text) => this.#depart(`${invariant}: ${text}`));
   }
 
@@ -80,7 +80,7 @@ class Playback {
     return { departure: this.#departure, ...this.#counts, elections, commitIndex };
   }
 
-  play(line: TapedLine): void {
+  play(line: LoggedLine): void {
     this.#current = line;
     try {
       this.#play(line);
@@ -89,16 +89,16 @@ class Playback {
     }
   }
 
-  #play({ tape, record }: TapedLine): void {
+  #play({ inputLog, record }: LoggedLine): void {
     if (record.kind === 'begin') {
-      this.#camera?.begin(record);
-      this.#players.set(tape, new Player(record, this.#ledger, this.#camera));
+      this.#probe?.begin(record);
+      this.#players.set(inputLog, new Player(record, this.#ledger, this.#probe));
       return;
     }
-    const player = this.#players.get(tape);
-    if (player === undefined) throw new RangeError('the tape does not begin with a beginning');
+    const player = this.#players.get(inputLog);
+    if (player === undefined) throw new RangeError('the input log does not begin with a beginning');
     if (record.kind === 'end') {
-      this.#camera?.end(player.id);
+      this.#probe?.end(player.id);
       return;
     }
     if (record.kind === 'call') {
@@ -119,7 +119,7 @@ class Playback {
 
   #depart(text: string): void {
     if (this.#departure !== undefined || this.#current === undefined) return;
-    this.#departure = { tape: this.#current.tape, line: this.#current.line, text };
+    this.#departure = { inputLog: this.#current.inputLog, line: this.#current.line, text };
   }
 }
 
@@ -130,21 +130,21 @@ class Player {
   readonly #ledger: Ledger;
   readonly #channel: PlayedChannel;
   readonly #storage: Storage;
-  readonly #camera: TapeCamera | undefined;
+  readonly #probe: PlaybackProbe | undefined;
   #commitIndex = 0;
   #lastApplied = 0;
 
-  constructor(begin: BeginRecord, ledger: Ledger, camera: TapeCamera | undefined) {
-    this.#camera = camera;
+  constructor(begin: BeginRecord, ledger: Ledger, probe: PlaybackProbe | undefined) {
+    this.#probe = probe;
     const { record, incarnation, clients, sizes, image } = begin;
     this.#begin = begin;
     this.#ledger = ledger;
     this.#storage = this.#open(openMemoryStorage(createMemory(sizes)));
-    restoreImage(this.#storage, image);
+    restoreContents(this.#storage, image);
     const { actor } = record.self;
     this.#channel = new PlayedChannel(
       record.limits.entryBytesMax,
-      camera && { source: actor, sourceIncarnation: incarnation },
+      probe && { source: actor, sourceIncarnation: incarnation },
     );
     this.#channel.script(begin.attempts);
     const exchange: Exchange = {
@@ -163,7 +163,7 @@ class Player {
     this.#channel.isSpent();
   }
 
-  call({ deed, attempts }: Extract<TapeRecord, { kind: 'call' }>): void {
+  call({ deed, attempts }: Extract<InputRecord, { kind: 'call' }>): void {
     const { raft, replica } = this.#booted;
     this.#channel.script(attempts);
     if (deed.kind === 'attach') replica.attachClient(deed.peer, deed.incarnation);
@@ -178,7 +178,7 @@ class Player {
   }
 
   /** Does the turn and tells what the node is then. */
-  turn({ atMs, frames, time, attempts }: Extract<TapeRecord, { kind: 'turn' }>): string {
+  turn({ atMs, frames, time, attempts }: Extract<InputRecord, { kind: 'turn' }>): string {
     const { replica } = this.#booted;
     this.#channel.script(attempts);
     if (time.ticks > 0) replica.tick(time.ticks, time);
@@ -187,7 +187,7 @@ class Player {
     replica.flush();
     this.#channel.isSpent();
     this.#watch();
-    this.#camera?.turned({
+    this.#probe?.turned({
       atMs,
       id: this.id,
       life: this.#booted,
@@ -229,7 +229,7 @@ class Player {
     return storage;
   }
 
-  #frameOf({ body, ...frame }: TapedFrame): Frame & Pick<TapedFrame, 'lateTicks'> {
+  #frameOf({ body, ...frame }: LoggedFrame): Frame & Pick<LoggedFrame, 'lateTicks'> {
     // Its own buffer, aligned as a ring is: the replica keeps views of it until the flush.
     const length = Buffer.byteLength(body, 'base64');
     const bytes = Buffer.from(new ArrayBuffer((length + 7) & ~7));

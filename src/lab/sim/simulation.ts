@@ -26,7 +26,7 @@ import { SimulatedCluster } from './cluster.js';
 import type { SimNode } from './node.js';
 import { Process, Recording } from './process.js';
 import { Programs } from './programs/programs.js';
-import type { Camera } from './recording/probe.js';
+import type { Probe } from './recording/probe.js';
 import type { PlannedOperation, Scenario } from './scenario.js';
 import type { Violation } from './stage.js';
 import { drawScenario } from './swarm/swarm.js';
@@ -67,7 +67,7 @@ export interface TraceOptions {
   /** Gets a line for everything that happens. */
   readonly trace?: (line: string) => void;
   /** Records everything except for the calls, which are in the history. */
-  readonly camera?: Camera;
+  readonly probe?: Probe;
 }
 
 const agreementStepMs = 20;
@@ -120,7 +120,7 @@ class Simulation {
   #agreedAfterMs = 0;
   #verdict: HistoryVerdict['verdict'] = 'unknown';
 
-  constructor(scenario: Scenario, { trace, camera }: TraceOptions) {
+  constructor(scenario: Scenario, { trace, probe }: TraceOptions) {
     this.#scenario = scenario;
     const { seed, nodes, clients, options, clockRates, faults } = scenario;
     this.#stage = new SimulatedCluster({
@@ -131,7 +131,7 @@ class Simulation {
       clockRates,
       hasCalendar: faults.some(({ fault }) => fault.kind === 'calendar-jump'),
       trace,
-      camera,
+      probe,
     });
     const stage = this.#stage;
     this.#recording = new Recording(stage, scenario);
@@ -149,7 +149,7 @@ class Simulation {
         if (what === 'begins') stage.reach(`fault: ${planned.fault.kind}`);
         stage.note(`fault ${faults.indexOf(planned)} ${what}: ${details}`);
         const event = faultEvent(news, stage.time.nowMs());
-        if (event !== undefined) camera?.add(event);
+        if (event !== undefined) probe?.add(event);
       },
     });
   }

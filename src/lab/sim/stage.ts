@@ -15,7 +15,7 @@ import { FileDisk } from './disk/file-disk.js';
 import type { StorageWatch } from './disk/storage-incarnation.js';
 import { SimNode } from './node.js';
 import { ProcessHost } from './process-host.js';
-import type { Camera } from './recording/probe.js';
+import type { Probe } from './recording/probe.js';
 import { diskSizesOf, type ScenarioOptions } from './scenario.js';
 import { nodeText, Trace } from './trace.js';
 import { VirtualTime } from './virtual-time.js';
@@ -43,7 +43,7 @@ export interface StageOptions {
   /** Gets a line for everything that happens. */
   readonly trace?: ((line: string) => void) | undefined;
   /** Records everything. */
-  readonly camera?: Camera | undefined;
+  readonly probe?: Probe | undefined;
 }
 
 const { nextTick } = process;
@@ -253,7 +253,7 @@ export class Stage {
       deliver: (frame) => {
         this.#deliveries += 1;
         this.trace.arrived(this.time.nowMs(), frame, nameOf);
-        this.setup.camera?.arrived(this.time.nowMs(), frame);
+        this.setup.probe?.arrived(this.time.nowMs(), frame);
         const node = this.nodes[frame.destination - 1];
         if (node !== undefined) node.receive(frame);
         else this.clients[frame.destination - firstClientActor]?.receive(frame);
@@ -264,19 +264,19 @@ export class Stage {
         this.invariants.sent(node, frame, nameOf);
         if (frame.destination >= firstClientActor) return;
         const ends = [node.id, nameOf(frame.destination)] as const;
-        this.setup.camera?.sent(this.time.nowMs(), frame, frame, ends);
+        this.setup.probe?.sent(this.time.nowMs(), frame, frame, ends);
       },
       ring: (actor) => this.nodes[actor - 1]?.wake(),
     });
   }
 
   #record({ id, life, isPaused, isRefused, storage }: SimNode): void {
-    const { camera } = this.setup;
-    if (camera === undefined) return;
+    const { probe } = this.setup;
+    if (probe === undefined) return;
     const state = life === undefined ? 'down' : isPaused ? 'paused' : 'running';
     const failure = isRefused ? 'its storage lets it down' : undefined;
     const log = life && storage?.log;
-    camera.look(this.time.nowMs(), { id, state, life, log, failure });
+    probe.look(this.time.nowMs(), { id, state, life, log, failure });
   }
 
   #remarkLeadership({ id, life }: SimNode): void {

@@ -1,5 +1,6 @@
 /**
- * The tapes of a run in their directory: a file for each life of each node, a line for each record.
+ * The input logs of a run in their directory: a file for each life of each node, a line for each
+ * record.
  *
  * A line is JSON. Its last field is a checksum of the line and of all lines before it, so reading
  * finds a line that was altered, left out or moved.
@@ -9,36 +10,37 @@ import { access, constants, mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { RaftError } from '../../errors.js';
-import { type BeginRecord, type TapeRecord, tapeFormat } from './input-log.js';
+import { type BeginRecord, type InputRecord, inputLogFormat } from './input-log.js';
 
 const suffix = '.tape';
 
-/** `n1.2.tape` is the tape of the second life of n1. */
-export function tapeName(nodeId: string, incarnation: number): string {
+/** `n1.2.tape` is the input log of the second life of n1. */
+export function inputLogName(nodeId: string, incarnation: number): string {
   return `${encodeURIComponent(nodeId)}.${incarnation}${suffix}`;
 }
 
-/** The names of the tapes in a directory, sorted. Rejects as `readdir` does. */
-export async function tapesIn(directory: string): Promise<string[]> {
+/** The names of the input logs in a directory, sorted. Rejects as `readdir` does. */
+export async function inputLogsIn(directory: string): Promise<string[]> {
   return (await readdir(directory)).filter((name) => name.endsWith(suffix)).sort();
 }
 
 /**
- * Makes a directory for the tapes of a run: a node that cannot write its tape would never live.
- * Rejects with `RAFT_INVALID_OPTION`, which names `option`, if it cannot be written or has tapes.
+ * Makes a directory for the input logs of a run: a node that cannot write its input log would never
+ * live. Rejects with `RAFT_INVALID_OPTION`, which names `option`, if it cannot be written or has
+ * input logs.
  */
-export async function prepareTapes(directory: string, option: string): Promise<void> {
+export async function prepareInputLogs(directory: string, option: string): Promise<void> {
   const details = { option };
   const found = await mkdir(directory, { recursive: true, mode: 0o700 })
     .then(() => access(directory, constants.W_OK))
-    .then(() => tapesIn(directory))
+    .then(() => inputLogsIn(directory))
     .catch((cause: Error) => {
       const text = `${option} cannot be written: ${cause.message}`;
       throw new RaftError('RAFT_INVALID_OPTION', text, { cause, details });
     });
   if (found.length === 0) return;
   // Played back together, two runs would seem to be one that broke every promise.
-  const text = `${option} is '${directory}', which has tapes already; expected a directory without`;
+  const text = `${option} is '${directory}', which has input logs already; expected a directory without`;
   throw new RaftError('RAFT_INVALID_OPTION', text, { details });
 }
 
@@ -46,7 +48,7 @@ export async function prepareTapes(directory: string, option: string): Promise<v
  * Opens a new file to write records to. Each record is written at once: a thread that is killed
  * loses only its last turn.
  */
-export function openTapeFile(directory: string, name: string): (record: TapeRecord) => void {
+export function openInputLogFile(directory: string, name: string): (record: InputRecord) => void {
   // The thread closes it as it ends.
   const file = openSync(join(directory, name), 'wx', 0o600);
   let check = 0;
@@ -59,30 +61,34 @@ export function openTapeFile(directory: string, name: string): (record: TapeReco
 }
 
 /**
- * Reads the text of a tape. What follows its last newline is passed over: a thread that was killed
- * may have left half a line. Throws `RAFT_INVALID_TAPE`; `name` is for the message.
+ * Reads the text of an input log. What follows its last newline is passed over: a thread that was
+ * killed may have left half a line. Throws `RAFT_INVALID_TAPE`; `name` is for the message.
  */
-export function readTape(text: string, name: string): TapeRecord[] {
+export function readInputLog(text: string, name: string): InputRecord[] {
   const lines = text.split('\n').slice(0, -1);
   let check = 0;
   return lines.map((line, at) => {
     const json = `${line.slice(0, -checkLength)}}`;
     check = crc32(json, check);
     const number = at + 1;
-    if (!fieldForm.test(line)) throw invalid(name, number, 'is no record of a tape');
+    if (!fieldForm.test(line)) throw invalid(name, number, 'is no record of an input log');
     if (!line.endsWith(checkField(check))) {
       throw invalid(name, number, 'is damaged, or does not follow the line before it');
     }
-    const record = JSON.parse(json) as TapeRecord;
+    const record = JSON.parse(json) as InputRecord;
     if ((record.kind === 'begin') !== (at === 0)) {
-      throw invalid(name, number, 'stands where it cannot: one record begins a tape, the first');
+      throw invalid(
+        name,
+        number,
+        'stands where it cannot: one record begins an input log, the first',
+      );
     }
     if (record.kind === 'begin') checkFormat(record, name);
     return record;
   });
 }
 
-/** The error for a tape that cannot be played; `line` counts from 1. */
+/** The error for an input log that cannot be played; `line` counts from 1. */
 function invalid(name: string, line: number, problem: string): RaftError {
   const text = `line ${line} of ${name} ${problem}`;
   return new RaftError('RAFT_INVALID_TAPE', text, { details: { line } });
@@ -96,6 +102,10 @@ function checkField(check: number): string {
 }
 
 function checkFormat({ format }: BeginRecord, name: string): void {
-  if (format === tapeFormat) return;
-  throw invalid(name, 1, `has format ${format}; expected ${tapeFormat}: another version made it`);
+  if (format === inputLogFormat) return;
+  throw invalid(
+    name,
+    1,
+    `has format ${format}; expected ${inputLogFormat}: another version made it`,
+  );
 }

@@ -1,6 +1,6 @@
 /**
- * The tape of a node: everything that it received in one life, in order, and what it became then.
- * Played back, the tape makes the same node again, turn by turn.
+ * The input log of a node: everything that it received in one life, in order, and what it became
+ * then. Played back, the input log makes the same node again, turn by turn.
  *
  *     begin   what it was started with, and what its storage held then
  *     turn    the frames of a drain, the ticks that passed, which frames found no room; and then
@@ -9,7 +9,8 @@
  *     call    something that was asked of it between two turns
  *     end     it was closed; a life that was cut off has none
  *
- * What the node draws follows from its seed, so it is not on the tape. tape-file.ts has the lines.
+ * What the node draws follows from its seed, so it is not in the input log. input-log-file.ts has
+ * the lines.
  */
 import type { Lane } from '../../actor/mailbox/link.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
@@ -21,7 +22,7 @@ import type { Channel, Exchange } from '../channel.js';
 import type { TurnTime } from '../node/timekeeper.js';
 
 /** What a storage held. Bytes are base64. */
-export interface StorageImage {
+export interface StorageContents {
   readonly hardState: HardState;
   readonly firstIndex: number;
   readonly termBeforeFirst: number;
@@ -29,7 +30,7 @@ export interface StorageImage {
   readonly snapshot?: { readonly index: number; readonly term: number; readonly bytes: string };
 }
 
-export interface TapedFrame {
+export interface LoggedFrame {
   readonly source: ActorId;
   readonly sourceIncarnation: number;
   readonly kind: number;
@@ -40,49 +41,49 @@ export interface TapedFrame {
 }
 
 /** What was asked of a node between two turns. */
-export type TapedDeed =
+export type LoggedCall =
   | { readonly kind: 'attach'; readonly peer: ActorId; readonly incarnation: number }
   | { readonly kind: 'detach'; readonly peer: ActorId }
   | { readonly kind: 'transfer'; readonly to: NodeId }
   | { readonly kind: 'leader-ended'; readonly term: number; readonly campaigns: boolean };
 
 /** A letter for each attempt to send: `.` sent, `f` full, `d` dead, `t` too large, `u` unknown. */
-export type TapeAttempts = string;
+export type SendAttempts = string;
 
-export type TapeRecord =
+export type InputRecord =
   | {
       readonly kind: 'begin';
-      readonly format: typeof tapeFormat;
-      /** Names the run of the cluster: tapes of two runs do not fit together. */
+      readonly format: typeof inputLogFormat;
+      /** Names the run of the cluster: input logs of two runs do not fit together. */
       readonly run: string;
       readonly atMs: number;
       readonly record: ReplicaRecord;
       readonly incarnation: number;
       readonly clients: readonly (readonly [actor: ActorId, incarnation: number])[];
-      readonly sizes: TapedSizes;
-      readonly image: StorageImage;
-      readonly attempts: TapeAttempts;
+      readonly sizes: StorageLimits;
+      readonly image: StorageContents;
+      readonly attempts: SendAttempts;
     }
-  | { readonly kind: 'call'; readonly deed: TapedDeed; readonly attempts: TapeAttempts }
+  | { readonly kind: 'call'; readonly deed: LoggedCall; readonly attempts: SendAttempts }
   | {
       readonly kind: 'turn';
       readonly atMs: number;
-      readonly frames: readonly TapedFrame[];
+      readonly frames: readonly LoggedFrame[];
       readonly time: TurnTime;
-      readonly attempts: TapeAttempts;
+      readonly attempts: SendAttempts;
       readonly state: string;
       /** Of the state machine. */
       readonly digest?: string;
     }
   | { readonly kind: 'end'; readonly atMs: number };
 
-/** The format of the records. Tapes of another format are refused. */
-export const tapeFormat = 5;
+/** The format of the records. Input logs of another format are refused. */
+export const inputLogFormat = 5;
 
-export type BeginRecord = Extract<TapeRecord, { kind: 'begin' }>;
+export type BeginRecord = Extract<InputRecord, { kind: 'begin' }>;
 
-/** Limits of the storage that the tape was made on. */
-export interface TapedSizes {
+/** Limits of the storage that the input log was made on. */
+export interface StorageLimits {
   readonly logBytesMax: number;
   readonly entryBytesMax: number;
   readonly entriesMax: number;
@@ -100,21 +101,21 @@ export function stateOf({ raft, replica }: BootedReplica): string {
   return `${currentTerm} ${role} ${leaderId} ${commitIndex} ${lastLogIndex} ${replica.lastApplied}`;
 }
 
-/** Writes the tape of one life. */
-export class Tape {
-  readonly #write: (record: TapeRecord) => void;
+/** Writes the input log of one life. */
+export class InputLog {
+  readonly #write: (record: InputRecord) => void;
   readonly #nowMs: () => number;
-  #frames: TapedFrame[] = [];
+  #frames: LoggedFrame[] = [];
   #attempts = '';
   #turns = 0;
   #state = '';
 
-  constructor(write: (record: TapeRecord) => void, nowMs: () => number) {
+  constructor(write: (record: InputRecord) => void, nowMs: () => number) {
     this.#write = write;
     this.#nowMs = nowMs;
   }
 
-  /** The same exchange; the tape notes which frames found room. */
+  /** The same exchange; the input log notes which frames found room. */
   exchange(exchange: Exchange): Exchange {
     return {
       channel: (to) => {
@@ -132,7 +133,7 @@ export class Tape {
   begin(fields: Omit<BeginRecord, 'kind' | 'format' | 'atMs' | 'attempts'>): void {
     const atMs = this.#nowMs();
     const attempts = this.#takeAttempts();
-    this.#write({ kind: 'begin', format: tapeFormat, atMs, ...fields, attempts });
+    this.#write({ kind: 'begin', format: inputLogFormat, atMs, ...fields, attempts });
   }
 
   /** A frame that the node is about to receive. */
@@ -143,7 +144,7 @@ export class Tape {
   }
 
   /** The node has done what it was asked to do between two turns. */
-  call(deed: TapedDeed): void {
+  call(deed: LoggedCall): void {
     this.#write({ kind: 'call', deed, attempts: this.#takeAttempts() });
   }
 
@@ -188,7 +189,7 @@ export class Tape {
     };
   }
 
-  #takeAttempts(): TapeAttempts {
+  #takeAttempts(): SendAttempts {
     const attempts = this.#attempts;
     this.#attempts = '';
     return attempts;
@@ -196,7 +197,7 @@ export class Tape {
 }
 
 /** Copies out what a storage holds. */
-export function imageOf(storage: Storage): StorageImage {
+export function contentsOf(storage: Storage): StorageContents {
   const snapshot = loadSnapshot(storage);
   const { log } = storage;
   return {
@@ -220,7 +221,7 @@ export function imageOf(storage: Storage): StorageImage {
 }
 
 /** Fills an empty storage with what another one held. */
-export function restoreImage(storage: Storage, image: StorageImage): void {
+export function restoreContents(storage: Storage, image: StorageContents): void {
   const { hardState, firstIndex, termBeforeFirst, entries, snapshot } = image;
   storage.saveHardState(hardState);
   if (firstIndex > 1) {

@@ -24,8 +24,8 @@ import type { Work } from '../../store/work.js';
 import { type BootedReplica, bootReplica, type ReplicaRecord } from '../boot.js';
 import type { Exchange } from '../channel.js';
 import { GaugeBoard } from '../gauges.js';
-import { imageOf, Tape } from '../input-log/input-log.js';
-import { openTapeFile, tapeName } from '../input-log/input-log-file.js';
+import { contentsOf, InputLog } from '../input-log/input-log.js';
+import { inputLogName, openInputLogFile } from '../input-log/input-log-file.js';
 import { type LogTail, tailOf } from '../log-tail.js';
 import {
   type ExportedSnapshot,
@@ -49,17 +49,17 @@ export interface NodeRecord extends ReplicaRecord, StorageRecord {
   readonly gauges: SharedArrayBuffer;
   /** The cluster is new, and this node is the one that campaigns at once. */
   readonly isFirst?: boolean;
-  /** Where a tape of each life goes. Default: none is made. */
-  readonly recordTo?: TapeDestination;
+  /** Where an input log of each life goes. Default: none is made. */
+  readonly recordTo?: InputLogDestination;
   /** The URLs of the modules with custom state machines, by their place in the cluster. */
   readonly machines: Readonly<Record<string, string>>;
   /** Where the store keeps its keys. */
   readonly memory: SharedArrayBuffer;
 }
 
-export interface TapeDestination {
+export interface InputLogDestination {
   readonly directory: string;
-  /** What all tapes of one cluster have in common. */
+  /** What all input logs of one cluster have in common. */
   readonly run: string;
 }
 
@@ -145,7 +145,7 @@ class Node implements Behavior {
   readonly #context: ActorContext<NodeRecord>;
   readonly #names: MachineNames;
   readonly #booted: BootedReplica;
-  readonly #tape: Tape | undefined;
+  readonly #inputLog: InputLog | undefined;
   readonly #board: GaugeBoard;
   readonly #time: Timekeeper;
   readonly #opened: OpenedStorage;
@@ -167,7 +167,7 @@ class Node implements Behavior {
       context.wake();
     });
     this.#opened = opened;
-    this.#tape = openTape(context);
+    this.#inputLog = openInputLog(context);
     this.#booted = this.#boot(opened.storage, machines);
     this.#board = new GaugeBoard(
       gauges,
@@ -220,7 +220,7 @@ class Node implements Behavior {
     if (this.#late.length > 0) for (const work of this.#late.splice(0)) work();
     const time = this.#time.turn(() => mailbox.drain(this.#receive));
     mailbox.release();
-    this.#tape?.turn(time, this.#booted);
+    this.#inputLog?.turn(time, this.#booted);
     this.#board.write(this.#booted.replica.gauges);
     return time.hasMore;
   }
@@ -228,7 +228,7 @@ class Node implements Behavior {
   readonly #receive = (frame: Frame): void => {
     if (this.#context.messenger.accept(frame)) return;
     const { lateTicks } = this.#time;
-    this.#tape?.frame(frame, lateTicks);
+    this.#inputLog?.frame(frame, lateTicks);
     this.#booted.replica.receive(frame, lateTicks);
   };
 
@@ -256,13 +256,13 @@ class Node implements Behavior {
     },
     transferLeadership: (to: string) => {
       const result = this.#booted.raft.transferLeadership(to);
-      this.#tape?.call({ kind: 'transfer', to });
+      this.#inputLog?.call({ kind: 'transfer', to });
       this.#context.wake();
       return result;
     },
     leaderEnded: (term: number, campaigns: boolean) => {
       this.#booted.raft.leaderEnded(term, { campaigns });
-      this.#tape?.call({ kind: 'leader-ended', term, campaigns });
+      this.#inputLog?.call({ kind: 'leader-ended', term, campaigns });
       this.#context.wake();
     },
   };
@@ -270,12 +270,12 @@ class Node implements Behavior {
   linkAttached(peer: number): void {
     const incarnation = this.#context.space.incarnation(peer);
     this.#booted.replica.attachClient(peer, incarnation);
-    this.#tape?.call({ kind: 'attach', peer, incarnation });
+    this.#inputLog?.call({ kind: 'attach', peer, incarnation });
   }
 
   linkDetached(peer: number): void {
     this.#booted.replica.detachClient(peer);
-    this.#tape?.call({ kind: 'detach', peer });
+    this.#inputLog?.call({ kind: 'detach', peer });
   }
 
   async close(): Promise<void> {
@@ -285,7 +285,7 @@ class Node implements Behavior {
     if (this.#isAbandoned) return;
     try {
       this.#booted.replica.close();
-      this.#tape?.end();
+      this.#inputLog?.end();
       await this.#opened.queue?.flush();
     } catch (error) {
       if (this.#isAbandoned) return;
@@ -317,7 +317,7 @@ class Node implements Behavior {
 
   async #export(options: ExportJobOptions): Promise<ExportedSnapshot> {
     const { recordTo, isShared } = this.#context.data;
-    if (recordTo !== undefined) throw notOnTape();
+    if (recordTo !== undefined) throw notRecordable();
     const queue = isShared ? new QueuedFileSystem() : undefined;
     if (queue) this.#exports.set(options.partPath, queue);
     const words = { machines: this.#names, codec: options.codec };
@@ -366,7 +366,7 @@ class Node implements Behavior {
       this.#context.peers(),
       (peer) => [peer, space.incarnation(peer)] as const,
     );
-    const image = this.#tape && imageOf(storage);
+    const image = this.#inputLog && contentsOf(storage);
     const { logBytesMax, entryBytesMax, entriesMax, snapshotBytesMax } = storage.usage;
     const sizes = { logBytesMax, entryBytesMax, entriesMax, snapshotBytesMax };
     const exchange: Exchange = {
@@ -379,7 +379,7 @@ class Node implements Behavior {
       incarnation,
       nowMs: () => space.clock.nowMs(),
       storage,
-      exchange: this.#tape?.exchange(exchange) ?? exchange,
+      exchange: this.#inputLog?.exchange(exchange) ?? exchange,
       clients,
       onLeadership: (leadership) => this.#announce(leadership),
       onWarning: (notice) => this.#context.tell(actorRef<ClusterHandlers>(supervisorId), notice),
@@ -398,7 +398,7 @@ class Node implements Behavior {
       run: data.run,
     };
     const run = data.recordTo?.run ?? '';
-    this.#tape?.begin({ run, record, incarnation, clients, sizes, image });
+    this.#inputLog?.begin({ run, record, incarnation, clients, sizes, image });
     return booted;
   }
 
@@ -409,15 +409,15 @@ class Node implements Behavior {
   }
 }
 
-function openTape({ data, incarnation }: ActorContext<NodeRecord>): Tape | undefined {
+function openInputLog({ data, incarnation }: ActorContext<NodeRecord>): InputLog | undefined {
   if (data.recordTo === undefined) return undefined;
-  const write = openTapeFile(data.recordTo.directory, tapeName(data.self.id, incarnation));
-  return new Tape(write, () => systemClock.nowMs());
+  const write = openInputLogFile(data.recordTo.directory, inputLogName(data.self.id, incarnation));
+  return new InputLog(write, () => systemClock.nowMs());
 }
 
-/** Tapes do not record exports. An export can delay a checkpoint, so playback would differ. */
-function notOnTape(): RaftError {
-  return new RaftError('RAFT_INVALID_OPTION', 'a cluster that makes tapes exports no snapshots', {
+/** Input logs do not record exports. An export can delay a checkpoint, so playback would differ. */
+function notRecordable(): RaftError {
+  return new RaftError('RAFT_INVALID_OPTION', 'a cluster with input logs exports no snapshots', {
     details: { option: 'recordTo' },
   });
 }

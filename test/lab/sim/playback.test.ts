@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { runCommandLine } from '../../../src/cli/command-line.js';
 import { createCluster } from '../../../src/index.js';
-import { playBack, type TapedLine } from '../../../src/lab/sim/playback.js';
-import { TapeCamera } from '../../../src/lab/sim/recording/playback-probe.js';
-import type { TapeRecord } from '../../../src/replica/input-log/input-log.js';
-import { readTape } from '../../../src/replica/input-log/input-log-file.js';
+import { type LoggedLine, playBack } from '../../../src/lab/sim/playback.js';
+import { PlaybackProbe } from '../../../src/lab/sim/recording/playback-probe.js';
+import type { InputRecord } from '../../../src/replica/input-log/input-log.js';
+import { readInputLog } from '../../../src/replica/input-log/input-log-file.js';
 import type { Ended } from '../../cli/balsa.js';
 import { inProcess } from '../../cli/in-process.js';
 
@@ -42,30 +42,30 @@ async function record(directory: string): Promise<void> {
 
 const balsa = (args: readonly string[]): Promise<Ended> => inProcess(runCommandLine, args);
 
-async function linesOf(directory: string): Promise<TapedLine[]> {
-  const lines: (TapedLine & { readonly atMs: number })[] = [];
-  for (const tape of await readdir(directory)) {
-    const text = await readFile(join(directory, tape), 'utf8');
+async function linesOf(directory: string): Promise<LoggedLine[]> {
+  const lines: (LoggedLine & { readonly atMs: number })[] = [];
+  for (const inputLog of await readdir(directory)) {
+    const text = await readFile(join(directory, inputLog), 'utf8');
     let atMs = 0;
-    for (const [at, taped] of readTape(text, tape).entries()) {
-      if (taped.kind !== 'call') atMs = taped.atMs;
-      lines.push({ tape, line: at + 1, record: taped, atMs });
+    for (const [at, logged] of readInputLog(text, inputLog).entries()) {
+      if (logged.kind !== 'call') atMs = logged.atMs;
+      lines.push({ inputLog, line: at + 1, record: logged, atMs });
     }
   }
   return lines.sort((one, other) => one.atMs - other.atMs);
 }
 
-function withLateFrames(line: TapedLine): TapedLine {
+function withLateFrames(line: LoggedLine): LoggedLine {
   if (line.record.kind !== 'turn') return line;
   const frames = line.record.frames.map((frame) => ({ ...frame, lateTicks: frame.lateTicks + 1 }));
   return { ...line, record: { ...line.record, frames } };
 }
 
 /** What the recording of a whole run has to show. */
-async function checkRecording(t: ExecutionContext, lines: readonly TapedLine[]): Promise<void> {
-  const camera = new TapeCamera();
-  await playBack(lines, camera);
-  const { nodes, events } = camera.finish('a run', []);
+async function checkRecording(t: ExecutionContext, lines: readonly LoggedLine[]): Promise<void> {
+  const probe = new PlaybackProbe();
+  await playBack(lines, probe);
+  const { nodes, events } = probe.finish('a run', []);
 
   t.deepEqual(nodes, ['n1', 'n2', 'n3']);
   const won = events.filter((event) => event.kind === 'election' && event.step === 'won');
@@ -80,7 +80,7 @@ async function checkRecording(t: ExecutionContext, lines: readonly TapedLine[]):
 }
 
 test('a run on threads plays back turn by turn, crashes and all, and the command says so', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'balsa-tapes-'));
+  const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   await record(directory);
 
@@ -96,35 +96,37 @@ test('a run on threads plays back turn by turn, crashes and all, and the command
   const { exitCode, stdout } = await balsa(['sim', 'playback', directory, '--html', page]);
   t.is(exitCode, 0);
   t.regex(await readFile(page, 'utf8'), /^<!doctype html>/);
-  t.regex(stdout, /^4 tapes, 1 of them cut off by the end of a thread\n/);
+  t.regex(stdout, /^4 input logs, 1 of them cut off by the end of a thread\n/);
   t.regex(stdout, /every turn had the same result as on its thread/);
 
   await checkRecording(t, lines);
 
-  const at = lines.findLastIndex(({ record: taped }) => {
-    return taped.kind === 'turn' && taped.frames.some(({ kind }) => kind === 1);
+  const at = lines.findLastIndex(({ record: logged }) => {
+    return logged.kind === 'turn' && logged.frames.some(({ kind }) => kind === 1);
   });
-  const altered = lines.map((line, place): TapedLine => {
-    const { record: taped } = line;
-    if (place !== at || taped.kind !== 'turn') return line;
-    return { ...line, record: { ...taped, frames: [] } };
+  const altered = lines.map((line, place): LoggedLine => {
+    const { record: logged } = line;
+    if (place !== at || logged.kind !== 'turn') return line;
+    return { ...line, record: { ...logged, frames: [] } };
   });
   const { departure: departed } = await playBack(altered);
-  t.is(departed?.tape, lines[at]?.tape);
+  t.is(departed?.inputLog, lines[at]?.inputLog);
   t.true((departed?.line ?? 0) >= (lines[at]?.line ?? 0));
 });
 
 test('a turn that ends otherwise, and sends otherwise, is named', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'balsa-tapes-'));
+  const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   await record(directory);
   const lines = await linesOf(directory);
-  const place = lines.findIndex(({ record: taped }) => {
-    return taped.kind === 'turn' && taped.attempts.length > 0;
+  const place = lines.findIndex(({ record: logged }) => {
+    return logged.kind === 'turn' && logged.attempts.length > 0;
   });
-  const alter = async (change: Partial<TapeRecord>): Promise<string> => {
+  const alter = async (change: Partial<InputRecord>): Promise<string> => {
     const altered = lines.map((line, at) => {
-      return at === place ? { ...line, record: { ...line.record, ...change } as TapeRecord } : line;
+      return at === place
+        ? { ...line, record: { ...line.record, ...change } as InputRecord }
+        : line;
     });
     return (await playBack(altered)).departure?.text ?? '';
   };
@@ -138,8 +140,12 @@ const damages: readonly (readonly [string, (text: string) => string, RegExp])[] 
   ['a letter altered', (text) => text.replace(/"ticks":\d/, '"ticks":x'), /line \d+ .*is damaged/],
   ['a line missing', without(3), /line 3 of n1.1.tape is damaged, or does not follow/],
   ['no beginning', without(1), /line 1 of n1.1.tape is damaged/],
-  ['not a tape', () => '{"kind":"begin"}\n', /line 1 of n1.1.tape is no record of a tape/],
-  ['bytes of anything', () => '\0\u0001\n\n', /line 1 of n1.1.tape is no record of a tape/],
+  [
+    'not an input log',
+    () => '{"kind":"begin"}\n',
+    /line 1 of n1.1.tape is no record of an input log/,
+  ],
+  ['bytes of anything', () => '\0\u0001\n\n', /line 1 of n1.1.tape is no record of an input log/],
 ];
 
 function without(line: number): (text: string) => string {
@@ -150,18 +156,18 @@ function without(line: number): (text: string) => string {
       .join('\n');
 }
 
-test('a tape that is damaged, of another run or no tape at all is bad input', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'balsa-tapes-'));
+test('an input log that is damaged, of another run or no input log at all is bad input', async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   const [one, other, copy] = ['one', 'other', 'copy'].map((name) => join(directory, name));
   for (const recordTo of [one, other] as string[]) {
     await using cluster = await createCluster({ size: 1, recordTo });
     await cluster.set('a', 1);
   }
-  const tape = join(String(one), 'n1.1.tape');
-  const whole = await readFile(tape, 'utf8');
+  const inputLog = join(String(one), 'n1.1.tape');
+  const whole = await readFile(inputLog, 'utf8');
   const played = async (text: string): Promise<Ended> => {
-    await writeFile(tape, text);
+    await writeFile(inputLog, text);
     return balsa(['sim', 'playback', String(one)]);
   };
 
@@ -171,7 +177,7 @@ test('a tape that is damaged, of another run or no tape at all is bad input', as
     t.regex(stderr, /^balsa: RAFT_INVALID_TAPE: /, name);
     t.regex(stderr, message, name);
   }
-  t.regex((await played('')).stderr, /RAFT_INVALID_TAPE: every tape is empty/);
+  t.regex((await played('')).stderr, /RAFT_INVALID_TAPE: every input log is empty/);
   // What a thread leaves that is killed while it writes, or before.
   for (const [text, exitCode] of [
     [whole.slice(0, -9), 0],
@@ -186,12 +192,12 @@ test('a tape that is damaged, of another run or no tape at all is bad input', as
   t.regex(stderr, /RAFT_INVALID_TAPE: n2.1.tape comes from another run than n1.1.tape/);
 });
 
-test('a directory that cannot hold the tapes of a run is refused before a node starts', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'balsa-tapes-'));
+test('a directory that cannot hold the input logs of a run is refused before a node starts', async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   await writeFile(join(directory, 'n1.1.tape'), '');
 
-  for (const recordTo of ['/dev/null/tapes', directory]) {
+  for (const recordTo of ['/dev/null/inputs', directory]) {
     const refusal = { code: 'RAFT_INVALID_OPTION', message: /^recordTo / };
     await t.throwsAsync(createCluster({ size: 1, recordTo }), refusal);
     const { exitCode, stderr } = await balsa(['chaos', '--nemesis', 'none', '--record', recordTo]);
@@ -200,12 +206,12 @@ test('a directory that cannot hold the tapes of a run is refused before a node s
   }
 });
 
-test('a directory without tapes is bad input', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'balsa-tapes-'));
+test('a directory without input logs is bad input', async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
 
   const { exitCode, stderr } = await balsa(['sim', 'playback', directory]);
 
   t.is(exitCode, 2);
-  t.regex(stderr, /has no tapes/);
+  t.regex(stderr, /has no input logs/);
 });

@@ -2,7 +2,6 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { compare } from '../../../../benchmarks/compare.js';
-import { setting, type ValuesOf } from '../../../../benchmarks/harness/benchmark.js';
 import {
   type MeasuredPage,
   measureReport,
@@ -10,6 +9,7 @@ import {
 } from '../../../../benchmarks/harness/report.js';
 import { defaultSections, sections } from '../../../../benchmarks/harness/sections.js';
 import { decimal, flag, invalidValue, optional, text, whole } from '../../../options.js';
+import { setting, type ValuesOf } from '../../../setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../definition.js';
 import { tryFile, tryFolder, writeOutput } from '../../output-file.js';

@@ -2,12 +2,7 @@
 
 import { Help } from 'commander';
 import { benchmarks, commandOf } from '../../../../benchmarks/catalogue.js';
-import {
-  type Benchmark,
-  type Result,
-  setting,
-  type ValuesOf,
-} from '../../../../benchmarks/harness/benchmark.js';
+import type { Benchmark, Result } from '../../../../benchmarks/harness/benchmark.js';
 import type { DiskFigures } from '../../../../benchmarks/harness/disk.js';
 import { PeerFailure } from '../../../../benchmarks/harness/etcd/etcd-members.js';
 import type { LoadVerdict } from '../../../../benchmarks/harness/load/verdict.js';
@@ -17,6 +12,7 @@ import { resolveOptions } from '../../../cluster/options.js';
 import { count, counted, micros, rounded } from '../../../format/figures.js';
 import { alignedLines, withoutEmpty } from '../../../format/table.js';
 import { flag, oneOf, optional, whole } from '../../../options.js';
+import { setting, type ValuesOf } from '../../../setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../definition.js';
 import { createProgress } from '../../terminal/progress.js';

@@ -1,7 +1,6 @@
 /** `balsa chaos`: clients and faults at work on a live cluster, and what the clients saw. */
 
 import { basename } from 'node:path';
-import { setting, type ValuesOf } from '../../../../benchmarks/harness/benchmark.js';
 import { ScratchDirectory } from '../../../../benchmarks/harness/scratch-directory.js';
 import type { Client } from '../../../client/client.js';
 import { openClient } from '../../../client/port.js';
@@ -26,7 +25,8 @@ import { faultEvent } from '../../../lab/recording/events.js';
 import type { RecordedEvent } from '../../../lab/recording/recording.js';
 import { decimal, invalidOption, oneOf, optional, text, whole } from '../../../options.js';
 import { Prng } from '../../../prng.js';
-import { prepareTapes } from '../../../replica/input-log/input-log-file.js';
+import { prepareInputLogs } from '../../../replica/input-log/input-log-file.js';
+import { setting, type ValuesOf } from '../../../setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../definition.js';
 import { LeaderWatch } from '../../leader-watch.js';
@@ -99,7 +99,7 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   const flags = { ...given, nemesis: nemesisOf(given) };
   const { nodes: size, history, html, seed: givenSeed, record: recordTo } = flags;
   // Before the history is opened, which empties it.
-  if (recordTo !== undefined) await prepareTapes(recordTo, '--record');
+  if (recordTo !== undefined) await prepareInputLogs(recordTo, '--record');
   using output = history === undefined ? undefined : await HistoryFile.open(history);
   if (html !== undefined) await tryFile('--html', html);
   // For the data of the nodes, if their disks are to fail.
@@ -146,7 +146,7 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   return worstOf(codes);
 }
 
-/** Tapes are made of nodes in memory, so a recorded run has no disks that could fail. */
+/** Input logs are made of nodes in memory, so a recorded run has no disks that could fail. */
 function nemesisOf({ nemesis = nemesisNames, record }: ChaosOptions): readonly NemesisName[] {
   if (record === undefined || !needsDisks(nemesis)) return nemesis;
   if (nemesis === nemesisNames) return nemesis.filter((name) => !diskNames.includes(name));

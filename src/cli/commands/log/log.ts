@@ -2,9 +2,9 @@
 
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { setting } from '../../../../benchmarks/harness/benchmark.js';
 import { isRaftError, RaftError } from '../../../errors.js';
 import { flag } from '../../../options.js';
+import { setting } from '../../../setting.js';
 import { readIdentity } from '../../../storage/directory/identity.js';
 import { refuseNewerFiles } from '../../../storage/directory/newer-files.js';
 import { readOnlyFileSystem } from '../../../storage/file-system/file-system.js';

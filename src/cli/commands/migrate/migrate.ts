@@ -1,12 +1,12 @@
 /** `balsa migrate`: copies a store to another place, such as a real etcd, and verifies the copy. */
 import { existsSync, statSync } from 'node:fs';
-import { setting, type ValuesOf } from '../../../../benchmarks/harness/benchmark.js';
 import type { LeaseId, Store } from '../../../api/store.js';
 import { Cluster } from '../../../cluster/cluster.js';
 import { openEtcdStore } from '../../../etcd/store.js';
 import { count, counted } from '../../../format/figures.js';
 import { parseDocument } from '../../../lab/text/json-document.js';
 import { flag, invalidOption, optional, text } from '../../../options.js';
+import { setting, type ValuesOf } from '../../../setting.js';
 import { type OpenedCluster, openCopy, openInPlace, openRaw } from '../../closed-cluster.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../definition.js';

@@ -1,8 +1,8 @@
 /** `balsa start`: the demonstration. */
 
-import { setting } from '../../../../benchmarks/harness/benchmark.js';
 import { clusterSeed } from '../../../cluster/options.js';
 import { decimal, flag, optional, whole } from '../../../options.js';
+import { setting } from '../../../setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../definition.js';
 import { demonstrate } from './demonstration.js';

@@ -1,5 +1,5 @@
 /** `balsa top`: a cluster at work in the terminal, with a key for each fault. */
-import { setting } from '../../../../benchmarks/harness/benchmark.js';
+
 import { sleep, systemClock } from '../../../clock.js';
 import { createCluster } from '../../../cluster/cluster.js';
 import { clusterSeed, clusterSize } from '../../../cluster/options.js';
@@ -9,6 +9,7 @@ import { leadersOf } from '../../../lab/recording/headline.js';
 import type { Order } from '../../../lab/recording/live.js';
 import type { Scene } from '../../../lab/recording/scene.js';
 import { optional } from '../../../options.js';
+import { setting } from '../../../setting.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../definition.js';
 import { Screen } from '../../terminal/screen.js';

@@ -1,6 +1,6 @@
 /**
- * Records a playback. Tapes tell when a node received a message. When it was sent follows from the
- * turn in which the sender, played back, sends it again.
+ * Records a playback. Input logs tell when a node received a message. When it was sent follows from
+ * the turn in which the sender, played back, sends it again.
  */
 import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../../actor/space.js';
@@ -8,7 +8,7 @@ import type { BootedReplica } from '../../../replica/boot.js';
 import type { BeginRecord } from '../../../replica/input-log/input-log.js';
 import type { StoredLog } from '../../../storage/storage.js';
 import type { RecordedEvent, Recording } from '../../recording/recording.js';
-import { Camera, wordsOf } from './probe.js';
+import { Probe, wordsOf } from './probe.js';
 
 /** A turn of a node that was played back. */
 export interface PlayedTurn {
@@ -23,8 +23,8 @@ export interface PlayedTurn {
 /** The line of a receiver may stand before that of the sender, but not by more than this. */
 const slackMs = 50;
 
-export class TapeCamera {
-  readonly #camera = new Camera();
+export class PlaybackProbe {
+  readonly #probe = new Probe();
   readonly #names = new Map<ActorId, string>();
   readonly #arrivals: { readonly at: number; readonly name: string }[] = [];
   /** When each living node did its last turn. */
@@ -41,10 +41,10 @@ export class TapeCamera {
   turned({ atMs, id, life, log, received, sent }: PlayedTurn): void {
     const at = this.#at(atMs);
     this.#turnedAt.set(id, at);
-    this.#camera.look(at, { id, state: 'running', life, log });
+    this.#probe.look(at, { id, state: 'running', life, log });
     for (const frame of sent) {
       const ends = this.#endsOf(frame);
-      if (ends !== undefined) this.#camera.sent(at, nameOf(frame, ends), frame, ends);
+      if (ends !== undefined) this.#probe.sent(at, nameOf(frame, ends), frame, ends);
     }
     for (const frame of received) {
       const ends = this.#endsOf(frame);
@@ -58,12 +58,12 @@ export class TapeCamera {
     this.#turnedAt.delete(id);
   }
 
-  /** `seen`: what the tapes cannot know, such as faults and calls, in ms of the same clock. */
+  /** `seen`: what the input logs cannot know, such as faults and calls, in ms of the same clock. */
   finish(title: string, seen: readonly RecordedEvent[]): Recording {
     this.#deliver(Number.POSITIVE_INFINITY);
     for (const id of [...this.#turnedAt.keys()]) this.#bury(id);
-    for (const event of seen) this.#camera.add(this.#shifted(event));
-    return this.#camera.finish(title, [...this.#names.values()]);
+    for (const event of seen) this.#probe.add(this.#shifted(event));
+    return this.#probe.finish(title, [...this.#names.values()]);
   }
 
   #shifted(event: RecordedEvent): RecordedEvent {
@@ -82,13 +82,13 @@ export class TapeCamera {
     const at = this.#turnedAt.get(id);
     this.#turnedAt.delete(id);
     if (at === undefined) return;
-    this.#camera.look(at, { id, state: 'down', life: undefined, log: undefined });
+    this.#probe.look(at, { id, state: 'down', life: undefined, log: undefined });
   }
 
   #deliver(untilMs: number): void {
     const later = this.#arrivals.findIndex(({ at }) => at > untilMs);
     const due = this.#arrivals.splice(0, later < 0 ? this.#arrivals.length : later);
-    for (const { at, name } of due) this.#camera.arrived(at, name);
+    for (const { at, name } of due) this.#probe.arrived(at, name);
   }
 
   /** `undefined` if one end is a client. */

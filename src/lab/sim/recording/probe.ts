@@ -1,6 +1,6 @@
 /**
- * Records nodes that run on this thread, under virtual time or from tapes. After each turn of a
- * node it tells what has changed.
+ * Records nodes that run on this thread, under virtual time or from input logs. After each turn of
+ * a node it tells what has changed.
  */
 import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { BootedReplica } from '../../../replica/boot.js';
@@ -31,7 +31,7 @@ const entriesMax = 12;
 
 type Sent = MessageEvent & { readonly at: number };
 
-export class Camera {
+export class Probe {
   readonly #buffer = new RecordingBuffer();
   readonly #seen = new Map<string, NodeEvent>();
   /** How the log of each node ended when it was seen last. */

@@ -4,7 +4,7 @@ import { callEvents, loadEvents } from '../../recording/events.js';
 import type { Recording, VerdictEvent } from '../../recording/recording.js';
 import type { Scenario } from '../scenario.js';
 import { type RunResult, runScenario, type TraceOptions } from '../simulation.js';
-import { Camera } from './probe.js';
+import { Probe } from './probe.js';
 
 export interface RecordedRun extends RunResult {
   readonly recording: Recording;
@@ -14,20 +14,20 @@ export interface RecordedRun extends RunResult {
 export async function recordScenario(
   seed: number,
   scenario: Scenario,
-  options: Omit<TraceOptions, 'camera'> = {},
+  options: Omit<TraceOptions, 'probe'> = {},
 ): Promise<RecordedRun> {
-  const camera = new Camera();
+  const probe = new Probe();
   const { minMs, maxMs } = scenario.options.latencyMs;
-  camera.add({ at: 0, kind: 'pace', hopMs: (minMs + maxMs) / 2 });
-  const result = await runScenario(scenario, { ...options, camera });
-  const calls = callEvents(operationsOf(result.history), { zeroMs: 0, endMs: camera.endsAt });
-  for (const event of [...calls, ...loadEvents(calls)]) camera.add(event);
-  const at = Math.max(camera.endsAt, result.counts.simulatedMs);
-  camera.add({ at, ...verdictEvent(result, calls.length) });
+  probe.add({ at: 0, kind: 'pace', hopMs: (minMs + maxMs) / 2 });
+  const result = await runScenario(scenario, { ...options, probe });
+  const calls = callEvents(operationsOf(result.history), { zeroMs: 0, endMs: probe.endsAt });
+  for (const event of [...calls, ...loadEvents(calls)]) probe.add(event);
+  const at = Math.max(probe.endsAt, result.counts.simulatedMs);
+  probe.add({ at, ...verdictEvent(result, calls.length) });
   const { violation } = result;
   const title = `seed ${seed}${violation ? ` breaks '${violation.invariant}'` : ''}`;
   const nodes = Array.from({ length: scenario.nodes }, (_, place) => `n${place + 1}`);
-  return { ...result, recording: camera.finish(title, nodes) };
+  return { ...result, recording: probe.finish(title, nodes) };
 }
 
 function verdictEvent({ verdict, violation }: RunResult, operations: number): VerdictEvent {
