@@ -7,16 +7,16 @@ import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { mebibytes, ms } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
+import { verifyLoad } from '../src/lab/load/ledger.js';
+import { writeKeys } from '../src/lab/load/load.js';
+import { SteadyLoad } from '../src/lab/load/steady-load.js';
+import { judge } from '../src/lab/load/verdict.js';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
+import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
 import { whole } from '../src/options.js';
 import { setting } from '../src/setting.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
-import { verifyLoad } from './harness/load/ledger.js';
-import { writeKeys } from './harness/load/load.js';
-import { SteadyLoad } from './harness/load/steady-load.js';
-import { judge } from './harness/load/verdict.js';
-import { ScratchDirectory } from './harness/scratch-directory.js';
 import * as settings from './harness/settings.js';
-import { pause, stopwatch } from './harness/stopwatch.js';
 import { Subject } from './harness/subject.js';
 
 /** How long only the client writes, in each round. */

@@ -6,16 +6,16 @@
  */
 import type { Cluster } from '../src/cluster/cluster.js';
 import { micros, ms } from '../src/format/figures.js';
+import { statusOf } from '../src/lab/load/end-leader.js';
+import { writeKeys } from '../src/lab/load/load.js';
+import { SteadyLoad } from '../src/lab/load/steady-load.js';
+import { judge } from '../src/lab/load/verdict.js';
+import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
 import { whole } from '../src/options.js';
 import type { NodeId } from '../src/raft/index.js';
 import { setting } from '../src/setting.js';
-import { statusOf } from './failover.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
-import { writeKeys } from './harness/load/load.js';
-import { SteadyLoad } from './harness/load/steady-load.js';
-import { judge } from './harness/load/verdict.js';
 import * as settings from './harness/settings.js';
-import { pause, stopwatch } from './harness/stopwatch.js';
 import { Subject } from './harness/subject.js';
 
 export const catchUp: Benchmark = benchmark({

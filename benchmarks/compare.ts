@@ -11,11 +11,11 @@ import { systemClock } from '../src/clock.js';
 import { createCluster } from '../src/cluster/cluster.js';
 import { micros, ms } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { whole } from '../src/options.js';
 import { setting, type ValuesOf } from '../src/setting.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
-import { ScratchDirectory } from './harness/scratch-directory.js';
 
 /** What all stores can do. Some return the answer, others a promise. */
 interface Peer {

@@ -2,14 +2,14 @@
 import { type Cluster, createCluster } from '../src/cluster/cluster.js';
 import { ms } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
+import { leaderOf } from '../src/lab/load/end-leader.js';
+import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
+import { judge } from '../src/lab/load/verdict.js';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { whole } from '../src/options.js';
 import type { NodeId } from '../src/raft/index.js';
 import { setting } from '../src/setting.js';
-import { leaderOf, steadyKeys } from './failover.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
-import { SteadyLoad } from './harness/load/steady-load.js';
-import { judge } from './harness/load/verdict.js';
-import { ScratchDirectory } from './harness/scratch-directory.js';
 import * as settings from './harness/settings.js';
 
 /** Begins a fault, and resolves to what takes it back. */

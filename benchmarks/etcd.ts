@@ -7,6 +7,11 @@
 import { loadGrpc } from '../src/etcd/connection/grpc.js';
 import { count } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
+import { clientHere } from '../src/lab/load/clients.js';
+import type { LoadLedger } from '../src/lab/load/ledger.js';
+import { judge } from '../src/lab/load/verdict.js';
+import { Windows } from '../src/lab/load/windows.js';
+import { pause } from '../src/lab/measure/stopwatch.js';
 import type { ValuesOf } from '../src/setting.js';
 import {
   type Benchmark,
@@ -18,12 +23,7 @@ import {
 import { cpuSecondsOf, openEtcdLoad } from './harness/etcd/etcd-load.js';
 import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
 import { h2loadVersion } from './harness/etcd/h2load.js';
-import { clientHere } from './harness/load/clients.js';
-import type { LoadLedger } from './harness/load/ledger.js';
-import { judge } from './harness/load/verdict.js';
-import { Windows } from './harness/load/windows.js';
 import * as settings from './harness/settings.js';
-import { pause } from './harness/stopwatch.js';
 import { Subject } from './harness/subject.js';
 
 interface Comparison extends Result {

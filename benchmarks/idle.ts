@@ -1,9 +1,9 @@
 /** How much CPU an idle cluster uses. */
 
 import { percent } from '../src/format/figures.js';
+import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
-import { pause, stopwatch } from './harness/stopwatch.js';
 import { Subject } from './harness/subject.js';
 
 /** Time until the nodes sleep. */

@@ -10,16 +10,16 @@ import {
 } from '../src/actor/index.js';
 import { builtFile } from '../src/built-file.js';
 import { systemClock } from '../src/clock.js';
-import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
 import {
   countLatency,
   emptyLatencies,
   type LatencyMicros,
   summarizeLatencies,
-} from './harness/load/latency.js';
+} from '../src/lab/load/latency.js';
+import { pause } from '../src/lab/measure/stopwatch.js';
+import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
 import { floodKind, pingKind } from './harness/mailbox-peer.js';
 import * as settings from './harness/settings.js';
-import { pause } from './harness/stopwatch.js';
 
 export const mailbox: Benchmark = benchmark({
   name: 'mailbox',

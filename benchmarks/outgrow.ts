@@ -7,18 +7,18 @@ import { encode } from '../src/etcd/protobuf/wire.js';
 import { openEtcdStore } from '../src/etcd/store.js';
 import { count, fixed, micros } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
-import { whole } from '../src/options.js';
-import { setting, type ValuesOf } from '../src/setting.js';
-import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
-import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
 import {
   countLatency,
   emptyLatencies,
   type LatencyCounts,
   type LatencyMicros,
   summarizeLatencies,
-} from './harness/load/latency.js';
-import { ScratchDirectory } from './harness/scratch-directory.js';
+} from '../src/lab/load/latency.js';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
+import { whole } from '../src/options.js';
+import { setting, type ValuesOf } from '../src/setting.js';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
+import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
 import * as settings from './harness/settings.js';
 
 const options = {

@@ -14,12 +14,12 @@ import type { ClusterOptions } from '../src/cluster/options.js';
 import { RaftError } from '../src/errors.js';
 import { mebibytes, ms } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
+import { type Elapsed, stopwatch } from '../src/lab/measure/stopwatch.js';
 import { invalidOption, whole } from '../src/options.js';
 import { setting } from '../src/setting.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { measureSteps, type RecoverySteps, stepNames } from './harness/recovery-steps.js';
 import * as settings from './harness/settings.js';
-import { type Elapsed, stopwatch } from './harness/stopwatch.js';
 import { Subject } from './harness/subject.js';
 import { bytesIn } from './restart.js';
 

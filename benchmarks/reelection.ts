@@ -7,14 +7,14 @@ import type { Cluster } from '../src/cluster/cluster.js';
 import { count, counted, ms, percent } from '../src/format/figures.js';
 import type { PlotMark } from '../src/format/plot/plot.js';
 import { spreadOf } from '../src/format/spread.js';
+import { leaderOf, statusOf } from '../src/lab/load/end-leader.js';
+import { pause } from '../src/lab/measure/stopwatch.js';
 import { invalidOption, oneOf, whole } from '../src/options.js';
 import { Prng } from '../src/prng.js';
 import type { NodeId } from '../src/raft/index.js';
 import { setting } from '../src/setting.js';
-import { leaderOf, statusOf } from './failover.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
-import { pause } from './harness/stopwatch.js';
 import { Subject } from './harness/subject.js';
 
 /** `cut`: cut off from the other nodes, as `fail_node` does. `crash`: their threads are ended. */

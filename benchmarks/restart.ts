@@ -3,13 +3,13 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { mebibytes, ms } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
+import { writeKeys } from '../src/lab/load/load.js';
+import { judge, type LoadVerdict } from '../src/lab/load/verdict.js';
+import { type Elapsed, stopwatch } from '../src/lab/measure/stopwatch.js';
 import { optional, whole } from '../src/options.js';
 import { setting } from '../src/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
-import { writeKeys } from './harness/load/load.js';
-import { judge, type LoadVerdict } from './harness/load/verdict.js';
 import * as settings from './harness/settings.js';
-import { type Elapsed, stopwatch } from './harness/stopwatch.js';
 import { Subject } from './harness/subject.js';
 
 export const restart: Benchmark = benchmark({

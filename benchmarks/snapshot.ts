@@ -2,19 +2,19 @@
 import { systemClock } from '../src/clock.js';
 import type { Cluster } from '../src/cluster/cluster.js';
 import { ms } from '../src/format/figures.js';
-import { invalidOption } from '../src/options.js';
-import { Prng } from '../src/prng.js';
-import type { LongTurns, Save, TurnReport, TurnTimes } from '../src/replica/node/turn-meter.js';
-import type { ValuesOf } from '../src/setting.js';
-import { type Benchmark, benchmark, type Context, latencyColumns } from './harness/benchmark.js';
 import {
   countLatency,
   emptyLatencies,
   type LatencyMicros,
   summarizeLatencies,
-} from './harness/load/latency.js';
-import { runLoad, writeKeys } from './harness/load/load.js';
-import { judge } from './harness/load/verdict.js';
+} from '../src/lab/load/latency.js';
+import { runLoad, writeKeys } from '../src/lab/load/load.js';
+import { judge } from '../src/lab/load/verdict.js';
+import { invalidOption } from '../src/options.js';
+import { Prng } from '../src/prng.js';
+import type { LongTurns, Save, TurnReport, TurnTimes } from '../src/replica/node/turn-meter.js';
+import type { ValuesOf } from '../src/setting.js';
+import { type Benchmark, benchmark, type Context, latencyColumns } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 

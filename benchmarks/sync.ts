@@ -3,8 +3,8 @@ import { fdatasyncSync, writeSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock } from '../src/clock.js';
+import { countLatency, emptyLatencies, summarizeLatencies } from '../src/lab/load/latency.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
-import { countLatency, emptyLatencies, summarizeLatencies } from './harness/load/latency.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 

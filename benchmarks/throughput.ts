@@ -6,6 +6,11 @@
  */
 import type { Store } from '../src/api/store.js';
 import { count, mebibytes, micros } from '../src/format/figures.js';
+import { type Clients, clientHere, clientsOn, openLoadPool } from '../src/lab/load/clients.js';
+import { verifyLoad } from '../src/lab/load/ledger.js';
+import { writeKeys } from '../src/lab/load/load.js';
+import { judge, type LoadVerdict } from '../src/lab/load/verdict.js';
+import { Windows, type WindowsSummary } from '../src/lab/load/windows.js';
 import { flag, invalidOption, optional, whole } from '../src/options.js';
 import { setting } from '../src/setting.js';
 import { createBaseline } from './harness/baseline.js';
@@ -17,11 +22,6 @@ import {
   type Result,
 } from './harness/benchmark.js';
 import type { DiskFigures } from './harness/disk.js';
-import { type Clients, clientHere, clientsOn, openLoadPool } from './harness/load/clients.js';
-import { verifyLoad } from './harness/load/ledger.js';
-import { writeKeys } from './harness/load/load.js';
-import { judge, type LoadVerdict } from './harness/load/verdict.js';
-import { Windows, type WindowsSummary } from './harness/load/windows.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 import { measureRing, measureRoundTrip } from './mailbox.js';

@@ -21,11 +21,11 @@ import { fixed, micros } from '../../src/format/figures.js';
 import type { Plot } from '../../src/format/plot/plot.js';
 import { spreadOf } from '../../src/format/spread.js';
 import type { Table } from '../../src/format/table.js';
+import type { LatencyMicros } from '../../src/lab/load/latency.js';
+import type { LoadVerdict } from '../../src/lab/load/verdict.js';
 import type { Setting } from '../../src/setting.js';
 import type { DiskFigures } from './disk.js';
 import { type Drawing, type DrawnExample, plotOf } from './drawing.js';
-import type { LatencyMicros } from './load/latency.js';
-import type { LoadVerdict } from './load/verdict.js';
 import { assertFits } from './settings.js';
 
 /** What a run has around it. */

@@ -8,8 +8,8 @@ import {
   emptyLatencies,
   type LatencyMicros,
   summarizeLatencies,
-} from './load/latency.js';
-import type { ScratchDirectory } from './scratch-directory.js';
+} from '../../src/lab/load/latency.js';
+import type { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 
 export interface DiskFigures {
   /** `ext4`, `tmpfs`, …; on the latter nothing is durable. */

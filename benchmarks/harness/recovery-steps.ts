@@ -3,12 +3,12 @@ import { readFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { RaftError } from '../../src/errors.js';
+import { type Elapsed, stopwatch } from '../../src/lab/measure/stopwatch.js';
 import { type FileSystem, nodeFileSystem } from '../../src/storage/file-system/file-system.js';
 import { createMemory, openMemoryStorage, type Storage } from '../../src/storage/index.js';
 import { fillMemory, recoverState } from '../../src/storage/recovery.js';
 import { segmentPath } from '../../src/storage/wal/wal-segment.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { type Elapsed, stopwatch } from './stopwatch.js';
 
 /**
  * `read`: from the disk or its cache. `crc`: the checksums. `decode`: the rest of finding the

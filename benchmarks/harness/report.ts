@@ -9,9 +9,9 @@ import { fileURLToPath } from 'node:url';
 import { builtFile } from '../../src/built-file.js';
 import { plotFile } from '../../src/format/plot/plot.js';
 import { markdownLines, withoutEmpty } from '../../src/format/table.js';
+import { describeMachine } from '../../src/lab/measure/machine.js';
 import { commandOf } from '../catalogue.js';
 import type { Benchmark, Result } from './benchmark.js';
-import { describeMachine } from './machine.js';
 import type { Section } from './sections.js';
 
 export interface ReportOptions {

@@ -7,10 +7,10 @@
 import { type Cluster, createCluster } from '../../src/cluster/cluster.js';
 import type { ClusterOptions } from '../../src/cluster/options.js';
 import { RaftError } from '../../src/errors.js';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 import { invalidOption } from '../../src/options.js';
 import type { Context } from './benchmark.js';
 import { type DiskFigures, measureDisk } from './disk.js';
-import { ScratchDirectory } from './scratch-directory.js';
 import type { Durability } from './settings.js';
 
 const diskSeconds = 0.25;

@@ -1,8 +1,8 @@
 /** A real etcd for the tests of one file. It ends with them. */
 import test from 'ava';
 import { EtcdMembers, etcdVersion } from '../../benchmarks/harness/etcd/etcd-members.js';
-import { ScratchDirectory } from '../../benchmarks/harness/scratch-directory.js';
 import type { EtcdStore } from '../../src/etcd/store.js';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 
 /** Without it, these tests are skipped. */
 export const isEtcdInstalled: boolean = (await etcdVersion()) !== undefined;

@@ -1,5 +1,5 @@
 /** The score as a page. */
-import type { MachineDescription } from '../../benchmarks/harness/machine.js';
+import type { MachineDescription } from '../../src/lab/measure/machine.js';
 import { exhibits } from './exhibits.js';
 import { pitfalls } from './pitfalls.js';
 import type { Score } from './score.js';

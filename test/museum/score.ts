@@ -10,7 +10,7 @@ import { writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { Piscina } from 'piscina';
-import { describeCommit, describeMachine } from '../../benchmarks/harness/machine.js';
+import { describeCommit, describeMachine } from '../../src/lab/measure/machine.js';
 import type { Exhibit } from './exhibit.js';
 import { exhibits } from './exhibits.js';
 import { type Hunt, hunt, type Pinned, runPinned } from './hunt.js';

@@ -118,13 +118,25 @@ export const importTable: ImportTable = {
     'lab/check',
     ...leaves,
   ],
+  'lab/load': ['raft (types)', 'cluster (types)', 'api (types)', 'client', ...leaves],
+  'lab/measure': leaves,
   'lab/recording': ['lab/check', 'lab/faults'],
   lab: ['lab/check', 'disposal'],
   cli: ['*'],
   // The rest of the project stands outside; only `cli`, the threads and the tests look into it.
-  workers: ['replica', 'etcd', 'lab/sim', 'lab/check', 'lab/chistributed', 'benchmarks'],
+  workers: [
+    'replica',
+    'etcd',
+    'lab/sim',
+    'lab/check',
+    'lab/chistributed',
+    'lab/load',
+    'benchmarks',
+  ],
   benchmarks: [
     'format',
+    'lab/load',
+    'lab/measure',
     'raft (types)',
     'cluster',
     'lab/sim',
@@ -159,7 +171,14 @@ export const packageTable: PackageTable = {
   msgpackr: ['test/protocol/value-bytes.test.ts'],
   picocolors: ['src/cli/'],
   'playwright-core': ['test/web/'],
-  piscina: ['src/lab/check/history-check.ts', 'src/cli/', 'benchmarks/', 'examples/', 'test/'],
+  piscina: [
+    'src/lab/check/history-check.ts',
+    'src/lab/load/clients.ts',
+    'src/cli/',
+    'benchmarks/',
+    'examples/',
+    'test/',
+  ],
   // The list of public names comes from the compiler.
   typescript: ['test/releases/'],
   uplot: ['web/dashboard/load-charts.ts'],
@@ -170,6 +189,7 @@ export const packageTable: PackageTable = {
   'node:child_process': [
     'src/cli/pages/browser.ts',
     'src/cli/report/pdf.ts',
+    'src/lab/measure/machine.ts',
     'benchmarks/',
     'test/',
   ],
@@ -178,6 +198,7 @@ export const packageTable: PackageTable = {
   'node:diagnostics_channel': ['src/client/', 'src/cluster/', 'src/lab/live/', 'test/'],
   'node:events': ['src/actor/', 'src/etcd/transport/', 'benchmarks/', 'test/'],
   'node:fs': [
+    'src/lab/measure/',
     // Where the tsconfig.json of tsx is.
     'src/actor/supervisor/preloads.ts',
     'src/etcd/transport/thread-line.ts',
@@ -210,8 +231,16 @@ export const packageTable: PackageTable = {
     'benchmarks/',
     'test/',
   ],
-  'node:os': ['src/lab/chistributed/', 'src/cli/', 'src/storage/', 'benchmarks/', 'test/'],
+  'node:os': [
+    'src/lab/chistributed/',
+    'src/lab/measure/',
+    'src/cli/',
+    'src/storage/',
+    'benchmarks/',
+    'test/',
+  ],
   'node:path': [
+    'src/lab/measure/',
     'src/actor/supervisor/preloads.ts',
     'src/legacy/format-1-lock.ts',
     'src/lab/chistributed/',
@@ -230,6 +259,7 @@ export const packageTable: PackageTable = {
   'node:readline': ['src/cli/', 'test/'],
   'node:test': ['test/host/fixtures/fakes.ts'],
   'node:timers': [
+    'src/lab/measure/',
     'src/clock/real-timers.ts',
     'src/lab/chistributed/run-script.ts',
     'src/cli/',
@@ -238,6 +268,7 @@ export const packageTable: PackageTable = {
   ],
   'node:tls': ['src/etcd/connection/dialer.ts', 'test/etcd/wrong-server.test.ts'],
   'node:url': [
+    'src/lab/measure/',
     'src/actor/supervisor/preloads.ts',
     'src/replica/node/node-script.ts',
     'src/cli/report/',
@@ -245,6 +276,7 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   'node:util': [
+    'src/lab/measure/',
     'src/options.ts',
     'src/api/',
     'src/client/',

@@ -1,10 +1,10 @@
 /** Load on the members of an etcd, from h2load or else from this thread, and its verdict. */
 import { readFileSync } from 'node:fs';
 import { openEtcdStore } from '../../../src/etcd/store.js';
+import { type Clients, clientHere } from '../../../src/lab/load/clients.js';
+import { type LoadLedger, type Verification, verifyLoad } from '../../../src/lab/load/ledger.js';
+import type { LoadSize } from '../../../src/lab/load/load.js';
 import type { Context } from '../benchmark.js';
-import { type Clients, clientHere } from '../load/clients.js';
-import { type LoadLedger, type Verification, verifyLoad } from '../load/ledger.js';
-import type { LoadSize } from '../load/load.js';
 import type { EtcdMembers } from './etcd-members.js';
 import { h2load, h2loadKey } from './h2load.js';
 

@@ -9,9 +9,9 @@ import { execFile } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { Clients } from '../load/clients.js';
-import { countLatency, emptyLatencies } from '../load/latency.js';
-import { emptyLedger } from '../load/ledger.js';
+import type { Clients } from '../../../src/lab/load/clients.js';
+import { countLatency, emptyLatencies } from '../../../src/lab/load/latency.js';
+import { emptyLedger } from '../../../src/lab/load/ledger.js';
 import { PeerFailure } from './etcd-members.js';
 
 export interface H2loadOptions {

@@ -2,7 +2,6 @@
 
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
-import { stopwatch } from '../../../benchmarks/harness/stopwatch.js';
 import { orNothing } from '../../cluster/directories/stored-codec.js';
 import { RaftError } from '../../errors.js';
 import { readHistory } from '../../lab/check/history.js';
@@ -11,6 +10,7 @@ import { withInitialValue } from '../../lab/check/initial-value.js';
 import { type Json, parseJson } from '../../lab/check/json.js';
 import type { Operation } from '../../lab/check/operation.js';
 import type { PageHistory } from '../../lab/check/page/history-page.js';
+import { stopwatch } from '../../lab/measure/stopwatch.js';
 import { decimal, type Option, optional, text } from '../../options.js';
 import { setting, type ValuesOf } from '../../setting.js';
 import type { CommandMaker } from '../command.js';

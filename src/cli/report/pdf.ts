@@ -4,7 +4,7 @@ import { accessSync, constants } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { delimiter, dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { ScratchDirectory } from '../../../benchmarks/harness/scratch-directory.js';
+import { ScratchDirectory } from '../../lab/measure/scratch-directory.js';
 import { exitCode } from '../command.js';
 import { writeFor } from '../output-file.js';
 import type { Terminal } from '../terminal/terminal.js';

@@ -1,8 +1,8 @@
 /** `balsa report`: tests and measures everything, and writes it up for people. */
 import { resolve } from 'node:path';
-import { describeCommit, describeMachine } from '../../../benchmarks/harness/machine.js';
 import { calendarMs } from '../../clock.js';
 import { clusterSeed, resolveOptions } from '../../cluster/options.js';
+import { describeCommit, describeMachine } from '../../lab/measure/machine.js';
 import { invalidValue, oneOf, optional, text } from '../../options.js';
 import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';

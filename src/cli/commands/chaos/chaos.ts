@@ -1,7 +1,6 @@
 /** `balsa chaos`: clients and faults at work on a live cluster, and what the clients saw. */
 
 import { basename } from 'node:path';
-import { ScratchDirectory } from '../../../../benchmarks/harness/scratch-directory.js';
 import type { Client } from '../../../client/client.js';
 import { openClient } from '../../../client/port.js';
 import { systemClock } from '../../../clock.js';
@@ -21,6 +20,7 @@ import {
 import { Nemesis } from '../../../lab/faults/nemesis.js';
 import { HistoryRecorder } from '../../../lab/faults/recorder.js';
 import { needsOf, workloadNames } from '../../../lab/faults/workload.js';
+import { ScratchDirectory } from '../../../lab/measure/scratch-directory.js';
 import { faultEvent } from '../../../lab/recording/events.js';
 import type { RecordedEvent } from '../../../lab/recording/recording.js';
 import { decimal, invalidOption, oneOf, optional, text, whole } from '../../../options.js';

@@ -3,22 +3,17 @@
  * heals, and has lost nothing. Everything told was measured; nothing is played back.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import {
-  type EndedLeader,
-  endLeader,
-  leaderOf,
-  statusOf,
-} from '../../../../benchmarks/failover.js';
-import { clientHere } from '../../../../benchmarks/harness/load/clients.js';
-import { type LoadLedger, verifyLoad } from '../../../../benchmarks/harness/load/ledger.js';
-import { SteadyLoad } from '../../../../benchmarks/harness/load/steady-load.js';
-import { judge } from '../../../../benchmarks/harness/load/verdict.js';
-import { Windows } from '../../../../benchmarks/harness/load/windows.js';
-import { stopwatch } from '../../../../benchmarks/harness/stopwatch.js';
 import { systemClock } from '../../../clock.js';
 import { type Cluster, createCluster } from '../../../cluster/cluster.js';
 import { type FailedOutcome, isRaftError, RaftError } from '../../../errors.js';
 import { count, counted, micros, ms, seconds } from '../../../format/figures.js';
+import { clientHere } from '../../../lab/load/clients.js';
+import { type EndedLeader, endLeader, leaderOf, statusOf } from '../../../lab/load/end-leader.js';
+import { type LoadLedger, verifyLoad } from '../../../lab/load/ledger.js';
+import { SteadyLoad } from '../../../lab/load/steady-load.js';
+import { judge } from '../../../lab/load/verdict.js';
+import { Windows } from '../../../lab/load/windows.js';
+import { stopwatch } from '../../../lab/measure/stopwatch.js';
 import type { NodeId } from '../../../raft/index.js';
 import { showLivePage, untilEnded } from '../../pages/live-page.js';
 import type { Terminal } from '../../terminal/terminal.js';

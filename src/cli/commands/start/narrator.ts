@@ -1,7 +1,7 @@
 /** Prints the steps of the demonstration: as text for people, or as JSON lines for programs. */
 import { stripVTControlCharacters } from 'node:util';
-import { type Elapsed, stopwatch } from '../../../../benchmarks/harness/stopwatch.js';
 import { rounded } from '../../../format/figures.js';
+import { type Elapsed, stopwatch } from '../../../lab/measure/stopwatch.js';
 import type { Output } from '../../terminal/terminal.js';
 
 /** Verbs stand in a column of their own, so that times and names line up. */

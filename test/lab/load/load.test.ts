@@ -4,12 +4,12 @@ import {
   emptyLatencies,
   type LatencyCounts,
   summarizeLatencies,
-} from '../../benchmarks/harness/load/latency.js';
-import { acknowledge, emptyLedger, verifyLoad } from '../../benchmarks/harness/load/ledger.js';
-import { type LoadOptions, type LoadReport, runLoad } from '../../benchmarks/harness/load/load.js';
-import { Prng } from '../../src/prng.js';
-import { FakeCluster } from '../client/fake-cluster.js';
-import { type Watched, watch } from '../client/watch.js';
+} from '../../../src/lab/load/latency.js';
+import { acknowledge, emptyLedger, verifyLoad } from '../../../src/lab/load/ledger.js';
+import { type LoadOptions, type LoadReport, runLoad } from '../../../src/lab/load/load.js';
+import { Prng } from '../../../src/prng.js';
+import { FakeCluster } from '../../client/fake-cluster.js';
+import { type Watched, watch } from '../../client/watch.js';
 
 type Options = Partial<Omit<LoadOptions, 'store' | 'clock'>>;
 

@@ -1,6 +1,6 @@
 /** Measures what something takes, and lets time pass. */
 import { setTimeout } from 'node:timers/promises';
-import { systemClock } from '../../src/clock.js';
+import { systemClock } from '../../clock.js';
 
 /** In ms: time, and CPU time of the whole process. */
 export interface Elapsed {

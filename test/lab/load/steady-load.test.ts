@@ -1,9 +1,9 @@
 import test from 'ava';
-import { type Verification, verifyLoad } from '../../benchmarks/harness/load/ledger.js';
-import { SteadyLoad } from '../../benchmarks/harness/load/steady-load.js';
-import type { Store, Value } from '../../src/api/store.js';
-import { systemClock } from '../../src/clock.js';
-import { RaftError } from '../../src/errors.js';
+import type { Store, Value } from '../../../src/api/store.js';
+import { systemClock } from '../../../src/clock.js';
+import { RaftError } from '../../../src/errors.js';
+import { type Verification, verifyLoad } from '../../../src/lab/load/ledger.js';
+import { SteadyLoad } from '../../../src/lab/load/steady-load.js';
 
 type Fault = 'none' | 'lost' | 'rejected' | 'ghost' | 'unknown' | 'unknown but done';
 

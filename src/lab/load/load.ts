@@ -11,19 +11,12 @@
  * the value.
  */
 
-import type { SetResult, Store } from '../../../src/api/store.js';
-import { type ClientPort, openClient } from '../../../src/client/port.js';
-import { type Clock, systemClock, type Timer } from '../../../src/clock.js';
-import { isRaftError } from '../../../src/errors.js';
-import {
-  checkOptions,
-  decimal,
-  type OptionTable,
-  optional,
-  text,
-  whole,
-} from '../../../src/options.js';
-import { Prng } from '../../../src/prng.js';
+import type { SetResult, Store } from '../../api/store.js';
+import { type ClientPort, openClient } from '../../client/port.js';
+import { type Clock, systemClock, type Timer } from '../../clock.js';
+import { isRaftError } from '../../errors.js';
+import { checkOptions, decimal, type OptionTable, optional, text, whole } from '../../options.js';
+import { Prng } from '../../prng.js';
 import { countLatency, emptyLatencies, type LatencyCounts } from './latency.js';
 import { acknowledge, emptyLedger, type LoadLedger, stampBytes, writeStamp } from './ledger.js';
 

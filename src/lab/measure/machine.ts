@@ -4,7 +4,7 @@ import { realpath } from 'node:fs/promises';
 import { arch, availableParallelism, cpus, platform, totalmem } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { builtFile } from '../../src/built-file.js';
+import { builtFile } from '../../built-file.js';
 
 export interface MachineDescription {
   /** The model, as the system names it. */

@@ -4,7 +4,7 @@
  * It tells when writes are acknowledged again after a fault, and what they take in each stage of a
  * measurement. Every key is written in turn, so a write that gets lost is not soon overwritten.
  */
-import { systemClock } from '../../../src/clock.js';
+import { systemClock } from '../../clock.js';
 import { countLatency, emptyLatencies, type LatencyMicros, summarizeLatencies } from './latency.js';
 import { type LoadOptions, type LoadReport, runLoad } from './load.js';
 
@@ -120,3 +120,6 @@ export class SteadyLoad implements Disposable {
     }
   }
 }
+
+/** So many keys that a write which a fault could lose is not overwritten before long. */
+export const steadyKeys = 100_000;

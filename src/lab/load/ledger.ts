@@ -5,7 +5,7 @@
  * end says which write it is. Of all acknowledged writes of a key the one with the highest log
  * index must be there, unless a write with an unknown outcome is; it may have come later.
  */
-import type { Store } from '../../../src/api/store.js';
+import type { Store } from '../../api/store.js';
 
 /** Bytes at the start of a value that say which write it is. */
 export const stampBytes = 8;

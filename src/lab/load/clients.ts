@@ -3,11 +3,15 @@
  * client of its own that talks to the nodes directly.
  */
 import { Piscina } from 'piscina';
-import { builtFile, poolOptions } from '../../../src/built-file.js';
-import type { Cluster } from '../../../src/cluster/cluster.js';
-import { Prng } from '../../../src/prng.js';
-import type { Context } from '../benchmark.js';
+import { builtFile, poolOptions } from '../../built-file.js';
+import type { Cluster } from '../../cluster/cluster.js';
+import { Prng } from '../../prng.js';
 import { type LoadReport, type LoadSize, type LoadTarget, type LoadTask, runLoad } from './load.js';
+
+interface LoadContext {
+  readonly seed: number;
+  readonly signal: AbortSignal;
+}
 
 /** Puts load on a store for some time; resolves to one report for each client. */
 export type Clients = (seconds: number) => Promise<readonly LoadReport[]>;
@@ -19,7 +23,7 @@ export type Clients = (seconds: number) => Promise<readonly LoadReport[]>;
 export function clientHere(
   store: LoadTarget,
   size: Partial<LoadSize>,
-  { seed, signal }: Pick<Context, 'seed' | 'signal'>,
+  { seed, signal }: LoadContext,
   firstLoadId = 1,
 ): Clients {
   let nextLoadId = firstLoadId;
@@ -53,7 +57,7 @@ export function clientsOn(
   pool: LoadPool,
   cluster: Cluster,
   { outstanding, rate, ...size }: Pick<LoadSize, 'outstanding' | 'rate'> & Partial<LoadSize>,
-  { seed, signal }: Pick<Context, 'seed' | 'signal'>,
+  { seed, signal }: LoadContext,
 ): Clients {
   const { maxThreads: of } = pool.options;
   let loads = 0;

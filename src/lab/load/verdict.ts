@@ -1,6 +1,6 @@
 /** Whether a cluster has kept its word: every acknowledged write is there, all nodes agree. */
-import type { Cluster } from '../../../src/cluster/cluster.js';
-import { isRaftError } from '../../../src/errors.js';
+import type { Cluster } from '../../cluster/cluster.js';
+import { isRaftError } from '../../errors.js';
 import { type LoadLedger, type Verification, verifyLoad } from './ledger.js';
 
 export interface LoadVerdict extends Omit<Verification, 'samples'> {
