@@ -1,5 +1,5 @@
 /**
- * The rules of the house that a compiler and a linter do not hold: who may import whom, sizes,
+ * The rules of the project that a compiler and a linter do not hold: who may import whom, sizes,
  * names, and what pure code does without.
  */
 
@@ -51,7 +51,7 @@ interface Held {
 
 const held: readonly Held[] = [
   {
-    title: 'a room imports the rooms in its row of the table, and no others',
+    title: 'a module imports the modules in its row of the table, and no others',
     rule: rules.importsFollow(importTable),
     where: isCode,
   },
@@ -113,7 +113,7 @@ const held: readonly Held[] = [
     rule: rules.noOwnChance,
     where: (path) => isProduct(path) && !ownChance.includes(path),
   },
-  { title: 'pure rooms do their work in the call', rule: rules.noLater, where: isPure },
+  { title: 'pure modules do their work in the call', rule: rules.noLater, where: isPure },
   {
     title: 'the core and the loop of a replica never wait',
     rule: rules.noPromise,
@@ -184,10 +184,10 @@ test('the import table is enforced, types and values apart', (t) => {
 });
 
 test('nobody may import the command line, and raft and the leaves nothing at all', (t) => {
-  for (const [room, allowed] of Object.entries(importTable)) {
-    t.false(allowed.includes('cli'), room);
+  for (const [module, allowed] of Object.entries(importTable)) {
+    t.false(allowed.includes('cli'), module);
   }
-  for (const room of ['raft', 'clock', 'errors', 'prng']) t.deepEqual(importTable[room], []);
+  for (const module of ['raft', 'clock', 'errors', 'prng']) t.deepEqual(importTable[module], []);
 });
 
 test('packages, suffixes, workers and default exports are checked', (t) => {

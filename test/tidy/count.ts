@@ -1,8 +1,8 @@
-/** Prints how many lines of code each room has, without blank lines, comments and tests. */
+/** Prints how many lines of code each module has, without blank lines, comments and tests. */
 
 import { readSources } from './source.js';
 
-/** The parts of the house. A path belongs to the first part that fits. */
+/** The parts of the project. A path belongs to the first part that fits. */
 const parts = [
   { name: 'the laboratory', paths: /^src\/lab\// },
   { name: 'the command line', paths: /^src\/cli\// },
@@ -14,7 +14,7 @@ const files = readSources(new URL('../../../', import.meta.url), /\.(?:ts|css|ht
   .map(({ path, code }) => ({
     part: parts.find(({ paths }) => paths.test(path))?.name,
     // `src/raft/log.ts` is in `src/raft`, `src/lab/sim/stage.ts` in `src/lab/sim`.
-    room: /^(?:src\/lab\/[^/]+|src\/[^/]+|[^/]+)(?=\/)/.exec(path)?.[0] ?? '',
+    module: /^(?:src\/lab\/[^/]+|src\/[^/]+|[^/]+)(?=\/)/.exec(path)?.[0] ?? '',
     lines: code.split('\n').filter((line) => line.trim() !== '').length,
   }))
   .filter(({ part }) => part !== undefined);
@@ -27,10 +27,10 @@ function print(label: string, counted: typeof files): void {
 for (const { name } of parts) {
   const inside = files.filter(({ part }) => part === name);
   print(name, inside);
-  for (const room of [...new Set(inside.map((file) => file.room))].sort()) {
+  for (const module of [...new Set(inside.map((file) => file.module))].sort()) {
     print(
-      `  ${room}`,
-      inside.filter((file) => file.room === room),
+      `  ${module}`,
+      inside.filter((file) => file.module === module),
     );
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The rules of the house, each a function from a file to what is wrong with it. A finding says
+ * The rules of the project, each a function from a file to what is wrong with it. A finding says
  * where, what, and what to do. Which rule holds where is data in `test/tidy.test.ts`.
  */
 
@@ -8,8 +8,8 @@ import { importsOf, lineAt, resolveImport, type SourceFile } from './source.js';
 export type Rule = (file: SourceFile) => string[];
 
 /**
- * What a room may import: rooms by name, `raft (types)` for types only, `*` for anything. A room is
- * a folder or file of `src`, or another folder of the project.
+ * What a module may import: modules by name, `raft (types)` for types only, `*` for anything.
+ * A module is a folder or file of `src`, or another folder of the project.
  */
 export type ImportTable = Readonly<Record<string, readonly string[]>>;
 
@@ -17,30 +17,30 @@ export type ImportTable = Readonly<Record<string, readonly string[]>>;
 export type PackageTable = Readonly<Record<string, readonly string[]>>;
 
 /**
- * The room that a file belongs to: `src/raft/log.ts` to `raft`, `src/errors.ts` to `errors`. The
- * rooms of the laboratory have two names: `src/lab/sim/stage.ts` belongs to `lab/sim`.
+ * The module that a file belongs to: `src/raft/log.ts` to `raft`, `src/errors.ts` to `errors`. The
+ * modules of the laboratory have two names: `src/lab/sim/stage.ts` belongs to `lab/sim`.
  */
-export function roomOf(path: string): string {
+export function moduleOf(path: string): string {
   const [top = '', ...names] = path.replace(/(\.d)?\.[jt]s$/, '').split('/');
   if (top !== 'src') return top;
-  const hasRooms = names[0] === 'lab' || (names[0] === 'legacy' && names[1] === 'import');
-  return names.slice(0, hasRooms && names.length > 2 ? 2 : 1).join('/');
+  const hasModules = names[0] === 'lab' || (names[0] === 'legacy' && names[1] === 'import');
+  return names.slice(0, hasModules && names.length > 2 ? 2 : 1).join('/');
 }
 
 export function importsFollow(table: ImportTable): Rule {
   return (file) => {
-    const room = roomOf(file.path);
-    const allowed = table[room];
+    const module = moduleOf(file.path);
+    const allowed = table[module];
     if (allowed === undefined) {
-      return [`${file.path}: '${room}' is no known room; give it a row in the import table`];
+      return [`${file.path}: '${module}' is no known module; give it a row in the import table`];
     }
     if (allowed.includes('*')) return [];
     return importsOf(file).flatMap(({ specifier, isTypeOnly, line }) => {
       if (!specifier.startsWith('.')) return [];
-      const target = roomOf(resolveImport(file.path, specifier));
-      if (target === room || allowed.includes(target)) return [];
-      const where = `${file.path}:${line}: ${room} may not import`;
-      const advice = 'hand in what is needed, or move the code to the room that may';
+      const target = moduleOf(resolveImport(file.path, specifier));
+      if (target === module || allowed.includes(target)) return [];
+      const where = `${file.path}:${line}: ${module} may not import`;
+      const advice = 'hand in what is needed, or move the code to the module that may';
       if (!allowed.includes(`${target} (types)`)) return [`${where} ${target}; ${advice}`];
       return isTypeOnly ? [] : [`${where} values of ${target}, only types; ${advice}`];
     });

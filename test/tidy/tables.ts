@@ -15,7 +15,7 @@ const leaves = [
   'setting',
 ];
 
-/** Who may import whom. `(types)`: types only. A new room gets a row, or nothing may be in it. */
+/** Who may import whom. `(types)`: types only. A new module gets a row, or nothing may be in it. */
 export const importTable: ImportTable = {
   'built-file': [],
   clock: [],
