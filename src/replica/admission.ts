@@ -13,7 +13,7 @@ import { type ByteRange, copyOf, viewOf } from '../protocol/bytes.js';
 import { BatchReader, batchField, batchHeaderBytes, op, roundUp } from '../protocol/command.js';
 import type { RefusalReason } from '../protocol/frames.js';
 import { storeBytesDefault } from '../store/capacity.js';
-import { mayAdd } from '../store/quota.js';
+import { mayAdd } from '../store/commands/quota.js';
 import type { ReplicaOptions } from './replica.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
 import { type Shortage, shortage, type UsageMonitor } from './usage-monitor.js';

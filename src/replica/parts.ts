@@ -4,7 +4,7 @@ import type { NodeId, Raft, Ready } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
 import type { StoreStateMachine } from '../store/store-state-machine.js';
 import type { Exchange } from './channel.js';
-import type { LeaseExpiryOptions } from './leases/lease-keeper.js';
+import type { LeaseExpiryOptions } from './leases/lease-expiry.js';
 import type { UsageOptions } from './usage-monitor.js';
 
 /** A node of the configuration and the actor that plays it. */

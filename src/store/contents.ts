@@ -12,11 +12,11 @@ import { firstDeadlineId, leaseOfDeadline } from '../protocol/entry.js';
 import { isExpected } from '../protocol/expected-value.js';
 import { numberAt, numberLike } from '../protocol/number.js';
 import { type Outcome, outcome } from '../protocol/outcome.js';
+import type { StagedImport } from './commands/import-commands.js';
 import { Records } from './keys/records.js';
 import { revisionOf, valueBytesOf, valueStartOf } from './keys/version.js';
 import { LeaseTable } from './leases/lease-table.js';
 import type { Address, Pages } from './memory/memory.js';
-import type { StagedImport } from './staged-import.js';
 import type { StoreTime } from './store-time.js';
 import type { Budget, Work } from './work.js';
 

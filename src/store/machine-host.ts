@@ -15,7 +15,7 @@ import {
   valuePieces,
 } from '../protocol/snapshot-format.js';
 import { decodeValue, encodeValue, type Value, valueByteLength } from '../protocol/value.js';
-import { type Digest, digestBytes } from './digest.js';
+import { type Digest, digestBytes } from './digest/digest.js';
 
 /** Encoded bytes of the longest answer to a question. */
 const answerBytesMax = 2 ** 24;

@@ -30,7 +30,7 @@ import {
   type StateSnapshot,
   valuePieces,
 } from '../protocol/snapshot-format.js';
-import { Digest, digestSessions } from './digest.js';
+import { Digest, digestSessions } from './digest/digest.js';
 import type { ShardSnapshot } from './sessions/evicted-names.js';
 import {
   type Session,

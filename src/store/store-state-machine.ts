@@ -13,27 +13,27 @@ import { type Outcome, outcome } from '../protocol/outcome.js';
 import { PieceBuffer, type StateSnapshot } from '../protocol/snapshot-format.js';
 import { readUtf8 } from '../protocol/text.js';
 import { decodeValue, type Value } from '../protocol/value.js';
-import { Contents, isForKeys } from './contents.js';
-import { digestOf } from './contents-digest.js';
-import { contentsReaderOf, snapshotOf } from './contents-snapshot.js';
-import { type HistoryLimits, historyLimitsOf } from './keys/history.js';
-import { firstRevision, type Records } from './keys/records.js';
-import { valueBytesOf, valueStartOf } from './keys/version.js';
+import { adoptImport, stagePart } from './commands/import-commands.js';
 import {
   doForLeases,
   isForLeases,
   readLocks,
   readTickets,
   timesLeft,
-} from './leases/lease-commands.js';
+} from './commands/lease-commands.js';
+import { exceeds, leaseBytes } from './commands/quota.js';
+import { Contents, isForKeys } from './contents.js';
+import { digestOf } from './digest/contents-digest.js';
+import { type HistoryLimits, historyLimitsOf } from './keys/history.js';
+import { firstRevision, type Records } from './keys/records.js';
+import { valueBytesOf, valueStartOf } from './keys/version.js';
 import type { LeaseTable } from './leases/lease-table.js';
 import type { MachineHost } from './machine-host.js';
 import { Pages, reserveStoreMemory } from './memory/memory.js';
 import { publishPromise, publishShift, publishTerm } from './memory/published.js';
-import { exceeds, leaseBytes } from './quota.js';
-import { addEntry, readPage } from './range-read.js';
+import { addEntry, readPage } from './queries/range-read.js';
 import type { SessionLimits } from './sessions/session.js';
-import { adoptImport, stagePart } from './staged-import.js';
+import { contentsReaderOf, snapshotOf } from './snapshot/contents-snapshot.js';
 import { type ContentsReader, StateMachine } from './state-machine.js';
 import type { Work } from './work.js';
 

@@ -103,7 +103,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('deadlines'),
     edits: [
       {
-        file: 'replica/leases/lease-keeper.js',
+        file: 'replica/leases/lease-expiry.js',
         find: 'return isOver || orphans?.length ?',
         replace: 'return orphans?.length ?',
       },
@@ -177,7 +177,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('queue', ...threadExits),
     edits: [
       {
-        file: 'replica/leases/lease-keeper.js',
+        file: 'replica/leases/lease-expiry.js',
         find: 'return client.isOver || client.incarnation !== incarnation;',
         replace: 'return false;',
       },

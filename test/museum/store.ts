@@ -22,7 +22,7 @@ export const store: readonly Exhibit[] = [
     seen: 'etcd-io/etcd #2660; Redis keys after a failover',
     edits: [
       {
-        file: 'replica/leases/lease-keeper.js',
+        file: 'replica/leases/lease-expiry.js',
         find: 'return this.#options.startedAtMs + ticks',
         replace: 'return ticks',
       },

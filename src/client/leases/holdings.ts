@@ -1,6 +1,6 @@
 /**
  * The leases and locks of one handle of a client. The leader looks after them as long as their
- * thread lives (`replica/leases/lease-keeper.ts`).
+ * thread lives (`replica/leases/lease-expiry.ts`).
  *
  * The write that opens one does not end with the caller's patience. It runs until its outcome is
  * certain, and then what nobody wants any more is released.

@@ -1,4 +1,6 @@
-/** Turns the state of an export into the payload that `store/staged-import.ts` applies. */
+/**
+ * Turns the state of an export into the payload that `store/commands/import-commands.ts` applies.
+ */
 import { calendarMs, nextTurn } from '../../clock.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { op } from '../../protocol/command.js';

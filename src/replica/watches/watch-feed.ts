@@ -24,7 +24,7 @@ import {
 } from '../../protocol/watch-message.js';
 import type { ChangeNumber, History } from '../../store/keys/history.js';
 import { firstRevision, type Records } from '../../store/keys/records.js';
-import { addEntry } from '../../store/range-read.js';
+import { addEntry } from '../../store/queries/range-read.js';
 import type { WatchIndex } from './watch-index.js';
 
 export interface FedWatch extends WatchRow {

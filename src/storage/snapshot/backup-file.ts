@@ -5,7 +5,7 @@
  */
 import { dirname, join } from 'node:path';
 import { RaftError } from '../../errors.js';
-import { descriptionOfAnyFormat } from '../../legacy/export-words.js';
+import { descriptionOfAnyFormat } from '../../legacy/export-description.js';
 import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
 import {
   directoryIdOf,

@@ -2,7 +2,7 @@
  * The leases of a store, with the tickets of its locks. Their keys are in `leased-keys.ts`.
  *
  * A lease that depends on a thread has no end as long as that thread lives: the leader looks after
- * it (`replica/leases/lease-keeper.ts`). Any other lease ends by the time that leaders write into
+ * it (`replica/leases/lease-expiry.ts`). Any other lease ends by the time that leaders write into
  * the log. So all replicas end it at the same entry, whatever their clocks say.
  */
 

@@ -9,7 +9,7 @@
  *
  * Each call touches one shard, so its work does not grow with the table.
  */
-import { Digest } from '../digest.js';
+import { Digest } from '../digest/digest.js';
 
 /** What is remembered of a name. */
 export interface EvictedName {

@@ -9,7 +9,7 @@
  */
 import { anyKey, keyBytes } from '../../../api/key-range.js';
 import type { LeaseId, Store, StoreEntry } from '../../../api/store.js';
-import { Digest } from '../../../store/digest.js';
+import { Digest } from '../../../store/digest/digest.js';
 
 /** A store whose codec is `bytes`, so that values are copied as they are. */
 export interface CopySource {

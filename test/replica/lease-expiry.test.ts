@@ -1,7 +1,7 @@
 import test from 'ava';
 import { BatchReader, op } from '../../src/protocol/command.js';
 import { ownerName } from '../../src/protocol/frames.js';
-import { LeaseExpiry } from '../../src/replica/leases/lease-keeper.js';
+import { LeaseExpiry } from '../../src/replica/leases/lease-expiry.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { apply, clock } from '../protocol/batches.js';
 

@@ -2,12 +2,12 @@
  * The digest of the contents of a store. Equal contents have equal ones, whatever their history.
  */
 
-import { PieceBuffer, pieceBytes } from '../protocol/snapshot-format.js';
-import type { Contents } from './contents.js';
-import type { Machines } from './contents-snapshot.js';
+import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
+import type { Contents } from '../contents.js';
+import { addEntry } from '../queries/range-read.js';
+import type { Machines } from '../snapshot/contents-snapshot.js';
+import type { Work } from '../work.js';
 import { Digest } from './digest.js';
-import { addEntry } from './range-read.js';
-import type { Work } from './work.js';
 
 /** A key counts as so many bytes beside its entry, even if it was deleted. */
 const lookBytes = 16;

@@ -5,9 +5,9 @@
  * the state machine never sees the option. The leader writes the limit into the log, where it holds
  * until the next one, or until the `clock` command with which each leader begins.
  */
-import { type BatchReader, commandFlag, op } from '../protocol/command.js';
-import type { Contents } from './contents.js';
-import { valueBytesOf, versionHeadBytes } from './keys/version.js';
+import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import type { Contents } from '../contents.js';
+import { valueBytesOf, versionHeadBytes } from '../keys/version.js';
 
 /**
  * Nobody knows whether a command of a custom machine adds data or removes some. One that removes

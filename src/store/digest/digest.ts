@@ -3,9 +3,9 @@
  * They are no protection against an adversary. Snapshots store some (`evicted-names.ts`), so the
  * function must never change.
  */
-import { viewOf } from '../protocol/bytes.js';
-import type { SessionTable } from './sessions/session.js';
-import type { Work } from './work.js';
+import { viewOf } from '../../protocol/bytes.js';
+import type { SessionTable } from '../sessions/session.js';
+import type { Work } from '../work.js';
 
 const seeds = [0x811c9dc5, 0x9e3779b9] as const;
 const primes = [0x01000193, 0x85ebca6b] as const;

@@ -2,12 +2,12 @@
  * Long answers in parts: the entries of a span. A part takes a few ms at most, so that
  * the node can go on with its work in between.
  */
-import { type AnswerWriter, numbersAsBytes } from '../protocol/answer.js';
-import { type BatchReader, commandFlag } from '../protocol/command.js';
-import { entryBytes, isLeftOut, wasDeleted, writeEntry } from '../protocol/entry.js';
-import { outcome } from '../protocol/outcome.js';
-import { PieceBuffer, pieceBytes } from '../protocol/snapshot-format.js';
-import type { Records } from './keys/records.js';
+import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
+import { type BatchReader, commandFlag } from '../../protocol/command.js';
+import { entryBytes, isLeftOut, wasDeleted, writeEntry } from '../../protocol/entry.js';
+import { outcome } from '../../protocol/outcome.js';
+import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
+import type { Records } from '../keys/records.js';
 import {
   createRevisionOf,
   leaseOf,
@@ -15,8 +15,8 @@ import {
   valueBytesOf,
   valueStartOf,
   versionOf,
-} from './keys/version.js';
-import type { Address } from './memory/memory.js';
+} from '../keys/version.js';
+import type { Address } from '../memory/memory.js';
 
 /** Keys that one batch of reads looks at. Its pages share them. */
 export const looksMax = 20_000;

@@ -6,8 +6,8 @@
  * The history is in it as changes, as far as there is room. So a node that starts with this
  * snapshot can serve the watches and scans that are under way.
  */
-import { numbersAsBytes } from '../protocol/answer.js';
-import { EntryReader, entryBytes, wasDeleted, writeEntry } from '../protocol/entry.js';
+import { numbersAsBytes } from '../../protocol/answer.js';
+import { EntryReader, entryBytes, wasDeleted, writeEntry } from '../../protocol/entry.js';
 import {
   corruptSnapshot,
   PieceBuffer,
@@ -15,14 +15,14 @@ import {
   pieceBytes,
   type StateSnapshot,
   valuePieces,
-} from '../protocol/snapshot-format.js';
-import type { Contents } from './contents.js';
-import type { Records } from './keys/records.js';
-import type { LeaseRow } from './leases/lease-table.js';
-import type { MachineHost, MachineReader } from './machine-host.js';
-import { addEntry } from './range-read.js';
-import type { StagedImport } from './staged-import.js';
-import type { ContentsReader } from './state-machine.js';
+} from '../../protocol/snapshot-format.js';
+import type { StagedImport } from '../commands/import-commands.js';
+import type { Contents } from '../contents.js';
+import type { Records } from '../keys/records.js';
+import type { LeaseRow } from '../leases/lease-table.js';
+import type { MachineHost, MachineReader } from '../machine-host.js';
+import { addEntry } from '../queries/range-read.js';
+import type { ContentsReader } from '../state-machine.js';
 
 export type Machines = ReadonlyMap<string, MachineHost>;
 

@@ -8,15 +8,15 @@
  * machine, and a `set` for each key. Sessions stay as they are, and so do keys that belong to a
  * living thread, and locks.
  */
-import type { AnswerWriter } from '../protocol/answer.js';
-import { BatchReader, batchField, op } from '../protocol/command.js';
-import { type Outcome, outcome } from '../protocol/outcome.js';
-import { type Contents, stateBytesMax } from './contents.js';
-import type { Machines } from './contents-snapshot.js';
-import { revisionOf } from './keys/version.js';
-import type { MachineHost } from './machine-host.js';
-import type { StoreTime } from './store-time.js';
-import type { Budget, Work } from './work.js';
+import type { AnswerWriter } from '../../protocol/answer.js';
+import { BatchReader, batchField, op } from '../../protocol/command.js';
+import { type Outcome, outcome } from '../../protocol/outcome.js';
+import { type Contents, stateBytesMax } from '../contents.js';
+import { revisionOf } from '../keys/version.js';
+import type { MachineHost } from '../machine-host.js';
+import type { Machines } from '../snapshot/contents-snapshot.js';
+import type { StoreTime } from '../store-time.js';
+import type { Budget, Work } from '../work.js';
 
 /** An import that is under way. Snapshots have it, too. */
 export interface StagedImport {

@@ -10,10 +10,10 @@ import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { outcome } from '../../protocol/outcome.js';
 import { type TicketUpdate, ticketState, writeTicketUpdates } from '../../protocol/ticket.js';
 import type { Contents } from '../contents.js';
+import type { LeaseRow, LeaseTable } from '../leases/lease-table.js';
+import { isTicket, type TicketRow } from '../leases/lock-table.js';
 import type { StoreTime } from '../store-time.js';
 import type { Budget, Work } from '../work.js';
-import type { LeaseRow, LeaseTable } from './lease-table.js';
-import { isTicket, type TicketRow } from './lock-table.js';
 
 interface Target {
   readonly contents: Contents;
