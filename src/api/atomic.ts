@@ -1,15 +1,15 @@
 /** Collects the operations of one atomic write. */
 import { checkOption, invalidOption, invalidValue, type Option, whole } from '../options.js';
-import type { VerbOptions } from './call-options.js';
+import type { MethodOptions } from './call-options.js';
 import { type Codec, checkValue } from './codec.js';
 import { keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { StoreOperation } from './operation.js';
 import type { Atomic, AtomicResult, Key, SetOptions, Value, WriteOptions } from './store.js';
 
 /** What an atomic write needs of its store. */
-export interface AtomicTerms {
+export interface AtomicEngine {
   readonly codec: Codec;
-  readonly options: VerbOptions;
+  readonly options: MethodOptions;
   readonly keyBytesMax: number;
   /** The most checks, and the most writes, of one atomic write. */
   readonly operationsMax: number;
@@ -25,7 +25,7 @@ export const step: Option<number> = {
 const expectedRevision = whole({ min: 0, default: 0 });
 
 export class AtomicWrite implements Atomic {
-  readonly #terms: AtomicTerms;
+  readonly #engine: AtomicEngine;
   readonly #commit: (operations: StoreOperation[], options?: WriteOptions) => Promise<AtomicResult>;
   readonly #checks: StoreOperation[] = [];
   readonly #writes = new Map<string, StoreOperation>();
@@ -33,10 +33,10 @@ export class AtomicWrite implements Atomic {
   #refusal: { readonly reason: unknown } | undefined;
 
   constructor(
-    terms: AtomicTerms,
+    engine: AtomicEngine,
     commit: (operations: StoreOperation[], options?: WriteOptions) => Promise<AtomicResult>,
   ) {
-    this.#terms = terms;
+    this.#engine = engine;
     this.#commit = commit;
   }
 
@@ -45,7 +45,7 @@ export class AtomicWrite implements Atomic {
       if (typeof condition !== 'object' || condition === null) {
         throw invalidValue('check', condition, 'a key and its revision: { key, revision }');
       }
-      const key = keyBytes(condition.key, this.#terms);
+      const key = keyBytes(condition.key, this.#engine);
       const revision = checkOption(expectedRevision, 'revision', condition.revision);
       this.#checks.push({ kind: 'check', key, revision });
       this.#checkCount('checks', this.#checks.length);
@@ -55,8 +55,8 @@ export class AtomicWrite implements Atomic {
   set(key: Key, value: Value, options?: Pick<SetOptions, 'ttlMs' | 'leaseId'>): this {
     return this.#write(key, (bytes) => {
       checkValue(value);
-      const { ttlMs, leaseId } = checkOption(this.#terms.options.stay, '', options);
-      const encoded = this.#terms.codec.encode(value);
+      const { ttlMs, leaseId } = checkOption(this.#engine.options.expiry, '', options);
+      const encoded = this.#engine.codec.encode(value);
       return { kind: 'set', key: bytes, value: encoded, ttlMs, leaseId };
     });
   }
@@ -67,7 +67,7 @@ export class AtomicWrite implements Atomic {
 
   increment(key: Key, by?: number, options?: Pick<SetOptions, 'ttlMs'>): this {
     return this.#write(key, (bytes) => {
-      const { ttlMs } = checkOption(this.#terms.options.ttl, '', options);
+      const { ttlMs } = checkOption(this.#engine.options.ttl, '', options);
       return { kind: 'increment', key: bytes, by: checkOption(step, 'by', by), ttlMs };
     });
   }
@@ -79,7 +79,7 @@ export class AtomicWrite implements Atomic {
 
   #write(key: Key, operationOf: (key: Uint8Array) => StoreOperation): this {
     return this.#collect(() => {
-      const bytes = keyBytes(key, this.#terms);
+      const bytes = keyBytes(key, this.#engine);
       const name = keyText(bytes);
       if (this.#writes.has(name)) {
         throw invalidOption('key', `'${name}' is written twice`, 'one write for each key');
@@ -99,7 +99,7 @@ export class AtomicWrite implements Atomic {
   }
 
   #checkCount(what: string, count: number): void {
-    const { operationsMax } = this.#terms;
+    const { operationsMax } = this.#engine;
     if (count <= operationsMax) return;
     const expected = `at most ${operationsMax} in one atomic write of this store`;
     throw invalidOption(what, `are more than ${operationsMax}`, expected);

@@ -1,7 +1,7 @@
 /** The first of several reasons to stop: a signal, or the end of a time. */
 import type { Clock, Timer } from '../clock.js';
 
-export interface EndingTerms {
+export interface CallDeadlineOptions {
   readonly clock: Clock;
   readonly signals: readonly (AbortSignal | undefined)[];
   /** `undefined`: no limit. */
@@ -11,14 +11,14 @@ export interface EndingTerms {
 }
 
 /** Disposing it removes its timer and its listeners. */
-export class Ending implements Disposable {
+export class CallDeadline implements Disposable {
   /** Rejects with the reason, and never resolves. */
   readonly reached: Promise<never>;
   readonly #controller = new AbortController();
   readonly #listeners: readonly Disposable[];
   readonly #timer: Timer | undefined;
 
-  constructor({ clock, signals, timeoutMs, late }: EndingTerms) {
+  constructor({ clock, signals, timeoutMs, late }: CallDeadlineOptions) {
     const { signal } = this.#controller;
     this.reached = new Promise((_, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason), { once: true });

@@ -1,4 +1,4 @@
-/** The options of the verbs: checked in the same way whatever the engine is. */
+/** The options of the methods: checked in the same way whatever the engine is. */
 
 import {
   abortSignal,
@@ -46,13 +46,13 @@ export interface CheckedRange extends CheckedRead {
 }
 
 /** How long a key stays: `ttlMs` and `leaseId` exclude each other. */
-export interface Stay {
+export interface Expiry {
   readonly ttlMs: number | undefined;
   readonly leaseId: LeaseId | undefined;
 }
 
 /** `SetOptions`, checked. */
-export interface CheckedSet extends WriteCall, Stay {
+export interface CheckedSet extends WriteCall, Expiry {
   readonly ifAbsent: boolean;
   /** 0 for a key that must not exist, also with `ifAbsent`; `undefined` for no condition. */
   readonly ifRevision: number | undefined;
@@ -64,7 +64,7 @@ export interface CheckedDelete extends WriteCall {
 }
 
 /** `IncrementOptions`, checked. */
-export interface CheckedIncrement extends WriteCall, Pick<Stay, 'ttlMs'> {}
+export interface CheckedIncrement extends WriteCall, Pick<Expiry, 'ttlMs'> {}
 
 /** `BreakLockOptions`, checked. */
 export interface CheckedBreak extends CheckedCall {
@@ -81,18 +81,18 @@ export interface CheckedWatch extends Pick<CheckedCall, 'node' | 'signal'> {
   readonly since: number | undefined;
 }
 
-/** What each verb accepts. */
-export interface VerbOptions {
+/** What each method accepts. */
+export interface MethodOptions {
   readonly call: Option<CheckedCall>;
   readonly write: Option<WriteCall>;
   readonly read: Option<CheckedRead>;
   readonly range: Option<CheckedRange>;
-  readonly stay: Option<Stay>;
+  readonly expiry: Option<Expiry>;
   readonly set: Option<CheckedSet>;
   readonly delete: Option<CheckedDelete>;
   readonly increment: Option<CheckedIncrement>;
   /** Of an increment within an atomic write. */
-  readonly ttl: Option<Pick<Stay, 'ttlMs'>>;
+  readonly ttl: Option<Pick<Expiry, 'ttlMs'>>;
   readonly lease: Option<CheckedLease>;
   readonly breakLock: Option<CheckedBreak>;
   readonly watch: Option<CheckedWatch>;
@@ -121,11 +121,11 @@ const writeName: OptionTable<WriteName> = {
   serial: whole({ min: 1 }),
 };
 
-const ttl: OptionTable<Pick<Stay, 'ttlMs'>> = {
+const ttl: OptionTable<Pick<Expiry, 'ttlMs'>> = {
   ttlMs: optional(whole({ ...timeLimit, max: Number.MAX_SAFE_INTEGER })),
 };
 
-const stay: OptionTable<Stay> = {
+const expiry: OptionTable<Expiry> = {
   ...ttl,
   leaseId: ({ ttlMs }) => (ttlMs === undefined ? leaseId : nothingBeside('ttlMs', undefined)),
 };
@@ -137,14 +137,14 @@ const unnamed: Option<WriteName | undefined> = {
 };
 
 /** What the options depend on. */
-export interface VerbTerms {
+export interface MethodSettings {
   /** Time limit of a call that states none. */
   readonly requestTimeoutMs: number;
   /** Whether writes may have names. Default: they are refused. */
   readonly hasSessions?: boolean;
 }
 
-export function verbOptions({ requestTimeoutMs, hasSessions }: VerbTerms): VerbOptions {
+export function methodOptions({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOptions {
   const call: OptionTable<CheckedCall> = {
     timeoutMs: { ...whole({ ...timeLimit, default: requestTimeoutMs }), refusesNull: true },
     signal: optional(abortSignal),
@@ -169,7 +169,7 @@ export function verbOptions({ requestTimeoutMs, hasSessions }: VerbTerms): VerbO
   };
   const set: OptionTable<CheckedSet> = {
     ...write,
-    ...stay,
+    ...expiry,
     ifAbsent: flag(false),
     ifRevision: ({ ifAbsent }) => (ifAbsent ? nothingBeside('ifAbsent', 0) : revision),
   };
@@ -182,7 +182,7 @@ export function verbOptions({ requestTimeoutMs, hasSessions }: VerbTerms): VerbO
     write: group(write, {}),
     read: group(read, {}),
     range: group(range, {}),
-    stay: group(stay, {}),
+    expiry: group(expiry, {}),
     set: group(set, {}),
     delete: group<CheckedDelete>({ ...write, ifRevision: revision }, {}),
     increment: group<CheckedIncrement>({ ...write, ...ttl }, {}),

@@ -12,7 +12,7 @@
 import type { Clock, Timer } from '../clock.js';
 
 /** What a client knows of a key: it was so from `since` until `seenAt`, and maybe is still. */
-export interface Sight {
+export interface Observation {
   /** Encoded; `undefined` for a key that does not exist. */
   readonly value: Uint8Array | undefined;
   /** The revision of the key, or 0. */
@@ -22,35 +22,39 @@ export interface Sight {
 }
 
 /** `value` is encoded; without one, the key does not exist. */
-export function sightOf(value: Uint8Array | undefined, revision: number, seenAt: number): Sight {
+export function observationOf(
+  value: Uint8Array | undefined,
+  revision: number,
+  seenAt: number,
+): Observation {
   // Nobody knows since when a key does not exist.
   return { value, revision, since: value ? revision : seenAt, seenAt };
 }
 
-function newest(a: Sight | undefined, b: Sight | undefined): Sight | undefined {
+function newest(a: Observation | undefined, b: Observation | undefined): Observation | undefined {
   return (a?.seenAt ?? 0) > (b?.seenAt ?? 0) ? a : b;
 }
 
 interface Line {
   readonly key: string;
-  holder: Turn;
+  holder: KeyLocker;
   readonly waiting: Waiting[];
   /** The newest that any of them knows. */
-  sight: Sight | undefined;
+  observation: Observation | undefined;
   /** Ends the turn of a holder that takes too long. */
   timer: Timer | undefined;
 }
 
 interface Waiting {
-  readonly turn: Turn;
+  readonly locker: KeyLocker;
   readonly go: () => void;
 }
 
 /** A transaction holds a key at most this long while others wait for it. */
-const turnMsMax = 1_000;
+const holdMsMax = 1_000;
 
 /** The lines of one client. */
-export class Turns {
+export class KeyLocks {
   readonly clock: Clock;
   readonly lines: Map<string, Line> = new Map();
 
@@ -60,28 +64,34 @@ export class Turns {
 }
 
 /** The turns of one transaction. */
-export class Turn {
-  readonly #turns: Turns;
+export class KeyLocker {
+  readonly #locks: KeyLocks;
   readonly #held = new Set<string>();
   /** At most one line, so a circle is found by going from holder to holder. */
   #waitsFor: Line | undefined;
   #wait: Promise<void> | undefined;
   /** What it has told, and what it was told by those whose turns it took over. */
-  readonly #told = new Map<string, Sight>();
-  readonly #heard = new Map<string, Sight>();
+  readonly #told = new Map<string, Observation>();
+  readonly #heard = new Map<string, Observation>();
   isOver = false;
 
-  constructor(turns: Turns) {
-    this.#turns = turns;
+  constructor(locks: KeyLocks) {
+    this.#locks = locks;
   }
 
   /** Waits for the key, and resolves to what is known of it. */
-  async take(key: string): Promise<Sight | undefined> {
+  async take(key: string): Promise<Observation | undefined> {
     for (;;) {
-      const { lines } = this.#turns;
+      const { lines } = this.#locks;
       const line = lines.get(key);
       if (line === undefined && !this.isOver) {
-        lines.set(key, { key, holder: this, waiting: [], sight: undefined, timer: undefined });
+        lines.set(key, {
+          key,
+          holder: this,
+          waiting: [],
+          observation: undefined,
+          timer: undefined,
+        });
         this.#held.add(key);
       }
       if (line === undefined || this.isOver || this.#isInCircle(line)) break;
@@ -95,22 +105,22 @@ export class Turn {
   }
 
   /** What others have told of the key since then. */
-  latest(key: string): Sight | undefined {
-    return this.#turns.lines.get(key)?.sight;
+  latest(key: string): Observation | undefined {
+    return this.#locks.lines.get(key)?.observation;
   }
 
   /** Tells the others who wait for the key, or will have a turn after this one. */
-  tell(key: string, sight: Sight): void {
-    this.#told.set(key, sight);
-    const line = this.#turns.lines.get(key);
-    if (line) line.sight = newest(line.sight, sight);
+  tell(key: string, observation: Observation): void {
+    this.#told.set(key, observation);
+    const line = this.#locks.lines.get(key);
+    if (line) line.observation = newest(line.observation, observation);
   }
 
   /** It did not and will not change the key: all who wait for it may go on together. */
   share(key: string): void {
     const line = this.#release(key);
     if (line === undefined) return;
-    this.#turns.lines.delete(key);
+    this.#locks.lines.delete(key);
     line.timer?.[Symbol.dispose]();
     for (const waiting of line.waiting) this.#letGo(waiting);
   }
@@ -124,7 +134,7 @@ export class Turn {
     }
     // Who still waits finds out that it is too late.
     for (const waiting of this.#waitsFor?.waiting ?? []) {
-      if (waiting.turn === this) this.#letGo(waiting);
+      if (waiting.locker === this) this.#letGo(waiting);
     }
   }
 
@@ -138,22 +148,22 @@ export class Turn {
   #join(line: Line): Promise<void> {
     this.#waitsFor = line;
     this.#wait = new Promise((go) => {
-      line.waiting.push({ turn: this, go });
+      line.waiting.push({ locker: this, go });
     });
     this.#limit(line);
     return this.#wait;
   }
 
-  #letGo({ turn, go }: Waiting): void {
-    turn.#waitsFor = undefined;
-    for (const [key, sight] of this.#told) turn.#heard.set(key, sight);
+  #letGo({ locker, go }: Waiting): void {
+    locker.#waitsFor = undefined;
+    for (const [key, observation] of this.#told) locker.#heard.set(key, observation);
     go();
   }
 
   /** The line of a key that it holds. It may have lost it, because it took too long. */
   #release(key: string): Line | undefined {
     this.#held.delete(key);
-    const line = this.#turns.lines.get(key);
+    const line = this.#locks.lines.get(key);
     return line?.holder === this ? line : undefined;
   }
 
@@ -161,19 +171,19 @@ export class Turn {
     line.timer?.[Symbol.dispose]();
     line.timer = undefined;
     let next = line.waiting.shift();
-    while (next?.turn.isOver) next = line.waiting.shift();
+    while (next?.locker.isOver) next = line.waiting.shift();
     if (next === undefined) {
-      this.#turns.lines.delete(line.key);
+      this.#locks.lines.delete(line.key);
       return;
     }
-    line.holder = next.turn;
-    next.turn.#held.add(line.key);
+    line.holder = next.locker;
+    next.locker.#held.add(line.key);
     this.#letGo(next);
     if (line.waiting.length > 0) this.#limit(line);
   }
 
   #limit(line: Line): void {
     const end = (): void => line.holder.#pass(line);
-    line.timer ??= this.#turns.clock.setTimer(turnMsMax, end, { keepsAlive: false });
+    line.timer ??= this.#locks.clock.setTimer(holdMsMax, end, { keepsAlive: false });
   }
 }

@@ -21,14 +21,14 @@ import type { Key, KeyRange } from './store.js';
 const keyBytesMaxDefault = 1_024;
 
 /** The bytes of a key. Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
-export function keyBytes(key: unknown, terms: KeyTerms = {}): Uint8Array {
-  const bytes = bytesOf(key, terms);
-  if (bytes.length > 0 || terms.hasEmptyKey) return bytes;
-  throw invalidOption(terms.name ?? 'key', 'is empty', `${expectedKey}, and at least one byte`);
+export function keyBytes(key: unknown, options: KeyOptions = {}): Uint8Array {
+  const bytes = bytesOf(key, options);
+  if (bytes.length > 0 || options.hasEmptyKey) return bytes;
+  throw invalidOption(options.name ?? 'key', 'is empty', `${expectedKey}, and at least one byte`);
 }
 
 /** How to check a key. */
-export interface KeyTerms {
+export interface KeyOptions {
   /** What the error calls it. Default 'key'. */
   readonly name?: string;
   /** Default 1,024. */
@@ -38,7 +38,7 @@ export interface KeyTerms {
 }
 
 /** For a key that a store has returned. */
-export const anyKey: KeyTerms = { keyBytesMax: Number.MAX_SAFE_INTEGER, hasEmptyKey: true };
+export const anyKey: KeyOptions = { keyBytesMax: Number.MAX_SAFE_INTEGER, hasEmptyKey: true };
 
 /** The text of a key's bytes; `keyBytes` turns it back. */
 export function keyText(bytes: Uint8Array): string {
@@ -61,8 +61,8 @@ export function fieldsOfRange(range: unknown): Record<string, unknown> {
 }
 
 /** The span of a range. If no key can be in it, it ends where it starts. */
-export function spanOfRange(range: unknown = {}, terms: KeyTerms = {}): KeySpan {
-  const { keyBytesMax } = terms;
+export function spanOfRange(range: unknown = {}, options: KeyOptions = {}): KeySpan {
+  const { keyBytesMax } = options;
   const given: Partial<Record<End, Uint8Array>> = {};
   for (const [name, key] of Object.entries(fieldsOfRange(range))) {
     if (!isEnd(name)) throw invalidOption(name, 'does not exist', expectedRange);
@@ -74,7 +74,7 @@ export function spanOfRange(range: unknown = {}, terms: KeyTerms = {}): KeySpan 
     throw invalidOption(other, `is given beside ${one}`, expectedRange);
   }
   const { prefix } = given;
-  const lowest = terms.hasEmptyKey ? nothing : new Uint8Array(1);
+  const lowest = options.hasEmptyKey ? nothing : new Uint8Array(1);
   if (prefix) return { start: firstFrom(prefix, lowest), end: afterPrefix(prefix) };
   return spanBetween(range, given, lowest);
 }
@@ -85,14 +85,14 @@ export function isRange(target: Key | KeyRange): target is KeyRange {
 }
 
 /** The span of one key or of a range. */
-export function spanOf(target: Key | KeyRange, terms: KeyTerms = {}): KeySpan {
-  if (isRange(target)) return spanOfRange(target, terms);
-  return spanOfKey(keyBytes(target, terms));
+export function spanOf(target: Key | KeyRange, options: KeyOptions = {}): KeySpan {
+  if (isRange(target)) return spanOfRange(target, options);
+  return spanOfKey(keyBytes(target, options));
 }
 
 /** The same for a watch. Refuses a range that no key can be in, because it would wait for ever. */
-export function watchedSpanOf(target: Key | KeyRange, terms: KeyTerms = {}): KeySpan {
-  const span = spanOf(target, terms);
+export function watchedSpanOf(target: Key | KeyRange, options: KeyOptions = {}): KeySpan {
+  const span = spanOf(target, options);
   if (isEmptySpan(span)) throw invalidOption('range', 'has no keys', 'one with keys to watch');
   return span;
 }
@@ -159,7 +159,7 @@ function afterPrefix(prefix: Uint8Array): Uint8Array | undefined {
   return end;
 }
 
-function bytesOf(key: unknown, { name = 'key', keyBytesMax }: KeyTerms): Uint8Array {
+function bytesOf(key: unknown, { name = 'key', keyBytesMax }: KeyOptions): Uint8Array {
   const most = keyBytesMax ?? keyBytesMaxDefault;
   // A text has at least as many bytes as characters: a huge one is refused without a copy of it.
   if (typeof key === 'string' && key.length > most) throw tooLong(Buffer.byteLength(key), most);

@@ -1,6 +1,6 @@
 /**
  * What an engine has to do for the store: read a page of a range, and commit operations together.
- * Most verbs are built on these two, so that they are the same on a cluster and on an etcd.
+ * Most methods are built on these two, so that they are the same on a cluster and on an etcd.
  */
 import type { KeySpan } from '../protocol/batch-writer.js';
 import type { AtomicResult, LeaseId, StoreEntry } from './store.js';

@@ -1,5 +1,5 @@
 /**
- * The verbs that are the same on every engine, built on the few that an engine provides.
+ * The methods that are the same on every engine, built on the few that an engine provides.
  *
  *     readPage   entry, getMany, entries, keys, count
  *     commit     setMany, atomic
@@ -11,17 +11,17 @@
 import type { Hold } from '../client/watches/history-holds.js';
 import type { Clock } from '../clock.js';
 import { anyList, checkOption, type Option } from '../options.js';
-import { type AtomicTerms, AtomicWrite } from './atomic.js';
+import { type AtomicEngine, AtomicWrite } from './atomic.js';
 import {
   type CheckedCall,
+  type MethodOptions,
+  type MethodSettings,
+  methodOptions,
   type ReadCall,
-  type VerbOptions,
-  type VerbTerms,
-  verbOptions,
   type WriteCall,
 } from './call-options.js';
 import type { Codec } from './codec.js';
-import { Turns } from './key-locks.js';
+import { KeyLocks } from './key-locks.js';
 import { fieldsOfRange, keyBytes, keyText, spanOfKey, spanOfRange } from './key-range.js';
 import { Nesting } from './nesting.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from './operation.js';
@@ -30,8 +30,8 @@ import type * as api from './store.js';
 import type { Key, KeyRange, Value } from './store.js';
 import { runTransaction, type TransactionEngine } from './transaction.js';
 
-/** What the verbs have to know of their engine. */
-export interface EngineTerms extends VerbTerms {
+/** What the methods have to know of their engine. */
+export interface EngineOptions extends MethodSettings {
   readonly clock: Clock;
   readonly codec: Codec;
   readonly keyBytesMax: number;
@@ -44,18 +44,18 @@ export interface EngineTerms extends VerbTerms {
 }
 
 /** What all handles of one client share. */
-interface Common extends EngineTerms {
-  /** Checks the options of each verb. */
-  readonly options: VerbOptions;
-  readonly turns: Turns;
+interface Common extends EngineOptions {
+  /** Checks the options of each method. */
+  readonly options: MethodOptions;
+  readonly keyLocks: KeyLocks;
   readonly nesting: Nesting;
 }
 
 /** Keys that `getMany` asks for at the same time. */
 const readsMax = 256;
 
-export abstract class StoreVerbs implements api.Store {
-  /** The terms of the engine, and the options of the verbs. */
+export abstract class StoreMethods implements api.Store {
+  /** The terms of the engine, and the options of the methods. */
   protected readonly common: Common;
   /**
    * The engine aborts it when it closes, with `RAFT_STOPPED` as the reason. This ends transactions
@@ -65,14 +65,14 @@ export abstract class StoreVerbs implements api.Store {
   readonly #engine: TransactionEngine;
 
   /** A handle of another store takes over its terms. */
-  constructor(origin: EngineTerms | StoreVerbs) {
+  constructor(origin: EngineOptions | StoreMethods) {
     this.common =
       'common' in origin
         ? origin.common
         : {
             ...origin,
-            options: verbOptions(origin),
-            turns: new Turns(origin.clock),
+            options: methodOptions(origin),
+            keyLocks: new KeyLocks(origin.clock),
             nesting: new Nesting(),
           };
     this.#engine = {
@@ -211,8 +211,8 @@ export abstract class StoreVerbs implements api.Store {
     await this.close();
   }
 
-  #atomic(terms: AtomicTerms): api.Atomic {
-    return new AtomicWrite(terms, async (operations, options) => {
+  #atomic(engine: AtomicEngine): api.Atomic {
+    return new AtomicWrite(engine, async (operations, options) => {
       return await this.commit(operations, checkOption(this.common.options.write, '', options));
     });
   }

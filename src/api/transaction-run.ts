@@ -12,26 +12,26 @@
 import type { Hold } from '../client/watches/history-holds.js';
 import { isRaftError } from '../errors.js';
 import { anyList, checkOption, invalidOption } from '../options.js';
-import type { CheckedCall, VerbOptions } from './call-options.js';
+import type { CheckedCall, MethodOptions } from './call-options.js';
 import { type Codec, checkValue } from './codec.js';
-import { type Sight, sightOf, type Turn } from './key-locks.js';
+import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
 import { keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { StoreOperation } from './operation.js';
 import { type Holder, oneEntry, type ReadPage } from './pages.js';
 import type { Key, SetOptions, Transaction, Value } from './store.js';
 
 /** What a run needs of its store. */
-export interface RunTerms extends Pick<Holder, 'hold'> {
+export interface RunEngine extends Pick<Holder, 'hold'> {
   readonly codec: Codec;
   readonly keyBytesMax: number;
-  readonly options: VerbOptions;
+  readonly options: MethodOptions;
   readonly readPage: ReadPage;
 }
 
 /** What the run before has left behind. */
 export interface Known {
   /** What the store has answered to the last commit, by key. */
-  readonly sights: ReadonlyMap<string, Sight>;
+  readonly observations: ReadonlyMap<string, Observation>;
   /** What was seen earlier is outdated. */
   readonly from: number;
   /** Believes the store only, and not what other transactions have seen. */
@@ -39,7 +39,7 @@ export interface Known {
 }
 
 export class TransactionRun implements Transaction {
-  readonly reads: Map<string, Sight> = new Map();
+  readonly reads: Map<string, Observation> = new Map();
   readonly writes: Map<string, StoreOperation> = new Map();
   /** The store itself has answered since the transaction began, and not only another one's turn. */
   isProven = true;
@@ -48,17 +48,17 @@ export class TransactionRun implements Transaction {
   #isOver = false;
   /** Keeps the history for the later reads of the run. */
   #hold: Hold | undefined;
-  readonly #terms: RunTerms;
+  readonly #engine: RunEngine;
   readonly #call: CheckedCall;
-  readonly #turn: Turn;
+  readonly #locker: KeyLocker;
   readonly #known: Known;
   #from: number;
   #to = Number.POSITIVE_INFINITY;
 
-  constructor(terms: RunTerms, call: CheckedCall, turn: Turn, known: Known) {
-    this.#terms = terms;
+  constructor(engine: RunEngine, call: CheckedCall, locker: KeyLocker, known: Known) {
+    this.#engine = engine;
     this.#call = call;
-    this.#turn = turn;
+    this.#locker = locker;
     this.#known = known;
     this.#from = known.from;
   }
@@ -68,9 +68,9 @@ export class TransactionRun implements Transaction {
     const name = keyText(bytes);
     const written = this.writes.get(name);
     if (written) return this.#decode(written.kind === 'set' ? written.value : undefined);
-    const sight = await this.#look(name, bytes);
+    const observation = await this.#look(name, bytes);
     // Another `get` of the same key may have been faster.
-    if (!this.reads.has(name)) this.reads.set(name, sight);
+    if (!this.reads.has(name)) this.reads.set(name, observation);
     return this.#decode(this.reads.get(name)?.value);
   }
 
@@ -82,8 +82,8 @@ export class TransactionRun implements Transaction {
   set(key: Key, value: Value, options?: Pick<SetOptions, 'ttlMs' | 'leaseId'>): void {
     const bytes = this.#keyOf(key);
     checkValue(value);
-    const { ttlMs, leaseId } = checkOption(this.#terms.options.stay, '', options);
-    const encoded = this.#terms.codec.encode(value);
+    const { ttlMs, leaseId } = checkOption(this.#engine.options.expiry, '', options);
+    const encoded = this.#engine.codec.encode(value);
     this.writes.set(keyText(bytes), { kind: 'set', key: bytes, value: encoded, ttlMs, leaseId });
   }
 
@@ -102,48 +102,48 @@ export class TransactionRun implements Transaction {
     if (this.#isOver) {
       throw invalidOption('tx', 'is used after its transaction', 'only calls that the code awaits');
     }
-    return keyBytes(key, this.#terms);
+    return keyBytes(key, this.#engine);
   }
 
   #decode<T>(value: Uint8Array | undefined): T | undefined {
     // Each caller gets a copy of its own, and may change it.
-    return value && (this.#terms.codec.decode(value) as T);
+    return value && (this.#engine.codec.decode(value) as T);
   }
 
-  async #look(name: string, key: Uint8Array): Promise<Sight> {
+  async #look(name: string, key: Uint8Array): Promise<Observation> {
     const read = this.reads.get(name);
     if (read) return read;
-    this.#hold ??= this.#terms.hold(0);
-    const told = await this.#turn.take(name);
-    const known = this.#known.sights.get(name);
+    this.#hold ??= this.#engine.hold(0);
+    const told = await this.#locker.take(name);
+    const known = this.#known.observations.get(name);
     if (known && known.seenAt >= (told?.seenAt ?? 0) && this.#agrees(known)) return known;
     if (told && !this.#known.isAlone && this.#agrees(told)) {
       this.isProven = false;
       return told;
     }
     for (;;) {
-      const sight = await this.#ask(key);
+      const observation = await this.#ask(key);
       // Of two reads at once, the later one may have seen more. It has to look again.
-      if (this.#agrees(sight)) return sight;
+      if (this.#agrees(observation)) return observation;
     }
   }
 
   /** Whether it was so at a time of this run; then the run keeps to the time in common. */
-  #agrees({ since, seenAt }: Sight): boolean {
+  #agrees({ since, seenAt }: Observation): boolean {
     if (since > this.#to || seenAt < this.#from) return false;
     this.#from = Math.max(this.#from, since);
     this.#to = Math.min(this.#to, seenAt);
     return true;
   }
 
-  async #ask(key: Uint8Array): Promise<Sight> {
+  async #ask(key: Uint8Array): Promise<Observation> {
     const revision = Number.isFinite(this.#to) ? this.#to : 0;
     const call = { ...this.#call, consistency: 'linearizable' } as const;
     try {
-      const page = await this.#terms.readPage(oneEntry(spanOfKey(key), revision), call);
+      const page = await this.#engine.readPage(oneEntry(spanOfKey(key), revision), call);
       const [entry] = page.entries;
-      const value = entry && this.#terms.codec.encode(entry.value);
-      return sightOf(value, entry?.revision ?? 0, revision || page.revision);
+      const value = entry && this.#engine.codec.encode(entry.value);
+      return observationOf(value, entry?.revision ?? 0, revision || page.revision);
     } catch (error) {
       if (isRaftError(error, 'RAFT_COMPACTED')) this.isOutdated = true;
       throw error;

@@ -8,22 +8,22 @@
 import type { Clock } from '../clock.js';
 import { RaftError, type Settled } from '../errors.js';
 import { callback, checkOption, invalidOption } from '../options.js';
-import { Ending } from './call-deadline.js';
+import { CallDeadline } from './call-deadline.js';
 import type { CheckedCall } from './call-options.js';
-import { type Sight, sightOf, Turn, type Turns } from './key-locks.js';
+import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';
 import { keyBytes } from './key-range.js';
 import type { Nesting } from './nesting.js';
 import type { CommitResult, StoreOperation } from './operation.js';
 import type { CallOptions, Transaction } from './store.js';
-import { type Known, type RunTerms, TransactionRun } from './transaction-run.js';
+import { type Known, type RunEngine, TransactionRun } from './transaction-run.js';
 import { failureOf, outcomeSaidBy } from './write-outcome.js';
 
 /** What a transaction needs of its store. */
-export interface TransactionEngine extends RunTerms {
+export interface TransactionEngine extends RunEngine {
   readonly clock: Clock;
   /** Aborted when the store is closed. */
   readonly closing: AbortSignal;
-  readonly turns: Turns;
+  readonly keyLocks: KeyLocks;
   readonly nesting: Nesting;
   readonly operationsMax: number;
   readonly commit: (
@@ -55,15 +55,15 @@ export async function runTransaction<T>(
   }
 }
 
-const nothing: Known = { sights: new Map(), from: 0, isAlone: false };
+const nothing: Known = { observations: new Map(), from: 0, isAlone: false };
 
 class Runs<T> {
   readonly #engine: TransactionEngine;
   readonly #call: CheckedCall;
   readonly #code: Code<T>;
-  readonly #turn: Turn;
+  readonly #locker: KeyLocker;
   readonly #progress: Progress = { runs: 0, isCommitting: false };
-  readonly #ending: Ending;
+  readonly #deadline: CallDeadline;
   #run: TransactionRun | undefined;
   /** The commit that may have written. A commit that only checks can never do so. */
   #write: Promise<CommitResult> | undefined;
@@ -74,8 +74,8 @@ class Runs<T> {
     this.#engine = engine;
     this.#call = call;
     this.#code = code;
-    this.#turn = new Turn(engine.turns);
-    this.#ending = new Ending({
+    this.#locker = new KeyLocker(engine.keyLocks);
+    this.#deadline = new CallDeadline({
       clock: engine.clock,
       signals: [call.signal, engine.closing],
       timeoutMs: call.timeoutMs,
@@ -86,18 +86,18 @@ class Runs<T> {
   async untilCommitted(): Promise<T> {
     let known = nothing;
     for (;;) {
-      this.#ending.signal.throwIfAborted();
-      const run = new TransactionRun(this.#engine, this.#call, this.#turn, known);
+      this.#deadline.signal.throwIfAborted();
+      const run = new TransactionRun(this.#engine, this.#call, this.#locker, known);
       this.#run = run;
       this.#progress.runs += 1;
       const [result] = await Promise.allSettled([
-        this.#engine.nesting.run(() => this.#code(run), this.#ending.reached),
+        this.#engine.nesting.run(() => this.#code(run), this.#deadline.reached),
       ]);
       run.end();
-      this.#ending.signal.throwIfAborted();
+      this.#deadline.signal.throwIfAborted();
       // An error may come from old values. So what was read is checked, but nothing is written.
       if (result.status === 'rejected') run.writes.clear();
-      const next = await Promise.race([this.#finish(run), this.#ending.reached]);
+      const next = await Promise.race([this.#finish(run), this.#deadline.reached]);
       if (next) known = next;
       else if (result.status === 'rejected') throw result.reason;
       else return result.value;
@@ -117,22 +117,24 @@ class Runs<T> {
 
   end(): void {
     this.#run?.end();
-    this.#ending[Symbol.dispose]();
-    this.#turn.end();
+    this.#deadline[Symbol.dispose]();
+    this.#locker.end();
   }
 
   /** Commits the run, or resolves to what the next one should know. */
   async #finish(run: TransactionRun): Promise<Known | undefined> {
     const { reads, writes } = run;
     if (run.isOutdated) return nothing;
-    for (const [key, sight] of reads) {
-      this.#turn.tell(key, sight);
-      if (!writes.has(key)) this.#turn.share(key);
+    for (const [key, observation] of reads) {
+      this.#locker.tell(key, observation);
+      if (!writes.has(key)) this.#locker.share(key);
     }
-    for (const key of [...writes.keys()].sort()) await this.#turn.take(key);
+    for (const key of [...writes.keys()].sort()) await this.#locker.take(key);
     // The caller may have heard meanwhile that nothing is done.
-    this.#ending.signal.throwIfAborted();
-    const newer = [...reads].flatMap(([key, sight]) => this.#newerThan(key, sight) ?? []);
+    this.#deadline.signal.throwIfAborted();
+    const newer = [...reads].flatMap(
+      ([key, observation]) => this.#newerThan(key, observation) ?? [],
+    );
     if (newer.length > 0) return { ...nothing, from: latestOf(newer) };
     if (writes.size === 0 && run.isProven) return undefined;
     if (reads.size > this.#engine.operationsMax && writes.size === 0) {
@@ -142,15 +144,15 @@ class Runs<T> {
   }
 
   /** What another transaction of this client has seen or done in the meantime. */
-  #newerThan(key: string, { revision, seenAt }: Sight): Sight | undefined {
-    const latest = this.#turn.latest(key);
+  #newerThan(key: string, { revision, seenAt }: Observation): Observation | undefined {
+    const latest = this.#locker.latest(key);
     return latest && latest.seenAt > seenAt && latest.revision !== revision ? latest : undefined;
   }
 
   async #commit({ reads, writes }: TransactionRun): Promise<Known | undefined> {
     const { codec, commit, operationsMax } = this.#engine;
     // The caller has been told that nothing was written.
-    this.#ending.signal.throwIfAborted();
+    this.#deadline.signal.throwIfAborted();
     checkCount('reads', reads.size, operationsMax);
     checkCount('writes', writes.size, operationsMax);
     const checks = [...reads].map(([name, { revision }]): StoreOperation => {
@@ -171,28 +173,32 @@ class Runs<T> {
     if (succeeded) {
       for (const [key, write] of writes) {
         const value = write.kind === 'set' ? write.value : undefined;
-        this.#turn.tell(key, sightOf(value, value ? revision : 0, revision));
+        this.#locker.tell(key, observationOf(value, value ? revision : 0, revision));
       }
       return undefined;
     }
     this.#write = undefined;
-    const sights = new Map<string, Sight>();
+    const observations = new Map<string, Observation>();
     for (const [at, key] of [...reads.keys()].entries()) {
       const entry = entries[at];
       // There was no room for its value in the answer.
       if (entry && entry.value === undefined) continue;
-      const sight = sightOf(entry && codec.encode(entry.value), entry?.revision ?? 0, revision);
-      sights.set(key, sight);
-      this.#turn.tell(key, sight);
+      const observation = observationOf(
+        entry && codec.encode(entry.value),
+        entry?.revision ?? 0,
+        revision,
+      );
+      observations.set(key, observation);
+      this.#locker.tell(key, observation);
     }
-    const isAlone = sights.size < reads.size;
-    return { sights, from: latestOf([...sights.values()]), isAlone };
+    const isAlone = observations.size < reads.size;
+    return { observations, from: latestOf([...observations.values()]), isAlone };
   }
 }
 
 /** Nobody needs to look at anything older. */
-function latestOf(sights: readonly Sight[]): number {
-  return Math.max(...sights.map(({ since }) => since));
+function latestOf(observations: readonly Observation[]): number {
+  return Math.max(...observations.map(({ since }) => since));
 }
 
 function checkCount(what: string, count: number, most: number): void {

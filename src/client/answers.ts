@@ -67,7 +67,7 @@ export function answerWrites(batch: Batch, reader: AnswerReader, codec: Codec): 
     return true;
   }
   if (reader.count !== batch.commands) {
-    if (batch.terms.serial === undefined) throw refusedForGood(batch, 'malformed');
+    if (batch.options.serial === undefined) throw refusedForGood(batch, 'malformed');
     reader.next();
     batch.rejects[0]?.(reader.outcome === outcome.claimed ? givenUp() : nameOfAnother());
     return true;
@@ -159,7 +159,7 @@ function sentRead({ memory, byteLength }: Batch, at: number): BatchReader {
   const sent = new BatchReader();
   sent.reset({ bytes: memory, start: readHeaderBytes, end: byteLength });
   sent.nextBatch();
-  for (let place = 0; place <= at; place += 1) sent.nextCommand();
+  for (let position = 0; position <= at; position += 1) sent.nextCommand();
   return sent;
 }
 

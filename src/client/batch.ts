@@ -23,7 +23,7 @@ export type Reject = (reason: unknown) => void;
 export type BatchState = 'open' | 'queued' | 'sent' | 'settled';
 
 /** What all calls of a batch have in common. */
-export interface BatchTerms {
+export interface BatchOptions {
   readonly route: ClientRoute;
   readonly isRead: boolean;
   readonly timeoutMs: number;
@@ -47,7 +47,7 @@ const noBytes = Buffer.alloc(0);
 const noCalls: never[] = [];
 
 export class Batch {
-  readonly terms: BatchTerms;
+  readonly options: BatchOptions;
   readonly deadlineMs: number;
   /** The body is at the front of it. */
   memory: Buffer;
@@ -98,23 +98,23 @@ export class Batch {
   /** The parts of a read's answer that have arrived. */
   fragments: Fragments | undefined;
 
-  constructor(terms: BatchTerms, memory: Buffer, deadlineMs: number) {
-    this.terms = terms;
+  constructor(options: BatchOptions, memory: Buffer, deadlineMs: number) {
+    this.options = options;
     this.memory = memory;
     this.deadlineMs = deadlineMs;
   }
 
   /** Where it waits to be sent. */
   get outbox(): WaitingBatches {
-    const { isRead, route } = this.terms;
+    const { isRead, route } = this.options;
     return isRead ? route.reads : route.writes;
   }
 
   /** The outcome of a batch that will get no answer. */
   get failedOutcome(): FailedOutcome {
-    if (this.terms.isRead) return 'rejected';
+    if (this.options.isRead) return 'rejected';
     // An earlier call may have done the write of this name, even in another process.
-    return this.terms.serial === undefined ? this.doubts.outcome : 'unknown';
+    return this.options.serial === undefined ? this.doubts.outcome : 'unknown';
   }
 
   /** A settled batch may live on: in an error, or in a queue behind one that is in doubt. */
@@ -313,7 +313,7 @@ export class ClientSession {
   /** Gives a batch its serial numbers. It keeps them in all attempts. */
   number(batch: Batch): void {
     batch.session = this;
-    batch.firstSerial = batch.terms.serial ?? this.#next;
+    batch.firstSerial = batch.options.serial ?? this.#next;
     if (this.name !== '') return;
     this.#next += batch.commands;
     this.#numbered.push(batch);

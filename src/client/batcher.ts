@@ -16,7 +16,7 @@ import { batchHeaderBytes, op, opName } from '../protocol/command.js';
 import { commandsMaxOf } from '../protocol/custom-machine.js';
 import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
 import type { Value } from '../protocol/value.js';
-import { Batch, type BatchTerms, type Reject, type Resolve } from './batch.js';
+import { Batch, type BatchOptions, type Reject, type Resolve } from './batch.js';
 import { overloaded, stopped, tooLarge } from './failure.js';
 import type { Requests } from './requests.js';
 
@@ -35,9 +35,9 @@ const calls = tracingChannel<unknown, { readonly operation: string; readonly key
 );
 
 /** The writes of a client, or its reads. A call that is refused leaves no trace. */
-export class Gathering {
+export class Batcher {
   /** The terms of calls without options. */
-  readonly terms: BatchTerms;
+  readonly options: BatchOptions;
   readonly #writer: BatchWriter;
   readonly #requests: Requests;
   readonly #whenTickEnds: (callback: () => void) => void;
@@ -50,14 +50,18 @@ export class Gathering {
   #batch: Batch | undefined;
   #isEncoding = false;
 
-  constructor(requests: Requests, whenTickEnds: (callback: () => void) => void, terms: BatchTerms) {
+  constructor(
+    requests: Requests,
+    whenTickEnds: (callback: () => void) => void,
+    options: BatchOptions,
+  ) {
     const { batchMax, batchBytesMax } = requests.limits;
-    this.terms = terms;
+    this.options = options;
     this.#requests = requests;
     this.#whenTickEnds = whenTickEnds;
     this.#batchMax = batchMax;
     this.#commandsMax = Math.min(batchMax, commandsMaxOf(batchBytesMax));
-    this.#start = terms.isRead ? readHeaderBytes : 0;
+    this.#start = options.isRead ? readHeaderBytes : 0;
     this.#bodyBytesMax = this.#start + batchBytesMax;
     this.#writer = new BatchWriter(requests.limits);
   }
@@ -67,13 +71,13 @@ export class Gathering {
    * `op`, and `numbers` are its terms.
    */
   add<T>(
-    terms: BatchTerms,
+    options: BatchOptions,
     code: number,
     key: Key,
     value?: Value,
     numbers?: readonly number[],
   ): Promise<T> {
-    this.#open(terms);
+    this.#open(options);
     this.#isEncoding = true;
     try {
       while (!this.#writer.add(code, key, value, numbers)) this.#grow();
@@ -84,8 +88,12 @@ export class Gathering {
   }
 
   /** The same, for a command that has another form. */
-  addBy<T>(terms: BatchTerms, code: number, encode: (writer: BatchWriter) => boolean): Promise<T> {
-    this.#open(terms);
+  addBy<T>(
+    options: BatchOptions,
+    code: number,
+    encode: (writer: BatchWriter) => boolean,
+  ): Promise<T> {
+    this.#open(options);
     this.#isEncoding = true;
     try {
       while (!encode(this.#writer)) this.#grow();
@@ -99,16 +107,16 @@ export class Gathering {
    * Adds one call that is a batch of its own. `encode` writes its commands, and returns false if
    * there is no room.
    */
-  addWhole<T>(terms: BatchTerms, encode: (writer: BatchWriter) => boolean): Promise<T> {
+  addWhole<T>(options: BatchOptions, encode: (writer: BatchWriter) => boolean): Promise<T> {
     this.#admit();
     this.seal();
-    this.#open(terms);
+    this.#open(options);
     this.#isEncoding = true;
     try {
       while (!encode(this.#writer)) this.#grow();
       const promise = this.#promise<T>(op.atomic);
       if (!calls.hasSubscribers) return promise;
-      return traced(promise, terms.isRead ? 'getMany' : 'commit');
+      return traced(promise, options.isRead ? 'getMany' : 'commit');
     } finally {
       this.#isEncoding = false;
       if (this.#batch) this.#batch.isWhole = true;
@@ -132,7 +140,7 @@ export class Gathering {
     }
     batch.commands = this.#writer.count;
     batch.byteLength = this.#writer.finish(unstamped);
-    if (batch.terms.isRead) writeReadHeader(batch);
+    if (batch.options.isRead) writeReadHeader(batch);
     // The writer would keep the memory of a long batch alive.
     if (batch.memory.length >= this.#bodyBytesMax) this.#writer.reset(idle);
     pool.fit(batch);
@@ -157,17 +165,18 @@ export class Gathering {
   }
 
   /** Opens a batch that this call may join. */
-  #open(terms: BatchTerms): void {
+  #open(options: BatchOptions): void {
     this.#admit();
     const batch = this.#batch;
-    if (batch !== undefined && (batch.terms === terms || areEqual(batch.terms, terms))) return;
+    if (batch !== undefined && (batch.options === options || areEqual(batch.options, options)))
+      return;
     this.seal();
-    this.#begin(terms, this.#requests.pool.take());
+    this.#begin(options, this.#requests.pool.take());
   }
 
-  #begin(terms: BatchTerms, memory: Buffer): void {
-    const sinceMs = terms.sinceMs ?? this.#requests.clock.nowMs();
-    this.#batch = new Batch(terms, memory, sinceMs + terms.timeoutMs);
+  #begin(options: BatchOptions, memory: Buffer): void {
+    const sinceMs = options.sinceMs ?? this.#requests.clock.nowMs();
+    this.#batch = new Batch(options, memory, sinceMs + options.timeoutMs);
     this.#writer.reset(memory, this.#start, Math.min(memory.length, this.#bodyBytesMax));
     this.#whenTickEnds(this.seal);
   }
@@ -184,7 +193,7 @@ export class Gathering {
       throw tooLarge(limits.batchBytesMax);
     }
     this.seal();
-    this.#begin(batch.terms, isEmpty ? Buffer.allocUnsafeSlow(this.#bodyBytesMax) : pool.take());
+    this.#begin(batch.options, isEmpty ? Buffer.allocUnsafeSlow(this.#bodyBytesMax) : pool.take());
   }
 
   #added<T>(code: number, key: Key): Promise<T> {
@@ -225,12 +234,12 @@ const idle = Buffer.alloc(batchHeaderBytes);
 /** The session and the request id are stamped when the batch is sent. */
 const unstamped = { clientId: 0, firstSerial: 0, lowestSerial: 0 };
 
-function writeReadHeader({ memory, terms }: Batch): void {
-  memory.writeUInt32LE(consistencyCode[terms.consistency], 0);
+function writeReadHeader({ memory, options }: Batch): void {
+  memory.writeUInt32LE(consistencyCode[options.consistency], 0);
   memory.writeUInt32LE(0, 4);
 }
 
-function areEqual(a: BatchTerms, b: BatchTerms): boolean {
+function areEqual(a: BatchOptions, b: BatchOptions): boolean {
   // A write with a number of its own travels alone.
   if (a.serial !== undefined || b.serial !== undefined) return false;
   const isSameWay = a.route === b.route && a.consistency === b.consistency;

@@ -10,7 +10,7 @@ import { isOneEntry } from '../api/pages.js';
 import { compacted, notYet, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange } from '../api/store.js';
-import { type EngineTerms, StoreVerbs } from '../api/store-methods.js';
+import { type EngineOptions, StoreMethods } from '../api/store-methods.js';
 import { anyList, checkOption, type Option } from '../options.js';
 import type { BatchWriter } from '../protocol/batch-writer.js';
 import { commandFlag, op } from '../protocol/command.js';
@@ -19,8 +19,8 @@ import { isWellFormed, writeUtf8 } from '../protocol/text.js';
 import type { Value } from '../protocol/value.js';
 import { isAbsent, isUnreadable } from '../store/reader.js';
 import { CommandAnswer, decode, entriesOf, leaseName, type WholeRead } from './answers.js';
-import type { BatchTerms } from './batch.js';
-import type { Gathering } from './batcher.js';
+import type { BatchOptions } from './batch.js';
+import type { Batcher } from './batcher.js';
 import type { ClientCore } from './core.js';
 import { stopped } from './failure.js';
 import type { Hold } from './watches/history-holds.js';
@@ -35,14 +35,14 @@ const partKeysMax = 4_096;
 const listOfKeys: Option<readonly Key[]> = anyList('keys');
 
 /** When a call began that needs several requests. Its time limit is for all of them. */
-type Begun = Pick<BatchTerms, 'sinceMs'>;
+type Begun = Pick<BatchOptions, 'sinceMs'>;
 
-export abstract class ClientReads extends StoreVerbs {
+export abstract class ClientReads extends StoreMethods {
   protected readonly core: ClientCore;
   /** The bytes of the key that is looked at. */
   readonly #probe: { readonly bytes: Buffer; readonly view: DataView };
 
-  constructor(core: ClientCore, origin: EngineTerms | StoreVerbs) {
+  constructor(core: ClientCore, origin: EngineOptions | StoreMethods) {
     super(origin);
     this.core = core;
     const bytes = Buffer.allocUnsafeSlow(this.common.keyBytesMax);
@@ -57,13 +57,19 @@ export abstract class ClientReads extends StoreVerbs {
       if (options === undefined) {
         const value = this.#mustAsk() ? unreadable : this.#look(key);
         if (value !== unreadable) return Promise.resolve(value as T | undefined);
-        return this.core.reads.add(this.terms(this.core.reads), op.get, this.key(key));
+        return this.core.reads.add(this.usualOptions(this.core.reads), op.get, this.key(key));
       }
       const call = checkOption(this.common.options.read, '', options);
       const { revision } = call;
       const numbers = revision === 0 ? undefined : [revision];
-      const terms = this.termsOf(call, true);
-      const answer = this.core.reads.add<unknown>(terms, op.get, this.key(key), undefined, numbers);
+      const batchOptions = this.batchOptionsOf(call, true);
+      const answer = this.core.reads.add<unknown>(
+        batchOptions,
+        op.get,
+        this.key(key),
+        undefined,
+        numbers,
+      );
       return (revision === 0 ? answer : valueAt(answer, revision)) as Promise<T | undefined>;
     } catch (error) {
       return Promise.reject(error);
@@ -85,8 +91,9 @@ export abstract class ClientReads extends StoreVerbs {
     if (list.length === 0) return [];
     const sinceMs = this.core.requests.clock.nowMs();
     const numbers = call.revision === 0 ? undefined : [call.revision];
-    const read = await this.core.reads.addWhole<WholeRead>(this.termsOf(call, true), (writer) =>
-      list.every((key) => writer.add(op.get, key, undefined, numbers)),
+    const read = await this.core.reads.addWhole<WholeRead>(
+      this.batchOptionsOf(call, true),
+      (writer) => list.every((key) => writer.add(op.get, key, undefined, numbers)),
     );
     const isWhole = read.answers.length === list.length;
     if (isWhole) return this.#valuesOf(read.answers, list, call.revision) as T[];
@@ -109,8 +116,8 @@ export abstract class ClientReads extends StoreVerbs {
       // As many keys as fit, and at least one.
       const encode = (writer: BatchWriter): boolean =>
         keys.findIndex((key) => !writer.add(op.get, key, undefined, numbers)) !== 0;
-      const read = await this.#askForPart(call, revision, (terms) =>
-        this.core.reads.addWhole<WholeRead>(terms, encode),
+      const read = await this.#askForPart(call, revision, (batchOptions) =>
+        this.core.reads.addWhole<WholeRead>(batchOptions, encode),
       );
       if (call.revision === 0 && read.answers[0]?.outcome === outcome.compacted) return undefined;
       values.push(...this.#valuesOf(read.answers, keys, revision));
@@ -121,7 +128,7 @@ export abstract class ClientReads extends StoreVerbs {
 
   async #getAtOnce(list: readonly Key[], call: ReadCall & Begun): Promise<unknown[]> {
     const { answers } = await this.core.reads.addWhole<WholeRead>(
-      this.termsOf(call, true),
+      this.batchOptionsOf(call, true),
       (writer) => writer.add(op.atomic, '') && list.every((key) => writer.add(op.get, key)),
     );
     return this.#valuesOf(answers.slice(1), list, 0);
@@ -163,7 +170,7 @@ export abstract class ClientReads extends StoreVerbs {
 
   /** Where log and store are, at least. */
   protected now(call: ReadCall): Promise<WholeRead> {
-    return this.core.reads.addWhole(this.termsOf(call, true), () => true);
+    return this.core.reads.addWhole(this.batchOptionsOf(call, true), () => true);
   }
 
   protected override hold(revision: number): Hold {
@@ -187,8 +194,8 @@ export abstract class ClientReads extends StoreVerbs {
       const limit = isCount ? Number.MAX_SAFE_INTEGER : query.limit;
       const encode = (writer: BatchWriter): boolean =>
         writer.addSpan(op.page, { start, end }, [limit, revision], flags);
-      const answer = await this.#askForPart(call, revision, (terms) =>
-        this.core.reads.addBy<CommandAnswer>(terms, op.page, encode),
+      const answer = await this.#askForPart(call, revision, (batchOptions) =>
+        this.core.reads.addBy<CommandAnswer>(batchOptions, op.page, encode),
       );
       refuseRevision(answer, revision);
       revision ||= answer.revision;
@@ -214,11 +221,11 @@ export abstract class ClientReads extends StoreVerbs {
   async #askForPart<Read extends WholeRead | CommandAnswer>(
     call: ReadCall & Begun,
     revision: number,
-    send: (terms: BatchTerms) => Promise<Read>,
+    send: (batchOptions: BatchOptions) => Promise<Read>,
   ): Promise<Read> {
     const { requests } = this.core;
     const ask = (other?: Partial<ReadCall>): Promise<Read> =>
-      send(this.termsOf({ ...call, ...other }, true));
+      send(this.batchOptionsOf({ ...call, ...other }, true));
     const read = await ask();
     const code = read instanceof CommandAnswer ? read.outcome : read.answers[0]?.outcome;
     if (call.node !== undefined) return read;
@@ -230,16 +237,16 @@ export abstract class ClientReads extends StoreVerbs {
   }
 
   /** What a call without options has. */
-  protected terms({ terms }: Gathering): BatchTerms {
+  protected usualOptions({ options }: Batcher): BatchOptions {
     if (this.isClosed) throw stopped('rejected');
-    return terms;
+    return options;
   }
 
   /** What a checked call has. */
-  protected termsOf(
+  protected batchOptionsOf(
     call: CheckedCall & Partial<ReadCall & WriteCall> & Begun,
     isRead: boolean,
-  ): BatchTerms {
+  ): BatchOptions {
     if (this.isClosed) throw stopped('rejected');
     const { timeoutMs, signal, consistency = 'linearizable', once, sinceMs } = call;
     const route = this.core.routes.to(call.node, once?.session);

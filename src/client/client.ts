@@ -26,7 +26,7 @@ import { outcome } from '../protocol/outcome.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
 import type { LockPage } from '../store/leases/lock-table.js';
 import { CommandAnswer, entriesOf, entryThere, setResultOf } from './answers.js';
-import type { BatchTerms } from './batch.js';
+import type { BatchOptions } from './batch.js';
 import { CalendarWatch } from './calendar.js';
 import { clientName } from './client-name.js';
 import { ClientReads, refuseRevision } from './client-reads.js';
@@ -83,7 +83,7 @@ export class Client extends ClientReads {
       hasSessions: true,
     };
     super(core, isHandle ? origin : { clock: origin.clock ?? systemClock, ...limits });
-    this.id = isHandle ? origin.id : clientName(origin.room.id, origin.nodes);
+    this.id = isHandle ? origin.id : clientName(origin.actor.id, origin.nodes);
     const { clock } = this.common;
     const tickets = isHandle ? origin.#tickets : new Tickets(core, clock);
     this.#tickets = tickets;
@@ -134,7 +134,7 @@ export class Client extends ClientReads {
     const { writes, reads, requests, isStopped } = this.core;
     if (isStopped) return;
     this.core.isStopped = true;
-    for (const gathering of [writes, reads]) gathering.reject(stopped('rejected'));
+    for (const batcher of [writes, reads]) batcher.reject(stopped('rejected'));
     requests.close();
     this.#tickets.stop();
     this.core.reader?.close();
@@ -147,10 +147,17 @@ export class Client extends ClientReads {
     try {
       checkValue(value);
       const own = this.#encoded(value);
-      if (options === undefined) return writes.add(this.terms(writes), op.set, this.key(key), own);
+      if (options === undefined)
+        return writes.add(this.usualOptions(writes), op.set, this.key(key), own);
       const call = checkOption(this.common.options.set, '', options);
-      const terms = this.termsOf(call, false);
-      const result = writes.add<unknown>(terms, op.set, this.key(key), own, this.#numbersOf(call));
+      const batchOptions = this.batchOptionsOf(call, false);
+      const result = writes.add<unknown>(
+        batchOptions,
+        op.set,
+        this.key(key),
+        own,
+        this.#numbersOf(call),
+      );
       return unlessEnded(result, call.leaseId);
     } catch (error) {
       return Promise.reject(error);
@@ -160,12 +167,12 @@ export class Client extends ClientReads {
   async delete(target: Key | KeyRange, options?: api.DeleteOptions): Promise<api.DeleteResult> {
     const { writes } = this.core;
     const call = checkOption(this.common.options.delete, '', options);
-    const terms = this.termsOf(call, false);
+    const batchOptions = this.batchOptionsOf(call, false);
     const { ifRevision } = call;
     const answer = isRange(target)
-      ? await this.#deleteRange(target, terms, ifRevision)
+      ? await this.#deleteRange(target, batchOptions, ifRevision)
       : await writes.add<CommandAnswer>(
-          terms,
+          batchOptions,
           op.delete,
           this.key(target),
           undefined,
@@ -184,14 +191,14 @@ export class Client extends ClientReads {
 
   #deleteRange(
     range: KeyRange,
-    terms: BatchTerms,
+    batchOptions: BatchOptions,
     ifRevision: number | undefined,
   ): Promise<CommandAnswer> {
     if (ifRevision !== undefined) {
       throw invalidOption('ifRevision', 'is given for a range', 'it for one key only');
     }
     const span = spanOf(range, this.common);
-    return this.core.writes.addBy(terms, op.deleteSpan, (writer) =>
+    return this.core.writes.addBy(batchOptions, op.deleteSpan, (writer) =>
       writer.addSpan(op.deleteSpan, span),
     );
   }
@@ -199,13 +206,13 @@ export class Client extends ClientReads {
   async increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
     const call = checkOption(this.common.options.increment, '', options);
     const number = this.#number(checkOption(step, 'by', by));
-    const terms = this.termsOf(call, false);
+    const batchOptions = this.batchOptionsOf(call, false);
     const answer = await this.core.writes.add<CommandAnswer>(
-      terms,
+      batchOptions,
       op.increment,
       this.key(key),
       number,
-      this.#ttlTerms(call.ttlMs),
+      this.#ttlArguments(call.ttlMs),
     );
     if (answer.outcome === outcome.notNumber) throw notANumber(keyText(keyBytes(key, this.common)));
     return numberAt(answer.bytes, 0, answer.bytes.length) ?? 0;
@@ -217,10 +224,13 @@ export class Client extends ClientReads {
     value: Value | undefined,
     options?: api.WriteOptions,
   ): Promise<api.CasResult> {
-    const terms = this.termsOf(checkOption(this.common.options.write, '', options), false);
+    const batchOptions = this.batchOptionsOf(
+      checkOption(this.common.options.write, '', options),
+      false,
+    );
     const pair = { expected: this.#encoded(expected), value: this.#encoded(value) };
     const own = this.key(key);
-    const answer = await this.core.writes.addBy<CommandAnswer>(terms, op.cas, (writer) =>
+    const answer = await this.core.writes.addBy<CommandAnswer>(batchOptions, op.cas, (writer) =>
       writer.cas(own, pair),
     );
     return setResultOf(answer, this.common.codec);
@@ -235,7 +245,7 @@ export class Client extends ClientReads {
       return { succeeded: true, revision, index };
     }
     const [whole, ...answers] = await this.core.writes.addWhole<CommandAnswer[]>(
-      this.termsOf(call, false),
+      this.batchOptionsOf(call, false),
       (writer) =>
         writer.add(op.atomic, '') &&
         operations.every((operation) => this.#addOperation(writer, operation)),
@@ -257,22 +267,30 @@ export class Client extends ClientReads {
 
   async lease(options?: api.LeaseOptions): Promise<api.Lease> {
     const call = checkOption(this.common.options.lease, '', options);
-    return await this.#holdings.lease({ terms: this.termsOf(call, false), ttlMs: call.ttlMs });
+    return await this.#holdings.lease({
+      options: this.batchOptionsOf(call, false),
+      ttlMs: call.ttlMs,
+    });
   }
 
   async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
     const call = checkOption(this.common.options.lease, '', options);
-    const request = { terms: this.termsOf(call, false), ttlMs: call.ttlMs };
+    const request = { options: this.batchOptionsOf(call, false), ttlMs: call.ttlMs };
     const timeoutMs = options?.timeoutMs;
     return await this.#holdings.lock(this.#lockName(name), { ...request, timeoutMs });
   }
 
   async locks(options?: api.CallOptions): Promise<api.LockInfo[]> {
     const call = checkOption(this.common.options.call, '', options);
-    const terms = this.termsOf({ ...call, sinceMs: this.core.requests.clock.nowMs() }, true);
+    const batchOptions = this.batchOptionsOf(
+      { ...call, sinceMs: this.core.requests.clock.nowMs() },
+      true,
+    );
     const pages: LockPage[] = [];
     for (let next = 0; next > 0 || pages.length === 0; ) {
-      const answer = this.core.reads.add<CommandAnswer>(terms, op.locks, '', undefined, [next]);
+      const answer = this.core.reads.add<CommandAnswer>(batchOptions, op.locks, '', undefined, [
+        next,
+      ]);
       const page = JSON.parse((await answer).bytes.toString()) as LockPage;
       pages.push(page);
       next = page.next;
@@ -290,7 +308,7 @@ export class Client extends ClientReads {
   async breakLock(name: string, options?: api.BreakLockOptions): Promise<boolean> {
     const call = checkOption(this.common.options.breakLock, '', options);
     const answer = await this.core.writes.add<CommandAnswer>(
-      this.termsOf(call, false),
+      this.batchOptionsOf(call, false),
       op.breakLock,
       this.#lockName(name),
       undefined,
@@ -308,9 +326,11 @@ export class Client extends ClientReads {
   async compact(revision: number, options?: api.CallOptions): Promise<void> {
     const call = checkOption(this.common.options.call, '', options);
     const oldest = checkOption(compactable, 'revision', revision);
-    const terms = this.termsOf(call, false);
+    const batchOptions = this.batchOptionsOf(call, false);
     const { writes } = this.core;
-    const answer = await writes.add<CommandAnswer>(terms, op.compact, '', undefined, [oldest]);
+    const answer = await writes.add<CommandAnswer>(batchOptions, op.compact, '', undefined, [
+      oldest,
+    ]);
     refuseRevision(answer, oldest);
   }
 
@@ -321,24 +341,24 @@ export class Client extends ClientReads {
   ): Promise<CommandAnswer> {
     const { writes, owner } = this.core;
     const value = part && new EncodedValue(part);
-    return await writes.add(this.termsOf(call, false), code, `${owner} ${id}`, value, terms);
+    return await writes.add(this.batchOptionsOf(call, false), code, `${owner} ${id}`, value, terms);
   }
 
   // ── custom state machines ──
 
   /** The custom state machine at a place of the cluster; see `createCluster({ machines })`. */
-  machine(place: string): MachineClient {
+  machine(name: string): MachineClient {
     const { machines, writes, reads } = this.core;
-    if (!machines.includes(place)) throw noMachine(place, machines);
-    return machineClient(place, writes, reads, (gathering, options) => {
+    if (!machines.includes(name)) throw noMachine(name, machines);
+    return machineClient(name, writes, reads, (batcher, options) => {
       // A command may look at `context.nowMs`.
-      if (gathering === writes && !this.isClosed) this.#calendar?.check();
-      if (options === undefined) return this.terms(gathering);
-      const { isRead } = gathering.terms;
+      if (batcher === writes && !this.isClosed) this.#calendar?.check();
+      if (options === undefined) return this.usualOptions(batcher);
+      const { isRead } = batcher.options;
       const checked = isRead
         ? checkOption(this.common.options.read, '', options)
         : checkOption(this.common.options.write, '', options);
-      return this.termsOf(checked, isRead);
+      return this.batchOptionsOf(checked, isRead);
     });
   }
 
@@ -380,12 +400,12 @@ export class Client extends ClientReads {
 
   /** The terms of a `set`, as `op.set` has them. */
   #numbersOf({ ifRevision, leaseId, ttlMs }: CheckedSet | SetOperation): readonly number[] {
-    const wholeMs = this.#ttlTerms(ttlMs)?.[0] ?? 0;
+    const wholeMs = this.#ttlArguments(ttlMs)?.[0] ?? 0;
     return [ifRevision ?? anyRevision, Number.parseInt(leaseId ?? '0', 16), wholeMs];
   }
 
   /** A tick is added, because the write may come just before the store's time goes on. */
-  #ttlTerms(ttlMs: number | undefined): readonly number[] | undefined {
+  #ttlArguments(ttlMs: number | undefined): readonly number[] | undefined {
     return ttlMs === undefined ? undefined : [ttlMs + this.core.tickMs];
   }
 
@@ -404,7 +424,7 @@ export class Client extends ClientReads {
         return writer.addSpan(op.deleteSpan, operation.span);
       case 'increment': {
         const { key, by, ttlMs } = operation;
-        return writer.add(op.increment, key, this.#number(by), this.#ttlTerms(ttlMs));
+        return writer.add(op.increment, key, this.#number(by), this.#ttlArguments(ttlMs));
       }
     }
   }

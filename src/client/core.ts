@@ -2,15 +2,15 @@
 import { nextTick } from '../clock.js';
 import { ownerName } from '../protocol/frames.js';
 import { StoreReader } from '../store/reader.js';
-import { Gathering } from './batcher.js';
+import { Batcher } from './batcher.js';
 import { type ClientSetup, Requests } from './requests.js';
 import { Routes } from './routes.js';
 import { ClientWatches } from './watches/watches.js';
 
 export interface ClientCore {
   readonly requests: Requests;
-  readonly writes: Gathering;
-  readonly reads: Gathering;
+  readonly writes: Batcher;
+  readonly reads: Batcher;
   readonly watches: ClientWatches;
   /** Reads keys without a message. Absent where the memory of the nodes is out of reach. */
   readonly reader: StoreReader | undefined;
@@ -27,27 +27,26 @@ export interface ClientCore {
 }
 
 export function coreOf(setup: ClientSetup): ClientCore {
-  const { whenTickEnds = nextTick, stores, machines = [], room } = setup;
+  const { whenTickEnds = nextTick, stores, machines = [], actor } = setup;
   const requests = new Requests(setup);
   const timeoutMs = requests.limits.requestTimeoutMs;
   const routes = new Routes(requests);
   const route = routes.usual;
-  const terms = { route, timeoutMs, signal: undefined, consistency: 'linearizable' } as const;
-  const readTerms = { ...terms, isRead: true };
+  const options = { route, timeoutMs, signal: undefined, consistency: 'linearizable' } as const;
+  const readOptions = { ...options, isRead: true };
   const reader = stores && new StoreReader(stores, requests.clock.steady ?? requests.clock);
-  const watches = new ClientWatches({ setup, requests, reader, readTerms });
+  const watches = new ClientWatches({ setup, requests, reader, readOptions });
   requests.background = watches;
-  const gathering = (own: Gathering['terms']): Gathering =>
-    new Gathering(requests, whenTickEnds, own);
+  const batcher = (own: Batcher['options']): Batcher => new Batcher(requests, whenTickEnds, own);
   return {
     requests,
-    writes: gathering({ ...terms, isRead: false }),
-    reads: gathering(readTerms),
+    writes: batcher({ ...options, isRead: false }),
+    reads: batcher(readOptions),
     watches,
     reader,
     routes,
     machines,
-    owner: ownerName(setup.run ?? '', room.id, room.space.incarnation(room.id)),
+    owner: ownerName(setup.run ?? '', actor.id, actor.space.incarnation(actor.id)),
     tickMs: setup.tickMs ?? 0,
     looks: 0,
     isStopped: false,

@@ -6,10 +6,10 @@ import { type ErrorCode, RaftError, unpackError } from '../errors.js';
 import type { NodeId } from '../raft/index.js';
 import type { Batch, LastWord } from './batch.js';
 
-type NoRoom = 'disk-full' | 'memory-full';
+type NoSpace = 'disk-full' | 'memory-full';
 
 /** A code and a sentence for each reason why a batch gets no answer. */
-const reasons: Readonly<Record<LastWord['reason'] | NoRoom, readonly [ErrorCode, string]>> = {
+const reasons: Readonly<Record<LastWord['reason'] | NoSpace, readonly [ErrorCode, string]>> = {
   'not-leader': ['RAFT_NOT_LEADER', 'is not the leader'],
   'no-leader': ['RAFT_NO_LEADER', 'knows no leader: there is no quorum, or an election goes on'],
   overloaded: ['RAFT_OVERLOADED', 'has too much to do'],
@@ -39,7 +39,7 @@ const reasons: Readonly<Record<LastWord['reason'] | NoRoom, readonly [ErrorCode,
 
 /** The deadline has come. */
 export function timedOut(batch: Batch, known: LastWord | undefined): RaftError {
-  const { timeoutMs } = batch.terms;
+  const { timeoutMs } = batch.options;
   // The last answer to another batch explains why this one was not even sent.
   const last = lastWordOf(batch) ?? known;
   const cause = last && causeOf(last);
@@ -99,7 +99,7 @@ export function refusedForGood(
 }
 
 /** A node has no room for new data. An earlier attempt may have been done. */
-export function noRoom({ nodeId, failedOutcome }: Batch, reason: NoRoom): RaftError {
+export function noSpace({ nodeId, failedOutcome }: Batch, reason: NoSpace): RaftError {
   const [code, sentence] = reasons[reason];
   const resource = reason === 'disk-full' ? 'disk' : 'memory';
   return new RaftError(code, `${nodeId} ${sentence}`, {
@@ -165,7 +165,7 @@ function attemptsOf(batch: Batch): string {
   const { attempts, failedOutcome } = batch;
   if (attempts === 0) return 'it was never sent';
   const times = attempts === 1 ? 'once' : `${attempts} times`;
-  if (batch.terms.isRead) return `it was sent ${times}`;
+  if (batch.options.isRead) return `it was sent ${times}`;
   const outcome = failedOutcome === 'unknown' ? 'it may have been done' : 'it was not done';
   return `it was sent ${times} and ${outcome}`;
 }

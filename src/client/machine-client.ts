@@ -7,8 +7,8 @@ import { RaftError } from '../errors.js';
 import { op } from '../protocol/command.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
 import { type CommandAnswer, machineValue } from './answers.js';
-import type { BatchTerms } from './batch.js';
-import type { Gathering } from './batcher.js';
+import type { BatchOptions } from './batch.js';
+import type { Batcher } from './batcher.js';
 
 /** A custom state machine beside the store (`createCluster({ machines })`). */
 export interface MachineClient {
@@ -29,22 +29,22 @@ export interface MachineClient {
 
 /** The machine at a place of the cluster. `terms` checks the options of a call. */
 export function machineClient(
-  place: string,
-  writes: Gathering,
-  reads: Gathering,
-  terms: (gathering: Gathering, options: ReadOptions | undefined) => BatchTerms,
+  name: string,
+  writes: Batcher,
+  reads: Batcher,
+  batchOptionsOf: (batcher: Batcher, options: ReadOptions | undefined) => BatchOptions,
 ): MachineClient {
   return {
     submit: async (command, options) => {
-      const own = terms(writes, options);
-      const answer = await writes.add<CommandAnswer>(own, op.command, place, sent(command));
+      const own = batchOptionsOf(writes, options);
+      const answer = await writes.add<CommandAnswer>(own, op.command, name, sent(command));
       return { index: answer.index, result: resultOf(answer) };
     },
     query: async (question, options) => {
       const answer = await reads.add<CommandAnswer>(
-        terms(reads, options),
+        batchOptionsOf(reads, options),
         op.query,
-        place,
+        name,
         sent(question),
       );
       return machineValue(answer.bytes);
@@ -66,8 +66,8 @@ function resultOf({ bytes, revision }: CommandAnswer): Value {
   }
 }
 
-export function noMachine(place: string, known: readonly string[]): RaftError {
-  const which = place === '' ? 'no stateMachine' : `no state machine '${place}'`;
+export function noMachine(name: string, known: readonly string[]): RaftError {
+  const which = name === '' ? 'no stateMachine' : `no state machine '${name}'`;
   const names = known.filter((name) => name !== '').join(', ') || 'none';
   return new RaftError('RAFT_WRONG_MACHINE', `this cluster has ${which}; machines: ${names}`, {
     details: { outcome: 'rejected' },

@@ -26,7 +26,7 @@ export async function openClient(clientPort: ClientPort): Promise<Client> {
   const guest = await openGuest(port, (context) => {
     const stores = (context.data ?? clientPort.stores?.slice()) as SharedArrayBuffer[] | undefined;
     const opened = new Client({
-      room: context,
+      actor: context,
       clock: context.space.clock.forLimits,
       nodes,
       ...(failures ? { failures: new FailureBoard(failures, ids) } : {}),

@@ -31,7 +31,7 @@ import {
   majorityLost,
   namesFull,
   nodeDown,
-  noRoom,
+  noSpace,
   refusedForGood,
   sessionExpired,
   stopped,
@@ -44,12 +44,12 @@ import {
   resolveClientOptions,
 } from './options.js';
 import { Routing } from './routing.js';
-import { type ClientRoom, type Keeper, Sender } from './sender.js';
+import { type ClientActor, type Keeper, Sender } from './sender.js';
 import { type ClaimSender, settleCall } from './settlement.js';
 
 /** What a client is made of. */
 export interface ClientSetup {
-  readonly room: ClientRoom;
+  readonly actor: ClientActor;
   readonly nodes: readonly ClientNode[];
   readonly options?: ClientOptions;
   /** Default: the clock of the machine. */
@@ -119,7 +119,7 @@ export class Requests implements Keeper {
   /** Called when a node has named a new leader, or a new term of the same leader. */
   onLeaderChange: (() => void) | undefined;
   background: Background | undefined;
-  readonly #room: ClientRoom;
+  readonly #actor: ClientActor;
   readonly #failures: FailureBoard | undefined;
   readonly #prng: Prng;
   readonly #sender: Sender;
@@ -136,15 +136,15 @@ export class Requests implements Keeper {
   #timer: Timer | undefined;
   #isClosed = false;
 
-  constructor({ room, nodes, options, clock = systemClock, failures }: ClientSetup) {
+  constructor({ actor, nodes, options, clock = systemClock, failures }: ClientSetup) {
     this.limits = resolveClientOptions(options);
     this.clock = clock;
-    this.routing = new Routing(nodes, room.space, (actor) => room.link(actor) !== undefined);
+    this.routing = new Routing(nodes, actor.space, (peer) => actor.link(peer) !== undefined);
     this.#codec = codecs[this.limits.codec];
-    this.#room = room;
+    this.#actor = actor;
     this.#failures = failures;
-    this.#prng = new Prng(this.limits.seed).fork(room.id);
-    this.#sender = new Sender(room, this);
+    this.#prng = new Prng(this.limits.seed).fork(actor.id);
+    this.#sender = new Sender(actor, this);
     this.#claims = {
       timeoutMs: this.limits.requestTimeoutMs,
       nowMs: () => clock.nowMs(),
@@ -175,7 +175,7 @@ export class Requests implements Keeper {
 
   /** Takes over a sealed batch and sends it as soon as it may go. */
   submit(batch: Batch): void {
-    const { signal, route } = batch.terms;
+    const { signal, route } = batch.options;
     batch.state = 'queued';
     this.#unsettled.add(batch);
     if (this.#isClosed || signal?.aborted) {
@@ -196,7 +196,7 @@ export class Requests implements Keeper {
 
   /** Reads the frames that have arrived, and sends what may go now; true if a frame had arrived. */
   turn(): boolean {
-    const { mailbox } = this.#room;
+    const { mailbox } = this.#actor;
     const frames = mailbox.drain(this.#receive);
     mailbox.release();
     this.#sender.pumpAll();
@@ -219,7 +219,7 @@ export class Requests implements Keeper {
     // The program may keep a closed client, which must not keep rings or buffers.
     this.#reader = new AnswerReader();
     this.pool.clear();
-    this.#room.space.setWaiting(this.#room.id, false);
+    this.#actor.space.setWaiting(this.#actor.id, false);
   }
 
   readonly #receive = (frame: Frame): void => {
@@ -257,8 +257,9 @@ export class Requests implements Keeper {
     batch.outbox.accepted();
     if (batch.registers) {
       batch.registers.clientId = answerRegistration(batch, reader);
-      if (batch.registers.clientId === 0) this.#sender.failWaiting(batch.terms.route, namesFull());
-    } else if (batch.terms.isRead) {
+      if (batch.registers.clientId === 0)
+        this.#sender.failWaiting(batch.options.route, namesFull());
+    } else if (batch.options.isRead) {
       answerReads(batch, reader, this.#codec);
       if (!batch.isWhole && reader.count < batch.commands) {
         this.#askForRest(batch, reader.count);
@@ -281,7 +282,7 @@ export class Requests implements Keeper {
     if (batch.state === 'queued') return;
     batch.state = 'queued';
     batch.outbox.repeats.push(batch);
-    this.#sender.routes.add(batch.terms.route);
+    this.#sender.routes.add(batch.options.route);
   }
 
   #answeredInPart(batch: Batch, { bytes, start, end, correlationId }: Frame): void {
@@ -311,7 +312,7 @@ export class Requests implements Keeper {
    * The nodes do not know the session. Commands that were surely not applied go into the next one.
    */
   #expired(batch: Batch): void {
-    if (batch.session) batch.terms.route.renewSession(batch.session);
+    if (batch.session) batch.options.route.renewSession(batch.session);
     batch.clearDoubt();
     if (batch.doubts.outcome === 'unknown') {
       this.fail(batch, sessionExpired(batch));
@@ -322,8 +323,8 @@ export class Requests implements Keeper {
     // A batch that already waits for its repeat stays where it is.
     if (batch.state === 'queued') return;
     batch.state = 'queued';
-    batch.terms.route.writes.fresh.push(batch);
-    this.#sender.routes.add(batch.terms.route);
+    batch.options.route.writes.fresh.push(batch);
+    this.#sender.routes.add(batch.options.route);
   }
 
   #refused(batch: Batch, slot: number, { bytes, start, end, correlationId }: Frame): void {
@@ -343,12 +344,12 @@ export class Requests implements Keeper {
     // A refusal of an earlier attempt says nothing about the current one.
     if (!isCurrent) return;
     if (reason === 'disk-full' || reason === 'memory-full') {
-      this.fail(batch, noRoom(batch, reason));
+      this.fail(batch, noSpace(batch, reason));
       return;
     }
     batch.refusals += 1;
     // The client follows the first refusal that names another node at once, but no chain of them.
-    const isFollowed = hasOther && batch.terms.route.pin === undefined && batch.refusals === 1;
+    const isFollowed = hasOther && batch.options.route.pin === undefined && batch.refusals === 1;
     if (!isFollowed) batch.outbox.backOff(nowMs, this.#prng);
     this.#repeat(batch, reason);
   }
@@ -369,7 +370,7 @@ export class Requests implements Keeper {
   #followLeader(): void {
     for (const batch of this.#unsettled) {
       const isElsewhere = batch.state === 'sent' && batch.nodeId !== this.routing.leaderId;
-      if (isElsewhere && batch.terms.route.pin === undefined) this.#repeat(batch, 'silent');
+      if (isElsewhere && batch.options.route.pin === undefined) this.#repeat(batch, 'silent');
     }
   }
 
@@ -377,7 +378,7 @@ export class Requests implements Keeper {
   passSoon(): void {
     if (this.#timer !== undefined || this.#isClosed) return;
     this.#timer = this.clock.setTimer(passMs, this.#pass);
-    this.#room.space.setWaiting(this.#room.id, true);
+    this.#actor.space.setWaiting(this.#actor.id, true);
   }
 
   readonly #pass = (): void => {
@@ -402,7 +403,7 @@ export class Requests implements Keeper {
       this.passSoon();
       return;
     }
-    this.#room.space.setWaiting(this.#room.id, false);
+    this.#actor.space.setWaiting(this.#actor.id, false);
     // Only registrations are left, and no caller waits for them.
     for (const batch of [...this.#unsettled]) this.fail(batch, undefined);
   };
@@ -419,8 +420,8 @@ export class Requests implements Keeper {
     }
   }
 
-  #isSilent({ state, sentAtMs, terms }: Batch, nowMs: number): boolean {
-    return state === 'sent' && nowMs - sentAtMs >= Math.min(attemptMs, terms.timeoutMs / 3);
+  #isSilent({ state, sentAtMs, options }: Batch, nowMs: number): boolean {
+    return state === 'sent' && nowMs - sentAtMs >= Math.min(attemptMs, options.timeoutMs / 3);
   }
 
   #findDeaths(): void {
@@ -434,7 +435,7 @@ export class Requests implements Keeper {
 
   #lost(batch: Batch): void {
     this.routing.died(batch.slot);
-    if (batch.terms.route.pin === undefined) this.#repeat(batch, 'died');
+    if (batch.options.route.pin === undefined) this.#repeat(batch, 'died');
     else this.fail(batch, nodeDown(batch, batch.nodeId));
   }
 
@@ -444,7 +445,7 @@ export class Requests implements Keeper {
     outbox.lastWord = batch.lastWord;
     batch.state = 'queued';
     outbox.repeats.push(batch);
-    this.#sender.routes.add(batch.terms.route);
+    this.#sender.routes.add(batch.options.route);
     this.passSoon();
   }
 
@@ -456,7 +457,7 @@ export class Requests implements Keeper {
     batch.isInDoubt = outcome === 'unknown' && outcomeSaidBy(reason) !== undefined;
     for (const [at, reject] of batch.rejects.entries()) {
       const settle: Settle = () => settleCall(this.#claims, batch, at);
-      reject(batch.terms.isRead ? reason : failureOf(reason, outcome, settle));
+      reject(batch.options.isRead ? reason : failureOf(reason, outcome, settle));
     }
     batch.dropCalls();
   }
@@ -466,7 +467,7 @@ export class Requests implements Keeper {
     this.#unsettled.delete(batch);
     this.#sender.forgetAttempts(batch);
     this.pendingCalls -= batch.codes.length;
-    if (batch.registers) this.#sender.registered(batch.terms.route, batch.registers);
+    if (batch.registers) this.#sender.registered(batch.options.route, batch.registers);
     batch.abortListener?.[Symbol.dispose]();
     this.pool.give(batch.memory);
     batch.dropBytes();
@@ -474,6 +475,10 @@ export class Requests implements Keeper {
 }
 
 /** Any live node answers a stale read. */
-function needsMajority({ terms }: Batch, lost: readonly NodeFailure[], { ids }: Routing): boolean {
-  return !terms.isRead || terms.consistency !== 'stale' || lost.length === ids.length;
+function needsMajority(
+  { options }: Batch,
+  lost: readonly NodeFailure[],
+  { ids }: Routing,
+): boolean {
+  return !options.isRead || options.consistency !== 'stale' || lost.length === ids.length;
 }

@@ -19,7 +19,7 @@ import { nodeDown, tooLarge } from './failure.js';
 import type { Routing } from './routing.js';
 
 /** What a client needs from the actor that it lives in. */
-export interface ClientRoom {
+export interface ClientActor {
   readonly id: ActorId;
   readonly space: Pick<Space, 'incarnation' | 'setWaiting'>;
   readonly mailbox: Pick<Mailbox, 'drain' | 'release'>;
@@ -59,15 +59,15 @@ export class Sender {
   readonly awaited: Map<number, Batch> = new Map();
   /** Batches sent, each attempt counted, and times that a batch found its ring full. */
   readonly counts: { attempts: number; blocked: number } = { attempts: 0, blocked: 0 };
-  readonly #room: ClientRoom;
+  readonly #actor: ClientActor;
   readonly #keeper: Keeper;
   #lastId = 0;
   #registrations = 0;
   /** Routes that wait until they may register, in their order. */
   readonly #unregistered = new Set<ClientRoute>();
 
-  constructor(room: ClientRoom, keeper: Keeper) {
-    this.#room = room;
+  constructor(actor: ClientActor, keeper: Keeper) {
+    this.#actor = actor;
     this.#keeper = keeper;
   }
 
@@ -172,8 +172,8 @@ export class Sender {
     const writer = new BatchWriter();
     writer.reset(memory);
     writer.add(op.register, name, undefined, name === '' ? undefined : []);
-    const terms = { ...waiting.terms, signal: undefined };
-    const batch = new Batch(terms, memory, waiting.deadlineMs);
+    const options = { ...waiting.options, signal: undefined };
+    const batch = new Batch(options, memory, waiting.deadlineMs);
     batch.byteLength = writer.finish(sessionless);
     batch.commands = 1;
     batch.registers = route.session;
@@ -186,8 +186,8 @@ export class Sender {
   /** False if the batch has to wait, because no node can accept it now. */
   #attempt(batch: Batch, nowMs: number): boolean {
     const { routing } = this.#keeper;
-    const slot = batch.terms.route.pin ?? routing.pick(nowMs);
-    const link = slot < 0 ? undefined : this.#room.link(routing.node(slot).actor);
+    const slot = batch.options.route.pin ?? routing.pick(nowMs);
+    const link = slot < 0 ? undefined : this.#actor.link(routing.node(slot).actor);
     if (link === undefined) return false;
     const requestId = this.#nextId();
     if (!this.#write(batch, link, requestId)) return this.#refusedBy(link, batch, slot);
@@ -208,7 +208,7 @@ export class Sender {
 
   #write(batch: Batch, link: ClientLink, requestId: number): boolean {
     const { memory, session, firstSerial, byteLength } = batch;
-    const { isRead } = batch.terms;
+    const { isRead } = batch.options;
     const stamp = session
       ? { clientId: session.clientId, firstSerial, lowestSerial: session.lowestSerial }
       : { ...sessionless, firstSerial: batch.firstSerial };
@@ -261,11 +261,11 @@ const sessionless = { clientId: 0, firstSerial: 0, lowestSerial: 0 };
  * If nodes refused every attempt of a write, it was surely not done. One more attempt that ends
  * after the deadline would only make this uncertain, so the write waits for its deadline instead.
  */
-function isTooLate({ terms, attempts, doubts, deadlineMs }: Batch, nowMs: number): boolean {
-  const isRefused = !terms.isRead && attempts > 0 && doubts.outcome === 'rejected';
-  return isRefused && deadlineMs - nowMs < Math.min(lastAttemptMs, terms.timeoutMs / 10);
+function isTooLate({ options, attempts, doubts, deadlineMs }: Batch, nowMs: number): boolean {
+  const isRefused = !options.isRead && attempts > 0 && doubts.outcome === 'rejected';
+  return isRefused && deadlineMs - nowMs < Math.min(lastAttemptMs, options.timeoutMs / 10);
 }
 
-function wantsSerials({ session, terms, registers }: Batch): boolean {
-  return session === undefined && !terms.isRead && registers === undefined;
+function wantsSerials({ session, options, registers }: Batch): boolean {
+  return session === undefined && !options.isRead && registers === undefined;
 }

@@ -53,13 +53,17 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
 
 function claim(
   { timeoutMs, nowMs, submit }: ClaimSender,
-  { terms, session, firstSerial }: Batch,
+  { options, session, firstSerial }: Batch,
 ): Promise<readonly CommandAnswer[]> {
   const memory = Buffer.allocUnsafeSlow(batchHeaderBytes + 8);
   const writer = new BatchWriter();
   writer.reset(memory);
   writer.add(op.claim, '');
-  const batch = new Batch({ ...terms, timeoutMs, signal: undefined }, memory, nowMs() + timeoutMs);
+  const batch = new Batch(
+    { ...options, timeoutMs, signal: undefined },
+    memory,
+    nowMs() + timeoutMs,
+  );
   batch.byteLength = writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
   batch.commands = 1;
   batch.codes.push(op.claim);

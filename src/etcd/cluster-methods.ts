@@ -1,8 +1,8 @@
 /** What a cluster in this process can do, and an etcd in other processes cannot. */
 import { RaftError } from '../errors.js';
 
-/** The verbs that `Cluster` has beside those of `Store`. */
-export const clusterVerbs: readonly string[] = [
+/** The methods that `Cluster` has beside those of `Store`. */
+export const clusterMethods: readonly string[] = [
   ...['port', 'exportSnapshot', 'transferLeadership', 'crash', 'restart', 'pause', 'resume'],
   ...['partition', 'isolate', 'link', 'rule', 'held', 'inject', 'heal', 'disk', 'slowMotion'],
   ...['on', 'onAny', 'onMessage', 'once', 'status', 'metrics', 'prometheus', 'inspect', 'log'],
@@ -10,17 +10,17 @@ export const clusterVerbs: readonly string[] = [
   ...['waitForLeader', 'waitForApplied', 'waitForConverged', 'waitUntil'],
 ];
 
-/** Gives a store verbs that only say why it has none. */
-export function refuseClusterVerbs(store: object): void {
-  for (const verb of clusterVerbs) {
+/** Gives a store methods that only say why it has none. */
+export function refuseClusterMethods(store: object): void {
+  for (const method of clusterMethods) {
     const value = (): never => {
       throw new RaftError(
         'RAFT_WRONG_SERVER',
-        `${verb}() needs a cluster in this process; this store is an etcd in other processes, ` +
+        `${method}() needs a cluster in this process; this store is an etcd in other processes, ` +
           'which has tools of its own: etcdctl, and those of its machines',
         { details: { outcome: 'rejected' } },
       );
     };
-    Object.defineProperty(store, verb, { value });
+    Object.defineProperty(store, method, { value });
   }
 }

@@ -20,7 +20,7 @@ export interface FailureMeaning {
   readonly effect: AttemptEffect;
   /** A repeat would fail in the same way, at any member. */
   readonly isFinal: boolean;
-  /** As a read reports it. A write gets its outcome from `WriteFate`. */
+  /** As a read reports it. A write gets its outcome from `WriteAttempts`. */
   readonly error: RaftError;
 }
 

@@ -14,7 +14,7 @@ export class EtcdTimeline {
   clusterId = '0';
   /** The newest revision that was seen of the histories before. */
   readonly lostRevision: number;
-  readonly ending: AbortController = new AbortController();
+  readonly end: AbortController = new AbortController();
   readonly starts: WatchStarts = new WatchStarts();
 
   constructor(lostRevision: number) {
@@ -54,7 +54,7 @@ export class Newest implements Disposable {
     if (lost !== this.#timeline) return;
     this.#timeline = new EtcdTimeline(Math.max(lost.revision, lost.lostRevision));
     this.#timeline.see(revision);
-    lost.ending.abort(restored(revision));
+    lost.end.abort(restored(revision));
   }
 
   /** The next etcd at these addresses may be a new one, which counts from 1. */

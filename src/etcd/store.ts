@@ -1,21 +1,21 @@
-/** The store on a real etcd: what `StoreVerbs` asks of an engine. */
+/** The store on a real etcd: what `StoreMethods` asks of an engine. */
 import { step } from '../api/atomic.js';
-import { Ending } from '../api/call-deadline.js';
+import { CallDeadline } from '../api/call-deadline.js';
 import type { CheckedCall, CheckedLease, ReadCall } from '../api/call-options.js';
 import { checkValue, codecs } from '../api/codec.js';
-import { sightOf, Turn } from '../api/key-locks.js';
+import { KeyLocker, observationOf } from '../api/key-locks.js';
 import { isRange, keyBytes, keyText, spanOf, watchedSpanOf } from '../api/key-range.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from '../api/operation.js';
 import { compacted, notYet, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange, Value } from '../api/store.js';
-import { StoreVerbs } from '../api/store-methods.js';
+import { StoreMethods } from '../api/store-methods.js';
 import { failureOf } from '../api/write-outcome.js';
 import { stopped } from '../client/failure.js';
 import { sleep, systemClock } from '../clock.js';
 import { RaftError } from '../errors.js';
 import { checkOption, invalidOption, whole } from '../options.js';
-import { refuseClusterVerbs } from './cluster-methods.js';
+import { refuseClusterMethods } from './cluster-methods.js';
 import { Connection } from './connection/connection.js';
 import { loadGrpc } from './connection/grpc.js';
 import { changeOf, foundEntryOf, type Reading } from './entry.js';
@@ -34,8 +34,8 @@ import {
 } from './options.js';
 import { PageReader } from './reads/page-reader.js';
 import { failing, oldestRevision, Watch } from './watches/watch.js';
-import { withFate } from './writes/attempts.js';
-import { Marks } from './writes/idempotency-keys.js';
+import { withAttempts } from './writes/attempts.js';
+import { IdempotencyKeys } from './writes/idempotency-keys.js';
 import { compareAndSwap } from './writes/swap.js';
 import { Writer, type Written } from './writes/writer.js';
 
@@ -61,10 +61,10 @@ export async function openEtcdStore(target: string, options?: EtcdOptions): Prom
   }
 }
 
-export class EtcdStore extends StoreVerbs {
+export class EtcdStore extends StoreMethods {
   readonly #connection: Connection;
   readonly #space: KeySpace;
-  readonly #marks: Marks | undefined;
+  readonly #idempotencyKeys: IdempotencyKeys | undefined;
   readonly #writer: Writer;
   readonly #leases = new Set<EtcdLease>();
   readonly #ttlLeases: TtlLeases;
@@ -84,11 +84,17 @@ export class EtcdStore extends StoreVerbs {
     });
     this.#connection = connection;
     const space = new KeySpace(options);
-    const marks = exactlyOnce ? new Marks(connection, space) : undefined;
+    const idempotencyKeys = exactlyOnce ? new IdempotencyKeys(connection, space) : undefined;
     const ttlLeases = new TtlLeases(connection);
-    const writer = new Writer({ connection, space, codec: codecs[codec], marks, ttlLeases });
+    const writer = new Writer({
+      connection,
+      space,
+      codec: codecs[codec],
+      idempotencyKeys,
+      ttlLeases,
+    });
     this.#space = space;
-    this.#marks = marks;
+    this.#idempotencyKeys = idempotencyKeys;
     this.#ttlLeases = ttlLeases;
     this.#writer = writer;
     this.#pages = new PageReader(connection, this.#reading);
@@ -140,29 +146,29 @@ export class EtcdStore extends StoreVerbs {
 
   /** etcd cannot add. So increments of one key by this client take turns, instead of racing. */
   async increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
-    const { clock, turns } = this.common;
+    const { clock, keyLocks } = this.common;
     const { ttlMs, ...call } = checkOption(this.common.options.increment, '', options);
     const bytes = keyBytes(key, this.common);
     const add = { kind: 'increment', key: bytes, by: checkOption(step, 'by', by), ttlMs } as const;
     const name = keyText(bytes);
-    const rest = this.#connection.restOf(call);
-    const turn = new Turn(turns);
+    const remaining = this.#connection.remainderOf(call);
+    const locker = new KeyLocker(keyLocks);
     const signals = [call.signal, this.closing.signal];
-    using ending = new Ending({
+    using deadline = new CallDeadline({
       clock,
       signals,
       timeoutMs: call.timeoutMs,
       late: () => late(call),
     });
     try {
-      const seen = await Promise.race([turn.take(name), ending.reached]).catch((reason) => {
+      const seen = await Promise.race([locker.take(name), deadline.reached]).catch((reason) => {
         throw failureOf(reason, 'rejected');
       });
-      const { revision, sums } = await this.#writer.commit([add], rest(), seen && [seen]);
-      turn.tell(name, sightOf(sums[0]?.value, revision, revision));
+      const { revision, sums } = await this.#writer.commit([add], remaining(), seen && [seen]);
+      locker.tell(name, observationOf(sums[0]?.value, revision, revision));
       return sums[0]?.total ?? 0;
     } finally {
-      turn.end();
+      locker.end();
     }
   }
 
@@ -177,9 +183,9 @@ export class EtcdStore extends StoreVerbs {
     const own = this.#space.inside(keyBytes(key, this.common));
     const wanted = expected === undefined ? undefined : codec.encode(expected);
     const encoded = value === undefined ? undefined : codec.encode(value);
-    const terms = { connection: this.#connection, writer: this.#writer, codec };
+    const parts = { connection: this.#connection, writer: this.#writer, codec };
     const swap = { key: own, expected: wanted, value: encoded };
-    const { succeeded, revision, found } = await compareAndSwap(terms, swap, call);
+    const { succeeded, revision, found } = await compareAndSwap(parts, swap, call);
     const entries = [found && foundEntryOf(found, this.#reading)];
     return resultOf({ succeeded, revision, entries });
   }
@@ -230,16 +236,16 @@ export class EtcdStore extends StoreVerbs {
   async compact(revision: number, options?: api.CallOptions): Promise<void> {
     const call = checkOption(this.common.options.call, '', options);
     const checked = checkOption(whole({ min: 1 }), 'revision', revision);
-    const rest = this.#connection.restOf(call);
+    const remaining = this.#connection.remainderOf(call);
     await this.#connection.restores.timeline.starts.over(this.common.clock, call);
-    await withFate((fate) => {
-      fate.isRepeatable = true;
+    await withAttempts((attempts) => {
+      attempts.isRepeatable = true;
       return this.#past(checked, call, async () => {
         try {
-          await this.#connection.call('compact', { revision: checked }, rest(), fate);
+          await this.#connection.call('compact', { revision: checked }, remaining(), attempts);
         } catch (error) {
           // The repeat of an attempt that was done finds nothing left to do.
-          if (!fate.isInDoubt || answerIn(error) !== 'compacted') throw error;
+          if (!attempts.isInDoubt || answerIn(error) !== 'compacted') throw error;
         }
       });
     });
@@ -274,7 +280,7 @@ export class EtcdStore extends StoreVerbs {
   }
 
   async #openLease(call: CheckedLease): Promise<api.Lease> {
-    const grant = await withFate(() => grantLease(this.#connection, call));
+    const grant = await withAttempts(() => grantLease(this.#connection, call));
     const lease = new EtcdLease(this.#connection, grant);
     this.#leases.add(lease);
     lease.signal.addEventListener('abort', () => this.#leases.delete(lease));
@@ -300,13 +306,17 @@ export class EtcdStore extends StoreVerbs {
     this.#connection.stop();
     // Their keys go now, and not when their time is over.
     const closing = Array.from(this.#leases, (lease) => lease.close());
-    const until = Promise.allSettled([...closing, this.#marks?.close(), this.#ttlLeases.settled()]);
+    const until = Promise.allSettled([
+      ...closing,
+      this.#idempotencyKeys?.close(),
+      this.#ttlLeases.settled(),
+    ]);
     await sleep(this.common.clock, closingTimeoutMs, { until });
     this.#connection.close();
   }
 }
 
-refuseClusterVerbs(EtcdStore.prototype);
+refuseClusterMethods(EtcdStore.prototype);
 
 function checkOf(key: Uint8Array, revision: number | undefined): StoreOperation[] {
   return revision === undefined ? [] : [{ kind: 'check', key, revision }];
@@ -323,6 +333,6 @@ function resultOf({
 }
 
 function late({ timeoutMs }: CheckedCall): RaftError {
-  const message = `no turn within ${timeoutMs} ms: other increments of the key are under way`;
+  const message = `the key was not free within ${timeoutMs} ms: other increments are under way`;
   return new RaftError('RAFT_TIMEOUT', message, { details: { outcome: 'rejected', timeoutMs } });
 }

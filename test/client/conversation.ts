@@ -2,15 +2,15 @@
 import {
   FakeCluster,
   type FakeClusterOptions,
-  type Fate,
+  type Reaction,
   type Request,
   serialsOf,
 } from './fake-cluster.js';
 
 /** The first writes meet these fates, in order; then all is well. Registrations always are. */
-export function fates(cluster: FakeCluster, ...first: readonly Fate[]): void {
+export function reactions(cluster: FakeCluster, ...first: readonly Reaction[]): void {
   const left = [...first];
-  cluster.fate = (request) => (isRegistration(request) ? 'answer' : (left.shift() ?? 'answer'));
+  cluster.reaction = (request) => (isRegistration(request) ? 'answer' : (left.shift() ?? 'answer'));
 }
 
 export function isRegistration(request: Request): boolean {

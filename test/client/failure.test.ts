@@ -1,6 +1,6 @@
 import test from 'ava';
 import { allocateFailures, FailureBoard } from '../../src/client/failure.js';
-import { fates, ready, writes } from './conversation.js';
+import { reactions, ready, writes } from './conversation.js';
 import type { FakeCluster } from './fake-cluster.js';
 import { causeCode, messageOf, watch } from './watch.js';
 
@@ -67,7 +67,7 @@ test('a call that no majority can ever answer is refused soon, unsent, with the 
 
 test('what was under way when the majority was lost is unknown, or rejected if unsent', async (t) => {
   await using cluster = await ready();
-  fates(cluster, 'hold');
+  reactions(cluster, 'hold');
   const sent = watch(cluster.client.set('sent', 1));
   const read = watch(cluster.client.get('k'));
   await cluster.settle();

@@ -16,7 +16,7 @@ import { type ActorId, allocateSpace, Space, supervisorId } from '../../src/acto
 import { Client } from '../../src/client/client.js';
 import { allocateFailures, FailureBoard } from '../../src/client/failure.js';
 import type { ClientNode, ClientOptions } from '../../src/client/options.js';
-import type { ClientRoom } from '../../src/client/sender.js';
+import type { ClientActor } from '../../src/client/sender.js';
 import { viewOf } from '../../src/protocol/bytes.js';
 import { batchField } from '../../src/protocol/command.js';
 import {
@@ -32,7 +32,7 @@ import { type StoreOptions, StoreStateMachine } from '../../src/store/store-stat
 import { ManualClock } from './manual-clock.js';
 
 /** What becomes of a request at a node. */
-export type Fate =
+export type Reaction =
   | 'answer'
   /** It never arrived. */
   | 'lose'
@@ -75,9 +75,9 @@ export class FakeCluster implements AsyncDisposable {
   /** Every request that arrived, in order. */
   readonly requests: Request[] = [];
   /** Asked for every request. */
-  fate: (request: Request) => Fate = () => 'answer';
+  reaction: (request: Request) => Reaction = () => 'answer';
   lastIndex = 0;
-  isRoomLeft = false;
+  hasLeft = false;
   /** Where the client reads who is down for good. */
   readonly failures: FailureBoard;
 
@@ -106,7 +106,7 @@ export class FakeCluster implements AsyncDisposable {
       return new FakeNode({ id, actor }, { space: this.#space, to, from, cluster: this });
     });
     this.#supervisor = supervisor;
-    const room: ClientRoom = {
+    const actor: ClientActor = {
       id: clientActor,
       space: this.#space,
       mailbox,
@@ -115,13 +115,13 @@ export class FakeCluster implements AsyncDisposable {
     this.failures = new FailureBoard(allocateFailures(ids.length), ids);
     this.fragmentBytesMax = options.fragmentBytesMax ?? 2 ** 15;
     this.client = new Client({
-      room,
+      actor,
       nodes: this.nodes.map(({ id, actor }): ClientNode => ({ id, actor })),
       options: options.client ?? {},
       clock: this.clock,
       failures: this.failures,
       leave: () => {
-        this.isRoomLeft = true;
+        this.hasLeft = true;
       },
     });
   }
@@ -242,10 +242,10 @@ export class FakeNode {
   }
 
   /** Goes on with what was held. */
-  release(fate: Fate = 'answer'): void {
+  release(reaction: Reaction = 'answer'): void {
     const held = this.#held;
     this.#held = [];
-    for (const request of held) this.#meet(request, fate);
+    for (const request of held) this.#meet(request, reaction);
   }
 
   turn(): boolean {
@@ -270,7 +270,7 @@ export class FakeNode {
     const { cluster } = this.#around;
     const request = this.#requestOf(frame);
     cluster.requests.push(request);
-    this.#meet(request, cluster.fate(request));
+    this.#meet(request, cluster.reaction(request));
   }
 
   send(kind: number, body: Uint8Array, requestId: number): void {
@@ -279,12 +279,12 @@ export class FakeNode {
     this.#flush();
   }
 
-  #meet(request: Request, fate: Fate): void {
-    if (typeof fate === 'object') this.#refuse(request, fate.refuse, fate.leader);
-    else if (fate === 'hold') this.#held.push(request);
-    else if (fate !== 'lose') {
-      this.#answer(request, fate === 'lose-answer' ? 0 : fate === 'answer-twice' ? 2 : 1);
-      if (fate === 'copy') this.#answer(request, 1);
+  #meet(request: Request, reaction: Reaction): void {
+    if (typeof reaction === 'object') this.#refuse(request, reaction.refuse, reaction.leader);
+    else if (reaction === 'hold') this.#held.push(request);
+    else if (reaction !== 'lose') {
+      this.#answer(request, reaction === 'lose-answer' ? 0 : reaction === 'answer-twice' ? 2 : 1);
+      if (reaction === 'copy') this.#answer(request, 1);
     }
   }
 

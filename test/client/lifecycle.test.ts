@@ -23,7 +23,7 @@ test('a call that is aborted before it left is not sent', async (t) => {
 test('a call that is aborted under way rejects with the reason; its answer is not missed', async (t) => {
   await using cluster = new FakeCluster();
   const controller = new AbortController();
-  cluster.fate = (request) => (serialsOf(request).clientId === 0 ? 'answer' : 'hold');
+  cluster.reaction = (request) => (serialsOf(request).clientId === 0 ? 'answer' : 'hold');
 
   const aborted = watch(cluster.client.set('k', 1, { signal: controller.signal }));
   const neighbour = watch(cluster.client.set('l', 1));
@@ -43,7 +43,7 @@ test('a signal ends all calls that hang on it, also after some of them have ende
   await using cluster = new FakeCluster();
   const controller = new AbortController();
   const { signal } = controller;
-  cluster.fate = ({ kind }) => (kind === 'read' ? 'lose' : 'answer');
+  cluster.reaction = ({ kind }) => (kind === 'read' ? 'lose' : 'answer');
 
   const write = watch(cluster.client.set('k', 1, { signal }));
   const read = watch(cluster.client.get('k', { signal }));
@@ -58,11 +58,11 @@ test('a signal ends all calls that hang on it, also after some of them have ende
 test('a write that was given up does not keep the serial window', async (t) => {
   await using cluster = new FakeCluster({ client: { serialWindowMax: 2 } });
   const controller = new AbortController();
-  cluster.fate = (request) => (serialsOf(request).clientId === 0 ? 'answer' : 'lose');
+  cluster.reaction = (request) => (serialsOf(request).clientId === 0 ? 'answer' : 'lose');
   void watch(cluster.client.set('k', 1, { signal: controller.signal }));
   void watch(cluster.client.set('k', 2, { signal: controller.signal, timeoutMs: 50 }));
   await cluster.settle();
-  cluster.fate = () => 'answer';
+  cluster.reaction = () => 'answer';
 
   const waiting = watch(cluster.client.set('k', 3));
   await cluster.settle();
@@ -76,7 +76,7 @@ test('a write that was given up does not keep the serial window', async (t) => {
 test('no listener stays on a signal, however its calls ended', async (t) => {
   await using cluster = new FakeCluster();
   const { signal } = new AbortController();
-  cluster.fate = ({ kind }) => (kind === 'read' ? 'lose' : 'answer');
+  cluster.reaction = ({ kind }) => (kind === 'read' ? 'lose' : 'answer');
 
   const writes = Array.from({ length: 50 }, (_, at) =>
     watch(cluster.client.set('k', at, { signal, timeoutMs: 100 + (at % 2) })),
@@ -96,12 +96,12 @@ test('no listener stays on a signal, however its calls ended', async (t) => {
 test('a timer is set while calls are pending, and only then', async (t) => {
   await using cluster = new FakeCluster();
   t.is(cluster.clock.timers, 0);
-  cluster.fate = () => 'hold';
+  cluster.reaction = () => 'hold';
 
   const call = watch(cluster.client.set('k', 1));
   await cluster.advance(100);
   t.is(cluster.clock.timers, 1);
-  cluster.fate = () => 'answer';
+  cluster.reaction = () => 'answer';
   for (const node of cluster.nodes) node.release();
   await cluster.advance(20);
 
@@ -113,7 +113,7 @@ test('a timer is set while calls are pending, and only then', async (t) => {
 test('a registration that nobody waits for any more is dropped', async (t) => {
   await using cluster = new FakeCluster();
   const controller = new AbortController();
-  cluster.fate = () => 'lose';
+  cluster.reaction = () => 'lose';
   const call = watch(cluster.client.set('k', 1, { signal: controller.signal }));
   await cluster.settle();
 
@@ -122,7 +122,7 @@ test('a registration that nobody waits for any more is dropped', async (t) => {
 
   t.is(call.error, 'enough');
   t.is(cluster.clock.timers, 0);
-  cluster.fate = () => 'answer';
+  cluster.reaction = () => 'answer';
   const next = watch(cluster.client.set('k', 2));
   await cluster.settle();
   t.is(next.summary, 'done');
@@ -132,7 +132,7 @@ test('close settles everything that is under way, and says what is known of it',
   await using cluster = new FakeCluster({ client: { serialWindowMax: 1 } });
   void cluster.client.set('first', 0);
   await cluster.settle();
-  cluster.fate = () => 'hold';
+  cluster.reaction = () => 'hold';
   const sent = watch(cluster.client.set('k', 1));
   await cluster.settle();
   const queued = watch(cluster.client.set('k', 2));
@@ -156,19 +156,19 @@ test('close settles everything that is under way, and says what is known of it',
 
 test('closing gives the room back once, and may be repeated', async (t) => {
   const cluster = new FakeCluster();
-  t.false(cluster.isRoomLeft);
+  t.false(cluster.hasLeft);
 
   const first = cluster.client.close();
   t.is(cluster.client.close(), first);
   await first;
   await cluster.client[Symbol.asyncDispose]();
 
-  t.true(cluster.isRoomLeft);
+  t.true(cluster.hasLeft);
 });
 
 test('a client that is stopped from the other side settles its calls too', async (t) => {
   await using cluster = new FakeCluster();
-  cluster.fate = () => 'hold';
+  cluster.reaction = () => 'hold';
   const call = watch(cluster.client.get('k'));
   await cluster.settle();
 
@@ -176,7 +176,7 @@ test('a client that is stopped from the other side settles its calls too', async
   await cluster.settle();
 
   t.is(call.summary, 'RAFT_STOPPED rejected');
-  t.false(cluster.isRoomLeft);
+  t.false(cluster.hasLeft);
 });
 
 test('calls beyond outstandingMax are refused, and taken again when there is room', async (t) => {

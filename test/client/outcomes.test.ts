@@ -2,14 +2,14 @@ import test from 'ava';
 import { AnswerWriter } from '../../src/protocol/answer.js';
 import { clientFrame } from '../../src/protocol/frames.js';
 import { outcome } from '../../src/protocol/outcome.js';
-import { fates, ready } from './conversation.js';
-import { FakeCluster, type Fate } from './fake-cluster.js';
+import { reactions, ready } from './conversation.js';
+import { FakeCluster, type Reaction } from './fake-cluster.js';
 import { causeCode, messageOf, watch } from './watch.js';
 
 test('a refused write is not tried again so late that it could only be in doubt', async (t) => {
   await using cluster = await ready();
   const at: number[] = [];
-  cluster.fate = () => {
+  cluster.reaction = () => {
     at.push(cluster.clock.nowMs());
     return { refuse: 'overloaded' };
   };
@@ -25,7 +25,13 @@ test('a refused write is not tried again so late that it could only be in doubt'
   t.true(Math.max(...at) > deadlineMs - 200);
 });
 
-const ends: readonly [why: string, fate: Fate, summary: string, text: RegExp, cause: string][] = [
+const ends: readonly [
+  why: string,
+  reaction: Reaction,
+  summary: string,
+  text: RegExp,
+  cause: string,
+][] = [
   [
     'no leader',
     { refuse: 'no-leader' },
@@ -62,10 +68,10 @@ const ends: readonly [why: string, fate: Fate, summary: string, text: RegExp, ca
     'RAFT_OVERLOADED',
   ],
 ];
-for (const [why, fate, summary, text, cause] of ends) {
+for (const [why, reaction, summary, text, cause] of ends) {
   test(`at its deadline a write fails with ${summary}, and says why: ${why}`, async (t) => {
     await using cluster = await ready();
-    cluster.fate = () => fate;
+    cluster.reaction = () => reaction;
 
     const call = watch(cluster.client.set('k', 1, { timeoutMs: 1_000 }));
     await cluster.advance(990);
@@ -80,7 +86,7 @@ for (const [why, fate, summary, text, cause] of ends) {
 
 test('an attempt that is under way at the deadline has been answered by nobody', async (t) => {
   await using cluster = await ready();
-  cluster.fate = () => (cluster.clock.nowMs() < 1_900 ? { refuse: 'overloaded' } : 'lose');
+  cluster.reaction = () => (cluster.clock.nowMs() < 1_900 ? { refuse: 'overloaded' } : 'lose');
 
   const call = watch(cluster.client.set('k', 1, { timeoutMs: 1_000 }));
   await cluster.advance(1_010);
@@ -91,7 +97,7 @@ test('an attempt that is under way at the deadline has been answered by nobody',
 
 test('a write that waits for its registration says why it was never sent', async (t) => {
   await using cluster = new FakeCluster();
-  cluster.fate = () => ({ refuse: 'no-leader' });
+  cluster.reaction = () => ({ refuse: 'no-leader' });
 
   const call = watch(cluster.client.set('k', 1, { timeoutMs: 300 }));
   await cluster.advance(310);
@@ -102,7 +108,7 @@ test('a write that waits for its registration says why it was never sent', async
 
 test('a request that a node could not read fails at once', async (t) => {
   await using cluster = await ready();
-  fates(cluster, { refuse: 'malformed' });
+  reactions(cluster, { refuse: 'malformed' });
 
   const call = watch(cluster.client.set('k', 1));
   await cluster.settle();
@@ -112,7 +118,7 @@ test('a request that a node could not read fails at once', async (t) => {
 
 test('nonsense in an answer fails its batch and not the client', async (t) => {
   await using cluster = await ready();
-  fates(cluster, 'lose');
+  reactions(cluster, 'lose');
 
   const call = watch(cluster.client.set('k', 1));
   await cluster.settle();
@@ -121,7 +127,7 @@ test('nonsense in an answer fails its batch and not the client', async (t) => {
   await cluster.settle();
 
   t.is(call.summary, 'RAFT_BROKEN_INVARIANT unknown');
-  fates(cluster, 'lose');
+  reactions(cluster, 'lose');
   const short = watch(cluster.client.set('k', 1));
   await cluster.settle();
   const requestId = cluster.requests.at(-1)?.requestId ?? 0;
@@ -151,7 +157,7 @@ test('without a node that lives, a write waits for one, and says so when it may 
 
 test('after a detour a refusal proves nothing: the network may have made a copy', async (t) => {
   await using cluster = await ready({ isRouted: true });
-  cluster.fate = () => ({ refuse: 'overloaded' });
+  cluster.reaction = () => ({ refuse: 'overloaded' });
 
   const call = watch(cluster.client.set('k', 1, { timeoutMs: 100 }));
   await cluster.advance(110);

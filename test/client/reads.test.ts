@@ -83,7 +83,7 @@ test('parts may come twice and in any order; parts of another attempt do not mix
   await using cluster = await ready({ fragmentBytesMax: 64 });
   void cluster.client.set('text', 'abc'.repeat(100));
   await cluster.settle();
-  cluster.fate = ({ kind }) => (kind === 'read' ? 'lose' : 'answer');
+  cluster.reaction = ({ kind }) => (kind === 'read' ? 'lose' : 'answer');
   const read = watch(cluster.client.get('text', { timeoutMs: 3_000 }));
   await cluster.settle();
   const reads = (): Request[] => cluster.requests.filter(({ kind }) => kind === 'read');
@@ -113,7 +113,7 @@ test('a part that is missing makes the client ask again', async (t) => {
   await using cluster = await ready({ fragmentBytesMax: 64 });
   void cluster.client.set('text', 'abc'.repeat(100));
   await cluster.settle();
-  cluster.fate = () => 'lose';
+  cluster.reaction = () => 'lose';
   const read = watch(cluster.client.get('text'));
   await cluster.settle();
   const [request] = cluster.requests.filter(({ kind }) => kind === 'read');
@@ -121,7 +121,7 @@ test('a part that is missing makes the client ask again', async (t) => {
   const [, ...parts] = cluster.node('n1').parts(cluster.query(request.body));
   for (const part of parts)
     cluster.node('n1').send(clientFrame.partOfReply, part, request.requestId);
-  cluster.fate = () => 'answer';
+  cluster.reaction = () => 'answer';
 
   await cluster.settle();
   t.is(read.summary, 'pending');
@@ -134,7 +134,7 @@ test('a part that is missing makes the client ask again', async (t) => {
 test('a read that was aborted by a change of leader is asked again', async (t) => {
   await using cluster = await ready();
   let refusals = 3;
-  cluster.fate = () => (refusals-- > 0 ? { refuse: 'read-aborted', leader: 'n2' } : 'answer');
+  cluster.reaction = () => (refusals-- > 0 ? { refuse: 'read-aborted', leader: 'n2' } : 'answer');
 
   const read = watch(cluster.client.get('k3'));
   await cluster.advance(60);
@@ -144,7 +144,7 @@ test('a read that was aborted by a change of leader is asked again', async (t) =
 
 test('a read that fails had no effect, whatever became of it', async (t) => {
   await using cluster = await ready();
-  cluster.fate = () => 'lose-answer';
+  cluster.reaction = () => 'lose-answer';
 
   const read = watch(cluster.client.get('k3', { timeoutMs: 100 }));
   await cluster.advance(110);
@@ -155,7 +155,7 @@ test('a read that fails had no effect, whatever became of it', async (t) => {
 
 test('a read whose answer no node can write is told to ask for less', async (t) => {
   await using cluster = await ready();
-  cluster.fate = () => ({ refuse: 'answer-too-large' });
+  cluster.reaction = () => ({ refuse: 'answer-too-large' });
 
   const read = watch(cluster.client.getMany(['k1', 'k2']));
   await cluster.settle();
@@ -166,7 +166,7 @@ test('a read whose answer no node can write is told to ask for less', async (t) 
 
 test('a read that a node cannot make out is no matter of size', async (t) => {
   await using cluster = await ready();
-  cluster.fate = () => ({ refuse: 'malformed' });
+  cluster.reaction = () => ({ refuse: 'malformed' });
 
   const read = watch(cluster.client.get('k1'));
   await cluster.settle();
@@ -180,7 +180,7 @@ test('an answer that is on its way is not asked for again, however long it takes
   const text = 'abc'.repeat(100);
   void cluster.client.set('text', text);
   await cluster.settle();
-  cluster.fate = () => 'lose';
+  cluster.reaction = () => 'lose';
   const read = watch(cluster.client.get('text'));
   await cluster.settle();
   const [request] = cluster.requests.filter(({ kind }) => kind === 'read');

@@ -1,12 +1,12 @@
 import test from 'ava';
 import type { RefusalReason } from '../../src/protocol/frames.js';
-import { fates, ready, writes } from './conversation.js';
-import type { Fate } from './fake-cluster.js';
+import { reactions, ready, writes } from './conversation.js';
+import type { Reaction } from './fake-cluster.js';
 import { watch } from './watch.js';
 
 test('a write whose answer was lost is sent again and applied once (dissertation §6.3)', async (t) => {
   await using cluster = await ready();
-  fates(cluster, 'lose-answer');
+  reactions(cluster, 'lose-answer');
 
   const swap = watch(cluster.client.cas('k', undefined, 'mine'));
   await cluster.advance(600);
@@ -18,7 +18,7 @@ test('a write whose answer was lost is sent again and applied once (dissertation
 
 test('a copy of a write and a copy of its answer change nothing', async (t) => {
   await using cluster = await ready();
-  fates(cluster, 'copy', 'answer-twice');
+  reactions(cluster, 'copy', 'answer-twice');
 
   const copied = watch(cluster.client.cas('k', undefined, 1));
   await cluster.settle();
@@ -32,7 +32,7 @@ test('a copy of a write and a copy of its answer change nothing', async (t) => {
 
 test('a late answer to the first attempt settles a write that was sent again', async (t) => {
   await using cluster = await ready();
-  fates(cluster, 'hold', 'hold');
+  reactions(cluster, 'hold', 'hold');
 
   const call = watch(cluster.client.set('k', 1));
   await cluster.advance(600);
@@ -58,7 +58,7 @@ const passing: readonly RefusalReason[] = [
 for (const reason of passing) {
   test(`'${reason}' is waited out`, async (t) => {
     await using cluster = await ready();
-    fates(cluster, { refuse: reason }, { refuse: reason }, { refuse: reason });
+    reactions(cluster, { refuse: reason }, { refuse: reason }, { refuse: reason });
 
     const call = watch(cluster.client.cas('k', undefined, 1));
     await cluster.advance(100);
@@ -71,7 +71,7 @@ for (const reason of passing) {
 test('the wait between refusals grows to 100 ms, with jitter', async (t) => {
   await using cluster = await ready();
   const at: number[] = [];
-  cluster.fate = () => {
+  cluster.reaction = () => {
     at.push(cluster.clock.nowMs());
     return { refuse: 'no-leader' };
   };
@@ -91,7 +91,7 @@ test('the wait between refusals grows to 100 ms, with jitter', async (t) => {
 
 test('what a dead node had is sent elsewhere, and applied once (pitfall 33)', async (t) => {
   await using cluster = await ready();
-  fates(cluster, 'lose-answer');
+  reactions(cluster, 'lose-answer');
   const call = watch(cluster.client.cas('k', undefined, 'mine'));
   await cluster.settle();
 
@@ -120,7 +120,7 @@ test('a node that came back as another incarnation does not have what was sent t
 
 test('a hint makes a client look for what died', async (t) => {
   await using cluster = await ready();
-  fates(cluster, 'lose');
+  reactions(cluster, 'lose');
   const call = watch(cluster.client.set('k', 1));
   await cluster.settle();
 
@@ -162,10 +162,10 @@ test('what a node that stands still got after the death of the leader goes to th
 
 test('a new leader ends the wait for one (a leader killed under load)', async (t) => {
   await using cluster = await ready();
-  cluster.fate = () => ({ refuse: 'no-leader' });
+  cluster.reaction = () => ({ refuse: 'no-leader' });
   const call = watch(cluster.client.set('k', 1));
   await cluster.advance(1_000);
-  cluster.fate = () => 'answer';
+  cluster.reaction = () => 'answer';
   cluster.requests.length = 0;
 
   cluster.node('n3').hint('n3', 2);
@@ -177,7 +177,7 @@ test('a new leader ends the wait for one (a leader killed under load)', async (t
 
 test('many refusals at once make one wait', async (t) => {
   await using cluster = await ready({ client: { batchMax: 1 } });
-  fates(cluster, ...Array.from({ length: 20 }, (): Fate => ({ refuse: 'overloaded' })));
+  reactions(cluster, ...Array.from({ length: 20 }, (): Reaction => ({ refuse: 'overloaded' })));
 
   const calls = Array.from({ length: 20 }, (_, at) => watch(cluster.client.set(`k${at}`, at)));
   await cluster.advance(10);
@@ -187,13 +187,17 @@ test('many refusals at once make one wait', async (t) => {
 
 test('an answer ends the wait of those that were refused', async (t) => {
   await using cluster = await ready({ client: { batchMax: 1 } });
-  fates(cluster, 'hold', ...Array.from({ length: 8 }, (): Fate => ({ refuse: 'overloaded' })));
+  reactions(
+    cluster,
+    'hold',
+    ...Array.from({ length: 8 }, (): Reaction => ({ refuse: 'overloaded' })),
+  );
   void cluster.client.set('a', 1);
   const refused = watch(cluster.client.set('b', 1));
   await cluster.advance(300);
   const attempts = writes(cluster).length;
   t.is(refused.summary, 'pending');
-  fates(cluster);
+  reactions(cluster);
 
   cluster.node('n1').release();
   await cluster.settle();
@@ -204,7 +208,7 @@ test('an answer ends the wait of those that were refused', async (t) => {
 
 test('the late refusal of an attempt that was given up starts no other one', async (t) => {
   await using cluster = await ready();
-  fates(cluster, 'hold', 'hold');
+  reactions(cluster, 'hold', 'hold');
   const call = watch(cluster.client.set('k', 1, { timeoutMs: 1_200 }));
   await cluster.advance(450);
   t.deepEqual(writes(cluster), ['n1 2+1', 'n2 2+1']);
@@ -212,7 +216,7 @@ test('the late refusal of an attempt that was given up starts no other one', asy
   cluster.node('n1').release({ refuse: 'overloaded' });
   await cluster.advance(50);
   t.is(writes(cluster).length, 2);
-  cluster.fate = () => ({ refuse: 'overloaded' });
+  cluster.reaction = () => ({ refuse: 'overloaded' });
   cluster.node('n2').release({ refuse: 'overloaded' });
   await cluster.advance(800);
 
@@ -222,7 +226,7 @@ test('the late refusal of an attempt that was given up starts no other one', asy
 
 test('a call of another tick does not wait for the back-off of reads', async (t) => {
   await using cluster = await ready();
-  cluster.fate = ({ kind }) => (kind === 'read' ? { refuse: 'read-aborted' } : 'answer');
+  cluster.reaction = ({ kind }) => (kind === 'read' ? { refuse: 'read-aborted' } : 'answer');
   const read = watch(cluster.client.get('k'));
   await cluster.settle();
 

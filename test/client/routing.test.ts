@@ -1,10 +1,10 @@
 import test from 'ava';
-import { fates, isRegistration, ready, writes } from './conversation.js';
+import { isRegistration, reactions, ready, writes } from './conversation.js';
 import { messageOf, watch } from './watch.js';
 
 test('a refusal that names the leader is followed at once', async (t) => {
   await using cluster = await ready();
-  fates(cluster, { refuse: 'not-leader', leader: 'n3' });
+  reactions(cluster, { refuse: 'not-leader', leader: 'n3' });
 
   const call = watch(cluster.client.set('k', 1));
   await cluster.settle();
@@ -16,21 +16,21 @@ test('a refusal that names the leader is followed at once', async (t) => {
 
 test('two nodes that name each other do not lead the client in circles', async (t) => {
   await using cluster = await ready();
-  cluster.fate = ({ node }) => ({ refuse: 'not-leader', leader: node === 'n1' ? 'n2' : 'n1' });
+  cluster.reaction = ({ node }) => ({ refuse: 'not-leader', leader: node === 'n1' ? 'n2' : 'n1' });
 
   const call = watch(cluster.client.set('k', 1));
   await cluster.advance(1_000);
 
   const rounds = cluster.requests.length;
   t.true(rounds > 5 && rounds < 40, `${rounds} attempts in a second`);
-  cluster.fate = () => 'answer';
+  cluster.reaction = () => 'answer';
   await cluster.advance(200);
   t.is(call.summary, 'done');
 });
 
 test('a client that is cut from the leader is served by the others, without waiting each time', async (t) => {
   await using cluster = await ready();
-  cluster.fate = ({ node }) => (node === 'n1' ? 'lose' : 'answer');
+  cluster.reaction = ({ node }) => (node === 'n1' ? 'lose' : 'answer');
 
   const first = watch(cluster.client.set('k', 1));
   await cluster.advance(495);
@@ -44,7 +44,7 @@ test('a client that is cut from the leader is served by the others, without wait
 
 test('a node that answers again is asked again as the leader, and one batch finds that out', async (t) => {
   await using cluster = await ready();
-  cluster.fate = ({ node }) => (node === 'n1' ? 'lose' : 'answer');
+  cluster.reaction = ({ node }) => (node === 'n1' ? 'lose' : 'answer');
   void cluster.client.set('k', 1);
   await cluster.advance(1_600);
   cluster.requests.length = 0;
@@ -57,7 +57,7 @@ test('a node that answers again is asked again as the leader, and one batch find
   await cluster.advance(510);
   t.is(probe.summary, 'done');
   await cluster.advance(1_000);
-  cluster.fate = () => 'answer';
+  cluster.reaction = () => 'answer';
   void cluster.client.set('again', 1);
   await cluster.settle();
   void cluster.client.set('again', 2);
@@ -86,7 +86,7 @@ test('a cut-off node with a higher term does not lock the client out', async (t)
 
 test('a pinned write goes to its node only', async (t) => {
   await using cluster = await ready();
-  cluster.fate = (request) =>
+  cluster.reaction = (request) =>
     isRegistration(request) ? 'answer' : { refuse: 'not-leader', leader: 'n1' };
 
   const call = watch(cluster.client.set('k', 1, { node: 'n2', timeoutMs: 400 }));
@@ -100,7 +100,7 @@ test('a pinned write goes to its node only', async (t) => {
 test('a pinned write fails at once when its node is down, or dies with it', async (t) => {
   await using cluster = await ready();
   cluster.node('n3').die();
-  fates(cluster, 'lose-answer');
+  reactions(cluster, 'lose-answer');
 
   const down = watch(cluster.client.set('k', 1, { node: 'n3' }));
   const dies = watch(cluster.client.set('k', 1, { node: 'n2' }));
@@ -117,7 +117,7 @@ test('a pinned write fails at once when its node is down, or dies with it', asyn
 
 test('a node that is stopping is left alone, also if it still names itself', async (t) => {
   await using cluster = await ready();
-  fates(cluster, { refuse: 'stopping', leader: 'n1' });
+  reactions(cluster, { refuse: 'stopping', leader: 'n1' });
 
   void cluster.client.set('k', 1);
   await cluster.advance(20);
@@ -127,7 +127,7 @@ test('a node that is stopping is left alone, also if it still names itself', asy
 
 test('what a follower says of the leader does not count against the leader itself', async (t) => {
   await using cluster = await ready();
-  fates(cluster, { refuse: 'not-leader', leader: 'n3' });
+  reactions(cluster, { refuse: 'not-leader', leader: 'n3' });
 
   void cluster.client.set('k', 1, { node: 'n2' });
   await cluster.advance(20);
@@ -137,7 +137,7 @@ test('what a follower says of the leader does not count against the leader itsel
 
 test('a pinned write waits before it asks its node again, whoever leads', async (t) => {
   await using cluster = await ready();
-  fates(cluster, { refuse: 'not-leader', leader: 'n1' });
+  reactions(cluster, { refuse: 'not-leader', leader: 'n1' });
 
   const call = watch(cluster.client.set('k', 1, { node: 'n2' }));
   await cluster.settle();
@@ -149,7 +149,7 @@ test('a pinned write waits before it asks its node again, whoever leads', async 
 
 test('a pinned write does not go to the next incarnation of its node', async (t) => {
   await using cluster = await ready();
-  fates(cluster, 'lose');
+  reactions(cluster, 'lose');
   const call = watch(cluster.client.set('k', 1, { node: 'n2' }));
   await cluster.settle();
 

@@ -1,11 +1,11 @@
 import test from 'ava';
-import { fates, isRegistration, ready, registration, writes } from './conversation.js';
-import { type Fate, serialsOf } from './fake-cluster.js';
+import { isRegistration, reactions, ready, registration, writes } from './conversation.js';
+import { type Reaction, serialsOf } from './fake-cluster.js';
 import { watch } from './watch.js';
 
 test('a pinned write that is stuck does not use up the serial window of the others', async (t) => {
   await using cluster = await ready({ client: { serialWindowMax: 4, batchMax: 4 } });
-  cluster.fate = ({ node }) => (node === 'n2' ? 'lose' : 'answer');
+  cluster.reaction = ({ node }) => (node === 'n2' ? 'lose' : 'answer');
 
   const stuck = Array.from({ length: 12 }, () => watch(cluster.client.set('k', 1, { node: 'n2' })));
   const others = Array.from({ length: 12 }, () => watch(cluster.client.set('k', 2)));
@@ -20,7 +20,7 @@ test('no more serial numbers are under way than the nodes remember', async (t) =
     client: { serialWindowMax: 8, batchMax: 4 },
     store: { serialWindowMax: 8 },
   });
-  fates(cluster, 'hold');
+  reactions(cluster, 'hold');
 
   const calls = Array.from({ length: 20 }, (_, at) =>
     watch(cluster.client.cas(`k${at}`, undefined, at)),
@@ -40,7 +40,7 @@ test('a batch that is longer than the window goes alone', async (t) => {
     client: { serialWindowMax: 4, batchMax: 4 },
     store: { serialWindowMax: 4 },
   });
-  fates(cluster, 'hold');
+  reactions(cluster, 'hold');
 
   const before = watch(cluster.client.set('k', 0));
   const many = watch(cluster.client.setMany(Array.from({ length: 9 }, (_, at) => [`m${at}`, at])));
@@ -87,7 +87,7 @@ test('one session follows one that expired, however many batches were under way'
 
 test('a write that was in doubt when its session expired is unknown, for ever', async (t) => {
   await using cluster = await ready({ store: { sessionsMax: 1 } });
-  fates(cluster, 'lose-answer');
+  reactions(cluster, 'lose-answer');
 
   const doubtful = watch(cluster.client.set('k', 1));
   await cluster.settle();
@@ -102,7 +102,7 @@ test('a write that was in doubt when its session expired is unknown, for ever', 
 
 test('batches of an expired session that were refused go into the next one', async (t) => {
   await using cluster = await ready({ client: { batchMax: 1 }, store: { sessionsMax: 1 } });
-  fates(cluster, 'answer', { refuse: 'overloaded' }, 'hold');
+  reactions(cluster, 'answer', { refuse: 'overloaded' }, 'hold');
   cluster.apply(registration());
 
   const calls = ['a', 'b', 'c'].map((key) => watch(cluster.client.cas(key, undefined, 1)));
@@ -122,7 +122,7 @@ test('batches of an expired session that were refused go into the next one', asy
 
 test('each write tells the nodes from which serial number on an answer is awaited', async (t) => {
   await using cluster = await ready({ client: { batchMax: 2 } });
-  fates(cluster, 'answer', 'hold', 'answer', 'answer');
+  reactions(cluster, 'answer', 'hold', 'answer', 'answer');
 
   for (let count = 0; count < 3; count += 1) {
     for (let call = 0; call < 2; call += 1) void cluster.client.set('k', 1);
@@ -143,7 +143,7 @@ test('a write that was moved to a new session is rejected if it is refused there
   await using cluster = await ready({ store: { sessionsMax: 1 } });
   cluster.apply(registration());
   let arrived = 0;
-  cluster.fate = (request) => {
+  cluster.reaction = (request) => {
     if (isRegistration(request)) return 'answer';
     arrived += 1;
     return arrived === 1 ? 'answer' : { refuse: 'overloaded' };
@@ -161,13 +161,17 @@ test('a write that waits for its repeat when its session expires is sent once', 
     client: { batchMax: 1 },
     store: { sessionsMax: 1 },
   });
-  fates(cluster, 'hold', ...Array.from({ length: 20 }, (): Fate => ({ refuse: 'overloaded' })));
+  reactions(
+    cluster,
+    'hold',
+    ...Array.from({ length: 20 }, (): Reaction => ({ refuse: 'overloaded' })),
+  );
   const first = watch(cluster.client.cas('k', undefined, 1));
   const second = watch(cluster.client.set('l', 1));
   // The first is silent, and the second keeps it waiting.
   while (cluster.client.counters.silences === 0) await cluster.advance(5);
   t.is(writes(cluster).filter((write) => write === 'n1 2+1').length, 1);
-  fates(cluster);
+  reactions(cluster);
   cluster.requests.length = 0;
 
   cluster.apply(registration());

@@ -1,8 +1,8 @@
 /** What a failed call says of itself, and what `settle()` says, agree with what is stored. */
 import test from 'ava';
 import { RaftError } from '../../src/errors.js';
-import { fates, isRegistration, ready } from './conversation.js';
-import type { FakeCluster, Fate } from './fake-cluster.js';
+import { isRegistration, reactions, ready } from './conversation.js';
+import type { FakeCluster, Reaction } from './fake-cluster.js';
 import { type Watched, watch } from './watch.js';
 
 /** Lets a call run to its end. */
@@ -18,9 +18,9 @@ function settled(cluster: FakeCluster, { error }: Watched<unknown>) {
 }
 
 /** Every write meets this fate. Reads and registrations are answered. */
-function allWrites(cluster: FakeCluster, fate: Fate): void {
-  cluster.fate = (request) =>
-    request.kind === 'write' && !isRegistration(request) ? fate : 'answer';
+function allWrites(cluster: FakeCluster, reaction: Reaction): void {
+  cluster.reaction = (request) =>
+    request.kind === 'write' && !isRegistration(request) ? reaction : 'answer';
 }
 
 const notDone = { done: false, revision: undefined };
@@ -89,12 +89,12 @@ const reasons = {
   'a copy that says rejected': () => refusedElsewhere().toJSON(),
 };
 
-for (const [verb, write] of Object.entries(writes)) {
+for (const [method, write] of Object.entries(writes)) {
   for (const [says, reasonOf] of Object.entries(reasons)) {
-    for (const fate of ['lose', 'lose-answer'] as const) {
-      test(`an aborted ${verb} ignores what its reason says: ${says}, ${fate}`, async (t) => {
+    for (const reaction of ['lose', 'lose-answer'] as const) {
+      test(`an aborted ${method} ignores what its reason says: ${says}, ${reaction}`, async (t) => {
         await using cluster = await ready();
-        fates(cluster, fate);
+        reactions(cluster, reaction);
         const controller = new AbortController();
         const call = watch(write(cluster, controller.signal));
         await cluster.settle();
@@ -104,14 +104,14 @@ for (const [verb, write] of Object.entries(writes)) {
 
         t.is(call.summary.split(' ')[1], 'unknown');
         const isStored = cluster.machine.entries().has('k');
-        t.is(isStored, fate === 'lose-answer');
+        t.is(isStored, reaction === 'lose-answer');
         const truth = isStored ? { done: true, revision: 3 } : notDone;
         t.deepEqual((await settled(cluster, call)).value, truth);
       });
     }
   }
 
-  test(`a ${verb} that is aborted before it is sent is not done`, async (t) => {
+  test(`a ${method} that is aborted before it is sent is not done`, async (t) => {
     await using cluster = await ready();
 
     const call = await ended(cluster, write(cluster, AbortSignal.abort(doneElsewhere())));
@@ -119,9 +119,9 @@ for (const [verb, write] of Object.entries(writes)) {
     t.deepEqual((await settled(cluster, call)).value, notDone);
   });
 
-  test(`a ${verb} that is under way at the close is unknown, and stays so`, async (t) => {
+  test(`a ${method} that is under way at the close is unknown, and stays so`, async (t) => {
     await using cluster = await ready();
-    fates(cluster, 'lose-answer');
+    reactions(cluster, 'lose-answer');
     const call = watch(write(cluster, new AbortController().signal));
     await cluster.settle();
 
@@ -133,13 +133,13 @@ for (const [verb, write] of Object.entries(writes)) {
   });
 }
 
-for (const fate of [{ refuse: 'no-leader' }, 'lose'] as const) {
-  test(`a settle that fails is unknown, and can be repeated: ${JSON.stringify(fate)}`, async (t) => {
+for (const reaction of [{ refuse: 'no-leader' }, 'lose'] as const) {
+  test(`a settle that fails is unknown, and can be repeated: ${JSON.stringify(reaction)}`, async (t) => {
     await using cluster = await ready({ client: { requestTimeoutMs: 100 } });
     allWrites(cluster, 'lose-answer');
     void watch(cluster.client.cas('first', 'something else', 1));
     const call = await ended(cluster, cluster.client.set('k', 1));
-    allWrites(cluster, fate);
+    allWrites(cluster, reaction);
 
     const failed = await settled(cluster, call);
     allWrites(cluster, 'answer');
@@ -149,13 +149,13 @@ for (const fate of [{ refuse: 'no-leader' }, 'lose'] as const) {
   });
 }
 
-for (const fate of ['lose-answer', 'lose'] as const) {
-  test(`a lock whose write has the fate ${fate} is not taken, and is free`, async (t) => {
+for (const reaction of ['lose-answer', 'lose'] as const) {
+  test(`a lock whose write has the reaction ${reaction} is not taken, and is free`, async (t) => {
     await using cluster = await ready();
-    allWrites(cluster, fate);
+    allWrites(cluster, reaction);
 
     const call = await ended(cluster, cluster.client.lock('report', { timeoutMs: 100 }));
-    fates(cluster);
+    reactions(cluster);
 
     t.is(call.summary, 'RAFT_TIMEOUT rejected');
     const next = await ended(cluster, cluster.client.lock('report', { timeoutMs: 3_000 }));

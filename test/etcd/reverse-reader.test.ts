@@ -32,7 +32,7 @@ async function readBackwards(given: readonly string[], limit: number) {
     const kvs = page.map((key) => ({ key: Buffer.from(key, 'latin1') }));
     return { header: { revision: 5 }, kvs, count: all.length, more: all.length > page.length };
   };
-  const connection = { clock: systemClock, restOf: () => () => call, call: range };
+  const connection = { clock: systemClock, remainderOf: () => () => call, call: range };
   const reader = new ReverseReader(connection as unknown as Connection);
   const read: string[] = [];
   for (let rangeEnd: Uint8Array | undefined = Buffer.alloc(20, 0xff); rangeEnd; ) {

@@ -10,7 +10,7 @@ import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
 import { Cluster } from '../../src/cluster/cluster.js';
 import type { RaftError } from '../../src/errors.js';
-import { clusterVerbs } from '../../src/etcd/cluster-methods.js';
+import { clusterMethods } from '../../src/etcd/cluster-methods.js';
 import { loadGrpc } from '../../src/etcd/connection/grpc.js';
 import { methods } from '../../src/etcd/protobuf/messages.js';
 import { encode } from '../../src/etcd/protobuf/wire.js';
@@ -214,9 +214,9 @@ test.serial('without a URL, the store is embedded', async (t) => {
   t.is(store.peek('a'), 1);
 });
 
-test.serial('every verb of a cluster says why an etcd has none', (t) => {
+test.serial('every method of a cluster says why an etcd has none', (t) => {
   const known = EtcdStore.prototype as unknown as Record<string, () => void>;
-  const missing = clusterVerbs.filter((verb) => !(verb in Cluster.prototype));
+  const missing = clusterMethods.filter((method) => !(method in Cluster.prototype));
 
   t.deepEqual(missing, []);
   for (
@@ -228,7 +228,7 @@ test.serial('every verb of a cluster says why an etcd has none', (t) => {
       if (typeof value === 'function') t.true(name in known, name);
     }
   }
-  for (const verb of clusterVerbs) {
-    t.throws(() => known[verb]?.(), { code: 'RAFT_WRONG_SERVER', message: /in this process/ });
+  for (const method of clusterMethods) {
+    t.throws(() => known[method]?.(), { code: 'RAFT_WRONG_SERVER', message: /in this process/ });
   }
 });

@@ -147,7 +147,7 @@ export const clients: readonly Exhibit[] = [
         file: 'client/sender.js',
         find: 'if (wantsSerials(batch))\n                fresh.push(batch);\n            else if',
         replace:
-          'if (!batch.terms.isRead && batch.registers === undefined) ' +
+          'if (!batch.options.isRead && batch.registers === undefined) ' +
           '{ batch.session = undefined; fresh.push(batch); }\n            else if',
       },
     ],

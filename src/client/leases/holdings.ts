@@ -6,7 +6,7 @@
  * certain, and then what nobody wants any more is released.
  */
 
-import { Ending } from '../../api/call-deadline.js';
+import { CallDeadline } from '../../api/call-deadline.js';
 import { lockLost, notFree } from '../../api/refusal.js';
 import type { Lease, Lock } from '../../api/store.js';
 import { failureOf } from '../../api/write-outcome.js';
@@ -16,7 +16,7 @@ import { op } from '../../protocol/command.js';
 import { ticketState } from '../../protocol/ticket.js';
 import { EncodedValue } from '../../protocol/value.js';
 import type { CommandAnswer } from '../answers.js';
-import type { BatchTerms } from '../batch.js';
+import type { BatchOptions } from '../batch.js';
 import type { ClientCore } from '../core.js';
 import { stopped } from '../failure.js';
 import { Holding, ThreadLease, ThreadLock } from './lease.js';
@@ -32,7 +32,7 @@ export interface HoldingsParts {
 
 /** What the caller has asked for. */
 export interface HoldingRequest {
-  readonly terms: BatchTerms;
+  readonly options: BatchOptions;
   readonly ttlMs: number;
   /** `undefined`: the caller waits without a limit. */
   readonly timeoutMs?: number | undefined;
@@ -47,17 +47,17 @@ export class Holdings {
     this.#parts = parts;
   }
 
-  async lease({ terms, ttlMs }: HoldingRequest): Promise<Lease> {
+  async lease({ options, ttlMs }: HoldingRequest): Promise<Lease> {
     const { core, tickets } = this.#parts;
     const ticket = tickets.take();
     const holding = this.#holdingOf(ticket);
-    const own = { ...terms, signal: undefined };
-    using ending = this.#endingOf(terms, undefined, '');
+    const own = { ...options, signal: undefined };
+    using deadline = this.#deadlineOf(options, undefined, '');
     const opening = this.#opened(holding, () =>
       core.writes.add(own, op.lease, core.owner, undefined, [ttlMs, ticket]),
     );
     try {
-      const { bytes } = await Promise.race([ending.reached, opening]);
+      const { bytes } = await Promise.race([deadline.reached, opening]);
       return new ThreadLease(bytes.readDoubleLE().toString(16), ttlMs, holding);
     } catch (error) {
       this.#abandon(holding);
@@ -65,13 +65,13 @@ export class Holdings {
     }
   }
 
-  async lock(name: string, { terms, ttlMs, timeoutMs }: HoldingRequest): Promise<Lock> {
+  async lock(name: string, { options, ttlMs, timeoutMs }: HoldingRequest): Promise<Lock> {
     const { core, tickets } = this.#parts;
     const ticket = tickets.take();
     const holding = this.#holdingOf(ticket);
-    const own = { ...terms, signal: undefined };
+    const own = { ...options, signal: undefined };
     const owner = new EncodedValue(Buffer.from(core.owner));
-    using ending = this.#endingOf(terms, timeoutMs, name);
+    using deadline = this.#deadlineOf(options, timeoutMs, name);
     const granted = new Promise<number>((resolve, reject) => {
       tickets.follow(ticket, ({ token, state }) => {
         if (state === ticketState.held) return resolve(token);
@@ -85,10 +85,10 @@ export class Holdings {
       }, reject);
     });
     try {
-      const token = await Promise.race([ending.reached, granted]);
+      const token = await Promise.race([deadline.reached, granted]);
       // The news of the lock may overtake the answer to the write.
       if (!holding.hasEnded) this.#open.add(holding);
-      ending.signal.throwIfAborted();
+      deadline.signal.throwIfAborted();
       return new ThreadLock(name, token, holding);
     } catch (error) {
       this.#abandon(holding);
@@ -115,11 +115,11 @@ export class Holdings {
   }
 
   /** Throws if the call has ended before it began. */
-  #endingOf({ signal }: BatchTerms, timeoutMs: number | undefined, name: string): Ending {
+  #deadlineOf({ signal }: BatchOptions, timeoutMs: number | undefined, name: string): CallDeadline {
     const { clock, closing } = this.#parts;
     if (signal?.aborted) throw failureOf(signal.reason, 'rejected');
     const late = (): unknown => notFree(name, timeoutMs ?? 0);
-    return new Ending({ clock, signals: [signal, closing], timeoutMs, late });
+    return new CallDeadline({ clock, signals: [signal, closing], timeoutMs, late });
   }
 
   /** Sends the write that opens a holding. If `isPatient`, it is repeated after a timeout. */

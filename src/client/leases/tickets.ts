@@ -31,7 +31,7 @@ const askMs = { waiting: 1_000, holding: 5_000 } as const;
 const askedMax = 128;
 
 /** A place in the line of a lock. */
-interface Place {
+interface Position {
   /** 0 until a node has confirmed it. */
   token: number;
   state: TicketState;
@@ -41,7 +41,7 @@ interface Place {
 export class Tickets {
   readonly #core: ClientCore;
   readonly #clock: Clock;
-  readonly #places = new Map<number, Place>();
+  readonly #positions = new Map<number, Position>();
   #last = 0;
   #held = 0;
   #timer: Timer | undefined;
@@ -60,14 +60,14 @@ export class Tickets {
   }
 
   /** Passes on each step of a ticket for a lock, until its end or `forget`. */
-  follow(ticket: number, onNews: Place['onNews']): void {
-    this.#places.set(ticket, { token: 0, state: ticketState.waiting, onNews });
+  follow(ticket: number, onNews: Position['onNews']): void {
+    this.#positions.set(ticket, { token: 0, state: ticketState.waiting, onNews });
   }
 
   forget(ticket: number): void {
-    if (this.#places.get(ticket)?.state === ticketState.held) this.#held -= 1;
-    this.#places.delete(ticket);
-    if (this.#places.size === 0) this.#plan();
+    if (this.#positions.get(ticket)?.state === ticketState.held) this.#held -= 1;
+    this.#positions.delete(ticket);
+    if (this.#positions.size === 0) this.#plan();
   }
 
   /** Reads what a node says. It may come twice, late, or out of order. */
@@ -79,7 +79,7 @@ export class Tickets {
 
   /** The client has stopped. */
   stop(): void {
-    for (const ticket of [...this.#places.keys()])
+    for (const ticket of [...this.#positions.keys()])
       this.#note({ ticket, token: 0, state: ticketState.ended });
   }
 
@@ -87,14 +87,9 @@ export class Tickets {
   async release(ticket: number): Promise<Settled> {
     const { writes, owner } = this.#core;
     try {
-      const terms = [ticket];
-      const answer = await writes.add<CommandAnswer>(
-        writes.terms,
-        op.release,
-        owner,
-        undefined,
-        terms,
-      );
+      const answer = await writes.add<CommandAnswer>(writes.options, op.release, owner, undefined, [
+        ticket,
+      ]);
       return { done: true, revision: answer.revision };
     } catch (error) {
       this.#later(() => void this.release(ticket).catch(() => undefined));
@@ -123,37 +118,37 @@ export class Tickets {
   }
 
   get #isWaiting(): boolean {
-    return this.#places.size > this.#held;
+    return this.#positions.size > this.#held;
   }
 
   #note(news: TicketUpdate): void {
-    const place = this.#places.get(news.ticket);
-    if (place === undefined) return;
-    place.token = news.token;
-    if (news.state <= place.state) return;
+    const position = this.#positions.get(news.ticket);
+    if (position === undefined) return;
+    position.token = news.token;
+    if (news.state <= position.state) return;
     if (news.state === ticketState.ended) this.forget(news.ticket);
     else this.#held += 1;
-    place.state = news.state;
-    place.onNews(news);
+    position.state = news.state;
+    position.onNews(news);
   }
 
   /** Sets the timer for the next question. Only a thread that waits stays alive for it. */
   #plan(): void {
     this.#timer?.[Symbol.dispose]();
     this.#timer = undefined;
-    if (this.#places.size === 0 || this.#core.isStopped) return;
+    if (this.#positions.size === 0 || this.#core.isStopped) return;
     const keepsAlive = this.#isWaiting;
     const delayMs = keepsAlive ? askMs.waiting : askMs.holding;
     this.#timer = this.#clock.setTimer(delayMs, () => void this.#ask(), { keepsAlive });
   }
 
   async #ask(): Promise<void> {
-    if (this.#places.size === 0 || this.#core.isStopped || this.#isAsking) return;
+    if (this.#positions.size === 0 || this.#core.isStopped || this.#isAsking) return;
     this.#isAsking = true;
     try {
       const tickets: number[] = [];
       let differs = true;
-      for (const ticket of this.#places.keys()) {
+      for (const ticket of this.#positions.keys()) {
         if (tickets.push(ticket) < askedMax) continue;
         differs = await this.#askAbout(tickets.splice(0));
         if (!differs) break;
@@ -169,9 +164,9 @@ export class Tickets {
   /** False if the node counts as many tickets as this thread does. Then no other has changed. */
   async #askAbout(tickets: readonly number[]): Promise<boolean> {
     const { reads, owner } = this.#core;
-    const terms = { ...reads.terms, consistency: 'stale' } as const;
-    const numbers = [this.#places.size, this.#held, ...tickets];
-    const answer = await reads.add<CommandAnswer>(terms, op.tickets, owner, undefined, numbers);
+    const options = { ...reads.options, consistency: 'stale' } as const;
+    const numbers = [this.#positions.size, this.#held, ...tickets];
+    const answer = await reads.add<CommandAnswer>(options, op.tickets, owner, undefined, numbers);
     if (answer.outcome === outcome.ok) this.#compare(tickets, answer);
     return answer.outcome === outcome.ok;
   }
@@ -184,7 +179,7 @@ export class Tickets {
       this.#note(news);
     }
     for (const ticket of tickets) {
-      const token = this.#places.get(ticket)?.token ?? 0;
+      const token = this.#positions.get(ticket)?.token ?? 0;
       const hasEnded = token !== 0 && token <= revision && !known.has(ticket);
       if (hasEnded) this.#note({ ticket, token, state: ticketState.ended });
     }

@@ -10,7 +10,7 @@ import { onAbort } from '../../api/call-deadline.js';
 import type { Clock, Timer } from '../../clock.js';
 import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
 import type { Routing } from '../routing.js';
-import type { ClientRoom } from '../sender.js';
+import type { ClientActor } from '../sender.js';
 
 /** Keeps history for one reader, until it is disposed. */
 export interface Hold extends Disposable {
@@ -22,7 +22,7 @@ export interface Hold extends Disposable {
 }
 
 export interface HoldParts {
-  readonly room: ClientRoom;
+  readonly actor: ClientActor;
   readonly routing: Routing;
   readonly clock: Clock;
   /** A revision that the store has reached. */
@@ -149,13 +149,13 @@ export class Holds {
   }
 
   #tell(): void {
-    const { room, routing } = this.#parts;
+    const { actor, routing } = this.#parts;
     if (this.#isClosed) return;
     this.#serial += 1;
     this.#body.writeDoubleLE(this.#serial, 0);
     for (const [slot, life] of this.#told.entries()) {
       if (!routing.isAlive(slot) || life === routing.incarnation(slot)) continue;
-      const link = room.link(routing.node(slot).actor);
+      const link = actor.link(routing.node(slot).actor);
       const isSent = link?.send('control', clientFrame.hold, this.#body, 0);
       if (isSent && link?.isDetoured === false) this.#told[slot] = link.destinationIncarnation;
       else this.#updateIn(repeatMs);

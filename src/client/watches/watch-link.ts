@@ -5,11 +5,11 @@ import { clientFrame } from '../../protocol/frames.js';
 import { OrderedChannel } from '../../protocol/ordered-channel.js';
 import { encodeRequest, rowBytes, type WatchRow } from '../../protocol/watch-message.js';
 import type { Routing } from '../routing.js';
-import type { ClientRoom } from '../sender.js';
+import type { ClientActor } from '../sender.js';
 import type { ClientWatch } from './watch.js';
 
 export interface LinkParts {
-  readonly room: ClientRoom;
+  readonly actor: ClientActor;
   readonly routing: Routing;
   readonly clock: Clock;
   /** Every ring has room for a part of this length. */
@@ -165,8 +165,8 @@ export class WatchLink {
   }
 
   readonly #send = (frame: Buffer): boolean => {
-    const { room, routing } = this.#parts;
-    const link = this.isAlive ? room.link(routing.node(this.slot).actor) : undefined;
+    const { actor, routing } = this.#parts;
+    const link = this.isAlive ? actor.link(routing.node(this.slot).actor) : undefined;
     if (!link?.send('bulk', clientFrame.watch, frame, this.id)) return false;
     this.#isDetoured = link.isDetoured;
     return true;

@@ -10,7 +10,7 @@ import { clientFrame } from '../../protocol/frames.js';
 import { topicOf } from '../../protocol/ordered-channel.js';
 import type { ReportHead } from '../../protocol/watch-message.js';
 import type { StoreReader } from '../../store/reader.js';
-import { Batch, type BatchTerms } from '../batch.js';
+import { Batch, type BatchOptions } from '../batch.js';
 import { traceReport } from '../batcher.js';
 import { majorityLost, nodeDown, stopped } from '../failure.js';
 import type { Background, ClientSetup, Requests } from '../requests.js';
@@ -19,7 +19,7 @@ import { Holds } from './history-holds.js';
 import { ClientWatch } from './watch.js';
 import { type TableParts, WatchTable } from './watch-table.js';
 
-export interface WatchTerms {
+export interface WatchRequest {
   readonly span: KeySpan;
   /** Default: changes that begin after this call. */
   readonly since: number | undefined;
@@ -34,7 +34,7 @@ export interface WatchesParts {
   readonly requests: Requests;
   readonly reader: StoreReader | undefined;
   /** The terms of a read. A watch fails in the same words. */
-  readonly readTerms: BatchTerms;
+  readonly readOptions: BatchOptions;
 }
 
 /** What may arrive in one turn, before even the quickest program can read it. */
@@ -61,13 +61,13 @@ export class ClientWatches implements Background {
 
   constructor(parts: WatchesParts) {
     const { setup, requests } = parts;
-    const { room, whenTickEnds = nextTick } = setup;
+    const { actor, whenTickEnds = nextTick } = setup;
     const { routing, clock, limits } = requests;
     this.#parts = parts;
     // A caller with its own ticks wants a run that can be repeated.
     if (setup.whenTickEnds === undefined) this.#collector = new FinalizationRegistry(dispose);
     this.holds = new Holds({
-      room,
+      actor,
       routing,
       clock,
       newestRevision: () => this.#newestRevision,
@@ -75,7 +75,7 @@ export class ClientWatches implements Background {
       collector: this.#collector,
     });
     this.#tableParts = {
-      room,
+      actor,
       routing,
       clock,
       whenTickEnds,
@@ -98,7 +98,7 @@ export class ClientWatches implements Background {
   }
 
   /** Begins a watch. It ends by itself when `iterator` is garbage. */
-  open({ span, since, pin, signals }: WatchTerms, iterator: object): ClientWatch {
+  open({ span, since, pin, signals }: WatchRequest, iterator: object): ClientWatch {
     for (const signal of signals) signal.throwIfAborted();
     const table = this.#tables.get(pin) ?? new WatchTable(this.#tableParts, pin);
     this.#tables.set(pin, table);
@@ -181,9 +181,9 @@ export class ClientWatches implements Background {
   }
 
   #failureOf(pin: number | undefined): unknown {
-    const { setup, requests, readTerms } = this.#parts;
+    const { setup, requests, readOptions } = this.#parts;
     const { routing } = requests;
-    const read = new Batch(readTerms, Buffer.alloc(0), 0);
+    const read = new Batch(readOptions, Buffer.alloc(0), 0);
     if (pin !== undefined) return nodeDown(read, routing.node(pin).id);
     const lost = setup.failures?.lostMajority();
     return lost?.length === routing.ids.length ? majorityLost(read, lost) : undefined;

@@ -7,7 +7,7 @@
  *                │          └─────> any other failure: again, until the time limit
  *                └── none until the time limit
  *
- * Its errors are those of a read: `rejected`. A write gets its outcome from its `WriteFate`.
+ * Its errors are those of a read: `rejected`. A write gets its outcome from its `WriteAttempts`.
  */
 
 import type { CheckedCall } from '../../api/call-options.js';
@@ -28,7 +28,7 @@ import {
 } from '../protobuf/messages.js';
 import { type Before, RestoreCheck, versionIn } from '../restore-check.js';
 import { responsesOf, type WatchAttempts } from '../watches/watch-attempt.js';
-import type { WriteFate } from '../writes/attempts.js';
+import type { WriteAttempts } from '../writes/attempts.js';
 import type { GrpcPackage } from './grpc.js';
 import { EtcdMember } from './member.js';
 import { Members } from './members.js';
@@ -72,7 +72,7 @@ export class Connection {
   }
 
   /** The call with the time that is left for it, whenever it is asked. */
-  restOf<Call extends CheckedCall>(call: Call): () => Call {
+  remainderOf<Call extends CheckedCall>(call: Call): () => Call {
     const endMs = this.clock.nowMs() + call.timeoutMs;
     return () => ({ ...call, timeoutMs: Math.max(1, Math.ceil(endMs - this.clock.nowMs())) });
   }
@@ -82,7 +82,7 @@ export class Connection {
     method: Method,
     request: RequestOf<Method>,
     call: CheckedCall,
-    write?: WriteFate,
+    write?: WriteAttempts,
   ): Promise<ResponseOf<Method>> {
     const { signal } = call;
     const endMs = this.clock.nowMs() + call.timeoutMs;

@@ -1,6 +1,6 @@
 /** One address of the URL: a member of etcd, or a proxy or load balancer before several. */
 import type { Metadata } from '@grpc/grpc-js';
-import { Ending, onAbort } from '../../api/call-deadline.js';
+import { CallDeadline, onAbort } from '../../api/call-deadline.js';
 import type { Clock } from '../../clock.js';
 import { answerIn, type FailureMeaning, meaningOf } from '../failure.js';
 import type { ResolvedEtcdOptions } from '../options.js';
@@ -20,7 +20,7 @@ import { Dialer } from './dialer.js';
 import type { GrpcPackage } from './grpc.js';
 import { Login } from './login.js';
 
-export interface CallTerms {
+export interface MemberCall {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
 }
@@ -72,10 +72,10 @@ export class EtcdMember {
    * Logs in and connects. If this fails, it is certain that the request which waits was not sent.
    * The failure of the request itself could not prove that. Rejects as `call` does.
    */
-  async prepare({ timeoutMs, signal }: CallTerms): Promise<void> {
+  async prepare({ timeoutMs, signal }: MemberCall): Promise<void> {
     const late = (): Error => new Error('Deadline exceeded after a login');
-    using ending = new Ending({ clock: this.#clock, signals: [signal], timeoutMs, late });
-    if (this.login.isNeeded) await Promise.race([this.login.ready(), ending.reached]);
+    using deadline = new CallDeadline({ clock: this.#clock, signals: [signal], timeoutMs, late });
+    if (this.login.isNeeded) await Promise.race([this.login.ready(), deadline.reached]);
     if (this.isConnected) return;
     await this.call('status', {}, { timeoutMs, signal }).catch((failure) => {
       if (!this.isConnected) throw failure;
@@ -86,9 +86,9 @@ export class EtcdMember {
   call<Method extends MethodName>(
     method: Method,
     request: RequestOf<Method>,
-    terms: CallTerms,
+    options: MemberCall,
   ): Promise<ResponseOf<Method>> {
-    return this.#send(method, request, terms, this.login.metadata);
+    return this.#send(method, request, options, this.login.metadata);
   }
 
   explain(failure: unknown): FailureMeaning {
@@ -128,13 +128,13 @@ export class EtcdMember {
   async #send<Method extends MethodName>(
     method: Method,
     request: RequestOf<Method>,
-    { timeoutMs, signal }: CallTerms,
+    { timeoutMs, signal }: MemberCall,
     metadata: Metadata,
   ): Promise<ResponseOf<Method>> {
     const [path, requestName, responseName] = methods[method];
     const bytes = encode(requestName, request as object);
     const { leases } = request as Given<'Renewals'>;
-    const terms = { path, metadata, timeoutMs };
+    const options = { path, metadata, timeoutMs };
     const received = await new Promise<Buffer>((resolve, reject) => {
       const ended: Ended = (failure, answer) => {
         this.#calls.delete(call);
@@ -144,8 +144,8 @@ export class EtcdMember {
       };
       const client = this.#client;
       const call = leases
-        ? renew(client.stream(terms), leases, ended)
-        : client.call(terms, bytes, ended);
+        ? renew(client.stream(options), leases, ended)
+        : client.call(options, bytes, ended);
       this.#calls.add(call);
       const listener = signal && onAbort(signal, () => call.cancel());
     });

@@ -148,15 +148,15 @@ export class Members {
   }
 
   async #wordOf(member: EtcdMember): Promise<Word> {
-    const terms = { timeoutMs: lookTimeoutMs };
-    if (member.login.isNeeded) await member.prepare(terms);
+    const options = { timeoutMs: lookTimeoutMs };
+    if (member.login.isNeeded) await member.prepare(options);
     try {
-      return wordIn(await member.call('status', {}, terms), member);
+      return wordIn(await member.call('status', {}, options), member);
     } catch (failure) {
       if (!member.explain(failure).isFinal) throw failure;
     }
     // Neither a learner nor a member without a leader serves a linearizable read.
-    await member.call('range', { key: this.#key }, terms);
+    await member.call('range', { key: this.#key }, options);
     return { member, isBest: true };
   }
 }

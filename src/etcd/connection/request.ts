@@ -45,7 +45,7 @@ export function sumOf(
 /** Programs in other languages write numbers as text. */
 const digit = 0x30;
 
-export interface RequestTerms {
+export interface RequestParts {
   readonly space: KeySpace;
   /** For each increment, in order. */
   readonly sums: readonly Sum[];
@@ -65,7 +65,7 @@ export interface EtcdTransaction {
  */
 export function transactionOf(
   operations: readonly StoreOperation[],
-  { space, sums, leases }: RequestTerms,
+  { space, sums, leases }: RequestParts,
 ): EtcdTransaction {
   const checks = operations.filter((one) => one.kind === 'check');
   const checked = [...checks, ...sums].map(({ key, revision }) => {

@@ -5,7 +5,7 @@ import { leaseEnded } from '../../api/refusal.js';
 import type { Lease, LeaseId } from '../../api/store.js';
 import type { Connection } from '../connection/connection.js';
 import { answerIn } from '../failure.js';
-import { withFate } from '../writes/attempts.js';
+import { withAttempts } from '../writes/attempts.js';
 import type { Renewable } from './renewals.js';
 
 /** Longer than it takes to elect another leader. */
@@ -32,10 +32,10 @@ export async function grantLease(
 /** Ends a lease and deletes its keys. One that has ended before is no error. */
 export async function revokeLease(connection: Connection, id: LeaseId): Promise<void> {
   const call = { timeoutMs: revokeTimeoutMs, signal: undefined, node: undefined };
-  await withFate(async (fate) => {
-    fate.isRepeatable = true;
+  await withAttempts(async (attempts) => {
+    attempts.isRepeatable = true;
     try {
-      await connection.call('leaseRevoke', { id }, call, fate);
+      await connection.call('leaseRevoke', { id }, call, attempts);
     } catch (error) {
       if (answerIn(error) !== 'leaseNotFound') throw error;
     }
@@ -46,7 +46,7 @@ export class EtcdLease implements Lease {
   readonly id: LeaseId;
   readonly ttlMs: number;
   readonly #connection: Connection;
-  readonly #ending = new AbortController();
+  readonly #controller = new AbortController();
   readonly #renewing: Disposable;
   #closing: Promise<void> | undefined;
 
@@ -59,7 +59,7 @@ export class EtcdLease implements Lease {
   }
 
   get signal(): AbortSignal {
-    return this.#ending.signal;
+    return this.#controller.signal;
   }
 
   close(): Promise<void> {
@@ -75,6 +75,6 @@ export class EtcdLease implements Lease {
   #end(): void {
     if (this.signal.aborted) return;
     this.#renewing[Symbol.dispose]();
-    this.#ending.abort(leaseEnded(this.id));
+    this.#controller.abort(leaseEnded(this.id));
   }
 }

@@ -34,7 +34,7 @@ interface Group {
   readonly ttlMs: number;
   readonly leases: Set<Renewable>;
   /** Aborted when the last lease has left. */
-  readonly ending: AbortController;
+  readonly controller: AbortController;
   timer: Timer | undefined;
 }
 
@@ -60,22 +60,22 @@ export class Renewals {
         group.leases.delete(lease);
         if (group.leases.size > 0) return;
         group.timer?.[Symbol.dispose]();
-        group.ending.abort();
+        group.controller.abort();
         if (this.#open.get(group.ttlMs) === group) this.#open.delete(group.ttlMs);
       },
     };
   }
 
   #newGroup(ttlMs: number): Group {
-    const ending = new AbortController();
-    const group: Group = { ttlMs, leases: new Set(), ending, timer: undefined };
+    const controller = new AbortController();
+    const group: Group = { ttlMs, leases: new Set(), controller, timer: undefined };
     this.#open.set(ttlMs, group);
     this.#plan(group, ttlMs * renewalShare);
     return group;
   }
 
   #plan(group: Group, delayMs: number): void {
-    if (group.ending.signal.aborted) return;
+    if (group.controller.signal.aborted) return;
     const renew = (): void => void this.#renew(group);
     group.timer = this.#clock.setTimer(delayMs, renew, { keepsAlive: false });
   }
@@ -85,7 +85,7 @@ export class Renewals {
     const beganMs = this.#clock.nowMs();
     const firstEndMs = Math.min(...leases.map(({ endMs }) => endMs));
     const timeoutMs = Math.max(renewalTimeoutMs, firstEndMs - beganMs);
-    const call = { timeoutMs, signal: group.ending.signal, node: undefined };
+    const call = { timeoutMs, signal: group.controller.signal, node: undefined };
     try {
       const answer = await this.#send({ leases: leases.map(({ id }) => ({ id })) }, call);
       const times = new Map(answer.leases.map(({ id, ttl }) => [id, ttl]));

@@ -29,7 +29,7 @@ export class TtlLeases {
   readonly #connection: Connection;
   readonly #prng: Prng;
   readonly #semaphore = new Semaphore(endingMax);
-  readonly #ending = new Map<LeaseId, Promise<void>>();
+  readonly #revoking = new Map<LeaseId, Promise<void>>();
 
   constructor(connection: Connection) {
     this.#connection = connection;
@@ -59,19 +59,19 @@ export class TtlLeases {
     if (id.length !== 16 || id !== idOf(id.slice(0, -checkDigits))) return;
     if (this.#semaphore.waiting >= waitingMax) return;
     // A look that is under way may have seen the key that has just gone.
-    const before = this.#ending.get(id);
-    const ending = this.#semaphore
+    const before = this.#revoking.get(id);
+    const revoking = this.#semaphore
       .run(() => this.#end(id, before))
       .catch(() => undefined)
       .then(() => {
-        if (this.#ending.get(id) === ending) this.#ending.delete(id);
+        if (this.#revoking.get(id) === revoking) this.#revoking.delete(id);
       });
-    this.#ending.set(id, ending);
+    this.#revoking.set(id, revoking);
   }
 
   /** Resolves when all leases that are being ended are gone. */
   async settled(): Promise<void> {
-    await Promise.all(this.#ending.values());
+    await Promise.all(this.#revoking.values());
   }
 
   async #end(id: LeaseId, before: Promise<void> | undefined): Promise<void> {

@@ -176,13 +176,13 @@ export class LockLine {
 /** Waits until the key is deleted, or is no lock key any more. */
 export async function untilGone(
   connection: Connection,
-  place: LockKey,
+  lockKey: LockKey,
   call: WaitingCall,
 ): Promise<void> {
   const read = patientRead(connection, call);
-  const span = { key: place.key, rangeEnd: new Uint8Array(0) };
+  const span = { key: lockKey.key, rangeEnd: new Uint8Array(0) };
   for (;;) {
-    const since = await seenAt(read, place);
+    const since = await seenAt(read, lockKey);
     if (since === undefined) return;
     try {
       const changeOf = (): undefined => undefined;

@@ -4,7 +4,7 @@
  * Each caller has a lease, and a key that hangs on it. So a lock that nobody releases ends with
  * that lease. `line.ts` has the waiting.
  */
-import { Ending } from '../../api/call-deadline.js';
+import { CallDeadline } from '../../api/call-deadline.js';
 import type { CheckedBreak, CheckedCall, CheckedLease } from '../../api/call-options.js';
 import { keyBytes, keyText } from '../../api/key-range.js';
 import { leaseEnded, notFree } from '../../api/refusal.js';
@@ -18,13 +18,13 @@ import { createdAt } from '../connection/request.js';
 import { Semaphore } from '../connection/semaphore.js';
 import { answerIn } from '../failure.js';
 import type { KeySpace } from '../key-space.js';
-import { withFate } from '../writes/attempts.js';
+import { withAttempts } from '../writes/attempts.js';
 import type { Writer } from '../writes/writer.js';
 import { type LockKey, LockLine, untilGone, type WaitingCall } from './line.js';
 import { despiteCompaction, lockKeysIn, partsOf, type RangeReader } from './lock-keys.js';
 
 /** What the locks need of their store. */
-export interface LockTerms {
+export interface LockParts {
   readonly connection: Connection;
   readonly space: KeySpace;
   readonly writer: Writer;
@@ -42,35 +42,40 @@ const enteringMax = 8;
 const unwatchedMs = 50;
 
 export class EtcdLocks {
-  readonly #terms: LockTerms;
+  readonly #parts: LockParts;
   readonly #entering = new Semaphore(enteringMax);
   /** By name, while somebody of this store is in them. */
   readonly #lines = new Map<string, LockLine>();
   /** The leases of the holders in this store, by token. */
   readonly #held = new Map<number, Lease>();
 
-  constructor(terms: LockTerms) {
-    this.#terms = terms;
+  constructor(parts: LockParts) {
+    this.#parts = parts;
   }
 
   /** `limitMs`: how long to wait; `undefined` for no limit. */
   async take(name: string, call: CheckedLease, limitMs: number | undefined): Promise<Lock> {
-    const { connection, closing } = this.#terms;
+    const { connection, closing } = this.#parts;
     const stem = this.#stemOf(name);
     const { clock } = connection;
     const late = (): RaftError => notFree(name, call.timeoutMs);
-    using ending = new Ending({ clock, signals: [call.signal, closing], timeoutMs: limitMs, late });
-    const rest = limitMs === undefined ? () => call : connection.restOf(call);
+    using deadline = new CallDeadline({
+      clock,
+      signals: [call.signal, closing],
+      timeoutMs: limitMs,
+      late,
+    });
+    const remaining = limitMs === undefined ? () => call : connection.remainderOf(call);
     let lease: Lease | undefined;
-    let waiting: Ending | undefined;
+    let waiting: CallDeadline | undefined;
     try {
       const entry = await this.#entering.run(async () => {
-        lease = await this.#terms.lease(rest());
-        const signals = [ending.signal, lease.signal, connection.restores.timeline.ending.signal];
-        waiting = new Ending({ clock, signals, timeoutMs: undefined, late });
+        lease = await this.#parts.lease(remaining());
+        const signals = [deadline.signal, lease.signal, connection.restores.timeline.end.signal];
+        waiting = new CallDeadline({ clock, signals, timeoutMs: undefined, late });
         const until = { ...call, signal: waiting.signal };
         return { name, stem, lease, until, mine: await this.#putKey(stem, lease, until) };
-      }, ending.signal);
+      }, deadline.signal);
       return await this.#wait(entry);
     } catch (error) {
       // The key goes with its lease. If nobody can be asked now, both end by themselves.
@@ -84,7 +89,7 @@ export class EtcdLocks {
 
   /** Reads all keys among which lock keys may be. Each page has the time limit of the call. */
   async list(call: CheckedCall): Promise<LockInfo[]> {
-    const { connection, space } = this.#terms;
+    const { connection, space } = this.#parts;
     const read: RangeReader = (request) => connection.call('range', request, call);
     const { locks } = await despiteCompaction(() => lockKeysIn(read, space.lockSpan, 0));
     const start = space.lockStem(new Uint8Array(0)).length;
@@ -103,13 +108,16 @@ export class EtcdLocks {
 
   /** Deletes the key of the holder. Its lease may have other keys, if another program owns it. */
   async break(name: string, { token, ...call }: CheckedBreak): Promise<boolean> {
-    const { connection } = this.#terms;
+    const { connection } = this.#parts;
     const line = new LockLine(connection, this.#stemOf(name));
-    const rest = connection.restOf(call);
+    const remaining = connection.remainderOf(call);
     for (;;) {
-      const holder = await line.holder((range) => connection.call('range', range, rest()), token);
+      const holder = await line.holder(
+        (range) => connection.call('range', range, remaining()),
+        token,
+      );
       if (holder === undefined) return false;
-      if (!(await this.#deleteKey(holder, rest))) continue;
+      if (!(await this.#deleteKey(holder, remaining))) continue;
       const own = this.#held.get(holder.createRevision);
       own?.close().catch(() => undefined);
       return true;
@@ -117,8 +125,8 @@ export class EtcdLocks {
   }
 
   #stemOf(name: string): Uint8Array {
-    const key = keyBytes(checkOption(lockName, 'name', name) + longestEnd, this.#terms);
-    return this.#terms.space.lockStem(key.subarray(0, -longestEnd.length));
+    const key = keyBytes(checkOption(lockName, 'name', name) + longestEnd, this.#parts);
+    return this.#parts.space.lockStem(key.subarray(0, -longestEnd.length));
   }
 
   /** A repeat finds the key of the first attempt. */
@@ -129,14 +137,14 @@ export class EtcdLocks {
       success: [{ put: { key, lease: id } }],
       failure: [{ range: { key } }],
     };
-    const answer = await this.#terms.connection.callUntilAnswered('txn', request, call);
+    const answer = await this.#parts.connection.callUntilAnswered('txn', request, call);
     const found = answer.responses[0]?.range?.kvs[0];
     return { key, createRevision: found?.createRevision ?? answer.header?.revision ?? 0 };
   }
 
   async #wait({ name, stem, lease, mine, until }: Entry): Promise<Lock> {
     until.signal.throwIfAborted();
-    const { connection } = this.#terms;
+    const { connection } = this.#parts;
     const known = this.#lines.get(name);
     const isValid = known?.timeline === connection.restores.timeline;
     const line = isValid ? known : new LockLine(connection, stem);
@@ -161,25 +169,28 @@ export class EtcdLocks {
 
   /** Somebody may break the lock. Then its lease ends, too. */
   async #guard(mine: LockKey, lease: Lease, call: WaitingCall): Promise<void> {
-    const { connection } = this.#terms;
+    const { connection } = this.#parts;
     await sleep(connection.clock, unwatchedMs, { signal: call.signal });
     await untilGone(connection, mine, call);
     await lease.close();
   }
 
   /** Resolves to false if it is gone already. */
-  async #deleteKey({ key, createRevision }: LockKey, rest: () => CheckedCall): Promise<boolean> {
-    const { writer } = this.#terms;
+  async #deleteKey(
+    { key, createRevision }: LockKey,
+    remaining: () => CheckedCall,
+  ): Promise<boolean> {
+    const { writer } = this.#parts;
     const deletion = { compare: [], success: [{ deleteRange: { key } }], failure: [] };
     // Another program may take the lock again with the same lease, and so with the same key.
     const guarded = { ...deletion, compare: [createdAt(key, createRevision)] };
-    return await withFate(async (fate) => {
+    return await withAttempts(async (attempts) => {
       try {
-        return (await writer.send(guarded, rest, fate)).succeeded;
+        return (await writer.send(guarded, remaining, attempts)).succeeded;
       } catch (error) {
         // An etcd that is full may refuse each transaction. But then it gets no new key either.
         if (answerIn(error) !== 'full') throw error;
-        return (await writer.send(deletion, rest, fate)).succeeded;
+        return (await writer.send(deletion, remaining, attempts)).succeeded;
       }
     });
   }

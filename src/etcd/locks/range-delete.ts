@@ -17,8 +17,8 @@ import { createdUpTo, type EtcdTransaction, noValueIsEmpty } from '../connection
 import { answerIn } from '../failure.js';
 import { type EtcdSpan, spanFrom } from '../key-space.js';
 import type { Given, Received } from '../protobuf/messages.js';
-import { WriteFate, withFate } from '../writes/attempts.js';
-import type { MarkedAnswer } from '../writes/idempotency-keys.js';
+import { WriteAttempts, withAttempts } from '../writes/attempts.js';
+import type { WriteAnswer } from '../writes/idempotency-keys.js';
 import type { Writer } from '../writes/writer.js';
 import { despiteCompaction, keyPages, type RangeReader } from './lock-keys.js';
 
@@ -38,7 +38,7 @@ export class RangeDelete {
   readonly #connection: Connection;
   readonly #writer: Writer;
   readonly #call: CheckedCall;
-  readonly #rest: () => CheckedCall;
+  readonly #remaining: () => CheckedCall;
   readonly #read: RangeReader;
   #revision = 0;
   #deleted = 0;
@@ -48,8 +48,8 @@ export class RangeDelete {
     this.#connection = connection;
     this.#writer = writer;
     this.#call = call;
-    this.#rest = connection.restOf(call);
-    this.#read = (request) => this.#connection.call('range', request, this.#rest());
+    this.#remaining = connection.remainderOf(call);
+    this.#read = (request) => this.#connection.call('range', request, this.#remaining());
   }
 
   async run(span: EtcdSpan): Promise<Deleted> {
@@ -62,10 +62,10 @@ export class RangeDelete {
       return { revision: this.#revision, deleted: this.#deleted };
     } catch (error) {
       if (!this.#mayHaveBegun) throw error;
-      const fate = new WriteFate();
-      fate.isRepeatable = true;
-      fate.sent();
-      throw fate.failure(error);
+      const attempts = new WriteAttempts();
+      attempts.isRepeatable = true;
+      attempts.sent();
+      throw attempts.failure(error);
     }
   }
 
@@ -80,7 +80,7 @@ export class RangeDelete {
     for (let attempts = 0; attempts < strictAttemptsMax; attempts += 1) {
       const { revision, pieces } = await this.#piecesOf(span);
       if (pieces.length === 0) return;
-      const hasTime = this.#rest().timeoutMs > 0.75 * this.#call.timeoutMs;
+      const hasTime = this.#remaining().timeoutMs > 0.75 * this.#call.timeoutMs;
       if (!hasTime || fittingOf(pieces) < pieces.length) break;
       const success = grouped(pieces.map((deleteRange) => ({ deleteRange })));
       const compare = [createdUpTo(span, revision)];
@@ -110,9 +110,9 @@ export class RangeDelete {
     }
   }
 
-  async #send(span: EtcdSpan, transaction: EtcdTransaction): Promise<MarkedAnswer> {
-    return await withFate(async (fate) => {
-      const answer = await this.#writer.send(transaction, this.#rest, fate);
+  async #send(span: EtcdSpan, transaction: EtcdTransaction): Promise<WriteAnswer> {
+    return await withAttempts(async (attempts) => {
+      const answer = await this.#writer.send(transaction, this.#remaining, attempts);
       const { succeeded, revision, responses } = answer;
       if (succeeded || this.#deleted === 0) this.#revision = revision;
       if (!succeeded) return answer;

@@ -156,7 +156,7 @@ class Output {
   }
 
   copy(bytes: Uint8Array): void {
-    this.#makeRoom(bytes.length);
+    this.#reserve(bytes.length);
     this.#memory.set(bytes, this.#at);
   }
 
@@ -167,7 +167,7 @@ class Output {
     }
     let length = 1;
     for (let rest = value; rest > 127; rest = Math.floor(rest / 128)) length += 1;
-    this.#makeRoom(length);
+    this.#reserve(length);
     let at = this.#at;
     let rest = value;
     for (; rest > 127; rest = Math.floor(rest / 128)) this.#memory[at++] = (rest % 128) | 128;
@@ -183,7 +183,7 @@ class Output {
     this.copy(Uint8Array.from(groups));
   }
 
-  #makeRoom(byteLength: number): void {
+  #reserve(byteLength: number): void {
     if (byteLength > this.#at) {
       const { length } = this;
       const memory = Buffer.allocUnsafe(2 * (length + byteLength) + firstLength);

@@ -47,12 +47,12 @@ export class ReverseReader {
    * bytes as a page should have. The header has the revision that was read.
    */
   async read(request: Request, call: CheckedCall, fitting: number): Promise<Response> {
-    const rest = this.#connection.restOf(call);
+    const remaining = this.#connection.remainderOf(call);
     const countMax = pagesLoadedMax * Math.min(fitting, pageEntriesMax);
     const { serializable, rangeEnd } = request;
     const look = (span: EtcdSpan, revision = this.#revision): Promise<Response> => {
       const first = { ...span, revision, serializable, limit: 1, keysOnly: true };
-      return this.#connection.call('range', first, rest());
+      return this.#connection.call('range', first, remaining());
     };
     if (this.#revision === 0) {
       const whole = await look({ key: request.key, rangeEnd }, request.revision);
@@ -72,7 +72,7 @@ export class ReverseReader {
     const key = this.#joinLast(countMax)?.first ?? request.key;
     const revision = this.#revision;
     const descending = { ...request, key, revision, sortOrder: downwards };
-    const page = await this.#connection.call('range', descending, rest());
+    const page = await this.#connection.call('range', descending, remaining());
     const header = page.header && { ...page.header, revision };
     return { ...page, header, more: page.more || this.#pieces.length > 1 };
   }

@@ -40,7 +40,7 @@ export class WatchPool {
 
   /** `stalls`: how many streams of this watch have stalled in a row. */
   open(create: Given<'WatchCreateRequest'>, metadata: Metadata, stalls: number): WatchStream {
-    const [client, streams] = this.#withRoom();
+    const [client, streams] = this.#withCapacity();
     const duplex = client.stream({ path: methods.watch[0], metadata });
     const stream = new WatchStream(duplex, create, stalls);
     streams.add(stream);
@@ -64,7 +64,7 @@ export class WatchPool {
     this.#timer = undefined;
   }
 
-  #withRoom(): readonly [GrpcLine, Set<WatchStream>] {
+  #withCapacity(): readonly [GrpcLine, Set<WatchStream>] {
     for (const [client, streams] of this.#connections) {
       if (streams.size < streamsMax && !this.#retired.has(client)) return [client, streams];
     }

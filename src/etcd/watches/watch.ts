@@ -9,7 +9,7 @@
  * misses the deletes of that revision. So such a stream starts one revision earlier than it has to.
  * Then etcd refuses it.
  */
-import { Ending, onAbort } from '../../api/call-deadline.js';
+import { CallDeadline, onAbort } from '../../api/call-deadline.js';
 import type { CheckedCall, CheckedWatch } from '../../api/call-options.js';
 import { compacted } from '../../api/refusal.js';
 import type { Change, RevisionChanges } from '../../api/store.js';
@@ -46,7 +46,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   readonly #node: string | undefined;
   readonly #view: WatchView;
   readonly #timeline: EtcdTimeline;
-  readonly #ending = new AbortController();
+  readonly #controller = new AbortController();
   readonly #held: Disposable[] = [];
   readonly #starting: Disposable;
   readonly #incoming = this.#responses();
@@ -79,7 +79,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     }
     const endsWith = (one: AbortSignal): Disposable => onAbort(one, () => this.#abort(one.reason));
     this.#starting = timeline.starts.begin();
-    this.#held.push(this.#starting, connection.restores.watch(), endsWith(timeline.ending.signal));
+    this.#held.push(this.#starting, connection.restores.watch(), endsWith(timeline.end.signal));
     for (const one of [signal, view.closing]) if (one) this.#held.push(endsWith(one));
     if (since === undefined) this.#atCall = revisionNow(connection);
     // The first read opens the watch. Nobody may be there yet to hear that it failed.
@@ -114,7 +114,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   }
 
   #end(reason: unknown): void {
-    this.#ending.abort(reason);
+    this.#controller.abort(reason);
     // It holds the responses that were read ahead.
     this.#incoming.return(undefined as never).catch(() => undefined);
     this.#release();
@@ -127,7 +127,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   async *#read(first: Promise<IteratorResult<Response, never>>): AsyncGenerator<RevisionChanges> {
     try {
       for (let { value } = await first; ; { value } = await this.#incoming.next()) {
-        this.#ending.signal.throwIfAborted();
+        this.#controller.signal.throwIfAborted();
         const events = value.events.filter(({ kv }) => (kv?.modRevision ?? 0) >= this.#next);
         yield* this.#revisionsOf(events, await this.#view.filter?.locksIn(events, this.#readRange));
       }
@@ -140,7 +140,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
 
   /** The responses that have changes. The next one is read when all of them were delivered. */
   async *#responses(): AsyncGenerator<Response, never> {
-    const { signal } = this.#ending;
+    const { signal } = this.#controller;
     for (;;) {
       for await (const response of this.#connection.watch(
         () => this.#create(),
@@ -195,7 +195,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
   }
 
   readonly #readRange: RangeReader = (request) => {
-    const call = { node: this.#node, signal: this.#ending.signal };
+    const call = { node: this.#node, signal: this.#controller.signal };
     return this.#connection.callUntilAnswered('range', request, call);
   };
 
@@ -204,7 +204,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
       const revision = events[at]?.kv?.modRevision ?? 0;
       const start = at;
       while (at < events.length && (events[at]?.kv?.modRevision ?? 0) === revision) at += 1;
-      this.#ending.signal.throwIfAborted();
+      this.#controller.signal.throwIfAborted();
       this.#next = revision + 1;
       const shown = events.slice(start, at).filter((one) => !hidden?.has(one));
       if (shown.length === 0) continue;
@@ -243,10 +243,10 @@ export async function oldestRevision(
 ): Promise<number> {
   const { clock } = connection;
   const late = (): Error => timedOut('the oldest revision', timeoutMs);
-  using ending = new Ending({ clock, signals: [signal], timeoutMs, late });
+  using deadline = new CallDeadline({ clock, signals: [signal], timeoutMs, late });
   // Only the end of a watch that starts before it names it.
   const create = { ...space.nothing, startRevision: 1 };
-  for await (const response of connection.watch(() => create, ending.signal)) {
+  for await (const response of connection.watch(() => create, deadline.signal)) {
     if (response.compactRevision > 0) return response.compactRevision;
   }
   return 1;

@@ -8,7 +8,7 @@ import { Attempts, failureOf, type Settle } from '../../api/write-outcome.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import type { AttemptEffect } from '../failure.js';
 
-export class WriteFate {
+export class WriteAttempts {
   /** Whether a second attempt does no harm while the first one is in doubt. */
   isRepeatable = false;
   /** Absent if nobody can find out what has happened. */
@@ -57,12 +57,12 @@ export class WriteFate {
 }
 
 /** Runs a write, and passes each of its errors through its fate. */
-export async function withFate<T>(write: (fate: WriteFate) => Promise<T>): Promise<T> {
-  const fate = new WriteFate();
+export async function withAttempts<T>(write: (attempts: WriteAttempts) => Promise<T>): Promise<T> {
+  const attempts = new WriteAttempts();
   try {
-    return await write(fate);
+    return await write(attempts);
   } catch (reason) {
-    throw fate.failure(reason);
+    throw attempts.failure(reason);
   }
 }
 

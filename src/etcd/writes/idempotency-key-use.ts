@@ -13,19 +13,19 @@ import { revisionIs } from '../connection/request.js';
 import { answerIn } from '../failure.js';
 import type { EtcdLease } from '../leases/lease.js';
 import type { Received } from '../protobuf/messages.js';
-import type { WriteFate } from './attempts.js';
+import type { WriteAttempts } from './attempts.js';
 
-export interface WriteMark {
+export interface IdempotencyKey {
   readonly key: Uint8Array;
-  readonly session: MarkSession;
+  readonly session: IdempotencySession;
   /** Of its last use; 0 before the first one. */
   readonly revision: number;
 }
 
-export interface MarkSession {
+export interface IdempotencySession {
   readonly lease: EtcdLease;
   /** No attempt that has one of them can land. */
-  readonly free: WriteMark[];
+  readonly free: IdempotencyKey[];
   count: number;
 }
 
@@ -34,28 +34,28 @@ const settleCall = { timeoutMs: 5_000, signal: undefined, node: undefined };
 const claim = Buffer.from('claimed');
 const notDone: Settled = { done: false, revision: undefined };
 
-export class MarkUse {
+export class IdempotencyKeyUse {
   readonly #connection: Connection;
-  readonly #mark: WriteMark;
-  readonly #fate: WriteFate;
+  readonly #idempotencyKey: IdempotencyKey;
+  readonly #attempts: WriteAttempts;
   /** It stays once it has resolved, because the mark then speaks of other writes. */
   #settling: Promise<Settled> | undefined;
 
-  constructor(connection: Connection, mark: WriteMark, fate: WriteFate) {
+  constructor(connection: Connection, idempotencyKey: IdempotencyKey, attempts: WriteAttempts) {
     this.#connection = connection;
-    this.#mark = mark;
-    this.#fate = fate;
+    this.#idempotencyKey = idempotencyKey;
+    this.#attempts = attempts;
   }
 
   /** Gives the mark to the next write. `revision`: the one that it has in etcd. */
   free(revision: number): void {
-    const { key, session } = this.#mark;
+    const { key, session } = this.#idempotencyKey;
     session.free.push({ key, session, revision });
   }
 
   /** Rejects with an unknown outcome, and may then be called again. */
   settle(call: CheckedCall = settleCall): Promise<Settled> {
-    this.#settling ??= this.#findOut(this.#connection.restOf(call)).catch((error) => {
+    this.#settling ??= this.#findOut(this.#connection.remainderOf(call)).catch((error) => {
       this.#settling = undefined;
       const reason = answerIn(error) === 'leaseNotFound' ? forgotten(error) : error;
       throw failureOf(reason, 'unknown', () => this.settle());
@@ -65,18 +65,18 @@ export class MarkUse {
 
   /** Whether etcd still has the lease of the mark. */
   async isAlive(call: CheckedCall): Promise<boolean> {
-    const { id } = this.#mark.session.lease;
+    const { id } = this.#idempotencyKey.session.lease;
     return (await this.#connection.call('leaseTimeToLive', { id }, call)).ttl > 0;
   }
 
-  async #findOut(rest: () => CheckedCall): Promise<Settled> {
-    const { key, session, revision } = this.#mark;
+  async #findOut(remaining: () => CheckedCall): Promise<Settled> {
+    const { key, session, revision } = this.#idempotencyKey;
     // A read comes first, because an etcd that is full refuses the claim.
-    const [found] = (await this.#connection.call('range', { key }, rest())).kvs;
+    const [found] = (await this.#connection.call('range', { key }, remaining())).kvs;
     if ((found?.modRevision ?? 0) !== revision) return this.#toldBy(found);
-    if (!this.#fate.mayLand) {
+    if (!this.#attempts.mayLand) {
       // A mark that has ended with its lease looks like one that was never set.
-      if (found === undefined && !(await this.isAlive(rest()))) throw forgotten();
+      if (found === undefined && !(await this.isAlive(remaining()))) throw forgotten();
       this.free(revision);
       return notDone;
     }
@@ -85,7 +85,11 @@ export class MarkUse {
       success: [{ put: { key, value: claim, lease: session.lease.id } }],
       failure: [{ range: { key } }],
     };
-    const { succeeded, responses, header } = await this.#connection.call('txn', request, rest());
+    const { succeeded, responses, header } = await this.#connection.call(
+      'txn',
+      request,
+      remaining(),
+    );
     if (!succeeded) return this.#toldBy(responses[0]?.range?.kvs[0]);
     this.free(header?.revision ?? 0);
     return notDone;
@@ -93,14 +97,15 @@ export class MarkUse {
 
   /** What a mark says that has changed. */
   #toldBy(found: Received<'KeyValue'> | undefined): Settled {
-    if (found === undefined || found.modRevision <= this.#mark.revision) throw forgotten();
+    if (found === undefined || found.modRevision <= this.#idempotencyKey.revision)
+      throw forgotten();
     this.free(found.modRevision);
     return claim.equals(found.value) ? notDone : { done: true, revision: found.modRevision };
   }
 }
 
 function forgotten(cause?: unknown): RaftError {
-  const message = 'the outcome stays unknown: the marks of this client have ended';
+  const message = 'the outcome stays unknown: the idempotency keys of this client have ended';
   const details = { outcome: 'unknown' } as const;
   return new RaftError('RAFT_SESSION_EXPIRED', message, { cause, details });
 }

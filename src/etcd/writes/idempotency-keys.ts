@@ -19,23 +19,27 @@ import { answerIn } from '../failure.js';
 import type { KeySpace } from '../key-space.js';
 import { EtcdLease, grantLease } from '../leases/lease.js';
 import type { Received } from '../protobuf/messages.js';
-import type { WriteFate } from './attempts.js';
-import { type MarkSession, MarkUse, type WriteMark } from './idempotency-key-use.js';
+import type { WriteAttempts } from './attempts.js';
+import {
+  type IdempotencyKey,
+  IdempotencyKeyUse,
+  type IdempotencySession,
+} from './idempotency-key-use.js';
 
 /** How long the marks outlive a program that ends without closing its store. */
 const sessionTtlMs = 60_000;
 
 /** The answer to a write. If it was lost, only the revision of the write is known. */
-export interface MarkedAnswer {
+export interface WriteAnswer {
   readonly succeeded: boolean;
   readonly revision: number;
   readonly responses: readonly Partial<Received<'ResponseOp'>>[] | undefined;
 }
 
-export class Marks {
+export class IdempotencyKeys {
   readonly #connection: Connection;
   readonly #space: KeySpace;
-  #session: MarkSession | undefined;
+  #session: IdempotencySession | undefined;
   /** Resolves when the first request for a lease has ended, even if it failed. */
   #opening: Promise<void> | undefined;
 
@@ -47,13 +51,13 @@ export class Marks {
   /** Does a transaction once. `rest` gives the call with the time that is left for it. */
   async write(
     transaction: EtcdTransaction,
-    rest: () => CheckedCall,
-    fate: WriteFate,
-  ): Promise<MarkedAnswer> {
-    fate.isRepeatable = true;
+    remaining: () => CheckedCall,
+    attempts: WriteAttempts,
+  ): Promise<WriteAnswer> {
+    attempts.isRepeatable = true;
     for (;;) {
-      const mark = await this.#take(rest());
-      const answer = await this.#writeWith(mark, transaction, rest, fate);
+      const idempotencyKey = await this.#take(remaining());
+      const answer = await this.#writeWith(idempotencyKey, transaction, remaining, attempts);
       if (answer) return answer;
     }
   }
@@ -62,10 +66,10 @@ export class Marks {
     await this.#session?.lease.close();
   }
 
-  async #take(call: CheckedCall): Promise<WriteMark> {
+  async #take(call: CheckedCall): Promise<IdempotencyKey> {
     const session = this.#session ?? (await this.#open(call));
-    const mark = session.free.pop();
-    if (mark) return mark;
+    const idempotencyKey = session.free.pop();
+    if (idempotencyKey) return idempotencyKey;
     session.count += 1;
     const key = this.#space.ownKey(`${session.lease.id}/${session.count}`);
     return { key, session, revision: 0 };
@@ -76,7 +80,7 @@ export class Marks {
    * and time limit of that write. So each other write waits for at most half of its own time limit.
    * If there is still no lease, it requests one. Unused leases expire.
    */
-  async #open(call: CheckedCall): Promise<MarkSession> {
+  async #open(call: CheckedCall): Promise<IdempotencySession> {
     const until = this.#opening;
     if (until === undefined) {
       const granting = this.#grant(call);
@@ -86,12 +90,12 @@ export class Marks {
       return await granting;
     }
     const { signal, timeoutMs } = call;
-    const rest = this.#connection.restOf(call);
+    const remaining = this.#connection.remainderOf(call);
     await sleep(this.#connection.clock, timeoutMs / 2, signal ? { signal, until } : { until });
-    return this.#session ?? (await this.#grant(rest()));
+    return this.#session ?? (await this.#grant(remaining()));
   }
 
-  async #grant(call: CheckedCall): Promise<MarkSession> {
+  async #grant(call: CheckedCall): Promise<IdempotencySession> {
     const grant = await grantLease(this.#connection, { ...call, ttlMs: sessionTtlMs });
     if (this.#session) return this.#session;
     const lease = new EtcdLease(this.#connection, grant);
@@ -105,26 +109,26 @@ export class Marks {
 
   /** Resolves to `undefined` if nothing was done, and the mark is of no use any more. */
   async #writeWith(
-    mark: WriteMark,
+    idempotencyKey: IdempotencyKey,
     { compare, success, failure }: EtcdTransaction,
-    rest: () => CheckedCall,
-    fate: WriteFate,
-  ): Promise<MarkedAnswer | undefined> {
-    const { key, session } = mark;
+    remaining: () => CheckedCall,
+    attempts: WriteAttempts,
+  ): Promise<WriteAnswer | undefined> {
+    const { key, session } = idempotencyKey;
     const request = {
-      compare: [revisionIs(key, mark.revision), ...compare],
+      compare: [revisionIs(key, idempotencyKey.revision), ...compare],
       success: [...success, { put: { key, lease: session.lease.id } }],
       failure: [{ range: { key } }, ...failure],
     };
-    const use = new MarkUse(this.#connection, mark, fate);
-    fate.settle = () => use.settle();
+    const use = new IdempotencyKeyUse(this.#connection, idempotencyKey, attempts);
+    attempts.settle = () => use.settle();
     let answer: Received<'TxnResponse'>;
     try {
-      answer = await this.#connection.call('txn', request, rest(), fate);
+      answer = await this.#connection.call('txn', request, remaining(), attempts);
     } catch (error) {
-      if (fate.isInDoubt) throw error;
-      use.free(mark.revision);
-      if (answerIn(error) !== 'leaseNotFound' || (await use.isAlive(rest()))) throw error;
+      if (attempts.isInDoubt) throw error;
+      use.free(idempotencyKey.revision);
+      if (answerIn(error) !== 'leaseNotFound' || (await use.isAlive(remaining()))) throw error;
       // It has ended in etcd already.
       session.lease.close().catch(() => undefined);
       return undefined;
@@ -137,23 +141,23 @@ export class Marks {
     }
     const found = responses[0]?.range?.kvs[0];
     const foundRevision = found?.modRevision ?? 0;
-    if (foundRevision > mark.revision) {
+    if (foundRevision > idempotencyKey.revision) {
       // An earlier attempt was done, or a proxy has sent this one twice.
       use.free(foundRevision);
       return { succeeded: true, revision: foundRevision, responses: undefined };
     }
-    fate.ended('none');
-    if (fate.isInDoubt) {
+    attempts.ended('none');
+    if (attempts.isInDoubt) {
       // An earlier attempt may still come, and find that the conditions hold.
-      const settled = await use.settle(rest());
+      const settled = await use.settle(remaining());
       if (settled.revision)
         return { succeeded: true, revision: settled.revision, responses: undefined };
-    } else if (foundRevision < mark.revision) {
+    } else if (foundRevision < idempotencyKey.revision) {
       // The lease has ended, or etcd was restored. The other marks are no better.
       session.free.length = 0;
       return undefined;
     } else {
-      use.free(mark.revision);
+      use.free(idempotencyKey.revision);
     }
     return { succeeded, revision, responses: responses.slice(1) };
   }

@@ -6,13 +6,13 @@ import { isSameValue } from '../../protocol/value.js';
 import type { Connection } from '../connection/connection.js';
 import { revisionIs, valueIs } from '../connection/request.js';
 import type { Given, Received } from '../protobuf/messages.js';
-import { withFate } from './attempts.js';
+import { withAttempts } from './attempts.js';
 import type { Writer } from './writer.js';
 
 /** A longer expected value is compared here. Beside the new one, it may not fit in a request. */
 const comparedBytesMax = 2 ** 14;
 
-export interface SwapTerms {
+export interface SwapParts {
   readonly connection: Connection;
   readonly writer: Writer;
   readonly codec: Codec;
@@ -33,11 +33,11 @@ export interface Swapped {
 }
 
 export function compareAndSwap(
-  { connection, writer, codec }: SwapTerms,
+  { connection, writer, codec }: SwapParts,
   { key, expected, value }: Swap,
   call: CheckedCall,
 ): Promise<Swapped> {
-  const rest = connection.restOf(call);
+  const remaining = connection.remainderOf(call);
   const success = [value ? { put: { key, value } } : { deleteRange: { key } }];
   const isExpected = (stored: Uint8Array): boolean => {
     if (expected === undefined) return false;
@@ -45,13 +45,17 @@ export function compareAndSwap(
     return Buffer.compare(stored, expected) === 0;
   };
   const read = async (): Promise<Swapped> => {
-    const { header, kvs } = await connection.call('range', { key }, rest());
+    const { header, kvs } = await connection.call('range', { key }, remaining());
     return { succeeded: false, revision: header?.revision ?? 0, found: kvs[0] };
   };
-  return withFate(async (fate) => {
+  return withAttempts(async (attempts) => {
     const swapIf = async (condition: Given<'Compare'>): Promise<Swapped> => {
       const transaction = { compare: [condition], success, failure: [{ range: { key } }] };
-      const { succeeded, revision, responses } = await writer.send(transaction, rest, fate);
+      const { succeeded, revision, responses } = await writer.send(
+        transaction,
+        remaining,
+        attempts,
+      );
       return { succeeded, revision, found: succeeded ? undefined : responses?.[0]?.range?.kvs[0] };
     };
     let result =

@@ -20,17 +20,17 @@ import { answerIn } from '../failure.js';
 import { isOneKey, type KeySpace } from '../key-space.js';
 import type { TtlLeases } from '../leases/ttl-leases.js';
 import type { Given, Received } from '../protobuf/messages.js';
-import { type WriteFate, withFate } from './attempts.js';
-import type { MarkedAnswer, Marks } from './idempotency-keys.js';
+import { type WriteAttempts, withAttempts } from './attempts.js';
+import type { IdempotencyKeys, WriteAnswer } from './idempotency-keys.js';
 
 /** What the writer needs of its store. */
-export interface WriterTerms {
+export interface WriterParts {
   readonly connection: Connection;
   readonly space: KeySpace;
   readonly codec: Codec;
   readonly ttlLeases: TtlLeases;
   /** Only for a store that does every write exactly once. */
-  readonly marks: Marks | undefined;
+  readonly idempotencyKeys: IdempotencyKeys | undefined;
 }
 
 export interface Written {
@@ -45,10 +45,10 @@ export interface Written {
 }
 
 export class Writer {
-  readonly #terms: WriterTerms;
+  readonly #parts: WriterParts;
 
-  constructor(terms: WriterTerms) {
-    this.#terms = terms;
+  constructor(parts: WriterParts) {
+    this.#parts = parts;
   }
 
   /** `known`: what the keys of the increments may be. They are read if it is not given. */
@@ -57,26 +57,32 @@ export class Writer {
     call: CheckedCall,
     known?: readonly Counter[],
   ): Promise<Written> {
-    const { connection, space, marks, ttlLeases } = this.#terms;
+    const { connection, space, idempotencyKeys, ttlLeases } = this.#parts;
     const [only] = operations.length === 1 ? operations : [];
-    return withFate(async (fate) => {
-      if (only?.kind === 'set' && !marks && !only.ttlMs && !only.leaseId && !ttlLeases.isInUse) {
+    return withAttempts(async (attempts) => {
+      if (
+        only?.kind === 'set' &&
+        !idempotencyKeys &&
+        !only.ttlMs &&
+        !only.leaseId &&
+        !ttlLeases.isInUse
+      ) {
         // Most writes are like this. The way below costs the client a third more.
         const put = { key: space.inside(only.key), value: only.value };
-        const { header } = await connection.call('put', put, call, fate);
+        const { header } = await connection.call('put', put, call, attempts);
         const revision = header?.revision ?? 0;
         return { succeeded: true, revision, entries: [], deleted: 0, sums: [] };
       }
-      const rest = connection.restOf(call);
+      const remaining = connection.remainderOf(call);
       const leases: Leases = new Map();
       try {
-        const written = await this.#write(operations, { leases, rest, known, fate });
+        const written = await this.#write(operations, { leases, remaining, known, attempts });
         const used = written.succeeded ? timesOf(operations, written.sums) : [];
         for (const [ttlMs, id] of leases) if (!used.includes(ttlMs)) ttlLeases.endIfUnused(id);
         return written;
       } catch (error) {
         // If the write may still happen, its keys need them.
-        if (!fate.mayLand) for (const id of leases.values()) ttlLeases.endIfUnused(id);
+        if (!attempts.mayLand) for (const id of leases.values()) ttlLeases.endIfUnused(id);
         throw answerIn(error) === 'leaseNotFound' ? (missingLease(operations) ?? error) : error;
       }
     });
@@ -85,17 +91,17 @@ export class Writer {
   /** Sends a transaction. The responses are those of the branch that was taken. */
   async send(
     transaction: EtcdTransaction,
-    rest: () => CheckedCall,
-    fate: WriteFate,
-  ): Promise<MarkedAnswer> {
-    const { ttlLeases } = this.#terms;
+    remaining: () => CheckedCall,
+    attempts: WriteAttempts,
+  ): Promise<WriteAnswer> {
+    const { ttlLeases } = this.#parts;
     const success = transaction.success.map((one) => askingForOld(one, ttlLeases));
     const asking = { ...transaction, success };
     const answer =
-      (await this.#sendMarked(asking, rest, fate)) ??
-      (await this.#sendUnmarked(asking, rest(), fate));
-    if (answer.succeeded) fate.done(answer.revision);
-    else fate.notDone();
+      (await this.#sendMarked(asking, remaining, attempts)) ??
+      (await this.#sendUnmarked(asking, remaining(), attempts));
+    if (answer.succeeded) attempts.done(answer.revision);
+    else attempts.notDone();
     const old = answer.responses?.flatMap(
       (one) => one.put?.prevKv ?? one.deleteRange?.prevKvs ?? [],
     );
@@ -106,21 +112,21 @@ export class Writer {
   /** Resolves to `undefined` if the transaction has to go without a mark. */
   async #sendMarked(
     transaction: EtcdTransaction,
-    rest: () => CheckedCall,
-    fate: WriteFate,
-  ): Promise<MarkedAnswer | undefined> {
-    const { marks } = this.#terms;
+    remaining: () => CheckedCall,
+    attempts: WriteAttempts,
+  ): Promise<WriteAnswer | undefined> {
+    const { idempotencyKeys } = this.#parts;
     const { success } = transaction;
-    if (marks === undefined || success.length === 0) return undefined;
+    if (idempotencyKeys === undefined || success.length === 0) return undefined;
     try {
-      return await marks.write(transaction, rest, fate);
+      return await idempotencyKeys.write(transaction, remaining, attempts);
     } catch (error) {
       // An etcd that is full takes no mark, but it must be possible to empty it.
       if (answerIn(error) !== 'full' || success.some(({ put }) => put)) throw error;
-      const revision = fate.isInDoubt ? (await fate.settle?.())?.revision : undefined;
+      const revision = attempts.isInDoubt ? (await attempts.settle?.())?.revision : undefined;
       if (revision) return { succeeded: true, revision, responses: undefined };
-      fate.notDone();
-      fate.isRepeatable = false;
+      attempts.notDone();
+      attempts.isRepeatable = false;
       return undefined;
     }
   }
@@ -128,23 +134,23 @@ export class Writer {
   async #sendUnmarked(
     transaction: EtcdTransaction,
     call: CheckedCall,
-    fate: WriteFate,
-  ): Promise<MarkedAnswer> {
-    const { connection } = this.#terms;
+    attempts: WriteAttempts,
+  ): Promise<WriteAnswer> {
+    const { connection } = this.#parts;
     const { compare, success } = transaction;
     // A write without conditions costs etcd half as much as a transaction.
     const [only] = compare.length === 0 && success.length === 1 ? success : [];
     if (only?.put) {
-      const put = await connection.call('put', only.put, call, fate);
+      const put = await connection.call('put', only.put, call, attempts);
       return { succeeded: true, revision: put.header?.revision ?? 0, responses: [{ put }] };
     }
     if (only?.deleteRange) {
-      const deleteRange = await connection.call('deleteRange', only.deleteRange, call, fate);
+      const deleteRange = await connection.call('deleteRange', only.deleteRange, call, attempts);
       const revision = deleteRange.header?.revision ?? 0;
       return { succeeded: true, revision, responses: [{ deleteRange }] };
     }
     // Checks alone are a read.
-    const write = success.length === 0 ? undefined : fate;
+    const write = success.length === 0 ? undefined : attempts;
     const { header, ...answer } = await connection.call('txn', transaction, call, write);
     return { ...answer, revision: header?.revision ?? 0 };
   }
@@ -152,22 +158,23 @@ export class Writer {
   /** Repeats the write as long as somebody else is faster to change what it increments. */
   async #write(
     operations: readonly StoreOperation[],
-    { leases, rest, known, fate }: WriteTerms,
+    { leases, remaining, known, attempts }: WriteTerms,
   ): Promise<Written> {
-    const { space } = this.#terms;
+    const { space } = this.#parts;
     const checks = operations.filter((one) => one.kind === 'check');
     const increments = operations.filter((one) => one.kind === 'increment');
     const keys = increments.map(({ key }) => space.inside(key));
-    let counters = known ?? (await Promise.all(keys.map((key) => this.#counterAt(key, rest()))));
+    let counters =
+      known ?? (await Promise.all(keys.map((key) => this.#counterAt(key, remaining()))));
     for (;;) {
       const sums = increments.map((one, at) => this.#sum(one, counters[at]));
-      await this.#grant(timesOf(operations, sums), leases, rest);
+      await this.#grant(timesOf(operations, sums), leases, remaining);
       const transaction = transactionOf(operations, { space, sums, leases });
-      const { succeeded, revision, responses } = await this.send(transaction, rest, fate);
+      const { succeeded, revision, responses } = await this.send(transaction, remaining, attempts);
       if (succeeded) {
         const deleted = responses
           ? responses.reduce((sum, { deleteRange }) => sum + (deleteRange?.deleted ?? 0), 0)
-          : await this.#countBefore(revision, transaction, rest());
+          : await this.#countBefore(revision, transaction, remaining());
         return { succeeded, revision, entries: [], deleted, sums };
       }
       const found = responses?.map(({ range }) => range?.kvs[0]) ?? [];
@@ -175,7 +182,7 @@ export class Writer {
       if (!hold) {
         const entries = found
           .slice(0, checks.length)
-          .map((kv) => kv && foundEntryOf(kv, this.#terms));
+          .map((kv) => kv && foundEntryOf(kv, this.#parts));
         return { succeeded, revision, entries, deleted: 0, sums };
       }
       counters = found.slice(checks.length).map(counterOf);
@@ -183,13 +190,13 @@ export class Writer {
   }
 
   #sum(increment: OperationOf<'increment'>, counter = counterOf(undefined)): Sum {
-    const sum = sumOf(increment, counter, this.#terms.codec !== codecs.balsa);
+    const sum = sumOf(increment, counter, this.#parts.codec !== codecs.balsa);
     if (sum === undefined) throw notANumber(keyText(increment.key));
     return sum;
   }
 
   async #counterAt(key: Uint8Array, call: CheckedCall): Promise<Counter> {
-    const { kvs } = await this.#terms.connection.call('range', { key }, call);
+    const { kvs } = await this.#parts.connection.call('range', { key }, call);
     return counterOf(kvs[0]);
   }
 
@@ -203,7 +210,7 @@ export class Writer {
     const answers = await Promise.all(
       success.map(({ deleteRange }) =>
         deleteRange
-          ? this.#terms.connection.call(
+          ? this.#parts.connection.call(
               'range',
               { ...deleteRange, revision, countOnly: true },
               call,
@@ -215,11 +222,15 @@ export class Writer {
   }
 
   /** Opens a lease for each time that has none yet. */
-  async #grant(times: readonly number[], leases: Leases, rest: () => CheckedCall): Promise<void> {
+  async #grant(
+    times: readonly number[],
+    leases: Leases,
+    remaining: () => CheckedCall,
+  ): Promise<void> {
     const grants = [...new Set(times)]
       .filter((ttlMs) => !leases.has(ttlMs))
       .map(async (ttlMs) => {
-        leases.set(ttlMs, await this.#terms.ttlLeases.grant(ttlMs, rest()));
+        leases.set(ttlMs, await this.#parts.ttlLeases.grant(ttlMs, remaining()));
       });
     // If one fails, the others have to be known, so that they can be ended.
     await Promise.allSettled(grants);
@@ -253,9 +264,9 @@ function askingForOld(operation: Given<'RequestOp'>, { isInUse }: TtlLeases): Gi
 interface WriteTerms {
   readonly leases: Leases;
   /** The call with the time that is left for it. */
-  readonly rest: () => CheckedCall;
+  readonly remaining: () => CheckedCall;
   readonly known: readonly Counter[] | undefined;
-  readonly fate: WriteFate;
+  readonly attempts: WriteAttempts;
 }
 
 function counterOf(kv: Received<'KeyValue'> | undefined): Counter {

@@ -69,7 +69,7 @@ export class SimClient {
     const stage = this.#stage;
     const { setup, wiring } = stage;
     const client = new Client({
-      room: {
+      actor: {
         id: this.actor,
         space: wiring.space,
         mailbox: this.#inbox,

@@ -149,13 +149,13 @@ test('an open loop counts latency from when a call should have been made', async
 test('failures are counted by code, and the load goes on', async (t) => {
   await using cluster = new FakeCluster({ client: { requestTimeoutMs: 20 } });
   let writes = 0;
-  cluster.fate = () => {
+  cluster.reaction = () => {
     writes += 1;
     return writes % 3 === 2 ? 'lose-answer' : 'answer';
   };
 
   const report = await finish(cluster, start(cluster, { outstanding: 1, keys: 4 }));
-  cluster.fate = () => 'answer';
+  cluster.reaction = () => 'answer';
 
   t.true(report.operations > 0);
   const { acknowledged } = report.ledger;
@@ -165,13 +165,13 @@ test('failures are counted by code, and the load goes on', async (t) => {
 test('writes with an unknown outcome may be there or not', async (t) => {
   await using cluster = new FakeCluster({ client: { requestTimeoutMs: 20 } });
   let writes = 0;
-  cluster.fate = () => {
+  cluster.reaction = () => {
     writes += 1;
     return writes > 10 ? 'lose-answer' : 'answer';
   };
 
   const report = await finish(cluster, start(cluster, { outstanding: 1, keys: 1 }));
-  cluster.fate = () => 'answer';
+  cluster.reaction = () => 'answer';
 
   t.true((report.errors['RAFT_TIMEOUT'] ?? 0) > 0);
   t.true(report.ledger.unknown.length > 0);

@@ -49,7 +49,7 @@ export class NodeClient {
       },
     };
     this.#store = new Client({
-      room: {
+      actor: {
         id: actor,
         space: {
           setWaiting: () => {},
