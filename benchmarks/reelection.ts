@@ -2,6 +2,7 @@
  * How many terms it takes to have a leader again: the experiment of a course on distributed
  * systems, with eight nodes of which one, two or three fail, the leader always among them.
  */
+
 import { systemClock } from '../src/clock.js';
 import type { Cluster } from '../src/cluster/cluster.js';
 import { count, counted, ms, percent } from '../src/format/figures.js';
@@ -12,6 +13,7 @@ import { pause } from '../src/lab/measure/stopwatch.js';
 import { invalidOption, oneOf, whole } from '../src/options.js';
 import { Prng } from '../src/prng.js';
 import type { NodeId } from '../src/raft/index.js';
+import { minorityOf } from '../src/raft/quorum.js';
 import { setting } from '../src/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
@@ -53,7 +55,7 @@ export const reelection: Benchmark = benchmark({
   examples: { 'cut off': '', 'threads ended': '--fault crash' },
   tiny: '--nodes 4 --failed 1 --trials 1',
   run: async ({ nodes: size, failed, trials, fault }, context) => {
-    const most = Math.ceil(size / 2) - 1;
+    const most = minorityOf(size);
     if (failed.some((count) => count > most)) {
       throw invalidOption('--failed', `is '${failed.join()}'`, `at most ${most} of ${size} nodes`);
     }

@@ -179,6 +179,9 @@ test('the import table is enforced, types and values apart', (t) => {
   t.is(inStorage(`// import '../cli/main.js';`), 0);
   t.is(count(rule, `import { RaftError } from '../errors.js';`), 1);
   t.is(count(rule, '', 'src/strange/sample.ts'), 1);
+  const oneFile = rules.importsFollow({ store: ['raft/quorum'] });
+  t.is(count(oneFile, `import '../raft/quorum.js';`, 'src/store/sample.ts'), 0);
+  t.is(count(oneFile, `import '../raft/raft.js';`, 'src/store/sample.ts'), 1);
   t.is(count(rule, `import '../strange/sample.js';`, 'src/cli/sample.ts'), 0);
   t.is(count(rule, `import '../../test/model.js';`, 'src/storage/sample.ts'), 1);
 });

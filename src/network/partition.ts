@@ -8,15 +8,9 @@
 
 import { assertNever } from '../errors.js';
 import { checkOption, invalidOption, listOf, optional, variants } from '../options.js';
+import { majorityOf, minorityOf } from '../raft/quorum.js';
 import { type Link, linkOption } from './link.js';
-import {
-  majoritySize,
-  minoritySize,
-  resolve,
-  type Selector,
-  type SelectorContext,
-  selectorOption,
-} from './selector.js';
+import { resolve, type Selector, type SelectorContext, selectorOption } from './selector.js';
 
 /** A partition by shape and role, as a script or a nemesis says it. */
 export type PartitionShape =
@@ -129,7 +123,7 @@ export function halves(nodes: readonly string[]): Link[] {
 
 /** Cuts a minority off. Throws `RAFT_INVALID_OPTION` if the rest has no majority. */
 function majorityMinority(nodes: readonly string[], minority: readonly string[]): Link[] {
-  const sizeMax = minoritySize(nodes.length);
+  const sizeMax = minorityOf(nodes.length);
   if (minority.length === 0 || minority.length > sizeMax) {
     const found = `is ${minority.length} of ${nodes.length} nodes`;
     throw invalidOption('partition.minority', found, `1 to ${sizeMax}`);
@@ -163,7 +157,7 @@ export function bridge(nodes: readonly string[], middle?: string): Link[] {
  */
 export function majoritiesRing(nodes: readonly string[]): Link[] {
   const count = nodes.length;
-  const neighbours = majoritySize(count) - 1;
+  const neighbours = majorityOf(count) - 1;
   const reach = Math.floor(neighbours / 2);
   const kept = new LinkSet();
   const keep = (place: number, distance: number): void => {

@@ -6,6 +6,7 @@
 import { RaftError } from '../errors.js';
 import { checkOption, invalidOption, type Option, unknownNode } from '../options.js';
 import type { Prng } from '../prng.js';
+import { majorityOf, minorityOf } from '../raft/quorum.js';
 
 /**
  * Nodes by role, by id, or a list that mixes both. If a node has the name of a role, the name means
@@ -70,16 +71,6 @@ export function resolve(selector: Selector, context: SelectorContext): string[] 
   return context.nodes.filter((id) => selected.has(id));
 }
 
-/** The size of the smallest majority of `size` nodes. */
-export function majoritySize(size: number): number {
-  return Math.floor(size / 2) + 1;
-}
-
-/** The size of the largest set of `size` nodes whose complement has a majority. */
-export function minoritySize(size: number): number {
-  return Math.max(size - majoritySize(size), 0);
-}
-
 function resolveOne(one: string, context: SelectorContext): readonly string[] {
   const { nodes, prng } = context;
   if (nodes.includes(one)) return [one];
@@ -96,7 +87,7 @@ function resolveOne(one: string, context: SelectorContext): readonly string[] {
     case 'random follower':
       return draw(followersOf(context), 1, one, prng);
     default: {
-      const sizeOf = one.startsWith('majority') ? majoritySize : minoritySize;
+      const sizeOf = one.startsWith('majority') ? majorityOf : minorityOf;
       const size = sizeOf(nodes.length);
       if (one.endsWith('with the leader')) return drawWithLeader(size, one, context);
       if (!one.endsWith('without the leader')) return draw(nodes, size, one, prng);

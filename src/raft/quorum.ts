@@ -1,8 +1,8 @@
 /**
- * Quorum arithmetic: the one place where nodes are counted.
+ * Quorum arithmetic: the one place where a majority is counted, for the core and all other modules.
  *
- * Every question takes the configuration, and a joint configuration needs a majority of both voter
- * lists (§6). Learners never count.
+ * A question about a running cluster takes its configuration, and a joint configuration needs a
+ * majority of both voter lists (§6). Learners never count.
  */
 import type { Configuration } from './configuration.js';
 import type { NodeId } from './message.js';
@@ -10,8 +10,13 @@ import type { NodeId } from './message.js';
 export type VoteResult = 'won' | 'lost' | 'pending';
 
 /** How many of n nodes are a majority: 1 of 1, 2 of 2, 2 of 3, 3 of 4, 3 of 5. */
-function majorityOf(count: number): number {
+export function majorityOf(count: number): number {
   return Math.floor(count / 2) + 1;
+}
+
+/** How many of n nodes may be missing from a majority: 0 of 1, 0 of 2, 1 of 3, 1 of 4, 2 of 5. */
+export function minorityOf(count: number): number {
+  return Math.max(0, count - majorityOf(count));
 }
 
 /**

@@ -183,8 +183,8 @@ export const elections: readonly Exhibit[] = [
     edits: [
       {
         file: 'raft/quorum.js',
-        find: 'Math.floor(count / 2) + 1',
-        replace: 'Math.ceil(count / 2)',
+        find: 'majorityOf(voters.length)',
+        replace: 'Math.ceil(voters.length / 2)',
       },
     ],
   },
@@ -196,8 +196,8 @@ export const elections: readonly Exhibit[] = [
     edits: [
       {
         file: 'raft/quorum.js',
-        find: 'Math.floor(count / 2) + 1',
-        replace: 'Math.max(1, Math.floor(count / 2))',
+        find: 'majorityOf(voters.length)',
+        replace: 'Math.max(1, Math.floor(voters.length / 2))',
       },
     ],
   },

@@ -8,8 +8,9 @@ import { importsOf, lineAt, resolveImport, type SourceFile } from './source.js';
 export type Rule = (file: SourceFile) => string[];
 
 /**
- * What a module may import: modules by name, `raft (types)` for types only, `*` for anything.
- * A module is a folder or file of `src`, or another folder of the project.
+ * What a module may import: modules by name, `raft (types)` for types only, `raft/quorum` for that
+ * one file, `*` for anything. A module is a folder or file of `src`, or another folder of the
+ * project.
  */
 export type ImportTable = Readonly<Record<string, readonly string[]>>;
 
@@ -39,6 +40,7 @@ export function importsFollow(table: ImportTable): Rule {
       if (!specifier.startsWith('.')) return [];
       const target = moduleOf(resolveImport(file.path, specifier));
       if (target === module || allowed.includes(target)) return [];
+      if (allowed.includes(resolveImport(file.path, specifier).slice(4, -3))) return [];
       const where = `${file.path}:${line}: ${module} may not import`;
       const advice = 'hand in what is needed, or move the code to the module that may';
       if (!allowed.includes(`${target} (types)`)) return [`${where} ${target}; ${advice}`];

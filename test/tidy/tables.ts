@@ -33,7 +33,7 @@ export const importTable: ImportTable = {
   waiting: ['clock', 'errors', 'options'],
   raft: [],
   actor: ['clock', 'disposal', 'errors', 'events', 'lazy-memory', 'options', 'permission'],
-  network: ['actor', ...leaves],
+  network: ['raft/quorum', 'actor', ...leaves],
   legacy: ['raft (types)', 'storage (types)', 'protocol', ...leaves],
   'legacy/import': ['api', 'client', 'store', 'protocol', ...leaves],
   storage: ['raft (types)', 'legacy', ...leaves],
@@ -45,6 +45,7 @@ export const importTable: ImportTable = {
   replica: ['raft', 'storage', 'store', 'protocol', 'actor', 'network', ...leaves],
   cluster: [
     'raft (types)',
+    'raft/quorum',
     'legacy',
     'legacy/import',
     'storage',
@@ -72,7 +73,7 @@ export const importTable: ImportTable = {
     'waiting',
   ],
   // The laboratory imports the database, never the reverse.
-  'lab/faults': ['storage (types)', 'api', 'network', 'lab/check', ...leaves],
+  'lab/faults': ['raft/quorum', 'storage (types)', 'api', 'network', 'lab/check', ...leaves],
   'lab/text': [],
   'lab/check': ['lab/text', ...leaves],
   'lab/sim': [
@@ -120,7 +121,7 @@ export const importTable: ImportTable = {
   ],
   'lab/load': ['raft (types)', 'cluster (types)', 'api (types)', 'client', ...leaves],
   'lab/measure': leaves,
-  'lab/recording': ['lab/check', 'lab/faults'],
+  'lab/recording': ['raft/quorum', 'lab/check', 'lab/faults'],
   lab: ['lab/check', 'disposal'],
   cli: ['*'],
   // The rest of the project stands outside; only `cli`, the threads and the tests look into it.
@@ -138,6 +139,7 @@ export const importTable: ImportTable = {
     'lab/load',
     'lab/measure',
     'raft (types)',
+    'raft/quorum',
     'cluster',
     'lab/sim',
     'replica',

@@ -6,6 +6,7 @@
 
 import { isRaftError, RaftError } from '../../errors.js';
 import type { NodeId } from '../../raft/index.js';
+import { minorityOf } from '../../raft/quorum.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { Footprint } from '../../storage/directory/footprint.js';
 import {
@@ -190,7 +191,7 @@ export class NodeDirectories {
     for (const nodeId of this.#names) yield* this.#catchUp(fs, nodeId);
     const candidates = this.#lookAtAll(fs).map((candidate) => this.#judge(candidate));
     const refusals = candidates.flatMap(({ refusal }) => refusal ?? []);
-    if (2 * refusals.length >= this.#names.length) {
+    if (refusals.length > minorityOf(this.#names.length)) {
       // The nodes of format 1 are refused only because of the others.
       throw refusals.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? refusals[0];
     }

@@ -10,8 +10,10 @@
  *
  * `in-turns.ts` runs the generators of this file.
  */
+
 import { type ConversionOptions, convertFormat1 } from '../../legacy/format-1-log.js';
 import type { Machine } from '../../protocol/custom-machine.js';
+import { majorityOf } from '../../raft/quorum.js';
 import { checkMachines, type Identity, writeIdentity } from '../../storage/directory/identity.js';
 import {
   commit,
@@ -80,7 +82,7 @@ export function* upgradeNodes(
     }
     yield;
   }
-  if (2 * readable.length <= size) {
+  if (readable.length < majorityOf(size)) {
     if (damage !== undefined) throw damage;
     return;
   }

@@ -1,9 +1,10 @@
 /** A plan of faults for a live cluster, drawn from one seed. */
 
 import { cutLinks } from '../../network/partition.js';
-import { minoritySize, resolve } from '../../network/selector.js';
+import { resolve } from '../../network/selector.js';
 import { invalidOption } from '../../options.js';
 import { Prng } from '../../prng.js';
+import { minorityOf } from '../../raft/quorum.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { FaultSpec, PlannedFault } from './fault.js';
 import { drawPartition, faultKinds, oneWayShapes, shapes } from './kinds.js';
@@ -134,7 +135,7 @@ function disk(prng: Prng, faults: DiskFaults): FaultSpec {
 
 /** Only the disks of one minority ever lie, because their nodes may never come back. */
 function lyingDisk(prng: Prng, { seed, size }: PlanOptions, faults: DiskFaults): FaultSpec {
-  const nodes = new Prng(seed).fork('liars').shuffle(nodesOf(size)).slice(0, minoritySize(size));
+  const nodes = new Prng(seed).fork('liars').shuffle(nodesOf(size)).slice(0, minorityOf(size));
   const own = { seed: prng.int(0, 2 ** 31), silentMax: 1 };
   return { kind: 'disk', nodes, faults: { ...own, ...faults } };
 }

@@ -1,4 +1,5 @@
 /** Says in a sentence or two what the picture of a cluster shows. */
+import { majorityOf } from '../../raft/quorum.js';
 import type { ElectionEvent, NodeEvent } from './recording.js';
 import type { Scene } from './scene.js';
 
@@ -8,7 +9,7 @@ export function headline({ nodes }: Scene, count: number): string {
   const [leader] = leadersOf(nodes);
   if (leader !== undefined) return `${leader.id} leads term ${leader.term}.`;
   if (running.length === 0) return 'No node runs.';
-  if (running.length <= count / 2) {
+  if (running.length < majorityOf(count)) {
     return `Nobody leads: only ${running.length} of ${count} nodes run.`;
   }
   const asking = running.filter(({ role }) => role !== 'follower').map(({ id }) => id);

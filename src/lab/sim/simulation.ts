@@ -13,6 +13,7 @@
  *
  * One seed fixes everything.
  */
+import { majorityOf } from '../../raft/quorum.js';
 import type { HistoryEvent } from '../check/event.js';
 import { groupBy } from '../check/groups.js';
 import { Nemesis } from '../faults/nemesis.js';
@@ -224,7 +225,7 @@ class Simulation {
 
   /** Whether a majority of all nodes still has its directory. */
   #isServing(nodes: readonly SimNode[]): boolean {
-    return 2 * nodes.filter(({ isRefused }) => !isRefused).length > this.#scenario.nodes;
+    return nodes.filter(({ isRefused }) => !isRefused).length >= majorityOf(this.#scenario.nodes);
   }
 
   /** Lets time pass, but no more than the cluster may take to come to rest. */

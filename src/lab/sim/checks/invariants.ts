@@ -165,6 +165,7 @@ export class Invariants {
     const holders = this.#nodes.filter(({ disk: { durable } }) => {
       return durable.termAt(index) === term || durable.snapshotIndex >= index;
     });
+    // The checker counts for itself, so that it also finds a bug in `raft/quorum.ts`.
     if (2 * holders.length > this.#nodes.length) return;
     const held = holders.map(({ id }) => id).join(', ') || 'nobody';
     const text = `${node.id} commits ${index}, which ${held} of ${this.#nodes.length} have stored`;

@@ -2,6 +2,7 @@
 
 import type { SelectorRole } from '../../../network/selector.js';
 import type { Prng } from '../../../prng.js';
+import { minorityOf } from '../../../raft/quorum.js';
 import type { DiskFaults } from '../../../storage/file-system/faulty.js';
 import type { PlannedFault } from '../../faults/fault.js';
 import type { ScenarioOptions } from '../scenario.js';
@@ -72,7 +73,7 @@ export function drawDiskFaults(prng: Prng, draft: DiskDraft): DiskPlan {
 }
 
 function drawDoomed(prng: Prng, nodes: number): string[] {
-  const minority = Math.ceil(nodes / 2) - 1;
+  const minority = minorityOf(nodes);
   if (minority < 1 || !prng.chance(0.4)) return [];
   const all = Array.from({ length: nodes }, (_, place) => `n${place + 1}`);
   return prng.shuffle(all).slice(0, prng.int(1, minority));

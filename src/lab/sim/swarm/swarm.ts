@@ -7,6 +7,7 @@
  */
 
 import { Prng } from '../../../prng.js';
+import { minorityOf } from '../../../raft/quorum.js';
 import type { FaultSpec, PlannedFault } from '../../faults/fault.js';
 import { drawLink, drawPartition, faultKinds, oneWayShapes, shapes } from '../../faults/kinds.js';
 import type { PlannedOperation, Scenario, ScenarioOptions } from '../scenario.js';
@@ -88,7 +89,7 @@ export function drawPlainScenario(seed: number): Scenario {
 function drawAbsent(prng: Prng, nodes: number): string[] {
   if (!prng.chance(0.25)) return [];
   const all = Array.from({ length: nodes }, (_, place) => `n${place + 1}`);
-  return prng.shuffle(all).slice(0, prng.int(0, Math.ceil(nodes / 2) - 1));
+  return prng.shuffle(all).slice(0, prng.int(0, minorityOf(nodes)));
 }
 
 function drawOptions(prng: Prng): ScenarioOptions {
