@@ -63,7 +63,7 @@ export const etcd: Benchmark = benchmark({
     'turn, on one disk. balsa gets its load from one thread of Node.js. etcd gets it from ' +
     '`h2load`, which is written in C and needs little CPU. `ratio` is the speed of balsa ' +
     'divided by that of etcd, and `p99 ratio` compares their 99th percentiles. ' +
-    'docs/durability.md says what is the same and what is not. Without `h2load`, etcd gets its ' +
+    'docs/etcd/comparison.md says what differs. Without `h2load`, etcd gets its ' +
     'load from Node.js, too, through `@grpc/grpc-js`. Skipped if etcd is not installed.',
   options,
   examples: { 'durable sets': '' },

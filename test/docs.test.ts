@@ -1,89 +1,90 @@
 /**
- * The examples of the documentation, run as they stand there.
+ * The examples of all pages, run as they stand there.
  *
- * All examples of a page use one `cluster`, one after the other. They need not import balsa. What
- * `console.log` prints has to be what the comment behind it says; `, then` is between lines. An
- * example whose first line names a file is that file: others can load it, and `recipes.test.ts`
- * runs it.
+ * Each page has a process and a directory of its own. Its examples use one `cluster`, one after the
+ * other, and need not import `createCluster`. What `console.log` prints has to be what the comment
+ * behind it says; `, then` is between lines. An example whose first line names a file is that file:
+ * others can load it, and `recipes.test.ts` runs it.
  */
 import { execFile } from 'node:child_process';
-import { readFile, writeFile } from 'node:fs/promises';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
-import { formatWithOptions, promisify } from 'node:util';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { transform } from 'esbuild';
-import { type Cluster, createCluster } from '../src/index.js';
-import { directoryOf } from './directory.js';
+import { examplesOf, type Page, pages } from './markdown.js';
+import { emptyProject, root } from './package/project.js';
 
-interface Example {
-  readonly line: number;
-  readonly text: string;
+/** Imports the modules that its arguments name, and prints what each has printed, as JSON. */
+const runner = `
+import { formatWithOptions } from 'node:util';
+import { createCluster } from 'balsa';
+
+Object.assign(globalThis, { createCluster, cluster: await createCluster() });
+const printed = [];
+console.log = (...values) => {
+  printed.at(-1).push(formatWithOptions({ breakLength: Infinity }, ...values));
+};
+for (const name of process.argv.slice(2)) {
+  printed.push([]);
+  await import(name);
+}
+process.stdout.write(JSON.stringify(printed), () => process.exit());
+`;
+
+const timeout = 100_000;
+/** Without `STORE_URL`, no example finds an etcd. */
+const env = { TMPDIR: process.env['TMPDIR'] };
+
+function expectedLines(text: string): string[] {
+  const comments = text.matchAll(/console\.log\(.*\);(?: }\))? *\/\/ (.*)$/gm);
+  return Array.from(comments).flatMap(([, comment = '']) => comment.split(', then '));
 }
 
-interface Surroundings {
-  readonly cluster: Cluster;
-  readonly createCluster: typeof createCluster;
-  readonly console: { log(...values: unknown[]): void };
-}
+async function runAll(t: ExecutionContext, page: Page): Promise<void> {
+  const cwd = emptyProject(t, { 'runner.js': runner });
+  mkdirSync(join(cwd, 'node_modules'));
+  symlinkSync(root, join(cwd, 'node_modules/balsa'));
+  const examples = examplesOf(page);
+  for (const { line, text, file = `line-${line}.js` } of examples) {
+    const { code } = await transform(text, { loader: 'ts', target: 'node20.19' });
+    writeFileSync(join(cwd, file.replace(/ts$/, 'js')), code);
+  }
+  const parts = examples.filter(({ file }) => file === undefined);
+  const words = ['runner.js', ...parts.map(({ line }) => `./line-${line}.js`)];
 
-function examplesOf(page: string): Example[] {
-  return Array.from(page.matchAll(/^```[jt]s\n(.*?)^```$/gms), ({ index, 1: text = '' }) => {
-    return { line: page.slice(0, index).split('\n').length + 1, text };
-  });
-}
+  const { stdout } = await promisify(execFile)(process.execPath, words, { cwd, env, timeout });
 
-/** The module of an example: its imports, and a function with all that follows. */
-async function moduleOf(text: string): Promise<string> {
-  const imports = /^import .*;$/gm;
-  const heads = text.match(imports)?.join('\n') ?? '';
-  const source = `${heads}\nexport default async ({ cluster, createCluster, console }) => {{
-    ${text.replace(imports, '')}
-  }};`;
-  const { code } = await transform(source, { loader: 'ts', target: 'node20.19' });
-  return code
-    .replaceAll('"balsa"', `"${new URL('../src/index.js', import.meta.url)}"`)
-    .replaceAll('"balsa/chaos"', `"${new URL('../src/lab/index.js', import.meta.url)}"`);
-}
-
-async function runAll(t: ExecutionContext, name: string): Promise<void> {
-  const directory = directoryOf(t);
-  const page = await readFile(new URL(`../../${name}`, import.meta.url), 'utf8');
-  await using cluster = await createCluster();
-  for (const { line, text } of examplesOf(page)) {
-    const [, file] = /^\/\/ ([\w.-]+\.m?[jt]s)\n/.exec(text) ?? [];
-    if (file) {
-      const { code } = await transform(text, { loader: 'ts' });
-      await writeFile(join(directory, file.replace(/ts$/, 'js')), code);
-      continue;
-    }
-    const path = join(directory, `line-${line}.mjs`);
-    await writeFile(path, await moduleOf(text));
-    const { default: run } = (await import(pathToFileURL(path).href)) as {
-      default: (surroundings: Surroundings) => Promise<void>;
-    };
-    const printed: string[] = [];
-    const log = (...values: unknown[]): void => {
-      printed.push(formatWithOptions({ breakLength: Number.POSITIVE_INFINITY }, ...values));
-    };
-
-    await t.notThrowsAsync(run({ cluster, createCluster, console: { log } }), `${name}:${line}`);
-
-    const expected = Array.from(text.matchAll(/console\.log\(.*\);(?: }\))? *\/\/ (.*)$/gm));
-    if (expected.length === 0) continue;
-    const lines = expected.flatMap(([, comment = '']) => comment.split(', then '));
-    t.deepEqual(printed, lines, `${name}:${line}`);
+  const printed: string[][] = JSON.parse(stdout);
+  t.is(printed.length, parts.length);
+  for (const [at, { line, text }] of parts.entries()) {
+    const expected = expectedLines(text);
+    if (expected.length > 0) t.deepEqual(printed[at], expected, `${page.path}:${line}`);
   }
 }
 
-for (const name of ['README.md', 'docs/guide.md', 'docs/errors.md', 'docs/laboratory.md']) {
-  test.serial(`the examples of ${name} do what they say`, runAll, name);
+/** The reference shows declarations, which are no programs. */
+const withExamples = pages.filter(
+  (page) =>
+    !page.path.startsWith('docs/reference/') &&
+    examplesOf(page).some(({ file }) => file === undefined),
+);
+
+test('examples are found in the README and in the folders of the docs', (t) => {
+  const paths = withExamples.map(({ path }) => path);
+
+  t.true(paths.includes('README.md') && paths.includes('docs/guide/keys.md'));
+});
+
+for (const page of withExamples) {
+  test.serial(`the examples of ${page.path} do what they say`, runAll, page);
 }
 
 test.serial('examples/embed.ts moves money while the leader dies, and loses none', async (t) => {
   const path = fileURLToPath(new URL('../examples/embed.js', import.meta.url));
 
-  const { stdout } = await promisify(execFile)(process.execPath, [path], { timeout: 60_000 });
+  const { stdout } = await promisify(execFile)(process.execPath, [path], { timeout });
 
   t.deepEqual(stdout.trimEnd().split('\n').slice(-3), [
     'ann has 30, after 10 transfers',

@@ -1,4 +1,4 @@
-/** The recipes of the guide, as it prints them: its files in a project, and jobs that throw. */
+/** The examples that are whole files, in a project, and the recipes with jobs that throw. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -9,19 +9,18 @@ import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster, type Store } from '../src/index.js';
 import { directoryOf } from './directory.js';
-import { times } from './soak.js';
+import { exampleFiles } from './markdown.js';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
-const guide = readFileSync(join(root, 'docs/guide.md'), 'utf8');
-const files = Array.from(guide.matchAll(/^```js\n(\/\/ ([\w.-]+\.mjs)\n.*?)^```$/gms));
+const recipes = readFileSync(join(root, 'docs/guide/recipes.md'), 'utf8');
 
 /** The files must not find an etcd, or the test runner that runs this test. */
 const env = { PORT: '0', TMPDIR: process.env['TMPDIR'] };
 
-/** A project that has the files of the guide, and the packages that they import. */
+/** A project that has the files of the docs, and the packages that they import. */
 function projectOf(t: ExecutionContext): string {
   const project = directoryOf(t);
-  for (const [, text = '', name = ''] of files) writeFileSync(join(project, name), text);
+  for (const [name, text] of Object.entries(exampleFiles)) writeFileSync(join(project, name), text);
   writeFileSync(join(project, 'package.json'), '{}');
   mkdirSync(join(project, 'node_modules'));
   symlinkSync(root, join(project, 'node_modules/balsa'));
@@ -39,7 +38,7 @@ async function node(cwd: string, ...words: string[]): Promise<string> {
 function functionOf(
   name: string,
 ): (store: Store, job: (value: unknown) => unknown) => Promise<void> {
-  const [text] = new RegExp(`^async function ${name}\\(.*?^}`, 'ms').exec(guide) ?? [];
+  const [text] = new RegExp(`^async function ${name}\\(.*?^}`, 'ms').exec(recipes) ?? [];
   return new Function(`return ${text}`)();
 }
 
@@ -56,13 +55,14 @@ async function serve(t: ExecutionContext, cwd: string) {
   };
 }
 
-test('every file of the guide is run here', (t) => {
-  t.deepEqual(files.map(([, , name]) => name).sort(), [
+test('every example that is a file has a test that runs it', (t) => {
+  t.deepEqual(Object.keys(exampleFiles).sort(), [
     'app.mjs',
     'bank.test.mjs',
-    'cost.mjs',
+    'job-queue-machine.ts', // An example of its page loads it.
     'main.mjs',
     'server.mjs',
+    'session.test.js', // It needs Vitest, which host/test-runners.test.ts installs.
     'visit.mjs',
   ]);
 });
@@ -96,12 +96,8 @@ test.serial('the test suite passes under ava', async (t) => {
   t.regex(await node(projectOf(t), ava, 'bank.test.mjs'), /1 test passed/);
 });
 
-test.serial('the programs that open a store and measure its cost run to their end', async (t) => {
-  const project = projectOf(t);
-  t.is(await node(project, 'app.mjs'), '');
-
-  // This one rests for ten seconds.
-  if (times(0, 1) === 1) t.regex(await node(project, 'cost.mjs'), /^start: .*\nmemory: .*\nidle: /);
+test.serial('the program that opens a store runs without an etcd', async (t) => {
+  t.is(await node(projectOf(t), 'app.mjs'), 'hello\n');
 });
 
 const fail = (): never => {

@@ -1,7 +1,7 @@
 /**
  * How a store turns values into bytes. All programs that use the store need the same codec.
  *
- *     balsa   the values of `structuredClone` (docs/values.md); only balsa reads it
+ *     balsa   the values of `structuredClone` (docs/guide/values.md); only balsa reads it
  *     json    what JSON can say; a Date becomes a text, and a Map an empty object
  *     bytes   a Uint8Array as it is
  */

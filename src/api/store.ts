@@ -280,7 +280,7 @@ export interface BreakLockOptions extends CallOptions {
 /**
  * A replicated map from keys to values.
  *
- * Keys have up to 1,024 bytes. docs/values.md says what a value may be. It has at most
+ * Keys have up to 1,024 bytes. docs/guide/values.md says what a value may be. It has at most
  * 1,000 levels and `valueBytesMax` encoded bytes. Values are encoded within the call, so later
  * changes to them do not matter. A `Buffer` comes back as a `Uint8Array`.
  *

@@ -120,7 +120,7 @@ export interface ClusterOptions {
    * relative path starts at the current working directory, even if the process changes it later.
    *
    * Default: none. The nodes keep their data in memory, and it ends with the process. See
-   * `docs/durability.md`.
+   * `docs/operations/durability.md`.
    */
   readonly dataDir?: string | Readonly<Record<string, string>>;
   /**

@@ -39,7 +39,7 @@ export interface EtcdOptions {
   /**
    * Marks each write, so that it can be repeated without being done twice, and `error.settle()` can
    * find out what happened. Without marks a write has an unknown outcome if its member is lost. A
-   * write takes longer with them; docs/outgrow.md has figures. Default false.
+   * write takes longer with them; docs/benchmarks.md has figures. Default false.
    */
   readonly exactlyOnce?: boolean;
   /**

@@ -49,7 +49,7 @@ export interface KeySpan {
 
 /** `undefined` stands for a key that is not there. */
 export interface CasOptions {
-  /** The value to find there. docs/values.md says what is equal. */
+  /** The value to find there. docs/guide/values.md says what is equal. */
   readonly expected: Value;
   /** The new value; `undefined` deletes the key. */
   readonly value: Value;

@@ -1,5 +1,5 @@
 /**
- * Values as bytes, and back. docs/values.md says what is stored, and which values are equal.
+ * Values as bytes, and back. docs/guide/values.md says what is stored, and what is equal.
  *
  *      byte 0   the rest
  *      1        a string, one ASCII byte a character      the fast path

@@ -1,4 +1,4 @@
-/** The version of what balsa stores. `docs/upgrading.md` describes each one. */
+/** The version of what balsa stores. `docs/formats.md` describes each one. */
 import { RaftError } from '../errors.js';
 
 /** Every identity, segment, snapshot and export that is written says this number. */

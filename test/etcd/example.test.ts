@@ -1,4 +1,4 @@
-/** The example of docs/outgrow.md: tested with the embedded store, and run with a real etcd. */
+/** The example of docs/etcd/README.md, on the embedded store and on a real etcd. */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';

@@ -1,4 +1,5 @@
 /** The real Vitest, Jest and tsx. They come from the registry, so only the soak runs them. */
+import { exampleFiles } from '../markdown.js';
 import { addPackages, installed, run } from '../package/project.js';
 import { soak } from '../soak.js';
 
@@ -32,10 +33,11 @@ soak('a cluster works under the fake timers of Vitest and Jest', async (t) => {
     'vitest.test.js': `import { expect, test, vi } from 'vitest';
       const load = () => import('balsa'); ${tests('vi', 'shouldAdvanceTime')}`,
     'jest.test.cjs': `const load = () => require('balsa'); ${tests('jest', 'advanceTimers')}`,
+    'session.test.js': exampleFiles['session.test.js'] ?? '',
   });
   await addPackages(cwd, 'vitest@3', 'jest@29');
 
-  await t.notThrowsAsync(run(cwd, 'npx', 'vitest', 'run', 'vitest.test.js'));
+  await t.notThrowsAsync(run(cwd, 'npx', 'vitest', 'run', 'vitest.test.js', 'session'));
   await t.notThrowsAsync(run(cwd, 'npx', 'jest', '--testRegex', 'jest.test.cjs'));
 });
 

@@ -63,11 +63,11 @@ async function freshClone(t: ExecutionContext): Promise<string> {
   return clone;
 }
 
-/** Runs the command of the README that begins with these words, with the real path in it. */
+/** Runs the command of docs/install.md that begins with these words, with the real path in it. */
 async function follow(cwd: string, start: string, clone: string): Promise<string> {
-  const lines = readFileSync(join(root, 'README.md'), 'utf8').split('\n');
+  const lines = readFileSync(join(root, 'docs/install.md'), 'utf8').split('\n');
   const command = lines.find((line) => line.startsWith(start));
-  if (command === undefined) throw new Error(`the README has no command '${start}'`);
+  if (command === undefined) throw new Error(`docs/install.md has no command '${start}'`);
   const { stderr } = await run(cwd, 'sh', '-c', command.replace('/path/to/balsa', clone));
   return stderr;
 }

@@ -21,7 +21,7 @@ test('no page, help or message installs balsa from npm, or runs npx where it is 
     ({ path, text }) => !path.startsWith('test/') && isMisleading(path, text),
   );
 
-  t.true(files.some(({ path }) => path === 'docs/guide.md'));
+  t.true(files.some(({ path }) => path === 'docs/guide/README.md'));
   t.deepEqual(
     misleading.map(({ path }) => path),
     [],
@@ -38,7 +38,9 @@ test('the rule knows the ways to install and to run a package', (t) => {
   t.false(isMisleading('a.md', 'npm install ./balsa-1.0.0.tgz'));
 });
 
-test('the README names the archive of this version, and package.json names no address', (t) => {
-  t.true(readFileSync(join(root, 'README.md'), 'utf8').includes(`/balsa-${manifest.version}.tgz`));
+test('the docs name the archive of this version, and package.json names no address', (t) => {
+  const page = readFileSync(join(root, 'docs/install.md'), 'utf8');
+
+  t.true(page.includes(`/balsa-${manifest.version}.tgz`));
   t.notRegex(readFileSync(join(root, 'package.json'), 'utf8'), /https?:/);
 });

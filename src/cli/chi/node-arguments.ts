@@ -16,7 +16,7 @@ export interface NodeArguments {
 export const nodeHelp = `Usage: balsa-node [options]
 
 Runs one Raft node as a process of its own. The broker of chistributed starts it with these
-options. It ignores all other arguments. See docs/balsa-node.md.
+options. It ignores all other arguments. See docs/chistributed/balsa-node.md.
 
 Options:
   --node-name NAME       name of this node

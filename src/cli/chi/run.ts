@@ -24,7 +24,7 @@ export const runCommand: CommandMaker = define({
   description:
     'Runs a script of chistributed on a cluster in memory. Its commands are start, set, get, ' +
     'wait, fail_node, recover_node, create_partition, remove_partition, show_partitions, ' +
-    'load and quit; docs/chistributed.md has the rest. No node runs before the script ' +
+    'load and quit; docs/chistributed/README.md has the rest. No node runs before the script ' +
     'starts it.',
   words: { '<file>': 'the script, or - for standard input' },
   options,

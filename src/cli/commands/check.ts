@@ -47,7 +47,7 @@ export const checkCommand: CommandMaker = define({
   description:
     'Reads histories of a store, and says whether each one is linearizable. ' +
     "A history has one event on each line, or is Jepsen's history of a register in EDN, in " +
-    'JSON or as a log. docs/laboratory.md describes the formats.',
+    'JSON or as a log. docs/lab/histories.md describes the formats.',
   words: { '<files...>': 'histories; - is standard input' },
   options,
   examples: `
