@@ -20,6 +20,7 @@ import { Nemesis } from '../faults/nemesis.js';
 import { keysEnd } from '../faults/workload.js';
 import { faultEvent } from '../recording/events.js';
 import { disagreement } from './checks/agreement.js';
+import type { OpenCall } from './checks/doubts.js';
 import { leftovers } from './checks/leftovers.js';
 import { Observer } from './checks/observer.js';
 import { type HistoryVerdict, verdictOf } from './checks/verdict.js';
@@ -249,17 +250,32 @@ class Simulation {
     await this.#waitWhile(() => doubts.isAsking || isBusy());
     if (isBusy() || doubts.isAsking) stage.report('every call ends', 'one has no answer');
     // One at a time: in a burst they would wait for each other, and some would run out of time.
-    for (const call of doubts.open) {
-      if (doubts.isAsking || stage.violation !== undefined) break;
-      doubts.ask(call);
-      await this.#waitWhile(() => doubts.isAsking);
-    }
+    for (const call of doubts.open) await this.#settle(call);
     // A call for one node is settled by that node, and one whose disk has failed stays down.
     const open = doubts.open.find(({ doubt }) => doubt.problem?.code !== 'RAFT_NODE_DOWN');
     if (open === undefined) return;
     stage.report(
       'a cluster at rest settles every call',
       open.doubt.problem?.message ?? 'no answer',
+    );
+  }
+
+  /**
+   * A try has the time limit of its client, which can be shorter than a way over slow links. So it
+   * is repeated, as its error advises, for as long as the cluster may take to recover.
+   */
+  async #settle(call: OpenCall): Promise<void> {
+    const stage = this.#stage;
+    const { doubts } = this.#recording;
+    const deadlineMs = stage.time.nowMs() + this.#scenario.livenessMs;
+    do {
+      if (doubts.isAsking || stage.violation !== undefined) return;
+      doubts.ask(call);
+      await this.#waitWhile(() => doubts.isAsking);
+    } while (
+      doubts.open.includes(call) &&
+      call.doubt.problem?.code === 'RAFT_TIMEOUT' &&
+      stage.time.nowMs() < deadlineMs
     );
   }
 

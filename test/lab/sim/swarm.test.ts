@@ -116,6 +116,13 @@ for (const [seed, why] of [
   });
 }
 
+test.serial(
+  'seed 605677477268: a settle() that times out on slow links is asked again',
+  async (t) => {
+    t.is((await runScenario(drawScenario(605_677_477_268))).violation, undefined);
+  },
+);
+
 test.serial('seed 802248: answers that wait to be settled fit into a snapshot', async (t) => {
   t.is((await runScenario(drawScenario(802_248))).violation, undefined);
 });
