@@ -2,31 +2,42 @@
  * The live cluster: nodes on worker threads, the network between them, and a client beside them.
  */
 
-import type { Store } from '../api/store.js';
+import { inspect } from 'node:util';
+import type { LeaseId, Store } from '../api/store.js';
 import type { Client } from '../client/client.js';
 import { openClusters } from '../client/open-clusters.js';
-import { type ClientPort, openClient } from '../client/port.js';
-import { systemClock } from '../clock.js';
-import { isRaftError, RaftError } from '../errors.js';
+import type { ClientPort } from '../client/port.js';
 import type { EventOf, EventSource, Listener, OnceOptions } from '../events.js';
 import type { PartitionOptions, ReleaseOptions } from '../network/installed.js';
 import type { PartitionShape } from '../network/partition.js';
 import type { LinkOptions, Rule } from '../network/rule.js';
 import type { Selector } from '../network/selector.js';
-import { callback, checkOption, checkOptions, flag, type OptionTable } from '../options.js';
-import type { NodeId, TransferResult } from '../raft/index.js';
+import { callback, checkOption, checkOptions } from '../options.js';
+import type { NodeId } from '../raft/index.js';
 import type { ExportedSnapshot } from '../replica/snapshots/export-job.js';
-import { type WaitOptions, waitOptions } from '../waiting.js';
-import { Assembly, stopped } from './assembly.js';
+import type { WaitOptions } from '../waiting.js';
+import type { Assembly } from './assembly.js';
 import { type BackupOptions, exportSnapshot } from './backups/backup.js';
 import { type ImportedSnapshot, importSnapshot } from './backups/import.js';
-import { type ClusterEvent, publishEvent } from './event.js';
-import { checkFaults, type DiskFaults } from './faults/disk-faults.js';
+import type { ClusterEvent } from './event.js';
+import type { DiskFaults } from './faults/disk-faults.js';
 import type { Fault, HeldMessage, InjectedMessage, SeenMessage } from './faults/network-faults.js';
+import { type CrashOptions, NodeFaults } from './faults/node-faults.js';
 import { type SlowMotionOptions, slowMotionOptions } from './faults/slow-motion.js';
-import { openWith } from './opening.js';
+import { transferLeadership } from './leadership-transfer.js';
+import type { Observer } from './observer.js';
+import { type ClusterParts, openWith, startParts } from './opening.js';
 import type { ClusterOptions, ResolvedOptions } from './options.js';
-import { ClusterView } from './view.js';
+import { prometheusText } from './prometheus.js';
+import type {
+  ClusterMetrics,
+  ClusterStatus,
+  Inspection,
+  LinkTraffic,
+  LogTail,
+  TurnReport,
+} from './status.js';
+import { type LeaderOptions, Waits } from './waits.js';
 
 /**
  * Starts a cluster and resolves when all of its nodes run; the first leader is elected soon after
@@ -46,54 +57,61 @@ export async function createCluster(options: ClusterOptions = {}): Promise<Clust
   return openWith(options, Cluster.open);
 }
 
-export interface CrashOptions {
-  /** Whether the nodes restart by themselves. Default true. */
-  readonly restart?: boolean;
-}
-
-export const crashOptions: OptionTable<Required<CrashOptions>> = { restart: flag(true) };
-
 /** A running cluster. Closing it settles every request, stops every thread and frees everything. */
-export class Cluster
-  extends ClusterView
-  implements Store, EventSource<ClusterEvent>, AsyncDisposable
-{
-  protected readonly assembly: Assembly;
-  #client: Client | undefined;
+export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposable {
+  readonly #assembly: Assembly;
+  readonly #client: Client;
+  readonly #observer: Observer;
+  readonly #waits: Waits;
+  readonly #nodeFaults: NodeFaults;
   /** What the last call of `slowMotion` returned. */
   #slowMotion: Disposable | undefined;
 
-  private constructor(options: ResolvedOptions) {
-    super();
-    this.assembly = new Assembly(options, () => this.leaderId);
-    this.onAny((event) => publishEvent(options.name, event));
+  private constructor({ assembly, client, observer }: ClusterParts) {
+    this.#assembly = assembly;
+    this.#client = client;
+    this.#observer = observer;
+    this.#waits = new Waits(assembly, observer);
+    this.#nodeFaults = new NodeFaults(assembly);
   }
 
-  /** Use `createCluster`. */
+  /** @internal Programs use `createCluster`. */
   static async open(options: ResolvedOptions): Promise<Cluster> {
-    const cluster = new Cluster(options);
-    openClusters().join();
-    try {
-      const port = cluster.assembly.openPort();
-      const [, client] = await Promise.all([cluster.assembly.start(), openClient(port)]);
-      cluster.#client = client;
-      // Only a later run and custom machines look at the calendar.
-      const hasMachines = Object.keys(options.machines).length > 0;
-      if (options.dataDir !== undefined || hasMachines) client.watchCalendar();
-      openClusters().announce({ name: options.name, port, client });
-      return cluster;
-    } catch (error) {
-      cluster.assembly.refuse(error);
-      await cluster.close();
-      throw error;
-    }
+    return new Cluster(await startParts(options));
   }
 
   // ── the store ──
 
+  // `get` and `set` are written out, because the general form slows down the quickest calls.
+  readonly get: Client['get'] = (key, options) => this.#client.get(key, options);
+  readonly peek: Client['peek'] = this.#method('peek');
+  readonly entry: Client['entry'] = this.#method('entry');
+  readonly getMany: Client['getMany'] = this.#method('getMany');
+  readonly entries: Client['entries'] = this.#method('entries');
+  readonly keys: Client['keys'] = this.#method('keys');
+  readonly count: Client['count'] = this.#method('count');
+  readonly set: Client['set'] = (key, value, options) => this.#client.set(key, value, options);
+  readonly delete: Client['delete'] = this.#method('delete');
+  readonly increment: Client['increment'] = this.#method('increment');
+  readonly cas: Client['cas'] = this.#method('cas');
+  readonly setMany: Client['setMany'] = this.#method('setMany');
+  readonly atomic: Client['atomic'] = this.#method('atomic');
+  readonly transaction: Client['transaction'] = this.#method('transaction');
+  readonly watch: Client['watch'] = this.#method('watch');
+  readonly lease: Client['lease'] = this.#method('lease');
+  readonly lock: Client['lock'] = this.#method('lock');
+  readonly locks: Client['locks'] = this.#method('locks');
+  readonly breakLock: Client['breakLock'] = this.#method('breakLock');
+  readonly compact: Client['compact'] = this.#method('compact');
+  /** A custom state machine of the cluster, by its name in `createCluster({ machines })`. */
+  readonly machine: Client['machine'] = this.#method('machine');
+  /** Sends a command to the machine of the option `stateMachine`. */
+  readonly submit: Client['submit'] = this.#method('submit');
+  /** Asks the machine of the option `stateMachine`. */
+  readonly query: Client['query'] = this.#method('query');
+
   /** The client on the thread that created the cluster. */
   get client(): Client {
-    if (this.#client === undefined) throw stopped();
     return this.#client;
   }
 
@@ -102,7 +120,118 @@ export class Cluster
    * like, it costs nothing until a thread opens it.
    */
   async port(): Promise<ClientPort> {
-    return this.assembly.openPort();
+    return this.#assembly.openPort();
+  }
+
+  // ── observation ──
+
+  /** The options that the cluster runs with. Its random choices repeat with the seed among them. */
+  get options(): ResolvedOptions {
+    return this.#assembly.options;
+  }
+
+  get nodes(): readonly NodeId[] {
+    return this.options.nodes;
+  }
+
+  /** The running leader of the newest term; `undefined` while there is none. */
+  get leaderId(): NodeId | undefined {
+    return this.status().leaderId;
+  }
+
+  /** The state of all nodes. It costs them nothing, and works for nodes that are paused or dead. */
+  status(): ClusterStatus {
+    return this.#observer.status();
+  }
+
+  /** The faults of the network that are in force, oldest first. */
+  get faults(): readonly Fault[] {
+    return this.#assembly.networkFaults.all;
+  }
+
+  /** How many messages went from node to node so far. It costs the nodes nothing. */
+  traffic(): LinkTraffic[] {
+    return this.#observer.traffic();
+  }
+
+  /** All counters. Nodes that do not answer at once have none of their own in the result. */
+  metrics(): Promise<ClusterMetrics> {
+    return this.#observer.metrics();
+  }
+
+  /** The metrics as text for Prometheus. Send it as `text/plain; version=0.0.4`. */
+  async prometheus(): Promise<string> {
+    const metrics = await this.metrics();
+    return prometheusText(this.options.name, this.status(), metrics);
+  }
+
+  /** What `console.log(cluster)` prints. */
+  toString(): string {
+    return this.#observer.describe();
+  }
+
+  /** Asks a node for its digest, between two of its turns. Rejects with `RAFT_NODE_DOWN`. */
+  inspect(node: NodeId, options: WaitOptions = {}): Promise<Inspection> {
+    return this.#observer.inspect(node, options);
+  }
+
+  /**
+   * The leases that a node knows, each with the ms until it ends. A lease whose thread lives has
+   * its whole time. Keys with the same deadline count as one lease.
+   * Rejects with `RAFT_NODE_DOWN`.
+   */
+  leases(node: NodeId, options: WaitOptions = {}): Promise<ReadonlyMap<LeaseId, number>> {
+    return this.#observer.leases(node, options);
+  }
+
+  /**
+   * The last entries of a node's log, each in a few words: at most 20, or as many as `entriesMax`
+   * says. Rejects with `RAFT_NODE_DOWN`.
+   */
+  log(
+    node: NodeId,
+    options: WaitOptions & { readonly entriesMax?: number } = {},
+  ): Promise<LogTail> {
+    return this.#observer.log(node, options);
+  }
+
+  /**
+   * How long the turns of a node were since the last call. The first call starts the measurement,
+   * whose timer then wakes the thread of the node every ms.
+   * Rejects with `RAFT_NODE_DOWN`.
+   */
+  turns(node: NodeId, options: WaitOptions = {}): Promise<TurnReport> {
+    return this.#observer.turns(node, options);
+  }
+
+  // ── waits ──
+
+  /**
+   * Resolves to the leader as soon as there is one. Rejects with `RAFT_UNKNOWN_NODE`, and as
+   * `WaitOptions` say.
+   */
+  waitForLeader(options: LeaderOptions = {}): Promise<NodeId> {
+    return this.#waits.waitForLeader(options);
+  }
+
+  /**
+   * Resolves when these nodes have applied the log up to `index`, 0 or more. Default: all nodes
+   * that run, at least one. Rejects with `RAFT_UNKNOWN_NODE`, and as `WaitOptions` say.
+   */
+  waitForApplied(
+    index: number,
+    options: WaitOptions & { readonly nodes?: readonly NodeId[] } = {},
+  ): Promise<void> {
+    return this.#waits.waitForApplied(index, options);
+  }
+
+  /**
+   * Resolves when all running nodes have applied the same log, to the state that they share.
+   * Rejects with `RAFT_BROKEN_INVARIANT` when equally long logs led to different states, and as
+   * `WaitOptions` say.
+   */
+  waitForConverged(options: WaitOptions = {}): Promise<Pick<Inspection, 'lastApplied' | 'digest'>> {
+    return this.#waits.waitForConverged(options);
   }
 
   // ── backup ──
@@ -119,7 +248,7 @@ export class Cluster
    */
   exportSnapshot(path: string, options: BackupOptions = {}): Promise<ExportedSnapshot> {
     const waitForLeader = (limit: WaitOptions): Promise<NodeId> => this.waitForLeader(limit);
-    const parts = { assembly: this.assembly, client: this.client, waitForLeader };
+    const parts = { assembly: this.#assembly, client: this.client, waitForLeader };
     return exportSnapshot(parts, path, options);
   }
 
@@ -139,61 +268,23 @@ export class Cluster
     return await importSnapshot(this, path, options);
   }
 
-  // ── verbs ──
+  // ── leadership and faults ──
 
   /**
    * Hands leadership over and resolves when `to` leads. Rejects with `RAFT_UNKNOWN_NODE`, and as
    * `WaitOptions` say.
    */
-  async transferLeadership(to: NodeId, options: WaitOptions = {}): Promise<void> {
-    this.assembly.roster.node(to);
-    const limit = checkOptions(waitOptions, options);
-    const { signal } = limit;
-    const { clock } = this.assembly;
-    const deadlineMs = clock.nowMs() + limit.timeoutMs;
-    while (this.leaderId !== to) {
-      const timeoutMs = Math.max(1, deadlineMs - clock.nowMs());
-      const left = { timeoutMs, ...(signal && { signal }) };
-      const leader = await this.waitForLeader(left);
-      if (leader === to) return;
-      const isAsked = await this.#orderTransfer(leader, to, left);
-      if (!isAsked) continue;
-      const { electionTimeout } = this.options;
-      // A transfer that has failed is over after an election timeout. Then the leader is asked
-      // again.
-      const patienceMs = Math.min(timeoutMs, 2 * electionTimeout.maxMs);
-      const isDone = await this.waitUntil(`${to} to lead`, { signal, timeoutMs: patienceMs }, () =>
-        this.leaderId === to ? true : undefined,
-      ).catch((error: unknown) => {
-        if (isRaftError(error, 'RAFT_TIMEOUT') && clock.nowMs() < deadlineMs) return false;
-        throw error;
-      });
-      if (isDone) return;
-    }
-  }
-
-  /** Asks the leader to hand over; false if it cannot be asked. */
-  async #orderTransfer(leader: NodeId, to: NodeId, limit: WaitOptions): Promise<boolean> {
-    const child = this.assembly.supervisor.child(leader);
-    try {
-      const result = (await child.call('transferLeadership', [to], limit)) as TransferResult;
-      return result.accepted || result.reason === 'not-leader';
-    } catch (error) {
-      if (!isRaftError(error, 'RAFT_NODE_DOWN')) throw error;
-      // It no longer leads. The caller waits for the next leader as if this one had agreed.
-      return true;
-    }
+  transferLeadership(to: NodeId, options: WaitOptions = {}): Promise<void> {
+    const parts = { assembly: this.#assembly, observer: this.#observer, waits: this.#waits };
+    return transferLeadership(parts, to, options);
   }
 
   /**
    * Ends the threads of these nodes at any instruction, and resolves to the names of the nodes when
    * the threads are gone.
    */
-  async crash(who: Selector, options: CrashOptions = {}): Promise<NodeId[]> {
-    const { restart } = checkOptions(crashOptions, options);
-    const ids = this.#victims(who);
-    await Promise.all(ids.map((id) => this.assembly.supervisor.crash(id, { restart })));
-    return ids;
+  crash(who: Selector, options: CrashOptions = {}): Promise<NodeId[]> {
+    return this.#nodeFaults.crash(who, options);
   }
 
   /**
@@ -202,43 +293,31 @@ export class Cluster
    * Rejects with `RAFT_STORAGE_LOST`, `RAFT_STORAGE_CORRUPT`, `RAFT_STORAGE_FAILED`,
    * `RAFT_WRONG_MACHINE` or `RAFT_MACHINE_FAILED` if one of them cannot serve; the others run then.
    */
-  async restart(who: Selector): Promise<NodeId[]> {
-    const ids = this.#resolve(who);
-    for (const id of ids) this.assembly.supervisor.resume(id);
-    await this.assembly.restart(ids);
-    return ids;
+  restart(who: Selector): Promise<NodeId[]> {
+    return this.#nodeFaults.restart(who);
   }
 
   /**
    * Stops these nodes as SIGSTOP would, and resolves when they stand still. Their messages wait.
    */
-  async pause(who: Selector): Promise<NodeId[]> {
-    const ids = this.#victims(who);
-    await Promise.all(ids.map((id) => this.assembly.supervisor.pause(id)));
-    for (const nodeId of ids)
-      this.assembly.emit({ kind: 'node-paused', nodeId, at: systemClock.nowMs() });
-    return ids;
+  pause(who: Selector): Promise<NodeId[]> {
+    return this.#nodeFaults.pause(who);
   }
 
   resume(who: Selector): NodeId[] {
-    const ids = this.#resolve(who);
-    for (const nodeId of ids) {
-      this.assembly.supervisor.resume(nodeId);
-      this.assembly.emit({ kind: 'node-resumed', nodeId, at: systemClock.nowMs() });
-    }
-    return ids;
+    return this.#nodeFaults.resume(who);
   }
 
   /** Cuts links between nodes; clients still reach every node. */
   partition(shape: PartitionShape, options?: PartitionOptions): Fault {
-    this.assembly.assertOpen();
-    return this.assembly.networkFaults.partition(shape, options);
+    this.#assembly.assertOpen();
+    return this.#assembly.networkFaults.partition(shape, options);
   }
 
   /** Cuts these nodes off from all others, each by itself. `client.id` cuts a client off. */
   isolate(who: Selector, options?: PartitionOptions): Fault {
-    this.assembly.assertOpen();
-    return this.assembly.networkFaults.partition(
+    this.#assembly.assertOpen();
+    return this.#assembly.networkFaults.partition(
       { kind: 'isolate', nodes: who },
       options,
       'isolate',
@@ -247,14 +326,14 @@ export class Cluster
 
   /** Makes links slow, lossy, …; see `LinkOptions`. */
   link(options: LinkOptions): Fault {
-    this.assembly.assertOpen();
-    return this.assembly.networkFaults.link(options);
+    this.#assembly.assertOpen();
+    return this.#assembly.networkFaults.link(options);
   }
 
   /** Installs one rule of the network. */
   rule(rule: Rule): Fault {
-    this.assembly.assertOpen();
-    return this.assembly.networkFaults.rule(rule);
+    this.#assembly.assertOpen();
+    return this.#assembly.networkFaults.rule(rule);
   }
 
   /**
@@ -264,12 +343,12 @@ export class Cluster
    * this one. `heal` does not end it.
    */
   slowMotion(options: SlowMotionOptions): Disposable {
-    this.assembly.assertOpen();
+    this.#assembly.assertOpen();
     const { hopMs } = checkOptions(slowMotionOptions, options);
-    const { networkFaults } = this.assembly;
+    const { networkFaults } = this.#assembly;
     networkFaults.hopMs = hopMs;
     const end = (): void => {
-      if (this.#slowMotion === handle && !this.assembly.closing.aborted) networkFaults.hopMs = 0;
+      if (this.#slowMotion === handle && !this.#assembly.closing.aborted) networkFaults.hopMs = 0;
     };
     const handle = { [Symbol.dispose]: end };
     this.#slowMotion = handle;
@@ -278,7 +357,7 @@ export class Cluster
 
   /** How long a message needs in slow motion. 0: the cluster runs in real time. */
   get hopMs(): number {
-    return this.assembly.networkFaults.hopMs;
+    return this.#assembly.networkFaults.hopMs;
   }
 
   /**
@@ -287,14 +366,14 @@ export class Cluster
    * thread, and nobody sees them.
    */
   onMessage(viewer: (message: SeenMessage) => void): Disposable {
-    this.assembly.assertOpen();
+    this.#assembly.assertOpen();
     checkOption(callback, 'viewer', viewer);
-    return this.assembly.networkFaults.onMessage(viewer);
+    return this.#assembly.networkFaults.onMessage(viewer);
   }
 
   /** The messages between nodes that are held back now, oldest first. */
   held(): HeldMessage[] {
-    return this.assembly.networkFaults.held();
+    return this.#assembly.networkFaults.held();
   }
 
   /**
@@ -304,14 +383,14 @@ export class Cluster
    * `RAFT_UNKNOWN_NODE`, and `RAFT_OVERLOADED` when the node's mailbox is full.
    */
   inject(message: InjectedMessage): boolean {
-    this.assembly.assertOpen();
-    return this.assembly.networkFaults.inject(message);
+    this.#assembly.assertOpen();
+    return this.#assembly.networkFaults.inject(message);
   }
 
   /** Heals every network fault. Held messages are delivered, unless `options` say otherwise. */
   heal(options?: ReleaseOptions): void {
-    this.assembly.assertOpen();
-    this.assembly.networkFaults.heal(options);
+    this.#assembly.assertOpen();
+    this.#assembly.networkFaults.heal(options);
   }
 
   /**
@@ -321,18 +400,8 @@ export class Cluster
    * Rejects with `RAFT_INVALID_OPTION` if the cluster keeps its data in memory and for invalid
    * faults, and with `RAFT_NODE_DOWN` for a node that is down.
    */
-  async disk(who: Selector, faults: DiskFaults): Promise<NodeId[]> {
-    const { seed = this.options.seed, ...checked } = checkFaults(faults);
-    const ids = this.#victims(who);
-    for (const [at, nodeId] of ids.entries()) {
-      // With the same seed, all disks would fail at the same moment.
-      const own = { ...checked, seed: seed + at };
-      if (await this.assembly.failDisk(nodeId, own)) continue;
-      throw new RaftError('RAFT_INVALID_OPTION', `${nodeId} has no disk; expected a dataDir`, {
-        details: { option: 'dataDir', nodeId },
-      });
-    }
-    return ids;
+  disk(who: Selector, faults: DiskFaults): Promise<NodeId[]> {
+    return this.#nodeFaults.disk(who, faults);
   }
 
   // ── events ──
@@ -341,25 +410,25 @@ export class Cluster
     kind: K,
     listener: Listener<EventOf<ClusterEvent, K>>,
   ): Disposable {
-    return this.assembly.events.on(kind, listener);
+    return this.#assembly.events.on(kind, listener);
   }
 
   onAny(listener: Listener<ClusterEvent>): Disposable {
-    return this.assembly.events.onAny(listener);
+    return this.#assembly.events.onAny(listener);
   }
 
   once<K extends ClusterEvent['kind']>(
     kind: K,
     options?: OnceOptions<EventOf<ClusterEvent, K>>,
   ): Promise<EventOf<ClusterEvent, K>> {
-    return this.assembly.events.once(kind, options);
+    return this.#assembly.events.once(kind, options);
   }
 
   // ── the end ──
 
   /** Idempotent. Pending calls reject with `RAFT_STOPPED`. */
   async close(): Promise<void> {
-    await this.assembly.close(this.#client);
+    await this.#assembly.close(this.#client);
     openClusters().forget();
   }
 
@@ -367,13 +436,14 @@ export class Cluster
     return this.close();
   }
 
-  #victims(who: Selector): NodeId[] {
-    this.assembly.assertOpen();
-    return this.assembly.networkFaults.victims(who);
-  }
-
-  #resolve(who: Selector): NodeId[] {
-    this.assembly.assertOpen();
-    return this.assembly.networkFaults.resolve(who);
+  /** Passes a call on to the client. */
+  #method<Name extends keyof Client>(name: Name): Client[Name] {
+    const call = (...args: unknown[]): unknown => {
+      const client = this.#client;
+      return (client[name] as (...all: unknown[]) => unknown).apply(client, args);
+    };
+    return call as Client[Name];
   }
 }
+
+Object.defineProperty(Cluster.prototype, inspect.custom, { value: Cluster.prototype.toString });

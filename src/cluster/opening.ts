@@ -1,4 +1,7 @@
-/** What `createCluster` does before and after it starts the nodes. */
+/** How `createCluster` starts the nodes, and what it does before and after. */
+import type { Client } from '../client/client.js';
+import { openClusters } from '../client/open-clusters.js';
+import { openClient } from '../client/port.js';
 import { isRaftError } from '../errors.js';
 import { copyDirectories } from '../storage/directory/directory-copy.js';
 import { readIdentity } from '../storage/directory/identity.js';
@@ -8,11 +11,20 @@ import { dataFormat } from '../storage/format.js';
 import { Assembly } from './assembly.js';
 import { orNothing } from './directories/stored-codec.js';
 import { withStoredNodes } from './directories/stored-nodes.js';
+import { publishEvent } from './event.js';
+import { Observer } from './observer.js';
 import { type ClusterOptions, type ResolvedOptions, resolveOptions } from './options.js';
-import type { ClusterView } from './view.js';
+
+/** What a running cluster is made of. */
+export interface ClusterParts {
+  readonly assembly: Assembly;
+  readonly observer: Observer;
+  /** The client on the thread of the cluster. */
+  readonly client: Client;
+}
 
 /** `open` starts the cluster. A node that cannot serve is reported as a warning of the process. */
-export async function openWith<T extends ClusterView>(
+export async function openWith<T extends Pick<Observer, 'status'>>(
   given: ClusterOptions,
   open: (options: ResolvedOptions) => Promise<T>,
 ): Promise<T> {
@@ -25,6 +37,29 @@ export async function openWith<T extends ClusterView>(
     process.emitWarning(message, { code: failure.code });
   }
   return cluster;
+}
+
+/** Starts the nodes and the client. If it rejects, nothing is left behind. */
+export async function startParts(options: ResolvedOptions): Promise<ClusterParts> {
+  const assembly: Assembly = new Assembly(options, () => observer.status().leaderId);
+  const observer = new Observer(assembly);
+  assembly.events.onAny((event) => publishEvent(options.name, event));
+  openClusters().join();
+  let client: Client | undefined;
+  try {
+    const port = assembly.openPort();
+    [, client] = await Promise.all([assembly.start(), openClient(port)]);
+    // Only a later run and custom machines look at the calendar.
+    const hasMachines = Object.keys(options.machines).length > 0;
+    if (options.dataDir !== undefined || hasMachines) client.watchCalendar();
+    openClusters().announce({ name: options.name, port, client });
+    return { assembly, observer, client };
+  } catch (error) {
+    assembly.refuse(error);
+    await assembly.close(client);
+    openClusters().forget();
+    throw error;
+  }
 }
 
 /**

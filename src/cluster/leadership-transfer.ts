@@ -1,0 +1,65 @@
+/** `Cluster.transferLeadership`: asks whoever leads to hand over, until the wanted node leads. */
+import { isRaftError } from '../errors.js';
+import { checkOptions } from '../options.js';
+import type { NodeId, TransferResult } from '../raft/index.js';
+import { type WaitOptions, waitOptions } from '../waiting.js';
+import type { Assembly } from './assembly.js';
+import type { Observer } from './observer.js';
+import type { Waits } from './waits.js';
+
+interface TransferParts {
+  readonly assembly: Assembly;
+  readonly observer: Observer;
+  readonly waits: Waits;
+}
+
+export async function transferLeadership(
+  { assembly, observer, waits }: TransferParts,
+  to: NodeId,
+  options: WaitOptions,
+): Promise<void> {
+  assembly.roster.node(to);
+  const limit = checkOptions(waitOptions, options);
+  const { signal } = limit;
+  const { clock } = assembly;
+  const deadlineMs = clock.nowMs() + limit.timeoutMs;
+  while (observer.status().leaderId !== to) {
+    const timeoutMs = Math.max(1, deadlineMs - clock.nowMs());
+    const left = { timeoutMs, ...(signal && { signal }) };
+    const leader = await waits.waitForLeader(left);
+    if (leader === to) return;
+    const isAsked = await orderTransfer(assembly, leader, to, left);
+    if (!isAsked) continue;
+    const { electionTimeout } = assembly.options;
+    // A transfer that has failed is over after an election timeout. Then the leader is asked
+    // again.
+    const patienceMs = Math.min(timeoutMs, 2 * electionTimeout.maxMs);
+    const isDone = await waits
+      .until(`${to} to lead`, { signal, timeoutMs: patienceMs }, () =>
+        observer.status().leaderId === to ? true : undefined,
+      )
+      .catch((error: unknown) => {
+        if (isRaftError(error, 'RAFT_TIMEOUT') && clock.nowMs() < deadlineMs) return false;
+        throw error;
+      });
+    if (isDone) return;
+  }
+}
+
+/** Asks the leader to hand over; false if it cannot be asked. */
+async function orderTransfer(
+  assembly: Assembly,
+  leader: NodeId,
+  to: NodeId,
+  limit: WaitOptions,
+): Promise<boolean> {
+  const child = assembly.supervisor.child(leader);
+  try {
+    const result = (await child.call('transferLeadership', [to], limit)) as TransferResult;
+    return result.accepted || result.reason === 'not-leader';
+  } catch (error) {
+    if (!isRaftError(error, 'RAFT_NODE_DOWN')) throw error;
+    // It no longer leads. The caller waits for the next leader as if this one had agreed.
+    return true;
+  }
+}

@@ -1,0 +1,162 @@
+/**
+ * Observes a cluster and changes nothing: status, counters, digests and logs of its nodes. The
+ * methods of the same names in `Cluster` describe the results.
+ */
+import type { ChildState } from '../actor/supervisor/child.js';
+import type { LeaseId } from '../api/store.js';
+import { nextTurn, systemClock } from '../clock.js';
+import { checkOption, checkOptions, type Option, whole } from '../options.js';
+import type { NodeId } from '../raft/index.js';
+import { type WaitOptions, waitOptions } from '../waiting.js';
+import type { Assembly } from './assembly.js';
+import type {
+  ClusterMetrics,
+  ClusterStatus,
+  Inspection,
+  LinkTraffic,
+  LogTail,
+  NodeState,
+  NodeStatus,
+  TurnReport,
+} from './status.js';
+
+export const logLength: Option<number> = whole({ min: 1, max: 1_000, default: 20 });
+
+export class Observer {
+  readonly #assembly: Assembly;
+
+  constructor(assembly: Assembly) {
+    this.#assembly = assembly;
+  }
+
+  status(): ClusterStatus {
+    const nodes = this.#assembly.roster.nodes.map((node): NodeStatus => {
+      const { incarnation, state } = this.#assembly.supervisor.child(node.id);
+      const failure = this.#assembly.failures.get(node.id);
+      const diskFaults = this.#assembly.diskFaults.get(node.id);
+      return {
+        ...node.gauges(),
+        id: node.id,
+        incarnation,
+        ...(failure && { failure: { code: failure.code, message: failure.message } }),
+        ...(diskFaults && { diskFaults }),
+        state: stateOf(state, this.#assembly.supervisor.space.isPaused(node.actor)),
+      };
+    });
+    const leaders = nodes.filter(({ role, state }) => role === 'leader' && state === 'running');
+    const newest = leaders.sort((a, b) => b.currentTerm - a.currentTerm)[0];
+    return {
+      leaderId: newest?.id,
+      currentTerm: Math.max(...nodes.map(({ currentTerm }) => currentTerm)),
+      nodes,
+    };
+  }
+
+  traffic(): LinkTraffic[] {
+    const { roster, supervisor } = this.#assembly;
+    return roster.nodes.flatMap((source) =>
+      roster.nodes.flatMap((destination) => {
+        const memory = supervisor.linkMemory(source.actor, destination.actor);
+        const link = { source: source.id, destination: destination.id };
+        return memory === undefined ? [] : { ...link, messages: memory.counters.sent };
+      }),
+    );
+  }
+
+  async metrics(): Promise<ClusterMetrics> {
+    this.#assembly.assertOpen();
+    const { links } = this.#assembly.supervisor.counters();
+    const nodes = this.#assembly.roster.nodes.map(async (node) => {
+      const child = this.#assembly.supervisor.child(node.id);
+      const counters = await child.counters({ timeoutMs: 200 }).catch(() => undefined);
+      const own = links.filter(({ source }) => source === node.actor);
+      const refusedFull = own.reduce((sum, link) => sum + link.refusedFull, 0);
+      const mailbox = counters === undefined ? {} : { mailbox: counters.mailbox };
+      const { incarnation } = child;
+      return [node.id, { ...node.gauges(), incarnation, refusedFull, ...mailbox }] as const;
+    });
+    const { droppedBy, ...network } = this.#assembly.networkFaults.totals;
+    return {
+      uptimeMs: systemClock.nowMs() - this.#assembly.startedMs,
+      elections: this.#assembly.counts.elections,
+      restarts: this.#assembly.counts.restarts,
+      nodes: Object.fromEntries(await Promise.all(nodes)),
+      network: { ...network, ...prefixed('dropped', droppedBy) },
+      rssBytes: process.memoryUsage.rss(),
+    };
+  }
+
+  /** What `console.log(cluster)` prints. */
+  describe(): string {
+    const { leaderId, currentTerm, nodes } = this.status();
+    const assembly = this.#assembly;
+    const { options } = assembly;
+    const name = options.name === undefined ? '' : ` ${options.name}`;
+    if (assembly.closing.aborted) return `Cluster${name} (closed)`;
+    const faults = assembly.networkFaults.all.map((fault) => fault.name);
+    return [
+      `Cluster${name}: ${leaderId ?? 'nobody'} leads in term ${currentTerm}`,
+      ...nodes.map(({ id, state, role, lastApplied, failure }) => {
+        const what = state === 'running' ? `${role}, has applied index ${lastApplied}` : state;
+        return `  ${id}: ${what}${failure === undefined ? '' : ` (${failure.code})`}`;
+      }),
+      ...(faults.length === 0 ? [] : [`  faults: ${faults.join(', ')}`]),
+    ].join('\n');
+  }
+
+  async inspect(node: NodeId, options: WaitOptions = {}): Promise<Inspection> {
+    return (await this.#call(node, 'inspect', options)) as Inspection;
+  }
+
+  async leases(node: NodeId, options: WaitOptions = {}): Promise<ReadonlyMap<LeaseId, number>> {
+    const leases = new Map<LeaseId, number>();
+    for (const piece of (await this.#call(node, 'leases', options)) as Float64Array[]) {
+      // Nodes may live in this thread.
+      if (leases.size > 0) await nextTurn();
+      for (let at = 0; at < piece.length; at += 2) {
+        leases.set((piece[at] ?? 0).toString(16), piece[at + 1] ?? 0);
+      }
+    }
+    return leases;
+  }
+
+  async log(
+    node: NodeId,
+    { entriesMax, ...limit }: WaitOptions & { readonly entriesMax?: number } = {},
+  ): Promise<LogTail> {
+    const most = checkOption(logLength, 'entriesMax', entriesMax);
+    return (await this.#call(node, 'logTail', limit, [most])) as LogTail;
+  }
+
+  async turns(node: NodeId, options: WaitOptions = {}): Promise<TurnReport> {
+    return (await this.#call(node, 'turns', options)) as TurnReport;
+  }
+
+  /** Calls a control method of a node. */
+  async #call(
+    node: NodeId,
+    method: string,
+    options: WaitOptions,
+    args: readonly unknown[] = [],
+  ): Promise<unknown> {
+    const { timeoutMs, signal } = checkOptions(waitOptions, options);
+    this.#assembly.assertOpen();
+    this.#assembly.roster.node(node);
+    const limit = { timeoutMs, ...(signal && { signal }) };
+    return await this.#assembly.supervisor.child(node).call(method, args, limit);
+  }
+}
+
+function stateOf(state: ChildState, isPaused: boolean): NodeState {
+  if (state === 'ready') return isPaused ? 'paused' : 'running';
+  return state === 'starting' || state === 'waiting' ? 'starting' : 'down';
+}
+
+function prefixed(
+  prefix: string,
+  counters: Readonly<Record<string, number>>,
+): Record<string, number> {
+  return Object.fromEntries(
+    Object.entries(counters).map(([name, count]) => [`${prefix}-${name}`, count]),
+  );
+}
