@@ -80,7 +80,7 @@ test.serial('a report has a summary, its chapters, and how to repeat it', async 
   t.regex(page, /^<!doctype html>/);
   t.regex(page, /No promise was broken/);
   // The score of the museum was recorded; the swarm was run now.
-  t.regex(page, /<b>[1-9]\d+ of [1-9]\d+<\/b> bugs of other projects are found/);
+  t.regex(page, /<b>[1-9]\d+ of [1-9]\d+<\/b> bugs that were put into a copy of balsa/);
   t.regex(page, /Recorded earlier: npm run museum .* at commit [0-9a-f]{12}/);
   t.regex(page, /<code>balsa sim --seeds \d+\.\.\d+<\/code>/);
   t.regex(page, /<code>balsa report museum --length quick --seed \d+<\/code>/);

@@ -4,7 +4,7 @@ import type { RunResult, SeedReport, SeedsTask } from '../../src/lab/sim/simulat
 import { copyWith } from './copy.js';
 import type { Exhibit } from './exhibit.js';
 
-export interface Hunt {
+interface Hunt {
   /** The first seed that broke something; `undefined` if none did. */
   readonly seed: number | undefined;
   readonly invariant: string | undefined;
@@ -35,8 +35,21 @@ export async function hunt(pool: Piscina, exhibit: Exhibit, seedsMax: number): P
   return { seed: undefined, invariant: undefined, seeds, simulatedHours: simulatedMs / 3_600_000 };
 }
 
+/** Resolves to the invariant that this seed breaks, if it breaks one. */
+export async function runSeed(
+  pool: Piscina,
+  exhibit: Exhibit,
+  seed: number,
+): Promise<string | undefined> {
+  await using copy = await copyWith(exhibit);
+  const filename = new URL('lab/sim/simulation.js', copy.root).href;
+  const task: SeedsTask = { firstSeed: seed, count: 1 };
+  const [report]: SeedReport[] = await pool.run(task, { filename, name: 'runSeeds' });
+  return report?.violation?.invariant;
+}
+
 /** What came of the scenario that is kept for a bug. */
-export interface Pinned {
+interface Pinned {
   /** `undefined` if it broke nothing. */
   readonly invariant: string | undefined;
 }

@@ -1,11 +1,15 @@
+import { readFileSync } from 'node:fs';
 import test from 'ava';
 import { Piscina } from 'piscina';
+import { readScore } from '../../src/cli/report/museum-score.js';
 import { times } from '../soak.js';
 import { editedFiles } from './copy.js';
+import { differencesOf } from './differences.js';
 import { everyday } from './everyday.js';
 import { exhibits } from './exhibits.js';
 import { hunt, runPinned } from './hunt.js';
 import { outcomes } from './outcomes.js';
+import { pageFile, pageOf } from './page.js';
 import { pitfalls } from './pitfalls.js';
 
 /** Found by one of the first seeds. The soak looks for all of these, `npm run museum` for all. */
@@ -48,6 +52,26 @@ test('every bug can be brought back: its places are in the sources, once', async
     edited.flatMap((result) => (result.status === 'rejected' ? String(result.reason) : [])),
     [],
   );
+});
+
+test('docs/museum.md says what docs/museum.json records', (t) => {
+  // A formatter may align the tables.
+  const unaligned = (page: string): string => page.replaceAll(/([ -])\1+/g, '$1');
+
+  t.is(unaligned(readFileSync(pageFile, 'utf8')), unaligned(pageOf(readScore())));
+});
+
+test.serial('the check of the score notices a seed that no longer catches its bug', async (t) => {
+  const exhibit = exhibits.find(({ id }) => id === 'one-node-too-few');
+  const recorded = readScore().bugs.find(({ id }) => id === exhibit?.id);
+  if (exhibit === undefined) return t.fail('there is no such exhibit');
+  // A thread keeps the modules that it has loaded, so the copy needs a name of its own.
+  const without = { ...exhibit, id: `${exhibit.id}-without`, edits: [] };
+
+  t.deepEqual(await differencesOf(pool, exhibit, recorded), []);
+  t.deepEqual(await differencesOf(pool, without, recorded), [
+    `seed ${recorded?.swarm?.seed} breaks nothing; expected '${recorded?.swarm?.invariant}'`,
+  ]);
 });
 
 for (const id of quick) {

@@ -1,46 +1,45 @@
 /** The score as a page. */
-import type { MachineDescription } from '../../src/lab/measure/machine.js';
-import { exhibits } from './exhibits.js';
+import {
+  isCaught,
+  type MuseumScore,
+  methodOf,
+  type ScoredBug,
+  scoreFile,
+} from '../../src/cli/report/museum-score.js';
 import { pitfalls } from './pitfalls.js';
-import type { Score } from './score.js';
 
-/** How the score was made. */
-export interface Setting {
-  /** So many were run for each bug, at most. */
-  readonly seeds: number;
-  readonly threads: number;
-  readonly minutes: number;
-  readonly commit: string | undefined;
-  readonly machine: MachineDescription;
-}
+export const pageFile: URL = new URL('museum.md', scoreFile);
 
-export function pageOf(scores: readonly Score[], setting: Setting): string {
-  const { seeds, threads, minutes, commit = 'unknown', machine } = setting;
-  const found = scores.filter(({ seed }) => seed !== undefined).length;
-  const shown = scores.filter(({ seed, pinned }) => seed === undefined && pinned?.invariant).length;
-  const missed = scores.length - found - shown;
-  const hours = scores.reduce((sum, { simulatedHours }) => sum + simulatedHours, 0);
-  const covered = pitfalls.filter((_, place) => idsOf(place + 1).length > 0).length;
+export function pageOf(score: MuseumScore): string {
+  const { bugs, seedsMax, simulatedHours } = score;
+  const found = bugs.filter(({ swarm }) => swarm !== null).length;
+  const shown = bugs.filter(isCaught).length - found;
+  const missed = bugs.length - found - shown;
+  const idsOf = (pitfall: number): string[] =>
+    bugs.filter((bug) => bug.pitfall === pitfall).map(({ id }) => `\`${id}\``);
+  const covered = pitfalls.filter((_, at) => idsOf(at + 1).length > 0).length;
   const lines = [
     '# The museum of bugs',
     '',
-    'Written by `npm run museum`; do not edit. Each row is a bug that somebody has had, brought',
-    'back by changing a copy of the compiled sources (`test/museum/`); the product itself holds',
-    'no switch for any of them. The simulator then runs seeds 1, 2, … on the copy until something',
-    'breaks. What random search takes long to reach has a scenario as well, which plays the',
-    'sequence of the bug; it breaks nothing without the bug (`test/museum/museum.test.ts`).',
+    'Each row is a bug that somebody has had. The museum (`test/museum/`) puts it into a copy of',
+    'the compiled sources; the product itself has no switch for any of them. The simulator then',
+    'runs seeds 1, 2, … on the copy until something breaks. A bug that random search takes long',
+    'to reach also has a pinned scenario, which plays its exact sequence. Without the bug, the',
+    'scenario breaks nothing.',
     '',
-    `Of ${scores.length} bugs the swarm found ${found} within ${seeds} seeds each, in ` +
-      `${hours.toFixed(1)} simulated hours in all. A pinned scenario shows ${shown} more` +
+    '`npm run museum` writes this page and its figures, [museum.json](museum.json); do not edit',
+    'them. `npm run museum -- --check` runs only the recorded seed and scenario of each bug, and',
+    'fails if one of them no longer breaks the same invariant.',
+    '',
+    `Of ${bugs.length} bugs the swarm found ${found} within ${seedsMax} seeds each, in ` +
+      `${simulatedHours.toFixed(1)} simulated hours in all. A pinned scenario shows ${shown} more` +
       `${missed === 0 ? '' : `; neither shows ${missed}`}.`,
     '',
-    `Measured by \`npm run museum -- --seeds ${seeds} --threads ${threads}\` at commit ` +
-      `\`${commit}\`, in ${minutes.toFixed(1)} minutes on ${machine.cores} cores of ` +
-      `${machine.cpu}, ${machine.system}, Node.js ${machine.node}.`,
+    `Measured by ${methodOf(score)}.`,
     '',
     '| pitfall | bug | seen in | by seed | simulated minutes | what broke | pinned scenario |',
     '| ---: | --- | --- | ---: | ---: | --- | --- |',
-    ...scores.map(rowOf),
+    ...bugs.map(rowOf),
     '',
     '## Pitfalls',
     '',
@@ -49,28 +48,23 @@ export function pageOf(scores: readonly Score[], setting: Setting): string {
     '',
     '| pitfall | what goes wrong | exhibits, or why there is none |',
     '| ---: | --- | --- |',
-    ...pitfalls.map(({ title, absent }, place) => {
-      const ids = idsOf(place + 1).map((id) => `\`${id}\``);
-      return `| ${place + 1} | ${title} | ${absent ?? ids.join(', ')} |`;
+    ...pitfalls.map(({ title, absent }, at) => {
+      return `| ${at + 1} | ${title} | ${absent ?? idsOf(at + 1).join(', ')} |`;
     }),
   ];
   return `${lines.join('\n')}\n`;
 }
 
-function rowOf({ exhibit, seed, simulatedHours, invariant, pinned }: Score): string {
-  const { pitfall, title, seen, safeguard } = exhibit;
+function rowOf(bug: ScoredBug): string {
+  const { pitfall, title, seen, swarm, simulatedMinutes, pinned, safeguard } = bug;
   const cells = [
     pitfall ?? '',
     title,
     seen,
-    seed ?? 'no seed',
-    (60 * simulatedHours).toFixed(1),
-    invariant ?? (safeguard === undefined ? '' : `nothing: ${safeguard}`),
-    pinned === undefined ? '' : (pinned.invariant ?? 'nothing broke'),
+    swarm?.seed ?? 'no seed',
+    simulatedMinutes.toFixed(1),
+    swarm?.invariant ?? (safeguard === null ? '' : `nothing: ${safeguard}`),
+    pinned === null ? '' : (pinned.invariant ?? 'nothing broke'),
   ];
   return `| ${cells.join(' | ')} |`;
-}
-
-function idsOf(pitfall: number): string[] {
-  return exhibits.filter((one) => one.pitfall === pitfall).map(({ id }) => id);
 }

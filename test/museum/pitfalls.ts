@@ -2,11 +2,11 @@
 
 export interface Pitfall {
   readonly title: string;
-  /** Why no exhibit brings it back. */
+  /** Why it has no exhibit. */
   readonly absent?: string;
 }
 
-const fixed = 'members are fixed: there is nothing to bring it back in';
+const fixed = 'this bug needs a change of members, and balsa cannot change its members';
 
 /** The first one is pitfall 1. */
 export const pitfalls: readonly Pitfall[] = [

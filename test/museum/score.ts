@@ -1,73 +1,134 @@
 /**
  * The score of the museum: after how many seeds the swarm finds each bug.
  *
- *     node dist/test/museum/score.js [--seeds 60] [--threads 2] [--only ID,…]
+ *     npm run museum -- [--seeds 60] [--threads 2] [--only ID,…]
  *
- * Writes docs/museum.md, unless `--only` asks for some exhibits. Exits with 1 if a bug was found by
- * neither the swarm nor a pinned scenario, and has no safeguard that would explain it.
+ * Writes docs/museum.json and docs/museum.md, unless `--only` asks for some exhibits. Exits with 1
+ * if a bug was found by neither the swarm nor a pinned scenario, and has no safeguard that would
+ * explain it.
+ *
+ *     npm run museum -- --check [--threads 2] [--only ID,…]
+ *
+ * Runs only the seed and the scenario that docs/museum.json records for each bug, and writes
+ * nothing. Exits with 1 if one of them breaks another invariant than it did, or none.
+ *
+ *     npm run museum -- --page
+ *
+ * Writes docs/museum.md from docs/museum.json, and runs nothing.
  */
 import { writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { Piscina } from 'piscina';
+import {
+  isCaught,
+  type MuseumScore,
+  readScore,
+  type ScoredBug,
+  scoreFile,
+} from '../../src/cli/report/museum-score.js';
 import { describeCommit, describeMachine } from '../../src/lab/measure/machine.js';
+import { differencesOf } from './differences.js';
 import type { Exhibit } from './exhibit.js';
 import { exhibits } from './exhibits.js';
-import { type Hunt, hunt, type Pinned, runPinned } from './hunt.js';
-import { pageOf } from './page.js';
-
-export interface Score extends Hunt {
-  readonly exhibit: Exhibit;
-  /** What the scenario that is kept for this bug breaks. */
-  readonly pinned: Pinned | undefined;
-}
+import { hunt, runPinned } from './hunt.js';
+import { pageFile, pageOf } from './page.js';
 
 const { values: options } = parseArgs({
   options: {
     seeds: { type: 'string', default: '60' },
     threads: { type: 'string', default: String(availableParallelism()) },
     only: { type: 'string' },
+    check: { type: 'boolean' },
+    page: { type: 'boolean' },
   },
 });
+const seedsMax = Number(options.seeds);
+const threads = Number(options.threads);
 const wanted = options.only?.split(',');
 const stranger = wanted?.find((id) => !exhibits.some((exhibit) => exhibit.id === id));
 if (stranger !== undefined) throw new RangeError(`no exhibit is called '${stranger}'`);
-const queue = exhibits.filter(({ id }) => wanted === undefined || wanted.includes(id));
-const scores: Score[] = [];
-const startMs = performance.now();
+const chosen = exhibits.filter(({ id }) => wanted === undefined || wanted.includes(id));
 
-const threads = Number(options.threads);
-const pool = new Piscina({
-  minThreads: threads,
-  maxThreads: threads,
-  // A bug may fill the memory; then its thread dies, and not this process.
-  resourceLimits: { maxOldGenerationSizeMb: 1024 },
-});
-const work = async (): Promise<void> => {
-  for (let exhibit = queue.shift(); exhibit !== undefined; exhibit = queue.shift()) {
-    const found = await hunt(pool, exhibit, Number(options.seeds));
-    const pinned = await runPinned(pool, exhibit);
-    scores.push({ ...found, exhibit, pinned });
-    const seed = found.seed === undefined ? 'no seed' : `seed ${found.seed}`;
-    console.log(`${exhibit.id}: ${seed}, ${found.invariant ?? pinned?.invariant ?? 'not found'}`);
+if (options.page) await writeFile(pageFile, pageOf(readScore()));
+else process.exitCode = (await (options.check ? check() : measure())) ? 0 : 1;
+
+/** Resolves to whether every bug was caught or has a safeguard. */
+async function measure(): Promise<boolean> {
+  const startMs = performance.now();
+  const bugs = await forEachExhibit(scoreOf);
+  if (wanted === undefined) {
+    const { cores, cpu, system, node } = describeMachine();
+    const score: MuseumScore = {
+      seedsMax,
+      threads,
+      minutes: rounded((performance.now() - startMs) / 60_000),
+      commit: (await describeCommit()) ?? 'unknown',
+      machine: `${cores} cores of ${cpu}, ${system}, Node.js ${node}`,
+      simulatedHours: rounded(bugs.reduce((sum, bug) => sum + bug.simulatedMinutes, 0) / 60),
+      bugs,
+    };
+    await writeFile(scoreFile, `${JSON.stringify(score, undefined, 2)}\n`);
+    await writeFile(pageFile, pageOf(score));
   }
-};
-await Promise.all(Array.from({ length: threads }, work));
-await pool.destroy();
-
-if (wanted === undefined) {
-  scores.sort((one, other) => exhibits.indexOf(one.exhibit) - exhibits.indexOf(other.exhibit));
-  const page = pageOf(scores, {
-    seeds: Number(options.seeds),
-    threads,
-    minutes: (performance.now() - startMs) / 60_000,
-    commit: await describeCommit(),
-    machine: describeMachine(),
-  });
-  await writeFile(new URL('../../../docs/museum.md', import.meta.url), page);
+  const missed = bugs.filter((bug) => !isCaught(bug) && bug.safeguard === null);
+  for (const { id } of missed) console.log(`not found: ${id}`);
+  return missed.length === 0;
 }
-const missed = scores.filter(({ seed, pinned, exhibit: { safeguard } }) => {
-  return seed === undefined && pinned?.invariant === undefined && safeguard === undefined;
-});
-for (const { exhibit } of missed) console.log(`not found: ${exhibit.id}`);
-process.exitCode = missed.length === 0 ? 0 : 1;
+
+async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {
+  const { id, pitfall = null, title, seen, safeguard = null } = exhibit;
+  const { seed, invariant, simulatedHours } = await hunt(pool, exhibit, seedsMax);
+  const pinned = await runPinned(pool, exhibit);
+  const finder = seed === undefined ? 'no seed' : `seed ${seed}`;
+  console.log(`${id}: ${finder}, ${invariant ?? pinned?.invariant ?? 'not found'}`);
+  return {
+    ...{ id, pitfall, title, seen },
+    swarm: seed === undefined || invariant === undefined ? null : { seed, invariant },
+    simulatedMinutes: rounded(60 * simulatedHours),
+    pinned: pinned === undefined ? null : { invariant: pinned.invariant ?? null },
+    safeguard,
+  };
+}
+
+/** Resolves to whether every bug is caught as recorded. */
+async function check(): Promise<boolean> {
+  const { bugs } = readScore();
+  const gone = bugs.filter((bug) => !exhibits.some(({ id }) => id === bug.id));
+  for (const { id } of gone) console.log(`${id}: DIFFERS: it has no exhibit`);
+  const sameness = await forEachExhibit(async (pool, exhibit) => {
+    const recorded = bugs.find(({ id }) => id === exhibit.id);
+    const differences = await differencesOf(pool, exhibit, recorded);
+    const same = recorded && isCaught(recorded) ? 'as recorded' : 'not caught in the record';
+    const text = differences.length === 0 ? same : `DIFFERS: ${differences.join('; ')}`;
+    console.log(`${exhibit.id}: ${text}`);
+    return differences.length === 0;
+  });
+  const differing = gone.length + sameness.filter((isSame) => !isSame).length;
+  console.log(`${differing} of ${gone.length + sameness.length} bugs differ from the record.`);
+  return differing === 0;
+}
+
+/** Works on as many of the chosen exhibits at a time as there are threads. Keeps their order. */
+async function forEachExhibit<Result>(
+  work: (pool: Piscina, exhibit: Exhibit) => Promise<Result>,
+): Promise<Result[]> {
+  const pool = new Piscina({
+    minThreads: threads,
+    maxThreads: threads,
+    // A bug may fill the memory; then its thread dies, and not this process.
+    resourceLimits: { maxOldGenerationSizeMb: 1024 },
+  });
+  const results: Result[] = [];
+  const waiting = chosen.entries();
+  const lane = async (): Promise<void> => {
+    for (const [at, exhibit] of waiting) results[at] = await work(pool, exhibit);
+  };
+  await Promise.all(Array.from({ length: threads }, lane));
+  await pool.destroy();
+  return results;
+}
+
+function rounded(figure: number): number {
+  return Math.round(100 * figure) / 100;
+}

@@ -4,11 +4,9 @@
  * The museum changes compiled sources, which an installed package does not have, and takes some
  * minutes. So the report shows the score that was recorded, and says at which commit.
  */
-import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { builtFile } from '../../built-file.js';
 import { count } from '../../format/figures.js';
-import { markup } from '../../format/markup.js';
+import { type Markup, markup } from '../../format/markup.js';
 import type { Plot } from '../../format/plot/plot.js';
 import { runSwarm } from '../sim/sim.js';
 import { swarmText } from '../sim/summary.js';
@@ -22,16 +20,7 @@ import {
   tableMarkup,
   verdictMarkup,
 } from './chapter.js';
-
-/** A bug that was brought back, and what found it. */
-interface Bug {
-  readonly title: string;
-  readonly seen: string;
-  /** The first seed of the simulator that broke something. */
-  readonly seed: number | undefined;
-  /** A scenario that was written for this bug breaks something. */
-  readonly isPinned: boolean;
-}
+import { isCaught, methodOf, readScore, type ScoredBug } from './museum-score.js';
 
 export async function museum(laboratory: Laboratory): Promise<Chapter> {
   const { effort, seed, signal, tell, origin } = laboratory;
@@ -42,21 +31,19 @@ export async function museum(laboratory: Laboratory): Promise<Chapter> {
   const quiet = createOutput({ write: () => {} }, {});
   const swarm = await runSwarm(range, limits, { stderr: quiet, signal });
   signal.throwIfAborted();
-  const page = readFileSync(builtFile('../docs/museum.md'), 'utf8');
-  const bugs = bugsOf(page);
-  const found = bugs.filter((bug) => bug.seed !== undefined || bug.isPinned).length;
+  const score = readScore();
+  const { bugs } = score;
   const isWell = swarm.failure === undefined;
-  const recorded = /^Measured by (.*)\.$/m.exec(page)?.[1]?.replaceAll('`', '') ?? '';
+  const recorded = methodOf(score).replaceAll('`', '');
+  const caught = 'bugs that were put into a copy of balsa on purpose are caught by its tests.';
   return {
-    title: 'Known bugs',
-    figure: `${found} of ${bugs.length}`,
-    sentence: isWell
-      ? 'bugs of other projects are found when they are brought back.'
-      : `bugs are found when they are brought back. But seed ${swarm.failure?.seed} breaks balsa.`,
+    title: 'Testing the tests',
+    figure: `${bugs.filter(isCaught).length} of ${bugs.length}`,
+    sentence: isWell ? caught : `${caught} But seed ${swarm.failure?.seed} breaks balsa itself.`,
     isWell,
     isOpen: swarm.undecided > 0,
     body: markup`${prose(
-      'A test that never fails proves little. So balsa has a museum: bugs that other projects ' +
+      'A test that never fails proves little. So balsa has a museum: bugs that Raft projects ' +
         'have had are put into a copy of balsa, one at a time. Then the simulator runs cluster ' +
         'after cluster with random faults until something breaks. Rare bugs also have a ' +
         'scenario, which plays their exact sequence.',
@@ -75,35 +62,22 @@ ${figureOf(markup`<pre>${swarmText(swarm, quiet.colours).trim()}</pre>`, origin,
   };
 }
 
-/** The rows of the first table of docs/museum.md. */
-function bugsOf(page: string): Bug[] {
-  const [table = ''] = page.split('\n## ');
-  const rows = table.split('\n').filter((line) => /^\| +\d* \|/.test(line));
-  return rows.map((line) => {
-    const [, , title = '', seen = '', seed, , , pinned = ''] = line
-      .split('|')
-      .map((cell) => cell.trim());
-    const isPinned = pinned !== '' && pinned !== 'nothing broke';
-    return { title, seen, seed: Number(seed) || undefined, isPinned };
-  });
+function finderOf(bug: ScoredBug): Markup {
+  if (bug.swarm !== null) return verdictMarkup('good', `seed ${bug.swarm.seed}`);
+  if (isCaught(bug)) return verdictMarkup('good', 'a scenario');
+  return verdictMarkup('open', bug.safeguard === null ? 'nothing' : 'nothing: a safeguard helps');
 }
 
-function finderOf({ seed, isPinned }: Bug) {
-  if (seed !== undefined) return verdictMarkup('good', `seed ${seed}`);
-  if (isPinned) return verdictMarkup('good', 'a scenario');
-  return verdictMarkup('open', 'nothing: another safeguard helps');
-}
-
-function plotOf(bugs: readonly Bug[]): Plot {
+function plotOf(bugs: readonly ScoredBug[]): Plot {
   const bySeed = (min: number, max: number): number =>
-    bugs.filter(({ seed }) => seed !== undefined && seed >= min && seed <= max).length;
-  const left = bugs.filter(({ seed }) => seed === undefined);
+    bugs.filter(({ swarm }) => swarm !== null && swarm.seed >= min && swarm.seed <= max).length;
+  const left = bugs.filter(({ swarm }) => swarm === null);
   const bars: Readonly<Record<string, number>> = {
     'the first cluster': bySeed(1, 1),
     'cluster 2 to 10': bySeed(2, 10),
     'a later cluster': bySeed(11, Number.POSITIVE_INFINITY),
-    'a scenario': left.filter(({ isPinned }) => isPinned).length,
-    'nothing, because of a safeguard': left.filter(({ isPinned }) => !isPinned).length,
+    'a scenario': left.filter(isCaught).length,
+    nothing: left.filter((bug) => !isCaught(bug)).length,
   };
   return {
     ...{ name: 'museum', title: 'What finds the bugs', scale: 'linear', show: count },

@@ -1,0 +1,55 @@
+/**
+ * The score of the museum of bugs, as `npm run museum` records it in docs/museum.json. The page
+ * docs/museum.md and a chapter of the report are made of it.
+ */
+import { readFileSync } from 'node:fs';
+import { builtFile } from '../../built-file.js';
+
+export interface MuseumScore {
+  /** So many seeds were run for each bug, at most. */
+  readonly seedsMax: number;
+  readonly threads: number;
+  /** How long it took. */
+  readonly minutes: number;
+  readonly commit: string;
+  /** `2 cores of AMD EPYC, linux x64, Node.js v20.20.2`. */
+  readonly machine: string;
+  /** Of all bugs together. */
+  readonly simulatedHours: number;
+  readonly bugs: readonly ScoredBug[];
+}
+
+/** A bug that was put into a copy of balsa, and what caught it. */
+export interface ScoredBug {
+  /** Of its exhibit. */
+  readonly id: string;
+  readonly pitfall: number | null;
+  readonly title: string;
+  /** Where it was seen. */
+  readonly seen: string;
+  /** The first seed that broke an invariant. `null`: none did. */
+  readonly swarm: { readonly seed: number; readonly invariant: string } | null;
+  /** Until that seed, or else of all seeds. */
+  readonly simulatedMinutes: number;
+  /** What the scenario of this bug broke, if anything. `null`: it has no scenario. */
+  readonly pinned: { readonly invariant: string | null } | null;
+  /** What makes up for the bug, so that nothing can break. */
+  readonly safeguard: string | null;
+}
+
+export const scoreFile: URL = builtFile('../docs/museum.json');
+
+export function readScore(): MuseumScore {
+  return JSON.parse(readFileSync(scoreFile, 'utf8')) as MuseumScore;
+}
+
+/** Whether a seed or its scenario breaks an invariant. */
+export function isCaught({ swarm, pinned }: ScoredBug): boolean {
+  return swarm !== null || typeof pinned?.invariant === 'string';
+}
+
+/** The command, the commit and the machine. Code stands between backticks. */
+export function methodOf({ seedsMax, threads, commit, minutes, machine }: MuseumScore): string {
+  const command = `npm run museum -- --seeds ${seedsMax} --threads ${threads}`;
+  return `\`${command}\` at commit \`${commit}\`, in ${minutes.toFixed(1)} minutes on ${machine}`;
+}
