@@ -143,7 +143,7 @@ withBrowser('the page tells whether what clients saw was linearizable', async (t
 withBrowser('a lost connection is told, and the page connects again', async (t) => {
   const { page } = await openLive(t);
   let isRefused = true;
-  await page.route('**/film?*', (route) => (isRefused ? route.abort() : route.continue()));
+  await page.route('**/events?*', (route) => (isRefused ? route.abort() : route.continue()));
 
   // The browser has to connect anew, and cannot.
   await page.reload();

@@ -40,7 +40,7 @@ export class ServerLine {
   }
 
   #connect(): void {
-    const source = new EventSource(`recording${location.search}`);
+    const source = new EventSource(`events${location.search}`);
     this.#source = source;
     let isNew = true;
     source.addEventListener('open', () => {

@@ -17,7 +17,7 @@ export async function showLivePage(
   { port, open }: LivePageOptions,
   { stdout }: Pick<Terminal, 'stdout'>,
 ): Promise<Dashboard> {
-  const page = await dashboard(cluster, { port, isAlwaysFilming: true });
+  const page = await dashboard(cluster, { port, isAlwaysRecording: true });
   stdout.write(`See the cluster at ${stdout.colours.bold(page.url)}\n`);
   if (open) {
     void openBrowser(page.url).then((isOpen) => {

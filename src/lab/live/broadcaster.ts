@@ -21,7 +21,7 @@ export type Viewer = (events: readonly RecordedEvent[]) => void;
 
 export interface BroadcasterOptions {
   /** Whether the recording goes on for as long as the broadcaster. */
-  readonly isAlwaysFilming: boolean;
+  readonly isAlwaysRecording: boolean;
   /** Called some time after the last viewer has gone. */
   readonly onEmpty: () => void;
 }
@@ -102,7 +102,7 @@ export class Broadcaster implements Disposable {
   #leave(viewer: Viewer): void {
     if (!this.#viewers.delete(viewer) || this.#viewers.size > 0) return;
     const end = (): void => {
-      if (!this.#options.isAlwaysFilming) this[Symbol.dispose]();
+      if (!this.#options.isAlwaysRecording) this[Symbol.dispose]();
       this.#options.onEmpty();
     };
     this.#patience = systemClock.setTimer(patienceMs, end, { keepsAlive: false });

@@ -19,9 +19,11 @@ export interface DashboardOptions {
   /** 0 to 65,535. Default 0: a free one. */
   readonly port?: number;
   /**
-   * Records also while nobody looks, so that who comes later can see what has happened. Default:
-   * false.
+   * Records also while no page is open, so that a page that opens later shows what has happened.
+   * Default: false.
    */
+  readonly isAlwaysRecording?: boolean;
+  /** @deprecated Use `isAlwaysRecording`, which means the same. */
   readonly isAlwaysFilming?: boolean;
 }
 
@@ -29,6 +31,7 @@ export const portOption: Option<number> = whole({ min: 0, max: 65_535, default: 
 
 export const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
   port: portOption,
+  isAlwaysRecording: flag(false),
   isAlwaysFilming: flag(false),
 };
 
@@ -56,7 +59,9 @@ export async function dashboard(
   cluster: Cluster,
   options: DashboardOptions = {},
 ): Promise<Dashboard> {
-  const { port, isAlwaysFilming } = checkOptions(dashboardOptions, options);
+  const checked = checkOptions(dashboardOptions, options);
+  const { port } = checked;
+  const isAlwaysRecording = checked.isAlwaysRecording || checked.isAlwaysFilming;
   if (typeof cluster?.onMessage !== 'function') {
     throw invalidValue('cluster', cluster, 'what createCluster resolves to');
   }
@@ -65,7 +70,7 @@ export async function dashboard(
   const title = cluster.options.name ?? 'A live cluster';
   const data: PageData = { recording: { title, nodes: cluster.nodes, events: [] }, isLive: true };
   const broadcaster = new Broadcaster(cluster, {
-    isAlwaysFilming,
+    isAlwaysRecording,
     onEmpty: () => void controls.letGo(),
   });
   const controls = new Controls(cluster, broadcaster);
@@ -75,7 +80,7 @@ export async function dashboard(
     show: (viewer) => broadcaster.show(viewer),
     carryOut: (order) => controls.carryOut(order),
   });
-  if (isAlwaysFilming) broadcaster.start();
+  if (isAlwaysRecording) broadcaster.start();
   let closing: Promise<void> | undefined;
   const end = async (): Promise<void> => {
     listener[Symbol.dispose]();

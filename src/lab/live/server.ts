@@ -66,7 +66,7 @@ export class PageServer implements AsyncDisposable {
       this.#end(response, refusal, 'text/plain');
     } else if (path === '/') {
       this.#end(response, { status: 200, text: this.#parts.html }, 'text/html');
-    } else if (path === '/film') {
+    } else if (path === '/events' || path === '/film') {
       this.#stream(response);
     } else {
       await this.#order(request, response);
@@ -105,6 +105,8 @@ export class PageServer implements AsyncDisposable {
 
 const methods = new Map([
   ['/', 'GET'],
+  ['/events', 'GET'],
+  // What earlier releases call /events.
   ['/film', 'GET'],
   ['/order', 'POST'],
 ]);

@@ -1,10 +1,11 @@
 /**
  * How the page of a live cluster and its server talk.
  *
- *     GET  /?token=T       the page; its element `data` holds a `PageData`
- *     GET  /film?token=T   an event stream: each event is a JSON array of events, at first all that
- *                          the server remembers
- *     POST /order?token=T  an `Order` as JSON; the response is an `OrderResult`
+ *     GET  /?token=T        the page; its element `data` holds a `PageData`
+ *     GET  /events?token=T  server-sent events: each message is a JSON array of recorded events, at
+ *                           first all that the server remembers
+ *     GET  /film?token=T    the same; deprecated
+ *     POST /order?token=T   an `Order` as JSON; the response is an `OrderResult`
  */
 import type { Recording } from './recording.js';
 

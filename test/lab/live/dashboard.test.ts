@@ -20,7 +20,7 @@ async function give(url: string, order: Order): Promise<OrderResult> {
 /** Follows the event stream, as the page does. */
 async function watch(url: string): Promise<Viewer> {
   const viewer = new Viewer();
-  const response = await begin(pathOf(url, '/film'));
+  const response = await begin(pathOf(url, '/events'));
   let text = '';
   response.on('error', () => {});
   response.setEncoding('utf8').on('data', (chunk: string) => {

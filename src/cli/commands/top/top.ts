@@ -36,7 +36,7 @@ Examples:
   balsa top > snapshot.txt`,
   run: async ({ nodes: size, seed }, terminal) => {
     await using cluster = await createCluster({ size, ...(seed === undefined ? {} : { seed }) });
-    using broadcaster = new Broadcaster(cluster, { isAlwaysFilming: true, onEmpty: () => {} });
+    using broadcaster = new Broadcaster(cluster, { isAlwaysRecording: true, onEmpty: () => {} });
     await using controls = new Controls(cluster, broadcaster);
     const view = new TopView(cluster.nodes);
     using _viewing = broadcaster.show((events) => view.add(events));
