@@ -42,9 +42,9 @@ export const pauses: Benchmark = benchmark({
       tell(times.round / rounds, 'taking and restoring a snapshot');
       const copy = new StoreStateMachine();
       const intake = copy.restore();
-      const image = times.measure('a snapshot begins', () => store.machine.snapshot());
+      const snapshot = times.measure('a snapshot begins', () => store.machine.snapshot());
       for (;;) {
-        const piece = times.measure('a piece is made', () => image.next());
+        const piece = times.measure('a piece is made', () => snapshot.next());
         if (piece === undefined) break;
         times.measure('a piece is restored', () => intake.write(piece));
         times.measure(
@@ -53,7 +53,7 @@ export const pauses: Benchmark = benchmark({
         );
         await breathe();
       }
-      image.close();
+      snapshot.close();
       times.measure('a restore ends', () => intake.finish());
       if (copy.size !== keys) {
         throw new RaftError('RAFT_BROKEN_INVARIANT', `${copy.size} of ${keys} keys came back`);

@@ -54,7 +54,7 @@ export const recovery: Benchmark = benchmark({
   run: async ({ bytes, recoveries, dataDir, ...size }, context) => {
     using subject = new Subject({ dataDir, syncPolicy: 'none' }, context);
     const { path } = subject;
-    assertRoom(path, bytes);
+    assertSpace(path, bytes);
     const written = await writeLog(subject, { ...size, bytes, tell: context.tell });
     const logBytes = logBytesIn(path);
     const caches: readonly CacheState[] = (await forget(path)) ? ['cold', 'warm'] : ['warm'];
@@ -120,7 +120,7 @@ const longest: ClusterOptions = {
 };
 
 /** Throws `RAFT_INVALID_OPTION` if the disk has no room for the log. */
-function assertRoom(directory: string, bytes: number): void {
+function assertSpace(directory: string, bytes: number): void {
   const { bavail, bsize } = statfsSync(directory);
   if (bavail * bsize >= bytes + spareBytes) return;
   const found = `is on a disk with ${mebibytes(bavail * bsize)} free`;

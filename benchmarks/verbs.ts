@@ -1,4 +1,4 @@
-/** What the verbs of the store cost beside `set`, and what a key costs. */
+/** What the methods of the store cost beside `set`, and what a key costs. */
 import { Worker } from 'node:worker_threads';
 import { openGuest } from '../src/actor/guest.js';
 import { builtFile } from '../src/built-file.js';

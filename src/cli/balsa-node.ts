@@ -71,7 +71,7 @@ async function runNode(words: readonly string[]): Promise<void> {
     seed: `${name} ${process.pid} ${systemClock.nowMs()}`,
     incarnation: 1 + (process.pid % 1_000_000),
     send: (message) => sockets.send(message),
-    hasRoom: () => sockets.hasRoom,
+    hasSpace: () => sockets.hasSpace,
     log,
   });
 }

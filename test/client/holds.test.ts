@@ -120,8 +120,8 @@ test('a scan that reaches a node without its revision goes on at the leader', as
   await cluster.run(cluster.writer.delete({ prefix: 'job/' }));
   await cluster.pass(100);
   // A node that has caught up by a snapshot may have so little history.
-  for (const { id, life } of cluster.nodes) {
-    if (id !== cluster.leaderId) life?.machine.records.forget(life.machine.revision);
+  for (const { id, booted } of cluster.nodes) {
+    if (id !== cluster.leaderId) booted?.machine.records.forget(booted.machine.revision);
   }
   const between = { from: cluster.clients[0]?.id ?? '', to: cluster.leaderId };
   const loss = cluster.link({ between, lossRate: 1 });

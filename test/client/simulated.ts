@@ -53,12 +53,14 @@ export class Simulated extends SimulatedCluster implements Disposable {
 
   /** For each node: its watches, and the clients that hold history. */
   get rows(): number[] {
-    return this.nodes.map(({ life }) => life?.replica.watches.size ?? 0);
+    return this.nodes.map(({ booted }) => booted?.replica.watches.size ?? 0);
   }
 
   /** The bytes of the longest history. */
   get historyBytes(): number {
-    return Math.max(...this.nodes.map(({ life }) => life?.machine.records.history.byteLength ?? 0));
+    return Math.max(
+      ...this.nodes.map(({ booted }) => booted?.machine.records.history.byteLength ?? 0),
+    );
   }
 
   /** Lets time pass until the promise is settled. */

@@ -154,7 +154,7 @@ test('a watch at a node goes on when that node gets a snapshot of the leader', a
   using cluster = new Simulated({}, { ...log, keptAnswerBytes: 16 * mebi });
   await cluster.run(cluster.writer.set('k', 0));
   const node = cluster.leaderId === 'n1' ? 'n2' : 'n1';
-  const life = cluster.nodes.find(({ id }) => id === node)?.life;
+  const life = cluster.nodes.find(({ id }) => id === node)?.booted;
   const before = life?.machine.records;
   const watch = cluster.reader.watch('k', { node });
   const cut = cluster.partition({ kind: 'isolate', nodes: node }, {});

@@ -259,7 +259,7 @@ export const elections: readonly Exhibit[] = [
         find: 'for (const node of this.#those(ids))\n            node.crash();',
         replace:
           'for (const node of this.#those(ids)) { ' +
-          'const { role, currentTerm } = node.life?.raft ?? {}; ' +
+          'const { role, currentTerm } = node.booted?.raft ?? {}; ' +
           'if (role === "leader") this.tellDeath(currentTerm); ' +
           'this.time.setTimer(100, () => node.crash()); }',
       },

@@ -13,7 +13,7 @@ const parts = [
 const files = readSources(new URL('../../../', import.meta.url), /\.(?:ts|css|html)$/)
   .map(({ path, code }) => ({
     part: parts.find(({ paths }) => paths.test(path))?.name,
-    // `src/raft/log.ts` is in `src/raft`, `src/lab/sim/stage.ts` in `src/lab/sim`.
+    // `src/raft/log.ts` is in `src/raft`, `src/lab/sim/world.ts` in `src/lab/sim`.
     module: /^(?:src\/lab\/[^/]+|src\/[^/]+|[^/]+)(?=\/)/.exec(path)?.[0] ?? '',
     lines: code.split('\n').filter((line) => line.trim() !== '').length,
   }))

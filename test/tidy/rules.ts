@@ -19,7 +19,7 @@ export type PackageTable = Readonly<Record<string, readonly string[]>>;
 
 /**
  * The module that a file belongs to: `src/raft/log.ts` to `raft`, `src/errors.ts` to `errors`. The
- * modules of the laboratory have two names: `src/lab/sim/stage.ts` belongs to `lab/sim`.
+ * modules of the laboratory have two names: `src/lab/sim/world.ts` belongs to `lab/sim`.
  */
 export function moduleOf(path: string): string {
   const [top = '', ...names] = path.replace(/(\.d)?\.[jt]s$/, '').split('/');

@@ -193,12 +193,12 @@ export class EtcdMembers implements AsyncDisposable {
     }));
     const cluster = plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
     for (const plan of plans) {
-      const place = join(directory, plan.name);
-      mkdirSync(place, { recursive: true });
+      const folder = join(directory, plan.name);
+      mkdirSync(folder, { recursive: true });
       const whole = { ...plan, cluster, flags };
       const { port } = plan;
-      const life = this.#spawn(whole, place);
-      this.#members.push({ port, plan: whole, directory: place, isKilled: false, ...life });
+      const spawned = this.#spawn(whole, folder);
+      this.#members.push({ port, plan: whole, directory: folder, isKilled: false, ...spawned });
     }
     await this.leader(signal);
   }
@@ -255,7 +255,7 @@ interface MemberPlan {
  */
 const guard = 'exec 3<&0; (read -r _ <&3; kill -KILL $$ 2>/dev/null) & exec "$@" </dev/null 3<&-';
 
-/** All that differs from the defaults: names, places, and the flags of the caller. */
+/** All that differs from the defaults: names, directories, and the flags of the caller. */
 function flagsOf({ name, port, peerUrl, cluster, flags }: MemberPlan): string[] {
   const clientUrl = `http://127.0.0.1:${port}`;
   return [

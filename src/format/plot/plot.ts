@@ -119,14 +119,14 @@ function sentenceOf({ show }: Plot): (row: PlotRow) => string {
   };
 }
 
-interface Place {
+interface TextPosition {
   readonly x: number;
   readonly y: number;
   readonly anchor?: 'start' | 'middle' | 'end';
   readonly kind?: 'label' | 'value' | 'faint';
 }
 
-function text(content: string, { x, y, anchor = 'start', kind = 'label' }: Place): Markup {
+function text(content: string, { x, y, anchor = 'start', kind = 'label' }: TextPosition): Markup {
   return markup`<text x="${round(x)}" y="${round(y)}" text-anchor="${anchor}" class="${kind}">\
 ${content}</text>\n`;
 }

@@ -120,7 +120,7 @@ export function worst(verdicts: readonly Verdict[]): Verdict {
 }
 
 function keyResult({ key, operations }: Part, result: PartResult): KeyResult {
-  const operationAt = (place: number): Operation => operations[place] as Operation;
+  const operationAt = (index: number): Operation => operations[index] as Operation;
   return {
     key,
     verdict: result.verdict,

@@ -19,7 +19,7 @@ export function clientOf({ process, invocation }: Operation): string {
 }
 
 /** Where to find an operation in its history. */
-export function placeOf({ process, line }: Operation): string {
+export function whereIs({ process, line }: Operation): string {
   return `of process ${process} (line ${line})`;
 }
 

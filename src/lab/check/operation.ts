@@ -60,25 +60,25 @@ export interface NumberedEvent {
  */
 export function pairEvents(events: readonly NumberedEvent[]): Operation[] {
   const operations: (Operation | NumberedEvent)[] = [];
-  /** By process: the place of its open operation in `operations`. */
+  /** By process: the index of its open operation in `operations`. */
   const open = new Map<number, number>();
   for (const numbered of inOrder(events)) {
     const { event, line } = numbered;
-    const place = open.get(event.process);
-    const invocation = place === undefined ? undefined : (operations[place] as NumberedEvent);
+    const index = open.get(event.process);
+    const invocation = index === undefined ? undefined : (operations[index] as NumberedEvent);
     if (event.type === 'invoke') {
       if (invocation !== undefined) throw secondOpen(event, line, invocation);
       open.set(event.process, operations.length);
       operations.push(numbered);
     } else {
-      if (invocation === undefined || place === undefined) throw noneOpen(event, line);
+      if (invocation === undefined || index === undefined) throw noneOpen(event, line);
       checkCompletion(event, line, invocation);
-      operations[place] = joined(invocation, event);
+      operations[index] = joined(invocation, event);
       open.delete(event.process);
     }
   }
-  for (const place of open.values()) {
-    operations[place] = joined(operations[place] as NumberedEvent, undefined);
+  for (const index of open.values()) {
+    operations[index] = joined(operations[index] as NumberedEvent, undefined);
   }
   return operations as Operation[];
 }

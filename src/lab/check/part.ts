@@ -19,7 +19,7 @@ export interface Part {
   readonly operations: readonly Operation[];
 }
 
-/** The result for a part. Operations are places in its list. Structured-cloneable. */
+/** The result for a part. Operations are indexes into its list. Structured-cloneable. */
 export interface PartResult {
   readonly verdict: Verdict;
   /** Which limit was met if the verdict is unknown. */

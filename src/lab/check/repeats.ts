@@ -12,7 +12,7 @@
 import { precondition } from './event.js';
 import { groupBy } from './groups.js';
 import { canonicalJson } from './json.js';
-import { fullLabelOf, placeOf } from './label.js';
+import { fullLabelOf, whereIs } from './label.js';
 import { compare, type Operation } from './operation.js';
 
 /** A call that contradicts another call of the same write. */
@@ -47,7 +47,7 @@ export function findContradiction(operations: readonly Operation[]): Contradicti
     for (const call of calls) {
       const other = answers.find((answer) => contradicts(call, answer));
       if (other === undefined) continue;
-      const words = `'${fullLabelOf(other)}' ${placeOf(other)}`;
+      const words = `'${fullLabelOf(other)}' ${whereIs(other)}`;
       const reason = hasAnswer(call)
         ? `it is the same named write as ${words}, and has another answer`
         : `settle() says that it is not done, but it is the same named write as ${words}`;

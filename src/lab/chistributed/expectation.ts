@@ -54,9 +54,9 @@ export class Expectation {
       if (found === undefined && open.includes(undefined)) return undefined;
       const next = new Set<State>();
       for (const { lines: wanted, next: after } of open.filter((block) => block !== undefined)) {
-        const place = found === undefined ? -1 : wanted.indexOf(found);
-        const rest = wanted.filter((_, other) => other !== place);
-        if (place >= 0) next.add(rest.length === 0 ? after : { lines: rest, next: after });
+        const position = found === undefined ? -1 : wanted.indexOf(found);
+        const rest = wanted.filter((_, other) => other !== position);
+        if (position >= 0) next.add(rest.length === 0 ? after : { lines: rest, next: after });
       }
       states = next;
       if (next.size > 0) continue;

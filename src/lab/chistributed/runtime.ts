@@ -18,7 +18,7 @@ export interface Runtime {
 /** Makes the cluster. None of its nodes runs before it is started. Without a seed one is drawn. */
 export type OpenCluster = (seed: number | undefined) => Promise<ScriptCluster>;
 
-/** What a script does to a cluster. A simulated one has these verbs, too. */
+/** What a script does to a cluster. A simulated one has these methods, too. */
 export interface ScriptCluster extends ClusterMethods {
   readonly options: { readonly seed: number };
   get(key: string, options: { readonly node: string }): Promise<unknown>;

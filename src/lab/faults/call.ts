@@ -16,8 +16,8 @@ import { isRaftError, RaftError } from '../../errors.js';
 import { type HistoryEvent, precondition } from '../check/event.js';
 import type { SeenEntry, SeenStep } from '../check/fields.js';
 import type { Json } from '../check/json.js';
-import { Doubt } from './doubt.js';
 import { type EarlyEnd, errorFor, Interrupted, interrupted } from './early-end.js';
+import { UnknownOutcome } from './unknown-outcome.js';
 
 /** The fields of an invocation. */
 export type Request = Omit<HistoryEvent, 'process' | 'type' | 'time' | 'error'>;
@@ -33,13 +33,15 @@ export type Answer = Pick<
 /** What a store has resolved to. */
 interface Done {
   readonly answer: Answer;
-  /** The place of a write in the log. */
+  /** The index of a write in the log. */
   readonly index?: number;
 }
 
-/** How a call has ended. With a doubt, `settle()` may still find out a better answer. */
+/**
+ * How a call has ended. If its outcome is unknown, `settle()` may still find out a better answer.
+ */
 interface Ended extends Done {
-  readonly doubt?: Doubt;
+  readonly outcome?: UnknownOutcome;
 }
 
 /** What the code of a transaction does besides its steps, and what its last run has read. */
@@ -144,18 +146,18 @@ export class Caller {
   }
 
   async #set(request: Request, options: WriteOptions): Promise<Done> {
-    const terms = await this.#terms(request).catch((error: unknown) => {
+    const expiry = await this.#expiry(request).catch((error: unknown) => {
       if (!isRaftError(error)) throw error;
       return error;
     });
     // Whatever became of the lease, the set was never sent.
-    if (isRaftError(terms)) return { answer: { type: 'fail', error: terms.code } };
+    if (isRaftError(expiry)) return { answer: { type: 'fail', error: expiry.code } };
     const { key, value = null } = request;
-    return writtenBy(await this.#store.set(key, value, { ...options, ...terms }));
+    return writtenBy(await this.#store.set(key, value, { ...options, ...expiry }));
   }
 
   /** Opens a lease when it is named for the first time. */
-  async #terms({ leaseId, ttlMs }: Request): Promise<{ leaseId?: string; ttlMs?: number }> {
+  async #expiry({ leaseId, ttlMs }: Request): Promise<{ leaseId?: string; ttlMs?: number }> {
     if (!leaseId) return ttlMs ? { ttlMs } : {};
     const lease = this.#leases.get(leaseId) ?? (await this.#store.lease({ ttlMs: leaseMs }));
     this.#leases.set(leaseId, lease);
@@ -252,7 +254,7 @@ function failureOf(request: Request, error: unknown, { throws, results }: Run): 
   const answer = { type, error: error.code } as const;
   if (reads.has(op)) return { answer };
   if (error.details.outcome !== 'rejected') {
-    return { answer, doubt: new Doubt(request, error, answer, results) };
+    return { answer, outcome: new UnknownOutcome(request, error, answer, results) };
   }
   // The client goes on until the lease has ended.
   const isEnd = op === 'revoke' || op === 'unlock';

@@ -74,8 +74,8 @@ export function drawPlan(options: PlanOptions): PlannedFault[] {
   const prng = new Prng(seed).fork('faults');
   const plan: PlannedFault[] = [];
   let at = prng.int(calm.minMs, calm.maxMs);
-  for (let place = 0; at < durationMs; place++) {
-    const stream = prng.fork(place);
+  for (let position = 0; at < durationMs; position++) {
+    const stream = prng.fork(position);
     const first = drawFault(stream, at, options);
     plan.push(first);
     if (stream.chance(overlapRate)) {
@@ -110,7 +110,7 @@ function isPossible(fault: FaultSpec, size: number): boolean {
 
 /** The names that a cluster gives its nodes when it gets only their number. */
 function nodesOf(size: number): string[] {
-  return Array.from({ length: size }, (_, place) => `n${place + 1}`);
+  return Array.from({ length: size }, (_, position) => `n${position + 1}`);
 }
 
 const kinds: Readonly<Record<NemesisName, (prng: Prng, options: PlanOptions) => FaultSpec>> = {

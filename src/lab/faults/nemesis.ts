@@ -28,8 +28,8 @@ export interface InForce {
 }
 
 /**
- * What scripts and faults do to a cluster, in the verbs of `Cluster`. On threads a verb may return
- * a promise. Under virtual time it is done when it returns.
+ * What scripts and faults do to a cluster, in the methods of `Cluster`. On threads a method may
+ * return a promise. Under virtual time it is done when it returns.
  */
 export interface ClusterMethods {
   status(): { readonly leaderId: string | undefined; readonly nodes: readonly NodeReport[] };

@@ -6,7 +6,7 @@ import { type Clock, sleep } from '../../clock.js';
 import { Prng } from '../../prng.js';
 import type { HistoryEvent } from '../check/event.js';
 import { type Answer, Caller } from './call.js';
-import type { Doubt } from './doubt.js';
+import type { UnknownOutcome } from './unknown-outcome.js';
 import {
   keysEnd,
   needsOf,
@@ -114,9 +114,9 @@ export class HistoryRecorder {
   async finish(): Promise<void> {
     const { stores, clock, signal } = this.#options;
     const keys = [...this.#lastKeys];
-    const read = async (store: Store, place: number): Promise<void> => {
+    const read = async (store: Store, position: number): Promise<void> => {
       const caller = new Caller(store, clock);
-      const who = { process: this.#nextProcess(), client: `c${place + 1}` };
+      const who = { process: this.#nextProcess(), client: `c${position + 1}` };
       for (const key of keys) {
         if (!signal.aborted) await this.#ask(caller, who, { op: 'get', key });
       }
@@ -170,16 +170,16 @@ export class HistoryRecorder {
     }
     onEvent({ process, client, type: 'invoke', ...request, time: this.#time(Math.floor) });
     const { op, key } = request;
-    const { answer, doubt } = await caller.ask(request, { timeoutMs }, earlyEnd);
+    const { answer, outcome } = await caller.ask(request, { timeoutMs }, earlyEnd);
     const end = (last: Answer): void => {
       onEvent({ process, op, key, ...last, time: this.#time(Math.ceil) });
     };
-    if (doubt === undefined) {
+    if (outcome === undefined) {
       end(answer);
       return answer;
     }
     // The client goes on meanwhile, so `settle()` also has to be right after later writes.
-    const settling = this.#settle(doubt).then(end);
+    const settling = this.#settle(outcome).then(end);
     this.#settling.add(settling);
     settling.then(
       () => this.#settling.delete(settling),
@@ -189,14 +189,14 @@ export class HistoryRecorder {
   }
 
   /** The signal ends the waiting at once. */
-  async #settle(doubt: Doubt): Promise<Answer> {
+  async #settle(outcome: UnknownOutcome): Promise<Answer> {
     const { clock, signal } = this.#options;
     let delayMs = this.#delays.pick([0, 0, 20, 300]);
     for (let tries = 0; tries < settleTriesMax && !signal.aborted; tries += 1) {
       if (delayMs > 0) await sleep(clock, delayMs);
       const answer = await new Promise<Answer | undefined>((resolve, reject) => {
         const listener = onAbort(signal, () => resolve(undefined));
-        doubt
+        outcome
           .settle()
           .then(resolve, reject)
           .finally(() => listener[Symbol.dispose]());
@@ -204,7 +204,7 @@ export class HistoryRecorder {
       if (answer !== undefined) return answer;
       delayMs = settleAgainMs;
     }
-    return doubt.unsettled;
+    return outcome.unsettled;
   }
 
   #nextProcess(): number {

@@ -90,10 +90,10 @@ function cutText(links: readonly Link[], named: Named): string {
   const cut = new Set(links.map(({ source, destination }) => `${source} ${destination}`));
   const isMutual = ({ source, destination }: Link): boolean => cut.has(`${destination} ${source}`);
   const told = new Set<string>();
-  const apart = groupsOf(links.filter(isMutual)).flatMap(({ ends, others }, place) => {
+  const apart = groupsOf(links.filter(isMutual)).flatMap(({ ends, others }, position) => {
     const news = others.filter((other) => ends.some((end) => !told.has(`${other} ${end}`)));
     for (const end of ends) for (const other of others) told.add(`${end} ${other}`);
-    const verb = place > 0 ? 'from' : `${ends.length === 1 ? 'is' : 'are'} cut off from`;
+    const verb = position > 0 ? 'from' : `${ends.length === 1 ? 'is' : 'are'} cut off from`;
     return news.length === 0 ? [] : `${named(ends)} ${verb} ${named(news)}`;
   });
   const deaf = groupsOf(links.filter((link) => !isMutual(link))).map(({ ends, others }) => {
@@ -140,9 +140,9 @@ function linkText(options: LinkOptions, links: readonly Link[]): string {
   ];
   const parts = effects.flatMap(([rate = 0, what]) => (rate > 0 ? [{ rate, what }] : []));
   const where = placeText(options, links);
-  const texts = parts.map(({ rate, what }, place) => {
+  const texts = parts.map(({ rate, what }, position) => {
     const share = rate === 1 ? 'all' : `${Number((100 * rate).toFixed(2))} %`;
-    if (place > 0) return `${share} ${what}`;
+    if (position > 0) return `${share} ${what}`;
     return `${share}${rate === 1 ? '' : ' of'} messages${where} ${what}`;
   });
   return texts.length === 0 ? `messages${where} arrive as always` : list(texts);

@@ -263,8 +263,8 @@ function* bursts(prng: Prng, shared: SharedState): Requester {
     if (drawn < 0.2) {
       const value = `${shared.unique()} ${groupPadding}`;
       const ttl = prng.chance(0.3) ? { ttlMs: prng.int(1, 20) } : {};
-      const steps = Array.from({ length: groupKeys }, (_, place) => {
-        return { op: 'set', key: `${name}/${place}`, value, ...ttl } as const;
+      const steps = Array.from({ length: groupKeys }, (_, position) => {
+        return { op: 'set', key: `${name}/${position}`, value, ...ttl } as const;
       });
       yield { op: 'transaction', key: '', steps };
     } else if (drawn < 0.35) yield { op: 'transaction', key: '', steps: [{ op: 'delete', range }] };

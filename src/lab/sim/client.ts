@@ -5,8 +5,8 @@ import { Client } from '../../client/client.js';
 import type { Clock } from '../../clock.js';
 import type { Prng } from '../../prng.js';
 import { Inbox, type SimFrame } from './inbox.js';
-import type { Stage } from './stage.js';
 import type { End } from './wire.js';
+import type { World } from './world.js';
 
 const wakeMsMax = 0.1;
 
@@ -16,7 +16,7 @@ export class SimClient {
   /** It is closed while the thread is gone. The next thread has a new one. */
   store: Client;
   readonly clock: Clock;
-  readonly #stage: Stage;
+  readonly #world: World;
   readonly #prng: Prng;
   readonly #inbox = new Inbox();
   readonly #isMain: boolean;
@@ -27,13 +27,13 @@ export class SimClient {
   #tickEnds: (() => void)[] = [];
 
   /** The main thread has opened the cluster. It looks at the calendar for all. */
-  constructor(stage: Stage, self: End, { isMain }: { readonly isMain: boolean }) {
+  constructor(world: World, self: End, { isMain }: { readonly isMain: boolean }) {
     this.#isMain = isMain;
-    const { time, host } = stage;
+    const { time, host } = world;
     this.id = self.id;
     this.actor = self.actor;
-    this.#stage = stage;
-    this.#prng = stage.prng.fork(self.id);
+    this.#world = world;
+    this.#prng = world.prng.fork(self.id);
     this.clock = {
       nowMs: () => host.clockMs,
       setTimer: (delayMs, callback) => time.setTimer(delayMs, () => this.do(callback)),
@@ -46,28 +46,28 @@ export class SimClient {
     if (this.store.isClosed) return;
     this.store.stop();
     void this.store.close();
-    this.#stage.wiring.space.setIncarnation(this.actor, 0);
+    this.#world.wiring.space.setIncarnation(this.actor, 0);
     this.#inbox.clear();
-    this.#stage.stir();
-    for (const node of this.#stage.nodes)
+    this.#world.stir();
+    for (const node of this.#world.nodes)
       node.tell(({ replica }) => replica.detachClient(this.actor));
   }
 
-  /** Another thread takes its place. A new process counts the lives of its actors anew. */
+  /** Another thread takes its place. A new process counts the incarnations of its actors anew. */
   start({ isNewProcess }: { readonly isNewProcess: boolean }): void {
     if (!this.store.isClosed) return;
     const incarnation = isNewProcess ? 1 : this.#incarnation + 1;
     this.#incarnation = incarnation;
-    this.#stage.wiring.space.setIncarnation(this.actor, incarnation);
+    this.#world.wiring.space.setIncarnation(this.actor, incarnation);
     this.store = this.#connect();
-    for (const node of this.#stage.nodes) {
+    for (const node of this.#world.nodes) {
       node.tell(({ replica }) => replica.attachClient(this.actor, incarnation));
     }
   }
 
   #connect(): Client {
-    const stage = this.#stage;
-    const { setup, wiring } = stage;
+    const world = this.#world;
+    const { setup, wiring } = world;
     const client = new Client({
       actor: {
         id: this.actor,
@@ -75,10 +75,10 @@ export class SimClient {
         mailbox: this.#inbox,
         link: (peer: ActorId) => wiring.wire(this.actor, peer),
       },
-      nodes: stage.ends.nodes,
+      nodes: world.ends.nodes,
       // Every other client reads with messages only.
-      stores: this.actor % 2 === 0 ? stage.nodes.map(({ memory }) => memory) : undefined,
-      run: stage.host.run,
+      stores: this.actor % 2 === 0 ? world.nodes.map(({ memory }) => memory) : undefined,
+      run: world.host.run,
       tickMs: setup.options.tickMs,
       options: {
         requestTimeoutMs: setup.options.requestTimeoutMs,
@@ -87,10 +87,10 @@ export class SimClient {
         seed: setup.seed % 2 ** 32,
       },
       clock: this.clock,
-      calendar: () => stage.host.calendarMs,
+      calendar: () => world.host.calendarMs,
       whenTickEnds: (callback) => {
         this.#tickEnds.push(callback);
-        stage.stir();
+        world.stir();
       },
       leave: () => {},
     });
@@ -102,7 +102,7 @@ export class SimClient {
     this.#inbox.put(frame);
     if (this.#isWoken) return;
     this.#isWoken = true;
-    this.#stage.time.setTimer(wakeMsMax * this.#prng.next(), () => {
+    this.#world.time.setTimer(wakeMsMax * this.#prng.next(), () => {
       this.do(() => {
         this.#isWoken = false;
         this.store.turn();
@@ -123,7 +123,7 @@ export class SimClient {
   /** Lets it go on with what has waited. */
   resume(): void {
     this.#isStalled = false;
-    for (const deed of this.#waiting.splice(0)) this.do(deed);
+    for (const action of this.#waiting.splice(0)) this.do(action);
   }
 
   /** Ends the tick and sends its calls. False if there were none. */
@@ -136,12 +136,12 @@ export class SimClient {
   }
 
   /** Runs what the thread of the client has to do, when it can. */
-  do(deed: () => void): void {
+  do(action: () => void): void {
     if (this.#isStalled) {
-      this.#waiting.push(deed);
+      this.#waiting.push(action);
       return;
     }
-    this.#stage.stir();
-    deed();
+    this.#world.stir();
+    action();
   }
 }

@@ -1,6 +1,6 @@
 /**
- * A simulated cluster with the verbs of `Cluster`, so that one nemesis and one runner of scripts
- * serve both. Each verb is done when it returns.
+ * A simulated cluster with the methods of `Cluster`, so that one nemesis and one runner of scripts
+ * serve both. Each method is done when it returns.
  */
 
 import type { CallOptions, ReadOptions, SetResult, Value } from '../../api/store.js';
@@ -17,9 +17,9 @@ import { leaderOf } from './checks/agreement.js';
 import { MemoryDisk } from './disk/disk.js';
 import { FileDisk } from './disk/file-disk.js';
 import type { SimNode } from './node.js';
-import { Stage } from './stage.js';
+import { World } from './world.js';
 
-export class SimulatedCluster extends Stage implements FaultTarget {
+export class SimulatedCluster extends World implements FaultTarget {
   /** Called when `get` or `set` has its answer. */
   onAnswer: () => void = () => {};
 
@@ -48,10 +48,10 @@ export class SimulatedCluster extends Stage implements FaultTarget {
   }
 
   status(): { readonly leaderId: string | undefined; readonly nodes: readonly NodeReport[] } {
-    const nodes = this.nodes.map(({ id, life, isPaused }): NodeReport => {
-      const { role = 'follower', currentTerm = 0, commitIndex = 0 } = life?.raft ?? {};
-      const { lastApplied = 0 } = life?.replica ?? {};
-      const state = life === undefined ? 'down' : isPaused ? 'paused' : 'running';
+    const nodes = this.nodes.map(({ id, booted, isPaused }): NodeReport => {
+      const { role = 'follower', currentTerm = 0, commitIndex = 0 } = booted?.raft ?? {};
+      const { lastApplied = 0 } = booted?.replica ?? {};
+      const state = booted === undefined ? 'down' : isPaused ? 'paused' : 'running';
       return { id, state, role, currentTerm, commitIndex, lastApplied };
     });
     return { leaderId: leaderOf(this.nodes)?.id, nodes };
@@ -89,9 +89,9 @@ export class SimulatedCluster extends Stage implements FaultTarget {
 
   disk(ids: readonly string[], faults: DiskFaults): void {
     const isSound = Object.keys(faults).length === 0;
-    for (const [place, node] of this.#those(ids).entries()) {
+    for (const [position, node] of this.#those(ids).entries()) {
       // Disks that fail by one seed would all fail at once.
-      diskOf(node)?.fail(isSound ? faults : { ...faults, seed: (faults.seed ?? 0) + place });
+      diskOf(node)?.fail(isSound ? faults : { ...faults, seed: (faults.seed ?? 0) + position });
       if (isSound && node.isRefused) node.start();
     }
   }
@@ -164,9 +164,9 @@ export class SimulatedCluster extends Stage implements FaultTarget {
     }
   }
 
-  #exitThread(place: number): Undo {
+  #exitThread(position: number): Undo {
     // The main thread ends only with its process.
-    const client = place === 0 ? undefined : this.clients[place];
+    const client = position === 0 ? undefined : this.clients[position];
     client?.exit();
     return () => this.host.isRunning && client?.start({ isNewProcess: false });
   }

@@ -13,9 +13,9 @@ import { reserveStoreMemory } from '../../store/memory/memory.js';
 import type { Disk } from './disk/disk.js';
 import { Inbox, type SimFrame } from './inbox.js';
 import { recordOf } from './scenario.js';
-import type { Stage } from './stage.js';
 import { LocalClock } from './virtual-time.js';
 import type { End } from './wire.js';
+import type { World } from './world.js';
 
 /** Runs are short, and there are many of them. */
 const memoryBytesMax = 2 ** 28;
@@ -33,7 +33,7 @@ export class SimNode {
   incarnation = 0;
   /** Whether the node is down because of its storage. */
   isRefused = false;
-  readonly #stage: Stage;
+  readonly #world: World;
   readonly #record: ReplicaRecord;
   /** Draws how long it takes until a node that was woken runs. */
   readonly #prng: Prng;
@@ -47,18 +47,18 @@ export class SimNode {
   #stalledUntilMs = 0;
 
   /** `clockRate` says how fast its clock runs, 1 being right. */
-  constructor(stage: Stage, self: End, disk: Disk, clockRate: number) {
-    this.#stage = stage;
-    this.#record = { ...recordOf(self, stage.ends.nodes, stage.setup), shortages: stage.shortages };
-    this.#prng = stage.prng.fork(self.id).fork('wake');
+  constructor(world: World, self: End, disk: Disk, clockRate: number) {
+    this.#world = world;
+    this.#record = { ...recordOf(self, world.ends.nodes, world.setup), shortages: world.shortages };
+    this.#prng = world.prng.fork(self.id).fork('wake');
     this.id = self.id;
     this.actor = self.actor;
     this.disk = disk;
-    this.clock = new LocalClock(stage.time, clockRate);
+    this.clock = new LocalClock(world.time, clockRate);
   }
 
   /** What runs; `undefined` while the node is down. */
-  get life(): BootedReplica | undefined {
+  get booted(): BootedReplica | undefined {
     return this.#booted;
   }
 
@@ -66,7 +66,7 @@ export class SimNode {
     return this.#booted !== undefined;
   }
 
-  /** The storage of the current life, or of the last one. */
+  /** The storage of the current incarnation, or of the last one. */
   get storage(): Storage | undefined {
     return this.#storage;
   }
@@ -76,7 +76,7 @@ export class SimNode {
   }
 
   get #space(): Space {
-    return this.#stage.wiring.space;
+    return this.#world.wiring.space;
   }
 
   /** Frames read since the beginning. */
@@ -85,7 +85,7 @@ export class SimNode {
   }
 
   start(): void {
-    const { wiring, ends, host } = this.#stage;
+    const { wiring, ends, host } = this.#world;
     if (this.#booted !== undefined || !host.isRunning) return;
     this.isRefused = false;
     this.incarnation += 1;
@@ -110,7 +110,7 @@ export class SimNode {
         },
         clients: ends.clients
           .map(({ actor }) => [actor, wiring.space.incarnation(actor)] as const)
-          .filter(([, life]) => life > 0),
+          .filter(([, known]) => known > 0),
         onLeadership: () => {},
         onDurable: () => this.wake(),
       });
@@ -119,7 +119,7 @@ export class SimNode {
         ...this.#record,
         replica: booted.replica,
         clock: this.clock,
-        tickMs: this.#stage.setup.options.tickMs,
+        tickMs: this.#world.setup.options.tickMs,
         space: wiring.space,
       });
     });
@@ -139,7 +139,7 @@ export class SimNode {
     this.#space.setIncarnation(this.actor, 0);
     this.#inbox.clear();
     this.disk.crash();
-    this.#stage.tellDeath(role === 'leader' ? currentTerm : undefined);
+    this.#world.tellDeath(role === 'leader' ? currentTerm : undefined);
   }
 
   pause(): void {
@@ -160,19 +160,19 @@ export class SimNode {
   wake(): void {
     if (this.#isWoken || this.isPaused || this.#booted === undefined) return;
     this.#isWoken = true;
-    this.#stage.time.setTimer(wakeMsMax * this.#prng.next(), this.#wokenTurn);
+    this.#world.time.setTimer(wakeMsMax * this.#prng.next(), this.#wokenTurn);
   }
 
   /** Does something with the running node, which throws when it breaks. */
-  act(deed: (life: BootedReplica) => void): void {
-    if (!this.isStalled) this.tell(deed);
+  act(action: (booted: BootedReplica) => void): void {
+    if (!this.isStalled) this.tell(action);
   }
 
   /** The same for news that the node must not miss, even if it waits for its disk. */
-  tell(deed: (life: BootedReplica) => void): void {
+  tell(action: (booted: BootedReplica) => void): void {
     const booted = this.#booted;
     if (booted === undefined) return;
-    this.#guard(() => deed(booted));
+    this.#guard(() => action(booted));
     this.wake();
   }
 
@@ -192,7 +192,7 @@ export class SimNode {
     const { hasMore } = time.turn(() => {
       this.#inbox.drain((frame) => replica.receive(frame, time.lateTicks));
     });
-    this.#stage.turned(this);
+    this.#world.turned(this);
     if (hasMore) this.wake();
     else this.#sleep(time.dueMs());
   }
@@ -200,20 +200,20 @@ export class SimNode {
   #sleep(untilMs: number): void {
     this.#timer?.[Symbol.dispose]();
     if (untilMs === Number.POSITIVE_INFINITY) {
-      this.#stage.reach('rest');
+      this.#world.reach('quiescence');
       return;
     }
     // Without a minimum, a rounding error could make virtual time stand still.
     const delayMs = this.clock.trueMs(Math.max(0.001, untilMs - this.clock.nowMs()));
-    this.#timer = this.#stage.time.setTimer(delayMs, () => this.#turn());
+    this.#timer = this.#world.time.setTimer(delayMs, () => this.#turn());
   }
 
-  #guard(deed: () => void): void {
+  #guard(action: () => void): void {
     try {
-      deed();
+      action();
     } catch (error) {
       if (!isStorageFailure(error) || !this.disk.mayRefuse(error)) {
-        this.#stage.failed(this, error);
+        this.#world.failed(this, error);
         return;
       }
       this.#refuse(error);
@@ -228,18 +228,18 @@ export class SimNode {
       this.#booted?.replica.close();
     }
     this.#die();
-    this.#stage.refused(this, error);
+    this.#world.refused(this, error);
   }
 
   /** Whether it waits for its disk, and does nothing else. */
   get isStalled(): boolean {
-    return this.#stage.time.nowMs() < this.#stalledUntilMs;
+    return this.#world.time.nowMs() < this.#stalledUntilMs;
   }
 
   /** A thread that waits for its disk does nothing else. */
   #stall(ms: number): void {
     if (ms === 0 || this.#booted === undefined) return;
-    const { time } = this.#stage;
+    const { time } = this.#world;
     this.#stalledUntilMs = Math.max(this.#stalledUntilMs, time.nowMs()) + ms;
     time.setTimer(this.#stalledUntilMs - time.nowMs(), () => this.wake());
   }

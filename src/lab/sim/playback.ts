@@ -123,7 +123,7 @@ class Playback {
   }
 }
 
-/** One life of a node, played back. */
+/** One incarnation of a node, played back. */
 class Player {
   readonly #booted: BootedReplica;
   readonly #begin: BeginRecord;
@@ -190,7 +190,7 @@ class Player {
     this.#probe?.turned({
       atMs,
       id: this.id,
-      life: this.#booted,
+      booted: this.#booted,
       log: this.#storage.log,
       received,
       sent: this.#channel.takeSent(),

@@ -3,30 +3,30 @@ import type { ReadOptions } from '../../api/store.js';
 import { type HistoryEvent, precondition } from '../check/event.js';
 import type { Json } from '../check/json.js';
 import { type Answer, Caller, type Request } from '../faults/call.js';
-import type { Doubt } from '../faults/doubt.js';
 import { interrupted } from '../faults/early-end.js';
+import type { UnknownOutcome } from '../faults/unknown-outcome.js';
 import { keysEnd } from '../faults/workload.js';
-import { Doubts } from './checks/doubts.js';
+import { UnsettledCalls } from './checks/unsettled-calls.js';
 import type { SimClient } from './client.js';
 import type { PlannedOperation, Scenario } from './scenario.js';
-import type { Stage } from './stage.js';
+import type { World } from './world.js';
 
 /** What all processes of a run asked and were told. */
 export class Recording {
-  readonly stage: Stage;
+  readonly world: World;
   readonly history: HistoryEvent[] = [];
   /** Calls by how they ended. */
   readonly ended = { ok: 0, fail: 0, info: 0 };
-  readonly doubts: Doubts;
+  readonly unsettled: UnsettledCalls;
   /** The first request of each named write. A repeat has to be the same request. */
   readonly named: Map<string, Request> = new Map();
   readonly #isObserved: boolean;
   #processes = 0;
 
   /** If nobody watches all keys, revisions are left out: then each key is judged by itself. */
-  constructor(stage: Stage, { isObserved = false, settleAfterMs, safetyMs }: Scenario) {
-    this.stage = stage;
-    this.doubts = new Doubts(stage, { afterMs: settleAfterMs, untilMs: safetyMs });
+  constructor(world: World, { isObserved = false, settleAfterMs, safetyMs }: Scenario) {
+    this.world = world;
+    this.unsettled = new UnsettledCalls(world, { afterMs: settleAfterMs, untilMs: safetyMs });
     this.#isObserved = isObserved;
   }
 
@@ -37,22 +37,22 @@ export class Recording {
   }
 
   add(untimed: Omit<HistoryEvent, 'time'>): void {
-    const { stage } = this;
+    const { world } = this;
     const { revision, entries, ...others } = untimed;
     const told = this.#isObserved ? untimed : others;
-    const event = { ...told, time: Math.round(stage.time.nowMs() * 1e6) };
+    const event = { ...told, time: Math.round(world.time.nowMs() * 1e6) };
     this.history.push(event);
     if (event.type !== 'invoke') this.ended[event.type] += 1;
-    stage.note(JSON.stringify(event));
+    world.note(JSON.stringify(event));
     const { error = precondition } = event;
     if (error === precondition || error === interrupted || /^RAFT_(?!BROKEN)/.test(error)) return;
-    stage.report('client and nodes understand each other', error);
+    world.report('client and nodes understand each other', error);
   }
 
   /** A write was acknowledged with this index. */
   acknowledged(index: number): void {
-    if (index <= this.stage.invariants.ledger.commitIndex) return;
-    this.stage.report('acknowledged is committed', `a client was told ${index}`);
+    if (index <= this.world.invariants.ledger.commitIndex) return;
+    this.world.report('acknowledged is committed', `a client was told ${index}`);
   }
 }
 
@@ -107,7 +107,7 @@ export class Process {
   /** Sets the timer for the next call. */
   goOn(): void {
     const operation = this.#plan[this.#next];
-    const { time } = this.#recording.stage;
+    const { time } = this.#recording.world;
     const untilMs = this.#untilMs;
     if (operation === undefined || operation.at >= untilMs) return;
     this.#next += 1;
@@ -128,7 +128,7 @@ export class Process {
     const recording = this.#recording;
     const { op, key } = request;
     const { node, consistency, earlyEnd } = operation;
-    const { requestTimeoutMs } = recording.stage.setup.options;
+    const { requestTimeoutMs } = recording.world.setup.options;
     // Both would wait for ever if nobody else does anything.
     const timeoutMs = op === 'watch' || op === 'lock' ? requestTimeoutMs : undefined;
     const options: ReadOptions = {
@@ -140,22 +140,22 @@ export class Process {
     const record = (answer: Answer): void => {
       recording.add({ process: who.process, op, key, ...answer });
     };
-    const end = (answer: Answer, doubt?: Doubt): void => {
+    const end = (answer: Answer, outcome?: UnknownOutcome): void => {
       this.#learn(request, answer);
       this.#lastError = answer.error;
-      if (doubt) recording.doubts.add({ doubt, client: this.#client, end: record });
+      if (outcome) recording.unsettled.add({ outcome, client: this.#client, end: record });
       else record(answer);
       // A process that does not know the outcome of its call ends. A new one goes on.
-      if (doubt || answer.type === 'info') this.#number = recording.nextProcess();
+      if (outcome || answer.type === 'info') this.#number = recording.nextProcess();
       this.#isBusy = false;
       this.goOn();
     };
     this.#isBusy = true;
     recording.add({ ...who, type: 'invoke', ...request });
     this.#caller.ask(request, options, earlyEnd).then(
-      ({ answer, index, doubt }) => {
+      ({ answer, index, outcome }) => {
         if (answer.type === 'ok' && index !== undefined) recording.acknowledged(index);
-        end(answer, doubt);
+        end(answer, outcome);
       },
       (error: unknown) => end({ type: 'info', error: String(error) }),
     );
@@ -163,8 +163,8 @@ export class Process {
 
   #named(request: Request | undefined, { writeName }: PlannedOperation): Request | undefined {
     if (request === undefined || writeName === undefined) return request;
-    const { named, stage } = this.#recording;
-    if (named.has(writeName)) stage.reach('named write repeated');
+    const { named, world } = this.#recording;
+    if (named.has(writeName)) world.reach('named write repeated');
     else named.set(writeName, { ...request, writeName });
     return named.get(writeName);
   }

@@ -1,7 +1,7 @@
 /** A scenario that breaks something, written out: as a test to keep, and as a timeline to read. */
 import type { Scenario } from './scenario.js';
 import { runScenario } from './simulation.js';
-import type { Violation } from './stage.js';
+import type { Violation } from './world.js';
 
 /**
  * The source of an ava test that fails as long as the scenario breaks something. `seed` is that of

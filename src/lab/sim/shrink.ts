@@ -8,7 +8,7 @@
 import type { FaultSpec, PlannedFault } from '../faults/fault.js';
 import type { PlannedOperation, Scenario } from './scenario.js';
 import { type RunResult, runScenario } from './simulation.js';
-import type { Violation } from './stage.js';
+import type { Violation } from './world.js';
 
 export interface ShrinkOptions {
   /** Runs that may be spent. Default: 2,000. */
@@ -87,9 +87,9 @@ class Shrinker {
 
   async #reduceFaults(): Promise<void> {
     await this.#reduce('faults');
-    for (let place = 0; place < this.#current.faults.length; place += 1) {
-      for (const simpler of simplerFaults(this.#current.faults[place])) {
-        const faults = this.#current.faults.with(place, simpler);
+    for (let position = 0; position < this.#current.faults.length; position += 1) {
+      for (const simpler of simplerFaults(this.#current.faults[position])) {
+        const faults = this.#current.faults.with(position, simpler);
         await this.#try({ ...this.#current, faults });
       }
     }
@@ -192,10 +192,11 @@ function without(
   operations: readonly PlannedOperation[],
   field: 'earlyEnd' | 'writeName',
 ): PlannedOperation[] {
-  const isRepeat = ({ writeName }: PlannedOperation, place: number): boolean =>
-    writeName !== undefined && operations.findIndex((one) => one.writeName === writeName) < place;
+  const isRepeat = ({ writeName }: PlannedOperation, position: number): boolean =>
+    writeName !== undefined &&
+    operations.findIndex((one) => one.writeName === writeName) < position;
   return operations
-    .filter((operation, place) => field !== 'writeName' || !isRepeat(operation, place))
+    .filter((operation, position) => field !== 'writeName' || !isRepeat(operation, position))
     .map(({ [field]: _field, ...rest }) => rest);
 }
 

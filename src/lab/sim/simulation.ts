@@ -20,9 +20,9 @@ import { Nemesis } from '../faults/nemesis.js';
 import { keysEnd } from '../faults/workload.js';
 import { faultEvent } from '../recording/events.js';
 import { disagreement } from './checks/agreement.js';
-import type { OpenCall } from './checks/doubts.js';
 import { leftovers } from './checks/leftovers.js';
 import { Observer } from './checks/observer.js';
+import type { OpenCall } from './checks/unsettled-calls.js';
 import { type HistoryVerdict, verdictOf } from './checks/verdict.js';
 import { SimulatedCluster } from './cluster.js';
 import type { SimNode } from './node.js';
@@ -30,8 +30,8 @@ import { Process, Recording } from './process.js';
 import { Programs } from './programs/programs.js';
 import type { Probe } from './recording/probe.js';
 import type { PlannedOperation, Scenario } from './scenario.js';
-import type { Violation } from './stage.js';
 import { drawScenario } from './swarm/swarm.js';
+import type { Violation } from './world.js';
 
 /** What came of a run. */
 export interface RunResult {
@@ -114,7 +114,7 @@ export async function runSeeds({ firstSeed, count }: SeedsTask): Promise<SeedRep
 
 class Simulation {
   readonly #scenario: Scenario;
-  readonly #stage: SimulatedCluster;
+  readonly #world: SimulatedCluster;
   readonly #nemesis: Nemesis;
   readonly #recording: Recording;
   readonly #observer: Observer | undefined;
@@ -125,9 +125,9 @@ class Simulation {
   constructor(scenario: Scenario, { trace, probe }: TraceOptions) {
     this.#scenario = scenario;
     const { seed, nodes, clients, options, clockRates, faults } = scenario;
-    this.#stage = new SimulatedCluster({
+    this.#world = new SimulatedCluster({
       seed,
-      nodes: Array.from({ length: nodes }, (_, place) => `n${place + 1}`),
+      nodes: Array.from({ length: nodes }, (_, position) => `n${position + 1}`),
       clients,
       options,
       clockRates,
@@ -135,22 +135,22 @@ class Simulation {
       trace,
       probe,
     });
-    const stage = this.#stage;
-    this.#recording = new Recording(stage, scenario);
+    const world = this.#world;
+    this.#recording = new Recording(world, scenario);
     const { ended } = this.#recording;
-    this.#programs = new Programs(stage, { untilMs: scenario.safetyMs, ended });
-    const [client] = stage.clients;
+    this.#programs = new Programs(world, { untilMs: scenario.safetyMs, ended });
+    const [client] = world.clients;
     if (scenario.isObserved && client) this.#observer = new Observer(this.#recording, client);
     this.#nemesis = new Nemesis({
-      target: stage,
-      clock: stage.time,
+      target: world,
+      clock: world.time,
       plan: faults,
-      prng: stage.prng.fork('nemesis'),
+      prng: world.prng.fork('nemesis'),
       onFault: (news) => {
         const { what, planned, details } = news;
-        if (what === 'begins') stage.reach(`fault: ${planned.fault.kind}`);
-        stage.note(`fault ${faults.indexOf(planned)} ${what}: ${details}`);
-        const event = faultEvent(news, stage.time.nowMs());
+        if (what === 'begins') world.reach(`fault: ${planned.fault.kind}`);
+        world.note(`fault ${faults.indexOf(planned)} ${what}: ${details}`);
+        const event = faultEvent(news, world.time.nowMs());
         if (event !== undefined) probe?.add(event);
       },
     });
@@ -158,16 +158,16 @@ class Simulation {
 
   async run(): Promise<RunResult> {
     const { operations, programs = [], safetyMs, absent } = this.#scenario;
-    for (const node of this.#stage.nodes) node.start();
+    for (const node of this.#world.nodes) node.start();
     this.#nemesis.schedule();
     const processes = this.#createProcesses(operations);
     for (const process of processes) process.goOn();
     this.#observer?.goOn();
     for (const plan of programs) this.#programs.start(plan);
-    await this.#stage.runUntil(safetyMs);
+    await this.#world.runUntil(safetyMs);
     this.#nemesis.stop();
-    this.#stage.heal(absent);
-    const { nodes } = this.#stage;
+    this.#world.heal(absent);
+    const { nodes } = this.#world;
     await this.#agree(nodes.filter(({ id }) => !absent.includes(id)));
     for (const node of nodes) if (!node.isUp) node.start();
     await this.#agree(nodes);
@@ -175,17 +175,17 @@ class Simulation {
     await this.#takeLocks(processes);
     await this.#readAll();
     if (programs.length > 0) await this.#finishPrograms();
-    this.#recording.doubts.giveUp();
+    this.#recording.unsettled.giveUp();
     this.#check();
     return this.#result();
   }
 
   discard(): void {
-    this.#stage.discard();
+    this.#world.discard();
   }
 
   #result(): RunResult {
-    const { violation, trace, time, deliveries, invariants } = this.#stage;
+    const { violation, trace, time, deliveries, invariants } = this.#world;
     return {
       seed: this.#scenario.seed,
       ...(violation === undefined ? {} : { violation }),
@@ -200,27 +200,27 @@ class Simulation {
         elections: invariants.ledger.elections,
         committed: invariants.ledger.commitIndex,
         agreedAfterMs: this.#agreedAfterMs,
-        reached: Object.fromEntries([...this.#stage.reached].sort()),
+        reached: Object.fromEntries([...this.#world.reached].sort()),
       },
     };
   }
 
   /** Waits for these nodes, which are all that run, to come to rest. */
   async #agree(nodes: readonly SimNode[]): Promise<void> {
-    const stage = this.#stage;
+    const world = this.#world;
     if (!this.#isServing(nodes)) return;
-    const healedMs = stage.time.nowMs();
-    while (stage.violation === undefined) {
-      const missing = disagreement(nodes, stage.clients);
-      const passedMs = stage.time.nowMs() - healedMs;
+    const healedMs = world.time.nowMs();
+    while (world.violation === undefined) {
+      const missing = disagreement(nodes, world.clients);
+      const passedMs = world.time.nowMs() - healedMs;
       this.#agreedAfterMs = Math.max(this.#agreedAfterMs, passedMs);
       if (missing === undefined) return;
       if (passedMs > this.#scenario.livenessMs) {
         const text = `${Math.round(passedMs)} ms after the last fault: ${missing}`;
-        stage.report('the cluster comes to rest after the faults', text);
+        world.report('the cluster comes to rest after the faults', text);
         return;
       }
-      await stage.runUntil(stage.time.nowMs() + agreementStepMs);
+      await world.runUntil(world.time.nowMs() + agreementStepMs);
     }
   }
 
@@ -231,32 +231,32 @@ class Simulation {
 
   /** Lets time pass, but no more than the cluster may take to come to rest. */
   async #waitWhile(isWaiting: () => boolean): Promise<void> {
-    const stage = this.#stage;
-    const deadlineMs = stage.time.nowMs() + this.#scenario.livenessMs;
-    stage.stir();
-    await stage.settle();
-    while (isWaiting() && stage.violation === undefined && stage.time.nowMs() < deadlineMs) {
-      await stage.runUntil(stage.time.nowMs() + agreementStepMs);
+    const world = this.#world;
+    const deadlineMs = world.time.nowMs() + this.#scenario.livenessMs;
+    world.stir();
+    await world.settle();
+    while (isWaiting() && world.violation === undefined && world.time.nowMs() < deadlineMs) {
+      await world.runUntil(world.time.nowMs() + agreementStepMs);
     }
   }
 
   /** A cluster at rest knows what became of each write, or says that it has forgotten it. */
   async #settleAll(processes: readonly Process[]): Promise<void> {
-    const stage = this.#stage;
-    const { doubts } = this.#recording;
-    if (stage.violation !== undefined || !this.#isServing(stage.nodes)) return;
+    const world = this.#world;
+    const { unsettled } = this.#recording;
+    if (world.violation !== undefined || !this.#isServing(world.nodes)) return;
     // Who waits for a lock or a change has no request at the nodes, and may still be waiting.
     const isBusy = (): boolean => processes.some((process) => process.isBusy);
-    await this.#waitWhile(() => doubts.isAsking || isBusy());
-    if (isBusy() || doubts.isAsking) stage.report('every call ends', 'one has no answer');
+    await this.#waitWhile(() => unsettled.isAsking || isBusy());
+    if (isBusy() || unsettled.isAsking) world.report('every call ends', 'one has no answer');
     // One at a time: in a burst they would wait for each other, and some would run out of time.
-    for (const call of doubts.open) await this.#settle(call);
+    for (const call of unsettled.open) await this.#settle(call);
     // A call for one node is settled by that node, and one whose disk has failed stays down.
-    const open = doubts.open.find(({ doubt }) => doubt.problem?.code !== 'RAFT_NODE_DOWN');
+    const open = unsettled.open.find(({ outcome }) => outcome.problem?.code !== 'RAFT_NODE_DOWN');
     if (open === undefined) return;
-    stage.report(
+    world.report(
       'a cluster at rest settles every call',
-      open.doubt.problem?.message ?? 'no answer',
+      open.outcome.problem?.message ?? 'no answer',
     );
   }
 
@@ -265,30 +265,30 @@ class Simulation {
    * is repeated, as its error advises, for as long as the cluster may take to recover.
    */
   async #settle(call: OpenCall): Promise<void> {
-    const stage = this.#stage;
-    const { doubts } = this.#recording;
-    const deadlineMs = stage.time.nowMs() + this.#scenario.livenessMs;
+    const world = this.#world;
+    const { unsettled } = this.#recording;
+    const deadlineMs = world.time.nowMs() + this.#scenario.livenessMs;
     do {
-      if (doubts.isAsking || stage.violation !== undefined) return;
-      doubts.ask(call);
-      await this.#waitWhile(() => doubts.isAsking);
+      if (unsettled.isAsking || world.violation !== undefined) return;
+      unsettled.ask(call);
+      await this.#waitWhile(() => unsettled.isAsking);
     } while (
-      doubts.open.includes(call) &&
-      call.doubt.problem?.code === 'RAFT_TIMEOUT' &&
-      stage.time.nowMs() < deadlineMs
+      unsettled.open.includes(call) &&
+      call.outcome.problem?.code === 'RAFT_TIMEOUT' &&
+      world.time.nowMs() < deadlineMs
     );
   }
 
   /** A wait for a lock that has failed must leave nothing behind that keeps others waiting. */
   async #takeLocks(processes: readonly Process[]): Promise<void> {
-    const stage = this.#stage;
-    const [client] = stage.clients;
-    if (client === undefined || !this.#isServing(stage.nodes)) return;
+    const world = this.#world;
+    const [client] = world.clients;
+    if (client === undefined || !this.#isServing(world.nodes)) return;
     const { operations, livenessMs } = this.#scenario;
     const held = new Set(processes.map(({ heldLock }) => heldLock));
     const earlyEnd = { kind: 'timeout', timeoutMs: livenessMs / 4 } as const;
     for (const key of new Set(operations.flatMap(({ op, key }) => (op === 'lock' ? key : [])))) {
-      if (held.has(keysEnd + key) || stage.violation !== undefined) continue;
+      if (held.has(keysEnd + key) || world.violation !== undefined) continue;
       const taker = new Process(this.#recording, client);
       // The session of the client may expire meanwhile. The next try has another one.
       for (let tries = 0; tries < lockTriesMax && !taker.heldLock && !taker.isBusy; tries += 1) {
@@ -296,16 +296,16 @@ class Simulation {
         await this.#waitWhile(() => taker.isBusy);
       }
       if (taker.heldLock !== undefined) continue;
-      stage.report('a lock that nobody holds is free', `${key}: ${taker.lastError ?? 'no answer'}`);
+      world.report('a lock that nobody holds is free', `${key}: ${taker.lastError ?? 'no answer'}`);
     }
   }
 
   /** Reads every key, so that the history shows lost writes. Then the observer has to end. */
   async #readAll(): Promise<void> {
-    const stage = this.#stage;
-    const [client] = stage.clients;
-    if (stage.violation !== undefined || client === undefined) return;
-    if (!this.#isServing(stage.nodes)) return;
+    const world = this.#world;
+    const [client] = world.clients;
+    if (world.violation !== undefined || client === undefined) return;
+    if (!this.#isServing(world.nodes)) return;
     const { operations } = this.#scenario;
     const keys = [...new Set(operations.map(({ key }) => key))].sort();
     const reader = new Process(this.#recording, client);
@@ -315,7 +315,7 @@ class Simulation {
       await this.#waitWhile(() => reader.isBusy);
       error ??= reader.isBusy ? 'no answer' : reader.lastError;
     }
-    if (error !== undefined) stage.report('a cluster at rest serves reads', error);
+    if (error !== undefined) world.report('a cluster at rest serves reads', error);
     const observer = this.#observer;
     if (observer === undefined) return;
     const writeLast = async (): Promise<void> => {
@@ -327,32 +327,32 @@ class Simulation {
     if (reader.lastError === 'RAFT_SESSION_EXPIRED') await writeLast();
     await this.#waitWhile(() => !observer.keys.has(lastKey));
     if (observer.keys.has(lastKey)) return;
-    stage.report('a watch tells every change', `it was not told of '${lastKey}'`);
+    world.report('a watch tells every change', `it was not told of '${lastKey}'`);
   }
 
   async #finishPrograms(): Promise<void> {
-    const stage = this.#stage;
-    if (stage.violation !== undefined || !this.#isServing(stage.nodes)) return;
+    const world = this.#world;
+    if (world.violation !== undefined || !this.#isServing(world.nodes)) return;
     const { running } = this.#programs;
     this.#programs.finish();
     await this.#waitWhile(() => running.size > 0);
-    if (running.size > 0) stage.report('every call ends', `${[...running]} still waits`);
-    const left = (): string | undefined => leftovers(stage.nodes, stage.clients);
+    if (running.size > 0) world.report('every call ends', `${[...running]} still waits`);
+    const left = (): string | undefined => leftovers(world.nodes, world.clients);
     await this.#waitWhile(() => left() !== undefined);
     const text = left();
-    if (text !== undefined) stage.report('what has ended leaves nothing behind', text);
+    if (text !== undefined) world.report('what has ended leaves nothing behind', text);
   }
 
   #check(): void {
-    if (this.#stage.violation !== undefined) return;
+    if (this.#world.violation !== undefined) return;
     const { verdict, text = '' } = verdictOf(this.#recording.history);
     this.#verdict = verdict;
-    if (verdict === 'illegal') this.#stage.report('linearizability', text);
+    if (verdict === 'illegal') this.#world.report('linearizability', text);
   }
 
   #createProcesses(operations: readonly PlannedOperation[]): Process[] {
     const plans = groupBy(operations, ({ process }) => process);
-    const { clients } = this.#stage;
+    const { clients } = this.#world;
     const { safetyMs } = this.#scenario;
     return [...plans].flatMap(([process, plan]) => {
       const client = clients[process % clients.length];

@@ -107,9 +107,9 @@ const termsMax = 16;
 
 /** `n1 leads term 3, commit 4, applied 4, log 1 to 5: terms 1 2 2 3 3`. */
 export function nodeText(node: SimNode): string {
-  const { id, life } = node;
-  if (life === undefined) return `${id} is down`;
-  const { raft, replica } = life;
+  const { id, booted } = node;
+  if (booted === undefined) return `${id} is down`;
+  const { raft, replica } = booted;
   const { role, currentTerm, commitIndex, lastLogIndex } = raft;
   const terms: string[] = [];
   let first = lastLogIndex + 1;

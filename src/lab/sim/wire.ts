@@ -31,7 +31,7 @@ export interface WiringOptions {
   /** Draws how long a frame is under way when nothing is wrong, in ms. */
   readonly drawLatencyMs: () => number;
   /** Bytes that may be under way on one link; one frame always fits. */
-  readonly room: Pick<ScenarioOptions, 'controlBytes' | 'bulkBytes' | 'answerBytes'>;
+  readonly capacity: Pick<ScenarioOptions, 'controlBytes' | 'bulkBytes' | 'answerBytes'>;
   /** A frame has arrived at a living actor. */
   readonly deliver: (frame: SimFrame) => void;
   /** A frame was sent: for those who watch. */
@@ -170,7 +170,7 @@ export class Wire implements Channel, ClientLink {
   readonly #destination: ActorId;
   readonly #link: { readonly source: string; readonly destination: string };
   readonly #underWay = { control: 0, bulk: 0 };
-  readonly #room: { readonly control: number; readonly bulk: number };
+  readonly #capacity: { readonly control: number; readonly bulk: number };
   #lane: Lane = 'bulk';
   #kind = 0;
   #correlationId = 0;
@@ -179,9 +179,12 @@ export class Wire implements Channel, ClientLink {
     this.#wiring = wiring;
     this.#source = source;
     this.#destination = destination;
-    const { room, clients } = wiring.options;
+    const { capacity, clients } = wiring.options;
     const isAnswer = clients.some(({ actor }) => actor === destination);
-    this.#room = { control: isAnswer ? room.answerBytes : room.controlBytes, bulk: room.bulkBytes };
+    this.#capacity = {
+      control: isAnswer ? capacity.answerBytes : capacity.controlBytes,
+      bulk: capacity.bulkBytes,
+    };
     this.#link = { source: wiring.nameOf(source), destination: wiring.nameOf(destination) };
   }
 
@@ -196,7 +199,7 @@ export class Wire implements Channel, ClientLink {
     this.destinationIncarnation = living;
     if (living === 0 || (incarnation !== 0 && incarnation !== living)) return this.#refuse('dead');
     const underWay = this.#underWay[lane];
-    if (underWay > 0 && underWay + bodyBytesMax > this.#room[lane]) return this.#refuse('full');
+    if (underWay > 0 && underWay + bodyBytesMax > this.#capacity[lane]) return this.#refuse('full');
     const { bytes, offset } = this.#wiring.reserve(bodyBytesMax);
     this.bytes = bytes;
     this.offset = offset;

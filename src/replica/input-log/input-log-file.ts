@@ -1,6 +1,6 @@
 /**
- * The input logs of a run in their directory: a file for each life of each node, a line for each
- * record.
+ * The input logs of a run in their directory: a file for each incarnation of each node, a line for
+ * each record.
  *
  * A line is JSON. Its last field is a checksum of the line and of all lines before it, so reading
  * finds a line that was altered, left out or moved.
@@ -14,7 +14,7 @@ import { type BeginRecord, type InputRecord, inputLogFormat } from './input-log.
 
 const suffix = '.tape';
 
-/** `n1.2.tape` is the input log of the second life of n1. */
+/** `n1.2.tape` is the input log of the second incarnation of n1. */
 export function inputLogName(nodeId: string, incarnation: number): string {
   return `${encodeURIComponent(nodeId)}.${incarnation}${suffix}`;
 }

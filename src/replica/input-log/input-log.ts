@@ -1,13 +1,13 @@
 /**
- * The input log of a node: everything that it received in one life, in order, and what it became
- * then. Played back, the input log makes the same node again, turn by turn.
+ * The input log of a node: everything that it received in one incarnation, in order, and what it
+ * became then. Played back, the input log makes the same node again, turn by turn.
  *
  *     begin   what it was started with, and what its storage held then
  *     turn    the frames of a drain, the ticks that passed, which frames found no room; and then
  *             what the node was: term, role, leader, commit and applied index, now and then the
  *             digest of its state
  *     call    something that was asked of it between two turns
- *     end     it was closed; a life that was cut off has none
+ *     end     it was closed; an incarnation that was cut off has none
  *
  * What the node draws follows from its seed, so it is not in the input log. input-log-file.ts has
  * the lines.
@@ -101,7 +101,7 @@ export function stateOf({ raft, replica }: BootedReplica): string {
   return `${currentTerm} ${role} ${leaderId} ${commitIndex} ${lastLogIndex} ${replica.lastApplied}`;
 }
 
-/** Writes the input log of one life. */
+/** Writes the input log of one incarnation. */
 export class InputLog {
   readonly #write: (record: InputRecord) => void;
   readonly #nowMs: () => number;

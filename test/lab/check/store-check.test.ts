@@ -8,7 +8,7 @@ import { times } from '../../soak.js';
 import { type DrawnOperation, drawStoreHistory, spoil } from './store-history.js';
 import { isExplained } from './try-orders.js';
 
-const verbs: readonly DrawnOperation[] = [
+const methods: readonly DrawnOperation[] = [
   'get',
   'set',
   'cas',
@@ -196,7 +196,7 @@ test('what a store does that is right is linearizable', (t) => {
       infoRate: prng.pick([0, 0.1, 0.3]),
       watches: prng.pick([[], [{}], [{}, { prefix: 'm' }]]),
       tells: prng.chance(0.7),
-      ops: prng.chance(0.5) ? [...verbs, 'lock' as const] : prng.shuffle(verbs).slice(0, 3),
+      ops: prng.chance(0.5) ? [...methods, 'lock' as const] : prng.shuffle(methods).slice(0, 3),
     };
 
     const { verdict, reason } = check(drawStoreHistory(prng, shape));
@@ -215,7 +215,7 @@ test('the check agrees with one that tries every order, on small histories that 
       infoRate: prng.pick([0, 0.2]),
       watches: [],
       tells: prng.chance(0.6),
-      ops: prng.chance(0.5) ? verbs : prng.shuffle(verbs).slice(0, 3),
+      ops: prng.chance(0.5) ? methods : prng.shuffle(methods).slice(0, 3),
     };
     const spoilsRevisions = prng.chance(0.3);
     const events = spoil(prng, drawStoreHistory(prng, shape), { spoilsRevisions });
@@ -233,10 +233,10 @@ test('the check agrees with one that tries every order, on small histories that 
   t.true(counts.missed < counts.illegal / 50, `${counts.missed} of ${counts.illegal}`);
 });
 
-test('a long history with every verb and two watches is judged without a search', (t) => {
+test('a long history with every method and two watches is judged without a search', (t) => {
   const shape = { processes: 16, operations: 20_000, keys: 50, infoRate: 0.02, tells: true };
   const watches = [{}, { prefix: 'm' }];
-  const events = drawStoreHistory(new Prng(1), { ...shape, watches, ops: verbs });
+  const events = drawStoreHistory(new Prng(1), { ...shape, watches, ops: methods });
   const isLate = ({ op, type, key, time }: HistoryEvent): boolean =>
     op === 'increment' && type === 'ok' && key === 'nk7' && Number(time) > 100_000;
   const at = events.findIndex(isLate);

@@ -23,7 +23,7 @@ export type DrawnOperation = Exclude<HistoryEvent['op'], 'watch' | 'unlock'>;
 
 type Untimed = Partial<HistoryEvent>;
 
-interface Deed {
+interface Action {
   readonly at: number;
   readonly run: () => void;
 }
@@ -38,7 +38,7 @@ class Drawing {
   readonly #shape: StoreShape;
   readonly #store: ReferenceStore;
   readonly #events: HistoryEvent[] = [];
-  readonly #deeds: Deed[] = [];
+  readonly #actions: Action[] = [];
   /** When each revision came. */
   readonly #times: number[] = [];
   readonly #leases: string[] = [];
@@ -65,10 +65,10 @@ class Drawing {
     const { processes, watches } = this.#shape;
     for (let process = 0; process < processes; process += 1)
       this.#after(10, () => this.#next(process));
-    while (this.#deeds.length > 0) {
-      const deed = this.#deeds.shift() as Deed;
-      this.#now = deed.at;
-      deed.run();
+    while (this.#actions.length > 0) {
+      const action = this.#actions.shift() as Action;
+      this.#now = action.at;
+      action.run();
       while (this.#times.length < this.#store.log.length) this.#times.push(this.#now);
     }
     for (const range of watches) this.#watch(range);
@@ -78,9 +78,9 @@ class Drawing {
   /** Does something up to so many ns from now. */
   #after(within: number, run: () => void, atLeast = 1): void {
     const at = this.#now + atLeast + this.#prng.int(0, within);
-    let place = this.#deeds.length;
-    while (place > 0 && (this.#deeds[place - 1] as Deed).at > at) place -= 1;
-    this.#deeds.splice(place, 0, { at, run });
+    let place = this.#actions.length;
+    while (place > 0 && (this.#actions[place - 1] as Action).at > at) place -= 1;
+    this.#actions.splice(place, 0, { at, run });
   }
 
   #next(process: number): void {

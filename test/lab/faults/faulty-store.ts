@@ -54,7 +54,7 @@ export function faultyStore(options: FaultyStoreOptions): Store {
   return new FaultyStore(options) as unknown as Store;
 }
 
-/** The verbs that workloads use. */
+/** The methods that workloads use. */
 class FaultyStore {
   readonly #clock: HurriedClock;
   readonly #prng: Prng;

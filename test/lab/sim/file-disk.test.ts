@@ -1,6 +1,6 @@
 import test from 'ava';
 import { FileDisk } from '../../../src/lab/sim/disk/file-disk.js';
-import { Shadow, ShadowHistory } from '../../../src/lab/sim/disk/shadow.js';
+import { LogSummary, SummaryHistory } from '../../../src/lab/sim/disk/log-summary.js';
 import { Prng } from '../../../src/prng.js';
 import type { Storage } from '../../../src/storage/index.js';
 import { testConformance } from '../../storage/conformance.js';
@@ -162,15 +162,15 @@ test('a stall is told once', (t) => {
 });
 
 test('a history of shadows knows how the log was a few syncs ago, and not what it was before', (t) => {
-  const history = new ShadowHistory();
+  const history = new SummaryHistory();
   for (let index = 1; index <= 9; index += 1) {
     history.write((mirror) => mirror.append([makeEntry(index, 1, 8)]));
     history.endSync();
   }
-  const upTo = (lastIndex: number): Shadow => {
-    const shadow = new Shadow();
-    for (let index = 1; index <= lastIndex; index += 1) shadow.append([makeEntry(index, 1, 8)]);
-    return shadow;
+  const upTo = (lastIndex: number): LogSummary => {
+    const summary = new LogSummary();
+    for (let index = 1; index <= lastIndex; index += 1) summary.append([makeEntry(index, 1, 8)]);
+    return summary;
   };
 
   t.true(history.wasLately(upTo(8), 1));
@@ -179,18 +179,18 @@ test('a history of shadows knows how the log was a few syncs ago, and not what i
   t.false(history.wasLately(upTo(3), 9));
 });
 
-test('a shadow says how another one departs', (t) => {
-  const shadow = new Shadow();
-  shadow.saveHardState({ currentTerm: 2, votedFor: 'n1' });
-  shadow.append([makeEntry(1, 1, 8), makeEntry(2, 2, 8)]);
-  const other = Shadow.of(shadow);
-  t.is(shadow.departureOf(other, false), undefined);
+test('a summary says how another one departs', (t) => {
+  const summary = new LogSummary();
+  summary.saveHardState({ currentTerm: 2, votedFor: 'n1' });
+  summary.append([makeEntry(1, 1, 8), makeEntry(2, 2, 8)]);
+  const other = LogSummary.of(summary);
+  t.is(summary.departureOf(other, false), undefined);
 
   other.append([makeEntry(2, 1, 8)]);
-  t.is(shadow.departureOf(other, false), 'term 1 for entry 2, not 2');
+  t.is(summary.departureOf(other, false), 'term 1 for entry 2, not 2');
   other.saveHardState({ currentTerm: 2, votedFor: 'n2' });
-  t.regex(shadow.departureOf(other, false) ?? '', /a vote for n2, not 2, n1/);
+  t.regex(summary.departureOf(other, false) ?? '', /a vote for n2, not 2, n1/);
 
-  shadow.saveSnapshot({ index: 2, term: 2 });
-  t.regex(shadow.departureOf(Shadow.of(shadow), false) ?? 'none', /none/);
+  summary.saveSnapshot({ index: 2, term: 2 });
+  t.regex(summary.departureOf(LogSummary.of(summary), false) ?? 'none', /none/);
 });

@@ -104,9 +104,9 @@ test('a run on threads plays back turn by turn, crashes and all, and the command
   const at = lines.findLastIndex(({ record: logged }) => {
     return logged.kind === 'turn' && logged.frames.some(({ kind }) => kind === 1);
   });
-  const altered = lines.map((line, place): LoggedLine => {
+  const altered = lines.map((line, position): LoggedLine => {
     const { record: logged } = line;
-    if (place !== at || logged.kind !== 'turn') return line;
+    if (position !== at || logged.kind !== 'turn') return line;
     return { ...line, record: { ...logged, frames: [] } };
   });
   const { departure: departed } = await playBack(altered);
@@ -119,12 +119,12 @@ test('a turn that ends otherwise, and sends otherwise, is named', async (t) => {
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   await record(directory);
   const lines = await linesOf(directory);
-  const place = lines.findIndex(({ record: logged }) => {
+  const position = lines.findIndex(({ record: logged }) => {
     return logged.kind === 'turn' && logged.attempts.length > 0;
   });
   const alter = async (change: Partial<InputRecord>): Promise<string> => {
     const altered = lines.map((line, at) => {
-      return at === place
+      return at === position
         ? { ...line, record: { ...line.record, ...change } as InputRecord }
         : line;
     });

@@ -20,7 +20,7 @@ test.serial(
       'refused: RAFT_STORAGE_CORRUPT',
       'refused: RAFT_STORAGE_FAILED',
       'refused: RAFT_STORAGE_LOST',
-      'rest',
+      'quiescence',
       'settled as done',
       'settled as not done',
       'snapshot installed',
@@ -104,7 +104,7 @@ test('the swarm draws every kind of fault, size and option', (t) => {
 
 for (const [seed, why] of [
   [27, 'a transaction that is over commits nothing more'],
-  [10_322, 'a node does not rest while answers wait for room'],
+  [10_322, 'a node is not quiescent while answers wait for room'],
   [266, 'a disk that has lost everything has nothing left to damage'],
   [200_057, 'an older snapshot will do where the newest cannot be read'],
   [200_545, 'a last write whose session has expired is repeated'],
@@ -146,7 +146,9 @@ test('disks that lie or are lost belong to a minority, and no other one is misse
 test('values of one scenario are all different, so that a read tells who wrote it', (t) => {
   for (const { operations } of scenarios) {
     // The repeats of a named write are the same write.
-    const writes = new Map(operations.map((one, place) => [one.writeName ?? place, one.value]));
+    const writes = new Map(
+      operations.map((one, position) => [one.writeName ?? position, one.value]),
+    );
     const values = [...writes.values()].flatMap((value) => value ?? []);
 
     t.is(new Set(values).size, values.length);

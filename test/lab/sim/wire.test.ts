@@ -24,7 +24,7 @@ function createBench(latencies: number[] = []): Bench {
     clients: [{ id: 'c1', actor: 100 }],
     seed: 1,
     drawLatencyMs: () => latencies.shift() ?? 1,
-    room: { controlBytes: 64, bulkBytes: 256, answerBytes: 16 },
+    capacity: { controlBytes: 64, bulkBytes: 256, answerBytes: 16 },
     deliver: (frame) => arrived.push(frame),
     sent: () => {},
     ring: () => {},

@@ -22,7 +22,7 @@ export type PageReign = readonly [
   until: number | null,
 ];
 
-/** One key, or the whole store. Operations are named by their place in the list. */
+/** One key, or the whole store. Operations are named by their index in the list. */
 export interface PageKey {
   readonly history: string;
   /** `null`: the whole store. */

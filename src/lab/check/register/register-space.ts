@@ -32,7 +32,7 @@ interface Kind {
 }
 
 /** Where a search stands. */
-interface Place {
+interface SearchState {
   readonly value: number;
   /** An operation of unknown outcome wrote the value, so the next operation has to need it. */
   readonly isFresh: boolean;
@@ -117,10 +117,10 @@ export class RegisterSpace implements SearchSpace {
   }
 
   /** The moves to try when no rule names the next one. */
-  #choices(place: Place): readonly number[] {
-    const { value, isFresh, firstReturn } = place;
+  #choices(current: SearchState): readonly number[] {
+    const { value, isFresh, firstReturn } = current;
     if (!isFresh && !this.#isAnyAvoided(value)) {
-      const block = this.#wholeBlock(place);
+      const block = this.#wholeBlock(current);
       if (block !== undefined) return [block];
     }
     const writers = this.#list.open.filter((operation) => {
@@ -128,7 +128,10 @@ export class RegisterSpace implements SearchSpace {
       return !isFresh || this.#makesUse(operation, value);
     });
     const urgent = this.#list.operationAt(firstReturn);
-    return [...this.#oneOfAKind(writers, this.#at('needs', urgent)), ...this.#explanations(place)];
+    return [
+      ...this.#oneOfAKind(writers, this.#at('needs', urgent)),
+      ...this.#explanations(current),
+    ];
   }
 
   #at(column: 'needs' | 'avoids' | 'writes', operation: number): number {
@@ -200,7 +203,7 @@ export class RegisterSpace implements SearchSpace {
   }
 
   /** Rule 3. */
-  #wholeBlock({ value, firstReturn }: Place): number | undefined {
+  #wholeBlock({ value, firstReturn }: SearchState): number | undefined {
     const { open } = this.#list;
     if (this.#optionalNeeding[value] !== 0) return undefined;
     const needing = this.#needing[value] as number;
@@ -279,7 +282,7 @@ export class RegisterSpace implements SearchSpace {
   }
 
   /** Rule 5: writes of unknown outcome that make an open operation possible. */
-  #explanations({ value, isFresh, firstReturn }: Place): number[] {
+  #explanations({ value, isFresh, firstReturn }: SearchState): number[] {
     if (this.#kindsByWrites.size === 0) return [];
     const found: number[] = [];
     // By wanted value: whether it may be written by a set, which is possible in any state.

@@ -6,39 +6,39 @@
  * can tell whether it has been here before by comparing two numbers.
  */
 export class ContentTrees {
-  /** No place has an item. An item is a whole number > 0. */
+  /** No slot has an item. An item is a whole number > 0. */
   readonly empty = 0;
   readonly #left: number[] = [0];
   readonly #right: number[] = [0];
   readonly #trees = new Map<number, number>();
-  /** The bit of a place that decides at the root. */
+  /** The bit of a slot that decides at the root. */
   readonly #rootBit: number;
 
-  /** For places from 0 to `places - 1`. */
-  constructor(places: number) {
-    this.#rootBit = places < 2 ? 1 : 2 ** (Math.ceil(Math.log2(places)) - 1);
+  /** For slots from 0 to `slots - 1`. */
+  constructor(slots: number) {
+    this.#rootBit = slots < 2 ? 1 : 2 ** (Math.ceil(Math.log2(slots)) - 1);
   }
 
-  /** The item at a place; 0 if there is none. */
-  at(contents: number, place: number): number {
+  /** The item at a slot; 0 if there is none. */
+  at(contents: number, slot: number): number {
     let tree = contents;
     for (let bit = this.#rootBit; bit > 0 && tree !== 0; bit >>= 1) {
-      tree = (place & bit ? this.#right[tree] : this.#left[tree]) as number;
+      tree = (slot & bit ? this.#right[tree] : this.#left[tree]) as number;
     }
     return tree;
   }
 
-  /** The same contents with another item at a place, or 0 for none. */
-  with(contents: number, place: number, item: number): number {
-    return this.#put(contents, { place, item, bit: this.#rootBit });
+  /** The same contents with another item at a slot, or 0 for none. */
+  with(contents: number, slot: number, item: number): number {
+    return this.#put(contents, { slot, item, bit: this.#rootBit });
   }
 
-  #put(tree: number, { place, item, bit }: { place: number; item: number; bit: number }): number {
+  #put(tree: number, { slot, item, bit }: { slot: number; item: number; bit: number }): number {
     if (bit === 0) return item;
-    const next = { place, item, bit: bit >> 1 };
+    const next = { slot, item, bit: bit >> 1 };
     const left = this.#left[tree] as number;
     const right = this.#right[tree] as number;
-    return place & bit
+    return slot & bit
       ? this.#treeOf(left, this.#put(right, next))
       : this.#treeOf(this.#put(left, next), right);
   }

@@ -1,6 +1,6 @@
 /** Checks the history of a whole store, and says in words what is wrong with it. */
 import { stuckAfter } from '../entry-list.js';
-import { fullLabelOf, placeOf } from '../label.js';
+import { fullLabelOf, whereIs } from '../label.js';
 import type { Operation } from '../operation.js';
 import { findContradiction, joinRepeats } from '../repeats.js';
 import { type Exhausted, type SearchLimits, search, type Verdict } from '../search.js';
@@ -8,7 +8,7 @@ import type { Act } from './store-acts.js';
 import { type StoreProblem, storeProblem } from './store-problem.js';
 import { StoreSpace } from './store-space.js';
 
-/** The result for a whole store. Operations are places in its history; see `PartResult`. */
+/** The result for a whole store. Operations are indexes into its history; see `PartResult`. */
 export interface StoreResult {
   readonly verdict: Verdict;
   readonly exhausted: Exhausted | undefined;
@@ -62,7 +62,7 @@ function blame(
   }
   const isOpen = (problem.calls[mark.act] as number) < (problem.returns[urgent] as number);
   if (isOpen) return { act: earlier, reason: space.complaint(state, mark.act) };
-  const other = `'${fullLabelOf(earlier.operation)}' ${placeOf(earlier.operation)}`;
+  const other = `'${fullLabelOf(earlier.operation)}' ${whereIs(earlier.operation)}`;
   const times = `it has revision ${act.revision}, but ended before ${other} began`;
   return { act, reason: `${times}, which has revision ${earlier.revision}` };
 }

@@ -11,7 +11,7 @@
  */
 import { EntryList, never } from '../entry-list.js';
 import { groupBy } from '../groups.js';
-import { fullLabelOf, placeOf } from '../label.js';
+import { fullLabelOf, whereIs } from '../label.js';
 import type { SearchSpace } from '../search.js';
 import type { Act } from './store-acts.js';
 import {
@@ -165,16 +165,16 @@ export class StoreSpace implements SearchSpace {
   #hasFitted(act: number, next: number): boolean {
     const { acts, marks, calls, returns } = this.#problem;
     const { steps } = acts[act] as Act;
-    for (let place = next; place >= 0; place -= 1) {
-      const contents = this.#contentsBefore[place] ?? this.#model.empty;
-      if (this.#model.perform(contents, steps, this.#between(place))) return true;
-      const before = marks[place - 1]?.act ?? impossible;
+    for (let index = next; index >= 0; index -= 1) {
+      const contents = this.#contentsBefore[index] ?? this.#model.empty;
+      if (this.#model.perform(contents, steps, this.#between(index))) return true;
+      const before = marks[index - 1]?.act ?? impossible;
       if (before !== impossible && (returns[before] as number) < (calls[act] as number)) break;
     }
     return false;
   }
 
-  /** The place of the mark that comes next. */
+  /** The index of the mark that comes next. */
   nextMark(state: number): number {
     return (this.#states[state] as State).next;
   }
@@ -186,7 +186,7 @@ export class StoreSpace implements SearchSpace {
     const { steps, revision } = acts[act] as Act;
     const wrong = this.#model.complaint(contents, steps);
     const words = (other: Act | undefined): string =>
-      other === undefined ? '' : `'${fullLabelOf(other.operation)}' ${placeOf(other.operation)}`;
+      other === undefined ? '' : `'${fullLabelOf(other.operation)}' ${whereIs(other.operation)}`;
     if (wrong !== undefined) {
       const at = wrong.key === undefined ? 0 : this.#model.revisionOf(contents, wrong.key);
       const writer = marks.find((mark) => mark.revision === at && at > 0)?.act ?? impossible;
@@ -203,7 +203,7 @@ export class StoreSpace implements SearchSpace {
     });
     if (witness === undefined) return 'no order explains it';
     const { operation } = witness;
-    return `'${fullLabelOf(operation)}' ${placeOf(operation)} saw something else`;
+    return `'${fullLabelOf(operation)}' ${whereIs(operation)} saw something else`;
   }
 
   /** An act that can go first, because it changes nothing for the others. */
@@ -286,8 +286,8 @@ export class StoreSpace implements SearchSpace {
       const told = at === revision ? entries : [];
       return (
         seen.length === told.length &&
-        told.every((entry, place) => {
-          return entry.key === seen[place] && this.#model.matches(contents, entry);
+        told.every((entry, index) => {
+          return entry.key === seen[index] && this.#model.matches(contents, entry);
         })
       );
     });

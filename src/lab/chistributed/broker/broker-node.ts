@@ -30,12 +30,12 @@ export interface BrokerNodeOptions {
   readonly storage: Storage;
   /** Fixes the election timeouts; different for each node. */
   readonly seed: string;
-  /** Which life of this node it is, 1 to 1,000,000: two lives in a row differ. */
+  /** Which incarnation of this node it is, 1 to 1,000,000: two incarnations in a row differ. */
   readonly incarnation: number;
   /** Sends a message to the broker; messages stay in order. */
   readonly send: (message: RecordFields) => void;
   /** Whether there is room for messages to peers. */
-  readonly hasRoom: () => boolean;
+  readonly hasSpace: () => boolean;
   /** Told what goes on, a line at a time, for `--debug`. */
   readonly log: (line: string) => void;
 }
@@ -74,7 +74,7 @@ export class BrokerNode implements Disposable {
   #ticking: Timer | undefined;
 
   constructor(options: BrokerNodeOptions) {
-    const { name, peers, clock, incarnation, hasRoom } = options;
+    const { name, peers, clock, incarnation, hasSpace } = options;
     this.#options = options;
     const names = [...new Set([name, ...peers])].sort();
     this.#members = names.map((id, at) => ({ id, actor: at + 1 }));
@@ -92,7 +92,7 @@ export class BrokerNode implements Disposable {
     const way = { source: this.#self.actor, sourceIncarnation: incarnation };
     const deliver = (frame: SentFrame): void => this.#deliver(frame);
     for (let destination = 1; destination <= this.#clientActor; destination += 1) {
-      const channel = new FrameChannel({ ...way, destination, hasRoom, deliver });
+      const channel = new FrameChannel({ ...way, destination, hasSpace, deliver });
       this.#channels.set(destination, channel);
     }
     this.#ticks = new TickCounter(timing.tickMs, clock.nowMs());
@@ -223,7 +223,7 @@ export class BrokerNode implements Disposable {
   }
 
   #receiveFromPeer(message: RecordFields): void {
-    // A message from before this life began is lost: Raft does not mind.
+    // A message from before this incarnation began is lost: Raft does not mind.
     if (this.#replica === undefined) return;
     try {
       const frame = this.#link.frameOf(message);

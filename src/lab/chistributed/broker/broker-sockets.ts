@@ -72,7 +72,7 @@ export class BrokerSockets implements Disposable {
     void this.#drainDealer();
   }
 
-  get hasRoom(): boolean {
+  get hasSpace(): boolean {
     return this.#queue.length < queueMax;
   }
 

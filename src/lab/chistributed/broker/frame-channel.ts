@@ -4,14 +4,14 @@ import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { Channel } from '../../../replica/channel.js';
 
 export interface SentFrame extends Frame {
-  /** The life that the frame is for; 0 for any. */
+  /** The incarnation that the frame is for; 0 for any. */
   readonly destinationIncarnation: number;
 }
 
 export interface FrameChannelOptions
   extends Pick<SentFrame, 'source' | 'sourceIncarnation' | 'destination'> {
   /** A frame that finds no room is refused: a lost message. */
-  readonly hasRoom: () => boolean;
+  readonly hasSpace: () => boolean;
   /** Called when a frame ends, which then belongs to the receiver. */
   readonly deliver: (frame: SentFrame) => void;
 }
@@ -36,7 +36,7 @@ export class FrameChannel implements Channel {
     correlationId = 0,
     destinationIncarnation = 0,
   ): boolean {
-    if (!this.#options.hasRoom()) return false;
+    if (!this.#options.hasSpace()) return false;
     this.bytes = Buffer.allocUnsafe(bodyBytesMax);
     this.#head = { lane, kind, correlationId, destinationIncarnation };
     return true;

@@ -14,7 +14,7 @@ import type { Member, Replica } from '../../../replica/replica.js';
 export interface NodeClientOptions {
   readonly actor: ActorId;
   readonly node: Member;
-  /** The life of the node. */
+  /** The incarnation of the node. */
   readonly incarnation: number;
   /** What runs in the node; `undefined` until it begins. Until then requests wait. */
   readonly replica: () => Replica | undefined;

@@ -16,7 +16,7 @@ import type { SentFrame } from './frame-channel.js';
 export interface PeerLinkOptions {
   readonly self: Member;
   readonly members: readonly Member[];
-  /** The life of this node. */
+  /** The incarnation of this node. */
   readonly incarnation: number;
 }
 
@@ -39,7 +39,7 @@ export class PeerLink {
 
   /**
    * The frame that a message stands for; `undefined` for one of an unknown type or sender, or that
-   * answers another life. Throws `RAFT_INVALID_OPTION` for a field that is missing or wrong.
+   * answers another incarnation. Throws `RAFT_INVALID_OPTION` for a field that is missing or wrong.
    */
   frameOf({ type, source, frame, ...fields }: RecordFields): SentFrame | undefined {
     const { self, members, incarnation } = this.#options;
@@ -54,9 +54,15 @@ export class PeerLink {
     }
     const written = frameOfRecord({ type: String(type), fields });
     if (written === undefined) return undefined;
-    const anyLife = { sourceIncarnation: 0, destinationIncarnation: 0 };
+    const anyIncarnation = { sourceIncarnation: 0, destinationIncarnation: 0 };
     const body = { bytes: Buffer.from(written.body), start: 0, end: written.body.length };
-    return { source: sender.actor, destination: self.actor, ...anyLife, ...written, ...body };
+    return {
+      source: sender.actor,
+      destination: self.actor,
+      ...anyIncarnation,
+      ...written,
+      ...body,
+    };
   }
 }
 

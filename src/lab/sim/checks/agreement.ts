@@ -6,9 +6,9 @@ import type { SimNode } from '../node.js';
 export function leaderOf(nodes: readonly SimNode[]): SimNode | undefined {
   let found: SimNode | undefined;
   for (const node of nodes) {
-    const raft = node.life?.raft;
+    const raft = node.booted?.raft;
     if (raft?.role !== 'leader') continue;
-    if (raft.currentTerm > (found?.life?.raft.currentTerm ?? -1)) found = node;
+    if (raft.currentTerm > (found?.booted?.raft.currentTerm ?? -1)) found = node;
   }
   return found;
 }
@@ -19,16 +19,16 @@ export function disagreement(
   clients: readonly SimClient[],
 ): string | undefined {
   const leader = leaderOf(nodes);
-  const led = leader?.life;
+  const led = leader?.booted;
   if (leader === undefined || led === undefined) return 'nobody leads';
   if (led.machine.isBusy) return `${leader.id} applies an entry`;
   const digest = led.machine.digest();
   for (const node of nodes) {
     // Its directory has lost something: it stays away until somebody repairs it.
     if (node.isRefused) continue;
-    const life = node.life;
-    if (life === undefined) return `${node.id} is down`;
-    const { raft, replica, machine } = life;
+    const booted = node.booted;
+    if (booted === undefined) return `${node.id} is down`;
+    const { raft, replica, machine } = booted;
     const { id } = node;
     if (node.isStalled) return `${id} waits for its disk`;
     if (raft.leaderId !== leader.id) return `${id} follows ${raft.leaderId ?? 'nobody'}`;

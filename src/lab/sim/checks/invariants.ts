@@ -50,9 +50,9 @@ export class Invariants {
 
   /** A node has done a turn. */
   turned(node: SimNode): void {
-    const { life, storage } = node;
-    if (life === undefined || storage === undefined) return;
-    const { raft, replica, machine } = life;
+    const { booted, storage } = node;
+    if (booted === undefined || storage === undefined) return;
+    const { raft, replica, machine } = booted;
     const last = this.#lastTurnOf(node);
     const { currentTerm, commitIndex } = raft;
     const { lastApplied } = replica;
@@ -148,9 +148,9 @@ export class Invariants {
   }
 
   #committed(node: SimNode, before: number): void {
-    const { life } = node;
-    if (life === undefined) return;
-    const { raft } = life;
+    const { booted } = node;
+    if (booted === undefined) return;
+    const { raft } = booted;
     const known = this.ledger.commitIndex;
     for (let index = before + 1; index <= raft.commitIndex; index += 1) {
       const term = raft.termAt(index);
@@ -173,7 +173,7 @@ export class Invariants {
   }
 
   #matchesRise(node: SimNode, last: LastTurn): void {
-    const progress = node.life?.raft.status().progress ?? {};
+    const progress = node.booted?.raft.status().progress ?? {};
     for (const [id, { matchIndex, nextIndex }] of Object.entries(progress)) {
       const before = last.matches.get(id) ?? 0;
       if (matchIndex < before) this.#rises(node, `match index of ${id}`, before, matchIndex);

@@ -64,7 +64,7 @@ export class Ledger {
     }
   }
 
-  /** A new life of a node has found this log. */
+  /** A new incarnation of a node has found this log. */
   recovered(nodeId: string, log: StoredLog): void {
     for (const { index, term } of log.headers()) {
       const known = this.#written.get(keyOf(index, term));

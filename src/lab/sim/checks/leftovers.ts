@@ -16,9 +16,9 @@ export function leftovers(
       [`readers of ${id}`, readers],
     );
   }
-  for (const { id, life } of nodes) {
-    if (life === undefined) continue;
-    const { replica, machine } = life;
+  for (const { id, booted } of nodes) {
+    if (booted === undefined) continue;
+    const { replica, machine } = booted;
     tables.push(
       [`requests at ${id}`, replica.gauges.pending],
       [`watches and holds at ${id}`, replica.watches.size],

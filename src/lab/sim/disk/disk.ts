@@ -18,7 +18,7 @@ import {
   saveSnapshot,
 } from '../../../storage/index.js';
 import type { VirtualTime } from '../virtual-time.js';
-import { StorageLife, type StorageWatch } from './storage-incarnation.js';
+import { StorageIncarnation, type StorageWatch } from './storage-incarnation.js';
 
 export interface DiskSizes {
   readonly logBytesMax: number;
@@ -31,7 +31,7 @@ export interface DiskSizes {
 export interface Disk {
   /** What would be found after a crash now. */
   readonly durable: Pick<StoredLog, 'hardState' | 'snapshotIndex' | 'lastIndex' | 'termAt'>;
-  /** Opens the storage for a new life of the node. Throws what a storage throws. */
+  /** Opens the storage for a new incarnation of the node. Throws what a storage throws. */
   open(): Storage;
   /** Whether the power has failed, so that the node is as good as dead. */
   readonly isPowerless: boolean;
@@ -64,7 +64,7 @@ export class MemoryDisk implements Disk {
   readonly #options: MemoryDiskOptions;
   #buffers: MemoryStorageBuffers;
   #durable: Storage;
-  #life: StorageLife | undefined;
+  #incarnation: StorageIncarnation | undefined;
 
   constructor(options: MemoryDiskOptions) {
     this.#options = options;
@@ -86,8 +86,8 @@ export class MemoryDisk implements Disk {
   }
 
   crash(): void {
-    this.#life?.end(this.#options.drawKept(this.#life.pending));
-    this.#life = undefined;
+    this.#incarnation?.end(this.#options.drawKept(this.#incarnation.pending));
+    this.#incarnation = undefined;
   }
 
   mayRefuse(): boolean {
@@ -99,8 +99,8 @@ export class MemoryDisk implements Disk {
   }
 
   discard(): void {
-    this.#life?.end(0);
-    this.#life = undefined;
+    this.#incarnation?.end(0);
+    this.#incarnation = undefined;
     giveMemory(this.#buffers);
   }
 
@@ -110,7 +110,7 @@ export class MemoryDisk implements Disk {
     const mirror = Object.assign(durable, {
       saveSnapshot: (snapshot: Snapshot) => saveSnapshot(durable, snapshot),
     });
-    this.#life = new StorageLife({
+    this.#incarnation = new StorageIncarnation({
       live,
       persist: (write) => write(mirror),
       watch,
@@ -168,8 +168,8 @@ function keyOf({ logBytesMax, entryBytesMax, entriesMax, snapshotBytesMax }: Dis
 
 function copyMemory(from: MemoryStorageBuffers, to: MemoryStorageBuffers): void {
   const sources = partsOf(from);
-  for (const [place, target] of partsOf(to).entries()) {
-    const source = new Uint8Array(sources[place] as SharedArrayBuffer);
+  for (const [position, target] of partsOf(to).entries()) {
+    const source = new Uint8Array(sources[position] as SharedArrayBuffer);
     growMemory(target, source.length);
     new Uint8Array(target).set(source);
   }

@@ -2,8 +2,8 @@
  * A node's directory on a disk that can lose its power, fail, and lie. The write-ahead log and the
  * snapshot files are those of `createCluster({ dataDir })`. Only the file system is simulated.
  *
- *     StorageLife ── write-ahead log ── FaultyFileSystem ── SimulatedDisk
- *          └── shadow: what is durable, which each new life has to find again
+ *     StorageIncarnation ── write-ahead log ── FaultyFileSystem ── SimulatedDisk
+ *          └── summary: what is durable, which each new incarnation has to find again
  *
  * A node must refuse a directory that has lost something durable, and accept a sound one.
  */
@@ -13,9 +13,9 @@ import { type DiskFaults, FaultyFileSystem } from '../../../storage/file-system/
 import { openFileStorage, type Storage } from '../../../storage/index.js';
 import type { Report } from '../checks/ledger.js';
 import type { Disk, DiskSizes } from './disk.js';
-import { Shadow, ShadowHistory } from './shadow.js';
+import { LogSummary, SummaryHistory } from './log-summary.js';
 import { SimulatedDisk } from './simulated-disk.js';
-import { StorageLife, type StorageWatch, type Write } from './storage-incarnation.js';
+import { StorageIncarnation, type StorageWatch, type Write } from './storage-incarnation.js';
 
 export interface FileDiskOptions {
   readonly nodeId: string;
@@ -39,14 +39,14 @@ export class FileDisk implements Disk {
   readonly #options: FileDiskOptions;
   #disk = new SimulatedDisk();
   #fileSystem: FaultyFileSystem;
-  readonly #history = new ShadowHistory();
+  readonly #history = new SummaryHistory();
   /** Whether the disk was ever made to report errors. */
   #isLoud = false;
   /** How often data was damaged without an error. */
   #spoiled = 0;
-  /** What the last life had not synced. */
+  /** What the last incarnation had not synced. */
   #unsynced: readonly Write[] = [];
-  #life: StorageLife | undefined;
+  #incarnation: StorageIncarnation | undefined;
   #isFounded = false;
   #isPowerless = false;
   /** Changes of the disk until the power fails. */
@@ -58,7 +58,7 @@ export class FileDisk implements Disk {
     this.#fileSystem = this.#mount();
   }
 
-  get durable(): Shadow {
+  get durable(): LogSummary {
     return this.#history.now;
   }
 
@@ -73,14 +73,14 @@ export class FileDisk implements Disk {
       fileSystem: this.#fileSystem,
     });
     this.#isFounded = true;
-    this.#compare(Shadow.of(live.log));
+    this.#compare(LogSummary.of(live.log));
     watch.recovered(live.log);
     return this.#begin(live);
   }
 
   crash(): void {
-    this.#unsynced = this.#life?.abort() ?? this.#unsynced;
-    this.#life = undefined;
+    this.#unsynced = this.#incarnation?.abort() ?? this.#unsynced;
+    this.#incarnation = undefined;
     if (this.#isPowerless) this.#restorePower();
   }
 
@@ -147,8 +147,8 @@ export class FileDisk implements Disk {
   }
 
   discard(): void {
-    this.#life?.abort();
-    this.#life = undefined;
+    this.#incarnation?.abort();
+    this.#incarnation = undefined;
   }
 
   #mount(): FaultyFileSystem {
@@ -178,7 +178,7 @@ export class FileDisk implements Disk {
 
   #begin(live: Storage): Storage {
     const sync = live.sync.bind(live);
-    this.#life = new StorageLife({
+    this.#incarnation = new StorageIncarnation({
       live,
       persist: (write) => this.#history.write(write),
       watch: this.#options.watch,
@@ -201,21 +201,21 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Checks that a new life finds everything that was durable, and no more than the first part of
-   * what was not synced.
+   * Checks that a new incarnation finds everything that was durable, and no more than the first
+   * part of what was not synced.
    *
    * A log notices damage by what a later sync has written behind it. If that is damaged as well, or
    * there was no later sync, the damage looks like a torn tail. So a disk that has lied this often
    * may lose the end of a log without a trace. That is no violation, but the node has to stay away,
    * so this throws.
    */
-  #compare(found: Shadow): void {
+  #compare(found: LogSummary): void {
     const { nodeId, report, watch } = this.#options;
     const unsynced = this.#unsynced;
     this.#unsynced = [];
     // A snapshot that cannot be read counts as damaged. The one before it is good enough.
     const mayFallBack = this.#isSpoiled || this.#isLoud;
-    const state = Shadow.of(this.#history.now);
+    const state = LogSummary.of(this.#history.now);
     const first = state.departureOf(found, mayFallBack);
     let departure = first;
     let kept = 0;

@@ -1,8 +1,8 @@
 /**
- * What one life of a node has written and not synced: what the node believes is kept apart from
- * what a crash would leave.
+ * What one incarnation of a node has written and not synced: what the node believes is kept apart
+ * from what a crash would leave.
  *
- *     replica ──change──> the storage of this life          (what the node believes)
+ *     replica ──change──> the storage of this incarnation          (what the node believes)
  *                  └────> writes not synced ──sync──> mirror (what is durable)
  */
 import { isRaftError } from '../../../errors.js';
@@ -19,7 +19,7 @@ import type {
 export interface StorageWatch {
   /** Entries are about to be written. */
   append(entries: readonly Entry[], log: StoredLog): void;
-  /** A new life has opened what an earlier one left. */
+  /** A new incarnation has opened what an earlier one left. */
   recovered(log: StoredLog): void;
   /** A rare event happened that some runs should have. */
   reached(what: string): void;
@@ -33,7 +33,7 @@ export interface Mirror extends Pick<Storage, 'saveHardState' | 'append' | 'trim
 /** A change that is durable once it was done to the mirror. */
 export type Write = (mirror: Mirror) => unknown;
 
-export interface LifeOptions {
+export interface IncarnationOptions {
   /** The storage that the node uses. Its changes are noted from now on. */
   readonly live: Storage;
   /** Does a change to what is durable. */
@@ -48,14 +48,14 @@ export interface LifeOptions {
   readonly ended: () => void;
 }
 
-export class StorageLife {
-  readonly #options: LifeOptions;
-  /** Oldest first; the first one is number `#synced` of this life. */
+export class StorageIncarnation {
+  readonly #options: IncarnationOptions;
+  /** Oldest first; the first one is number `#synced` of this incarnation. */
   #writes: Write[] = [];
   #synced = 0;
   #isEnded = false;
 
-  constructor(options: LifeOptions) {
+  constructor(options: IncarnationOptions) {
     const { live, watch, isDelayed, pieces } = options;
     this.#options = options;
     const saveHardState = live.saveHardState.bind(live);
@@ -120,7 +120,7 @@ export class StorageLife {
     });
   }
 
-  /** Ends the life. The first `kept` of the writes that were not synced survive. */
+  /** Ends the incarnation. The first `kept` of the writes that were not synced survive. */
   end(kept: number): void {
     if (this.#isEnded) return;
     this.#write(this.#synced + kept);
@@ -129,7 +129,7 @@ export class StorageLife {
     this.#options.ended();
   }
 
-  /** Ends the life, and returns what was not synced. */
+  /** Ends the incarnation, and returns what was not synced. */
   abort(): readonly Write[] {
     const writes = this.#writes;
     this.end(0);

@@ -48,7 +48,7 @@ export async function deadlines(program: Program): Promise<void> {
     program.repeat(plan.pauseMs, async (store) => {
       const calledMs = program.nowMs;
       if (isRaftError(await program.attempt('probe', store.set('probe', 0)))) return;
-      if (store === program.stage.clients[0]?.store) {
+      if (store === program.world.clients[0]?.store) {
         judge.probes.push({ calledMs, doneMs: program.nowMs });
       }
       const entries = await program.attempt('entries', listOf(store.entries({ prefix })));
@@ -56,14 +56,14 @@ export async function deadlines(program: Program): Promise<void> {
     }),
     // What has ended while the store was closed is gone for the first read, without a write.
     program.repeat(plan.pauseMs / 4, async (store) => {
-      const { atMs = 0, untilMs = 0 } = program.stage.host.downtimes.at(-1) ?? {};
+      const { atMs = 0, untilMs = 0 } = program.world.host.downtimes.at(-1) ?? {};
       if (atMs === 0 || program.nowMs > untilMs + plan.pauseMs / 2) return;
       const entries = await program.attempt('entries', listOf(store.entries({ prefix })));
       if (!isRaftError(entries)) judge.found(entries, untilMs);
     }),
   ]);
 
-  await program.rest;
+  await program.healed;
   const thread = program.anyThread();
   await program.sleep(thread, shortMsMax + 2 * restSlackMs);
   const entries = await program.demand('a cluster at rest serves reads', 'entries', () => {
@@ -95,18 +95,18 @@ class DeadlineJudge {
     const write = { calledMs: program.nowMs, ttlMs, doneMs: never };
     this.#writes.set(markOf(value), write);
     const key = `${prefix}${prng.int(1, 3 * plan.count)}`;
-    const terms = ttlMs === never ? {} : { ttlMs };
-    if (prng.chance(0.1)) return await this.#count(store, markOf(value), terms);
-    const call = store.set(key, value, terms);
+    const expiry = ttlMs === never ? {} : { ttlMs };
+    if (prng.chance(0.1)) return await this.#count(store, markOf(value), expiry);
+    const call = store.set(key, value, expiry);
     if (!isRaftError(await program.attempt(`set ${key} for ${ttlMs} ms`, call))) this.#done(value);
   }
 
   /** Only the increment that creates a key gives it a deadline. */
-  async #count(store: Client, mark: number, terms: { readonly ttlMs?: number }): Promise<void> {
+  async #count(store: Client, mark: number, expiry: { readonly ttlMs?: number }): Promise<void> {
     const program = this.#program;
     const key = `${prefix}sum ${mark}`;
     const what = `increment ${key}`;
-    if (isRaftError(await program.attempt(what, store.increment(key, mark, terms)))) return;
+    if (isRaftError(await program.attempt(what, store.increment(key, mark, expiry)))) return;
     this.#done(mark);
     await program.attempt(what, store.increment(key, 0, { ttlMs: hourMs }));
   }
@@ -117,7 +117,7 @@ class DeadlineJudge {
       const write = this.#watched.get(key);
       this.#watched.set(key, type === 'set' ? this.#done(value) : undefined);
       if (type === 'set' || write === undefined) continue;
-      this.#program.stage.reach('key expired');
+      this.#program.world.reach('key expired');
       const livedMs = nowMs - write.calledMs;
       if (livedMs + this.#movedMs(write, 'ahead') >= write.ttlMs) continue;
       const text = `${key} had ${write.ttlMs} ms, and was gone after ${livedMs.toFixed(3)}`;
@@ -127,7 +127,7 @@ class DeadlineJudge {
 
   /** These entries were there at `atMs` or later. */
   found(entries: readonly StoreEntry[], atMs: number): void {
-    const slackMs = slackTicks * this.#program.stage.setup.options.tickMs;
+    const slackMs = slackTicks * this.#program.world.setup.options.tickMs;
     for (const { key, value } of entries) {
       const write = this.#done(value);
       const livedMs = atMs - write.doneMs;
@@ -146,7 +146,7 @@ class DeadlineJudge {
 
   /** The sum of the jumps that a later run cannot tell from time in which the store was closed. */
   #movedMs({ calledMs }: Write, way: 'ahead' | 'back'): number {
-    const { jumps, downtimes } = this.#program.stage.host;
+    const { jumps, downtimes } = this.#program.world.host;
     const sign = way === 'ahead' ? 1 : -1;
     const unseen = jumps.filter(({ atMs }) => {
       const next = downtimes.find(({ untilMs }) => untilMs >= atMs);

@@ -27,7 +27,7 @@ export async function feed(program: Program): Promise<void> {
     return Promise.all(Array.from({ length: prng.int(1, plan.count) }, () => write(store)));
   });
 
-  await program.rest;
+  await program.healed;
   const { store } = program.anyThread();
   const key = 'feed/quiet';
   const { revision } = await program.demand('a cluster at rest serves writes', key, () => {

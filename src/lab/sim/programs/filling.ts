@@ -23,7 +23,7 @@ export async function filling(program: Program): Promise<void> {
       const length = prng.int(1, plan.count);
       const results = await Promise.all(Array.from({ length }, () => files.add(store)));
       if (!results.some(isFull) || prng.chance(0.5)) return;
-      program.stage.reach('store full');
+      program.world.reach('store full');
       const some = prng.chance(0.5) ? range : { prefix: `file/${prng.int(1, 9)}` };
       const deleted = await program.attempt('delete', store.delete(some));
       if (isFull(deleted)) program.report(empties, `${deleted}`);
@@ -31,7 +31,7 @@ export async function filling(program: Program): Promise<void> {
     program.repeat(plan.pauseMs, (store) => program.attempt('hit', store.increment('hits'))),
   ]);
 
-  await program.rest;
+  await program.healed;
   const { store } = program.anyThread();
   await files.fill(store);
   for (let left = hitsCount; left > 0; left -= 1) {
@@ -67,7 +67,7 @@ class Files {
   async fill(store: Client): Promise<void> {
     const program = this.#program;
     const { valueBytes, count } = program.plan;
-    const { storeBytesMax, disk } = program.stage.setup.options;
+    const { storeBytesMax, disk } = program.world.setup.options;
     for (
       let left = (storeBytesMax ?? disk?.freeBytes ?? 0) / valueBytes;
       left > -2 * count;

@@ -52,7 +52,7 @@ export async function locks(program: Program): Promise<void> {
     prng.chance(0.5) && program.repeat(plan.pauseMs, (store) => judge.breakOne(store)),
   ]);
 
-  await program.rest;
+  await program.healed;
   const { store } = program.anyThread();
   const data = keys.map((key) => [key, 0] as const);
   await program.demand(apart, 'setMany', () => store.setMany(data, patient));
@@ -102,7 +102,7 @@ class LockJudge {
     for (const { name, token } of listed.filter((info) => names.includes(info.name))) {
       this.#broken.add(token);
       const isBroken = await program.attempt(`break ${token}`, store.breakLock(name, { token }));
-      if (isBroken === true) program.stage.reach('lock broken');
+      if (isBroken === true) program.world.reach('lock broken');
     }
   }
 

@@ -13,7 +13,7 @@ export async function payments(program: Program): Promise<void> {
     const call = store.increment(key, 1, { once: { session: `payment ${number}`, serial: 1 } });
     const sum = await program.attempt(`increment ${key}`, call);
     if (isRaftError(sum)) return;
-    if (acknowledged.has(key)) program.stage.reach('named write repeated');
+    if (acknowledged.has(key)) program.world.reach('named write repeated');
     acknowledged.add(key);
     if (sum !== 1) program.report(once, `${key} is ${sum}`);
   };
@@ -21,7 +21,7 @@ export async function payments(program: Program): Promise<void> {
 
   await Promise.all([program.repeat(plan.pauseMs, payAny), program.repeat(plan.pauseMs, payAny)]);
 
-  await program.rest;
+  await program.healed;
   const { store } = program.anyThread();
   for (let number = 1; number <= plan.count; number += 1) await pay(store, number);
   const entries = await program.demand('a cluster at rest serves reads', 'entries', () => {

@@ -52,8 +52,8 @@ export async function polls(program: Program): Promise<void> {
     await program.attempt('set', store.set('poll', count));
     await Promise.all(Array.from({ length: prng.int(1, plan.count) }, () => poll(store, thread)));
   });
-  await program.rest;
+  await program.healed;
   const { store } = program.anyThread();
   await program.demand('a cluster at rest serves reads', 'count', () => store.count({}, patient));
-  program.stage.reach('polls ended');
+  program.world.reach('polls ended');
 }

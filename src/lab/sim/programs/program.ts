@@ -5,7 +5,7 @@
  * make thousands of calls with large values, which no search for a linearization could check.
  *
  *     until `isOver`     it works, and any call may fail
- *     after `rest`       the cluster has healed, and every call has to succeed
+ *     after `healed`     the cluster has healed, and every call has to succeed
  */
 import type { Client } from '../../../client/client.js';
 import { sleep } from '../../../clock.js';
@@ -13,15 +13,15 @@ import { isRaftError, type RaftError } from '../../../errors.js';
 import type { Prng } from '../../../prng.js';
 import type { SimClient } from '../client.js';
 import type { PlannedProgram } from '../scenario.js';
-import type { Stage } from '../stage.js';
+import type { World } from '../world.js';
 
 /** What all programs of a run share. */
-export interface ProgramTerms {
-  readonly stage: Stage;
+export interface ProgramContext {
+  readonly world: World;
   /** No new work begins from here on. */
   readonly untilMs: number;
   /** Resolves when the cluster has come to rest after the last fault. */
-  readonly rest: Promise<void>;
+  readonly healed: Promise<void>;
   /** Calls by how they ended. */
   readonly ended: Record<'ok' | 'fail' | 'info', number>;
 }
@@ -38,30 +38,30 @@ const triesMax = 4;
 export class Program {
   readonly plan: PlannedProgram;
   readonly prng: Prng;
-  readonly stage: Stage;
-  readonly rest: Promise<void>;
-  readonly #terms: ProgramTerms;
+  readonly world: World;
+  readonly healed: Promise<void>;
+  readonly #context: ProgramContext;
   #marks = 0;
 
-  constructor(plan: PlannedProgram, terms: ProgramTerms) {
+  constructor(plan: PlannedProgram, context: ProgramContext) {
     this.plan = plan;
-    this.stage = terms.stage;
-    this.rest = terms.rest;
-    this.prng = this.stage.prng.fork(`program ${plan.kind}`);
-    this.#terms = terms;
+    this.world = context.world;
+    this.healed = context.healed;
+    this.prng = this.world.prng.fork(`program ${plan.kind}`);
+    this.#context = context;
   }
 
   get nowMs(): number {
-    return this.stage.time.nowMs();
+    return this.world.time.nowMs();
   }
 
   get isOver(): boolean {
-    return this.nowMs >= this.#terms.untilMs;
+    return this.nowMs >= this.#context.untilMs;
   }
 
   /** One of the threads of the process. Its `store` is a new one after the thread has ended. */
   anyThread(): SimClient {
-    return this.prng.pick(this.stage.clients);
+    return this.prng.pick(this.world.clients);
   }
 
   /** A value of about `bytes` bytes that no other write of this program has. */
@@ -89,16 +89,16 @@ export class Program {
 
   /** Resolves to the result of a call, or to its error. `what` is for the trace. */
   async attempt<T>(what: string, call: Promise<T>): Promise<T | RaftError> {
-    const { ended } = this.#terms;
+    const { ended } = this.#context;
     try {
       const result = await call;
       ended.ok += 1;
-      this.stage.note(`${this.plan.kind}: ${what}: ok`);
+      this.world.note(`${this.plan.kind}: ${what}: ok`);
       return result;
     } catch (error) {
       if (!isRaftError(error) || /^RAFT_(?:BROKEN|INVALID)/.test(error.code)) throw error;
       ended[isRejected(error) ? 'fail' : 'info'] += 1;
-      this.stage.note(`${this.plan.kind}: ${what}: ${error.code}`);
+      this.world.note(`${this.plan.kind}: ${what}: ${error.code}`);
       return error;
     }
   }
@@ -126,7 +126,7 @@ export class Program {
   }
 
   report(invariant: string, text: string): void {
-    this.stage.report(invariant, `${this.plan.kind}: ${text}`);
+    this.world.report(invariant, `${this.plan.kind}: ${text}`);
   }
 }
 

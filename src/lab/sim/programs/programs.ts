@@ -1,13 +1,13 @@
 /** Runs the programs of a scenario. */
 import type { PlannedProgram } from '../scenario.js';
-import type { Stage } from '../stage.js';
+import type { World } from '../world.js';
 import { deadlines } from './deadlines.js';
 import { feed } from './feed.js';
 import { filling } from './filling.js';
 import { locks } from './locks.js';
 import { payments } from './payments.js';
 import { polls } from './polls.js';
-import { Program, type ProgramTerms } from './program.js';
+import { Program, type ProgramContext } from './program.js';
 import { queue } from './queue.js';
 import { sweeps } from './sweeps.js';
 import { table } from './table.js';
@@ -27,18 +27,18 @@ const byKind: Readonly<Record<PlannedProgram['kind'], (program: Program) => Prom
 export class Programs {
   /** The kinds of those that have not ended. */
   readonly running: Set<string> = new Set();
-  readonly #terms: ProgramTerms;
-  #beginRest: () => void = () => {};
+  readonly #context: ProgramContext;
+  #declareHealed: () => void = () => {};
 
-  constructor(stage: Stage, given: Pick<ProgramTerms, 'untilMs' | 'ended'>) {
-    const rest = new Promise<void>((resolve) => {
-      this.#beginRest = resolve;
+  constructor(world: World, given: Pick<ProgramContext, 'untilMs' | 'ended'>) {
+    const healed = new Promise<void>((resolve) => {
+      this.#declareHealed = resolve;
     });
-    this.#terms = { stage, rest, ...given };
+    this.#context = { world, healed, ...given };
   }
 
   start(plan: PlannedProgram): void {
-    const program = new Program(plan, this.#terms);
+    const program = new Program(plan, this.#context);
     this.running.add(plan.kind);
     byKind[plan.kind](program).then(
       () => this.running.delete(plan.kind),
@@ -48,6 +48,6 @@ export class Programs {
 
   /** The cluster has come to rest. Each program does its last checks, and ends. */
   finish(): void {
-    this.#beginRest();
+    this.#declareHealed();
   }
 }

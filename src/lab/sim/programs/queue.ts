@@ -7,7 +7,7 @@ import type { SimClient } from '../client.js';
 import { type Program, patient } from './program.js';
 
 /** `ttlMs`: how long a lock may outlive its process. */
-const terms = { ...patient, ttlMs: 500 } as const;
+const lockOptions = { ...patient, ttlMs: 500 } as const;
 /** How often the list of locks is read for one new waiter. */
 const looksMax = 5;
 const listed = 'locks can be listed and broken';
@@ -20,21 +20,24 @@ export async function queue(program: Program): Promise<void> {
     return formLine(program, thread, `line ${rounds}`);
   });
 
-  await program.rest;
-  await breakAtRest(program, program.anyThread().store);
+  await program.healed;
+  await breakWhenHealed(program, program.anyThread().store);
 }
 
 async function formLine(program: Program, thread: SimClient, name: string): Promise<void> {
-  const first = await program.attempt(`lock ${name}`, thread.store.lock(name, terms));
+  const first = await program.attempt(`lock ${name}`, thread.store.lock(name, lockOptions));
   if (isRaftError(first)) return;
   const served: number[] = [];
   const waits: Promise<void>[] = [];
-  const wait = async (place: number): Promise<void> => {
+  const wait = async (position: number): Promise<void> => {
     const { store } = program.anyThread();
-    const lock = await program.attempt(`wait ${place} for ${name}`, store.lock(name, terms));
+    const lock = await program.attempt(
+      `wait ${position} for ${name}`,
+      store.lock(name, lockOptions),
+    );
     if (isRaftError(lock)) return;
-    served.push(place);
-    await program.attempt(`release ${place} of ${name}`, lock.release());
+    served.push(position);
+    await program.attempt(`release ${position} of ${name}`, lock.release());
   };
   // Each waiter but the last one was seen in the line before the next one has asked.
   do waits.push(wait(waits.length));
@@ -44,8 +47,8 @@ async function formLine(program: Program, thread: SimClient, name: string): Prom
   );
   await program.attempt(`release ${name}`, first.release());
   await Promise.all(waits);
-  if (served.length > 2) program.stage.reach('line served');
-  if (served.every((place, at) => place > (served[at - 1] ?? -1))) return;
+  if (served.length > 2) program.world.reach('line served');
+  if (served.every((position, at) => position > (served[at - 1] ?? -1))) return;
   program.report('locks are fair', `the waiters for ${name} got it in the order ${served}`);
 }
 
@@ -67,10 +70,10 @@ async function hasWaiters(
   return false;
 }
 
-async function breakAtRest(program: Program, store: Client): Promise<void> {
+async function breakWhenHealed(program: Program, store: Client): Promise<void> {
   const name = 'last line';
   const other = program.anyThread().store;
-  const lock = await program.demand(listed, 'lock', () => store.lock(name, terms));
+  const lock = await program.demand(listed, 'lock', () => store.lock(name, lockOptions));
   const tokenOf = async (): Promise<number | undefined> => {
     const locks = await program.demand(listed, 'locks', () => other.locks(patient));
     return locks.find((info) => info.name === name)?.token;

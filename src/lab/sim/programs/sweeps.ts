@@ -32,13 +32,13 @@ export async function sweeps(program: Program): Promise<void> {
 
   await program.repeat(plan.pauseMs, (_store, thread) => {
     const prefix = `group/${groups.length}/`;
-    const keys = Array.from({ length: plan.count }, (_, place) => `${prefix}${100 + place}`);
+    const keys = Array.from({ length: plan.count }, (_, position) => `${prefix}${100 + position}`);
     const group = { prefix, keys, end: prng.pick(['range', 'lease', 'deadline'] as const) };
     groups.push(group);
     return comeAndGo(program, thread, group);
   });
 
-  await program.rest;
+  await program.healed;
   const { store } = program.anyThread();
   for (const { prefix, end } of groups) {
     const count = (): Promise<number> =>
@@ -63,11 +63,11 @@ async function comeAndGo(program: Program, thread: SimClient, group: Group): Pro
   const lease =
     end === 'lease' ? await program.attempt('lease', store.lease({ ttlMs: leaseMs })) : undefined;
   if (isRaftError(lease)) return;
-  const terms: SetOptions = lease ? { leaseId: lease.id } : end === 'deadline' ? { ttlMs } : {};
+  const expiry: SetOptions = lease ? { leaseId: lease.id } : end === 'deadline' ? { ttlMs } : {};
   const write = store.atomic();
-  for (const key of keys) write.set(key, 0, terms);
+  for (const key of keys) write.set(key, 0, expiry);
   await program.attempt(`set ${prefix}`, write.commit());
-  using _peeks = program.stage.afterEachTurn(() => peek(program, group));
+  using _peeks = program.world.afterEachTurn(() => peek(program, group));
   if (end === 'deadline') await program.sleep(thread, ttlMs);
   await Promise.all([
     end === 'range' && program.attempt(`delete ${prefix}`, store.delete({ prefix })),
@@ -75,12 +75,12 @@ async function comeAndGo(program: Program, thread: SimClient, group: Group): Pro
     read(program, group),
     read(program, group),
   ]);
-  program.stage.reach(`group ended by ${end}`);
+  program.world.reach(`group ended by ${end}`);
 }
 
 /** No time passes between these reads of shared memory. */
 function peek(program: Program, { prefix, keys }: Group): void {
-  const store = program.stage.clients[0]?.store;
+  const store = program.world.clients[0]?.store;
   try {
     const [first, last] = [keys[0], keys.at(-1)].map((key) => store?.peek(key ?? ''));
     if (first !== last) program.report(atomic, `peek finds only one end of ${prefix}`);
@@ -90,10 +90,10 @@ function peek(program: Program, { prefix, keys }: Group): void {
 }
 
 async function read(program: Program, group: Group): Promise<void> {
-  const { prng, stage } = program;
+  const { prng, world } = program;
   const { store } = program.anyThread();
   for (let left = readsMax; left > 0; left -= 1) {
-    const stale = { node: prng.pick(stage.nodes).id, consistency: 'stale' } as const;
+    const stale = { node: prng.pick(world.nodes).id, consistency: 'stale' } as const;
     const call = countOf(store, group, { ...(prng.chance(0.6) && stale) }, prng.next());
     const count = await program.attempt(`read ${group.prefix}`, call);
     if (count === group.keys.length) continue;

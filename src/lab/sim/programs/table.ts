@@ -18,7 +18,7 @@ const oneState = 'a scan shows one revision';
 
 export async function table(program: Program): Promise<void> {
   const { prng, plan } = program;
-  const keys = Array.from({ length: plan.count }, (_, place) => `table/${1_000 + place}`);
+  const keys = Array.from({ length: plan.count }, (_, position) => `table/${1_000 + position}`);
   const writes: Acknowledged[] = [];
   const scans: Scan[] = [];
   let newest = 0;
@@ -45,7 +45,7 @@ export async function table(program: Program): Promise<void> {
     prng.chance(0.5) && program.repeat(plan.pauseMs, scan),
   ]);
 
-  await program.rest;
+  await program.healed;
   const thread = program.anyThread();
   await program.demand('a cluster at rest serves reads', 'scan', async () => {
     const rows: Acknowledged[] = [];

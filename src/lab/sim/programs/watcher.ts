@@ -123,7 +123,7 @@ export function judgeCompaction(
   revision: number,
   error: RaftError,
 ): void {
-  const { stage } = program;
-  if (revision < stage.invariants.restoredFrom) stage.reach('reader behind a snapshot');
+  const { world } = program;
+  if (revision < world.invariants.restoredFrom) world.reach('reader behind a snapshot');
   else program.report('a reader that keeps reading holds its history', `${reader}: ${error}`);
 }

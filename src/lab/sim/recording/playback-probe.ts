@@ -14,7 +14,7 @@ import { Probe, wordsOf } from './probe.js';
 export interface PlayedTurn {
   readonly atMs: number;
   readonly id: string;
-  readonly life: BootedReplica;
+  readonly booted: BootedReplica;
   readonly log: StoredLog;
   readonly received: readonly Frame[];
   readonly sent: readonly Frame[];
@@ -31,17 +31,17 @@ export class PlaybackProbe {
   readonly #turnedAt = new Map<string, number>();
   #zeroMs: number | undefined;
 
-  /** A life begins. The one before has ended without a word, if its thread was killed. */
+  /** An incarnation begins. The one before has ended without a word, if its thread was killed. */
   begin({ atMs, record }: BeginRecord): void {
     this.#zeroMs ??= atMs;
     for (const { id, actor } of record.members) this.#names.set(actor, id);
     this.#bury(record.self.id);
   }
 
-  turned({ atMs, id, life, log, received, sent }: PlayedTurn): void {
+  turned({ atMs, id, booted, log, received, sent }: PlayedTurn): void {
     const at = this.#at(atMs);
     this.#turnedAt.set(id, at);
-    this.#probe.look(at, { id, state: 'running', life, log });
+    this.#probe.look(at, { id, state: 'running', booted, log });
     for (const frame of sent) {
       const ends = this.#endsOf(frame);
       if (ends !== undefined) this.#probe.sent(at, nameOf(frame, ends), frame, ends);
@@ -82,7 +82,7 @@ export class PlaybackProbe {
     const at = this.#turnedAt.get(id);
     this.#turnedAt.delete(id);
     if (at === undefined) return;
-    this.#probe.look(at, { id, state: 'down', life: undefined, log: undefined });
+    this.#probe.look(at, { id, state: 'down', booted: undefined, log: undefined });
   }
 
   #deliver(untilMs: number): void {

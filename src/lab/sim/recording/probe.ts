@@ -16,11 +16,11 @@ import type {
 } from '../../recording/recording.js';
 import { describeMessage } from '../trace.js';
 
-/** What a node is now. `life` is absent while it is down. */
+/** What a node is now. `booted` is absent while it is down. */
 export interface SeenNode {
   readonly id: string;
   readonly state: NodeEvent['state'];
-  readonly life: BootedReplica | undefined;
+  readonly booted: BootedReplica | undefined;
   readonly log: StoredLog | undefined;
   /** Why it cannot run. */
   readonly failure?: string | undefined;
@@ -121,18 +121,18 @@ export function wordsOf(
   return { type, text: message === undefined ? '' : describeMessage(message) };
 }
 
-function nodeEvent({ id, state, life, failure }: SeenNode, before?: NodeEvent): NodeEvent {
+function nodeEvent({ id, state, booted, failure }: SeenNode, before?: NodeEvent): NodeEvent {
   const base = { kind: 'node', id, state, failure: failure ?? null } as const;
-  if (life === undefined) {
+  if (booted === undefined) {
     const { term = 0, votedFor = null, commitIndex = 0, lastApplied = 0 } = before ?? {};
     const { firstLogIndex = 1, lastLogIndex = 0 } = before ?? {};
     const last = { term, votedFor, commitIndex, lastApplied, firstLogIndex, lastLogIndex };
     return { ...base, role: 'follower', leaderId: null, ...last };
   }
-  const status = life.raft.status();
+  const status = booted.raft.status();
   const { role, currentTerm: term, votedFor = null, leaderId = null, commitIndex } = status;
   const { firstLogIndex, lastLogIndex } = status;
-  const { lastApplied } = life.replica;
+  const { lastApplied } = booted.replica;
   const log = { commitIndex, lastApplied, firstLogIndex, lastLogIndex };
   return { ...base, role, term, votedFor, leaderId, ...log };
 }

@@ -26,7 +26,7 @@ export async function recordScenario(
   probe.add({ at, ...verdictEvent(result, calls.length) });
   const { violation } = result;
   const title = `seed ${seed}${violation ? ` breaks '${violation.invariant}'` : ''}`;
-  const nodes = Array.from({ length: scenario.nodes }, (_, place) => `n${place + 1}`);
+  const nodes = Array.from({ length: scenario.nodes }, (_, position) => `n${position + 1}`);
   return { ...result, recording: probe.finish(title, nodes) };
 }
 

@@ -62,7 +62,8 @@ export function drawDiskFaults(prng: Prng, draft: DiskDraft): DiskPlan {
   const add = (name: string, countMax: number, draw: (stream: Prng) => PlannedFault[]): void => {
     const stream = prng.fork(name);
     const count = stream.int(1, countMax);
-    for (let place = 0; place < count; place += 1) faults.push(...draw(stream.fork(place)));
+    for (let position = 0; position < count; position += 1)
+      faults.push(...draw(stream.fork(position)));
   };
   const [power, loud, slow] = [prng.chance(0.6), prng.chance(0.4), prng.chance(0.25)];
   if (power) add('power', 6, (stream) => [drawPowerLoss(stream, draft)]);
@@ -75,7 +76,7 @@ export function drawDiskFaults(prng: Prng, draft: DiskDraft): DiskPlan {
 function drawDoomed(prng: Prng, nodes: number): string[] {
   const minority = minorityOf(nodes);
   if (minority < 1 || !prng.chance(0.4)) return [];
-  const all = Array.from({ length: nodes }, (_, place) => `n${place + 1}`);
+  const all = Array.from({ length: nodes }, (_, position) => `n${position + 1}`);
   return prng.shuffle(all).slice(0, prng.int(1, minority));
 }
 

@@ -18,12 +18,12 @@ export function drawOutcomes(prng: Prng, scenario: Scenario): Scenario {
   // Only a watch of all keys shows every second effect.
   const nameRate = isObserved ? prng.pick([0, 0.3, 0.6]) : 0;
   const burstMs = isObserved ? prng.pick([1, 100, 400]) : 1;
-  const operations = scenario.operations.flatMap((planned, place) => {
-    const stream = prng.fork(place);
+  const operations = scenario.operations.flatMap((planned, position) => {
+    const stream = prng.fork(position);
     // Calls that begin together wait for each other: for the keys of a transaction, or for a lock.
     const operation = { ...planned, at: planned.at - (planned.at % burstMs) };
     const isNamed = nameable.has(operation.op) && stream.chance(nameRate);
-    const calls = isNamed ? drawRepeats(stream, operation, place) : [operation];
+    const calls = isNamed ? drawRepeats(stream, operation, position) : [operation];
     return calls.map((call) => {
       if (call.op === 'unlock' || call.peek || !stream.chance(interruptRate)) return call;
       return { ...call, earlyEnd: drawEarlyEnd(stream, call.op) };
@@ -46,8 +46,8 @@ function keptAnswerBytesOf(operations: readonly PlannedOperation[]): number {
 }
 
 /** A write with a session of its own, and its repeats. Some come from other processes. */
-function drawRepeats(prng: Prng, write: PlannedOperation, place: number): PlannedOperation[] {
-  const first = { ...write, writeName: `write ${place + 1}` };
+function drawRepeats(prng: Prng, write: PlannedOperation, position: number): PlannedOperation[] {
+  const first = { ...write, writeName: `write ${position + 1}` };
   const repeats = Array.from({ length: prng.int(1, 2) }, () => ({
     ...first,
     at: write.at + prng.int(0, prng.pick([5, 200, 2_000])),

@@ -116,8 +116,8 @@ function drawFullDisk(prng: Prng): FaultSpec {
 }
 
 function drawHostFaults(prng: Prng, safetyMs: number, { disk }: ScenarioOptions): PlannedFault[] {
-  return [...hostFamilies, ...(disk ? [drawFullDisk] : [])].flatMap((family, place) => {
-    const stream = prng.fork(place);
+  return [...hostFamilies, ...(disk ? [drawFullDisk] : [])].flatMap((family, position) => {
+    const stream = prng.fork(position);
     return Array.from({ length: stream.chance(0.5) ? stream.int(1, 4) : 0 }, () => {
       const at = stream.int(0, safetyMs);
       return { at, until: at + stream.int(1, stream.pick([50, 1_000])), fault: family(stream) };

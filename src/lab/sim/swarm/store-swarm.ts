@@ -1,4 +1,4 @@
-/** What the clients of a swarm do if they use all verbs of the store. */
+/** What the clients of a swarm do if they use all methods of the store. */
 import type { Prng } from '../../../prng.js';
 import type { PlannedOperation } from '../scenario.js';
 
@@ -25,9 +25,9 @@ export function drawStoreOperations(prng: Prng, load: StoreLoad): PlannedOperati
   const { nodes, clients, safetyMs, hasTime } = load;
   const mix = mixes[prng.pick(Object.keys(mixes))] ?? [];
   const processes = prng.pick([2, 4, 8]) * clients;
-  const keys = Array.from({ length: prng.int(2, 5) }, (_, place) => `k${place + 1}`);
-  const operations = Array.from({ length: prng.int(40, 600) }, (_, place): PlannedOperation => {
-    const stream = prng.fork(place);
+  const keys = Array.from({ length: prng.int(2, 5) }, (_, position) => `k${position + 1}`);
+  const operations = Array.from({ length: prng.int(40, 600) }, (_, position): PlannedOperation => {
+    const stream = prng.fork(position);
     const op = stream.pick(mix);
     // A sum has a key of its own: other values are no numbers to add to.
     const key = op === 'increment' ? 'sum' : stream.pick(keys);
@@ -35,9 +35,9 @@ export function drawStoreOperations(prng: Prng, load: StoreLoad): PlannedOperati
     const ttl = hasTime && stream.chance(0.5) ? { ttlMs: stream.int(1, 800) } : {};
     const node = stream.chance(0.3) ? { node: `n${stream.int(1, nodes)}` } : {};
     if (op === 'get') return { ...base, ...(stream.chance(0.6) ? { peek: true } : node) };
-    if (op === 'transaction') return { ...base, other: stream.pick(keys), value: place + 1 };
-    if (op === 'set') return { ...base, value: place + 1, ...ttl, ...node };
-    return op === 'cas' ? { ...base, value: place + 1, ...node } : base;
+    if (op === 'transaction') return { ...base, other: stream.pick(keys), value: position + 1 };
+    if (op === 'set') return { ...base, value: position + 1, ...ttl, ...node };
+    return op === 'cas' ? { ...base, value: position + 1, ...node } : base;
   });
   return operations.sort((one, other) => one.at - other.at);
 }

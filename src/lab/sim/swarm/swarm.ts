@@ -88,7 +88,7 @@ export function drawPlainScenario(seed: number): Scenario {
 /** In one run of four the cluster has to come to rest without a minority first. */
 function drawAbsent(prng: Prng, nodes: number): string[] {
   if (!prng.chance(0.25)) return [];
-  const all = Array.from({ length: nodes }, (_, place) => `n${place + 1}`);
+  const all = Array.from({ length: nodes }, (_, position) => `n${position + 1}`);
   return prng.shuffle(all).slice(0, prng.int(0, minorityOf(nodes)));
 }
 
@@ -185,8 +185,8 @@ function drawFaults(prng: Prng, draft: Draft, safetyMs: number): PlannedFault[] 
   if (prng.chance(0.8)) chosen.push(prng.pick(usual), prng.pick(usual));
   const count = prng.int(2, 4 + Math.ceil(safetyMs / 150));
   const longestMs = prng.pick([200, 1_000, 3_000]);
-  const faults = Array.from({ length: count }, (_, place): PlannedFault => {
-    const stream = prng.fork(place);
+  const faults = Array.from({ length: count }, (_, position): PlannedFault => {
+    const stream = prng.fork(position);
     const family = families[stream.pick(chosen)] as Family;
     const at = stream.int(0, safetyMs);
     return { at, until: at + stream.int(1, longestMs), fault: family(stream, draft) };
@@ -232,17 +232,17 @@ function drawOperations(prng: Prng, draft: LoadDraft): PlannedOperation[] {
   const processes = (isDense ? 8 : prng.pick([1, 2, 4, 16])) * draft.clients;
   const count = isDense ? prng.int(500, 1_200) : prng.int(40, 600);
   const keyCount = isDense ? 1 : prng.int(1, 5);
-  const keys = Array.from({ length: keyCount }, (_, place) => `k${place + 1}`);
+  const keys = Array.from({ length: keyCount }, (_, position) => `k${position + 1}`);
   const mix = isDense ? 'watching' : prng.pick(['balanced', 'writes', 'reads', 'swaps'] as const);
   const paddings = hasSmallLog(draft.options) ? [0, 300, 900, 900, 900] : [0, 0, 0, 40, 900];
   const padding = isDense ? 0 : prng.pick(paddings);
   const pinnedRate = isDense ? 0.8 : prng.pick([0, 0.5, 0.5]);
-  const operations = Array.from({ length: count }, (_, place): PlannedOperation => {
-    const stream = prng.fork(place);
+  const operations = Array.from({ length: count }, (_, position): PlannedOperation => {
+    const stream = prng.fork(position);
     const op = stream.pick(mixes[mix]);
-    const written = padding === 0 ? place + 1 : `${place + 1} ${'x'.repeat(padding)}`;
+    const written = padding === 0 ? position + 1 : `${position + 1} ${'x'.repeat(padding)}`;
     // Some cas delete the key.
-    const value = op === 'cas' && place % 8 === 0 ? null : written;
+    const value = op === 'cas' && position % 8 === 0 ? null : written;
     const wantsNode = stream.chance(isDense && op !== 'get' ? 0 : pinnedRate);
     const wantsLease = draft.readsByLease && stream.chance(isDense ? 0.8 : 0.5);
     return {

@@ -224,18 +224,19 @@ test('what a partition held back changes nothing when it is delivered late', asy
   }
 });
 
-test('an answer of the leader to another life of a node finds nobody', async (t) => {
+test('an answer of the leader to another incarnation of a node finds nobody', async (t) => {
   using broker = new PaperBroker(three);
   const leader = await broker.startAll();
   const node = three.find((name) => name !== leader) ?? '';
-  await broker.answer(broker.set(node, 'a', 'of the first life'));
+  await broker.answer(broker.set(node, 'a', 'of the first incarnation'));
   const late = broker.sent.filter(({ message }) => message['type'] === 'redirectSetResponse');
   broker.start(node);
   await broker.advance(3_000);
   broker.cut('silence', [node]);
 
-  // Each life counts its requests from 1, so these have the numbers of the answers that it awaits.
-  const second = broker.set(node, 'b', 'of the second life');
+  // Each incarnation counts its requests from 1, so these have the numbers of the answers that it
+  // awaits.
+  const second = broker.set(node, 'b', 'of the second incarnation');
   for (let time = 0; time < 10; time += 1) {
     for (const { message } of late) broker.publish(node, message);
     await broker.advance(50);

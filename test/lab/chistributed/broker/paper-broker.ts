@@ -36,7 +36,7 @@ export class PaperBroker implements Disposable {
   readonly #seed: string;
   readonly #nodes = new Map<string, BrokerNode>();
   readonly #memories = new Map<string, ReturnType<typeof createMemory>>();
-  readonly #lives = new Map<string, number>();
+  readonly #incarnations = new Map<string, number>();
   readonly #mail: (() => void)[] = [];
   readonly #beganMs: number;
   #nextId = 1;
@@ -61,11 +61,11 @@ export class PaperBroker implements Disposable {
     return node;
   }
 
-  /** Starts a node, or another life of it on what the one before has stored. */
+  /** Starts a node, or another incarnation of it on what the one before has stored. */
   start(name: string): void {
     this.stop(name);
-    const life = (this.#lives.get(name) ?? 0) + 1;
-    this.#lives.set(name, life);
+    const incarnation = (this.#incarnations.get(name) ?? 0) + 1;
+    this.#incarnations.set(name, incarnation);
     const memory = this.#memories.get(name) ?? createMemory({ entryBytesMax });
     this.#memories.set(name, memory);
     const node = new BrokerNode({
@@ -73,10 +73,10 @@ export class PaperBroker implements Disposable {
       peers: this.names.filter((other) => other !== name),
       clock: this.clock,
       storage: openMemoryStorage(memory),
-      seed: `${this.#seed} ${name} ${life}`,
-      incarnation: life,
+      seed: `${this.#seed} ${name} ${incarnation}`,
+      incarnation,
       send: (message) => this.#mail.push(() => this.#receive(name, roundTrip(message))),
-      hasRoom: () => true,
+      hasSpace: () => true,
       log: (line) => this.lines.push(`${name} ${line}`),
     });
     this.#nodes.set(name, node);

@@ -10,7 +10,7 @@ import type { Answer, Request } from './call.js';
 /** After these, another try cannot find out more. */
 const finalCodes: ReadonlySet<string> = new Set(['RAFT_SESSION_EXPIRED', 'RAFT_STOPPED']);
 
-export class Doubt {
+export class UnknownOutcome {
   /** How the operation ends if nobody finds out more. */
   readonly unsettled: Answer;
   /** Why the last try has found nothing out. */

@@ -6,7 +6,7 @@ import type { Entry, HardState } from '../../../raft/index.js';
 import type { SnapshotName, StorageResult, StoredLog } from '../../../storage/index.js';
 import type { Mirror, Write } from './storage-incarnation.js';
 
-export class Shadow implements Mirror {
+export class LogSummary implements Mirror {
   hardState: HardState = { currentTerm: 0 };
   snapshotIndex = 0;
   snapshotTerm = 0;
@@ -14,18 +14,18 @@ export class Shadow implements Mirror {
   /** Of entries `firstIndex - 1` and on. */
   #terms: number[] = [0];
 
-  /** What a storage or another shadow holds. */
-  static of(log: Omit<StoredLog, 'headers' | 'payload'>): Shadow {
-    const shadow = new Shadow();
-    shadow.hardState = log.hardState;
-    shadow.snapshotIndex = log.snapshotIndex;
-    shadow.snapshotTerm = log.snapshotTerm;
-    shadow.#firstIndex = log.firstIndex;
-    shadow.#terms = [log.termAt(log.firstIndex - 1) ?? 0];
+  /** What a storage or another summary holds. */
+  static of(log: Omit<StoredLog, 'headers' | 'payload'>): LogSummary {
+    const summary = new LogSummary();
+    summary.hardState = log.hardState;
+    summary.snapshotIndex = log.snapshotIndex;
+    summary.snapshotTerm = log.snapshotTerm;
+    summary.#firstIndex = log.firstIndex;
+    summary.#terms = [log.termAt(log.firstIndex - 1) ?? 0];
     for (let index = log.firstIndex; index <= log.lastIndex; index += 1) {
-      shadow.#terms.push(log.termAt(index) ?? 0);
+      summary.#terms.push(log.termAt(index) ?? 0);
     }
-    return shadow;
+    return summary;
   }
 
   get firstIndex(): number {
@@ -71,10 +71,10 @@ export class Shadow implements Mirror {
   }
 
   /**
-   * How another shadow differs from this one; `undefined` if it does not. `mayFallBack`: its
+   * How another summary differs from this one; `undefined` if it does not. `mayFallBack`: its
    * snapshot may be older, because the newest one may be damaged.
    */
-  departureOf(other: Shadow, mayFallBack: boolean): string | undefined {
+  departureOf(other: LogSummary, mayFallBack: boolean): string | undefined {
     const { currentTerm, votedFor } = this.hardState;
     const found = other.hardState;
     if (found.currentTerm !== currentTerm || found.votedFor !== votedFor) {
@@ -101,10 +101,10 @@ export class Shadow implements Mirror {
 const lookBackMax = 4;
 
 /** What is durable now, and what the last few syncs have changed. */
-export class ShadowHistory {
-  readonly now: Shadow = new Shadow();
+export class SummaryHistory {
+  readonly now: LogSummary = new LogSummary();
   /** As it was before all of `#syncs`. */
-  readonly #past = new Shadow();
+  readonly #past = new LogSummary();
   /** What each sync made durable, oldest first. The last one is under way. */
   readonly #syncs: Write[][] = [[]];
 
@@ -123,9 +123,9 @@ export class ShadowHistory {
   }
 
   /** Whether this is what was durable at some time before the end of the last `count` syncs. */
-  wasLately(found: Shadow, count: number): boolean {
+  wasLately(found: LogSummary, count: number): boolean {
     const kept = Math.max(0, this.#syncs.length - 1 - count);
-    const state = Shadow.of(this.#past);
+    const state = LogSummary.of(this.#past);
     for (const write of this.#syncs.slice(0, kept).flat()) write(state);
     const later = this.#syncs.slice(kept).flat();
     const isThis = (): boolean => state.departureOf(found, true) === undefined;

@@ -1,5 +1,5 @@
 /**
- * The stage of a simulated cluster: real replicas and real clients on one thread, under virtual
+ * The world of a simulated cluster: real replicas and real clients on one thread, under virtual
  * time, with the invariants that watch them.
  *
  * It does one thing at a time and lets promises settle after each that may have settled one; no
@@ -29,7 +29,7 @@ export interface Violation {
   readonly atMs: number;
 }
 
-export interface StageOptions {
+export interface WorldOptions {
   readonly seed: number;
   readonly nodes: readonly string[];
   readonly clients: number;
@@ -51,7 +51,7 @@ const { nextTick } = process;
 /** Actor ids of clients begin after those of all nodes. */
 const firstClientActor = 100;
 
-export class Stage {
+export class World {
   readonly time: VirtualTime;
   readonly host: ProcessHost;
   readonly trace: Trace;
@@ -66,8 +66,8 @@ export class Stage {
   readonly #news: Prng;
   /** How often each rare event happened that some runs should have. */
   readonly reached: Map<string, number> = new Map();
-  readonly setup: StageOptions;
-  /** Here each node tells the others which room it lacks. */
+  readonly setup: WorldOptions;
+  /** Here each node tells the others which space it lacks. */
   readonly shortages: SharedArrayBuffer;
   readonly ends: { readonly nodes: readonly End[]; readonly clients: readonly End[] };
   #deliveries = 0;
@@ -77,7 +77,7 @@ export class Stage {
   readonly #leading = new Set<string>();
   readonly #afterTurns = new Set<() => void>();
 
-  constructor(options: StageOptions) {
+  constructor(options: WorldOptions) {
     this.setup = options;
     this.shortages = new SharedArrayBuffer(4 * options.nodes.length);
     this.time = options.time ?? new VirtualTime();
@@ -85,18 +85,23 @@ export class Stage {
     this.prng = new Prng(options.seed).fork('run');
     this.#news = this.prng.fork('news');
     this.trace = new Trace(options.trace);
-    const nodes = options.nodes.map((id, place) => ({ id, actor: place + 1 }));
-    const clients = Array.from({ length: options.clients }, (_, place) => ({
-      id: `client ${place + 1}`,
-      actor: firstClientActor + place,
+    const nodes = options.nodes.map((id, position) => ({ id, actor: position + 1 }));
+    const clients = Array.from({ length: options.clients }, (_, position) => ({
+      id: `client ${position + 1}`,
+      actor: firstClientActor + position,
     }));
     this.ends = { nodes, clients };
     this.wiring = this.#connect();
-    this.nodes = nodes.map((self, place) => {
-      return new SimNode(this, self, this.#createDisk(self.id), options.clockRates?.[place] ?? 1);
+    this.nodes = nodes.map((self, position) => {
+      return new SimNode(
+        this,
+        self,
+        this.#createDisk(self.id),
+        options.clockRates?.[position] ?? 1,
+      );
     });
-    this.clients = clients.map((self, place) => {
-      return new SimClient(this, self, { isMain: place === 0 && options.hasCalendar === true });
+    this.clients = clients.map((self, position) => {
+      return new SimClient(this, self, { isMain: position === 0 && options.hasCalendar === true });
     });
     const report: Report = (invariant, text) => this.report(invariant, text);
     this.invariants = new Invariants(this.nodes, report, options.options.applyStepsMax);
@@ -147,7 +152,7 @@ export class Stage {
 
   #callElection(endedTerm: number): void {
     const prng = this.#news;
-    const living = this.nodes.flatMap(({ life }) => (life ? [life.raft.status()] : []));
+    const living = this.nodes.flatMap(({ booted }) => (booted ? [booted.raft.status()] : []));
     // On threads, the supervisor may know only an older state of the logs.
     const isKnown = prng.chance(0.8);
     const successor = isKnown ? failoverCandidate(living) : prng.pick(this.nodes).id;
@@ -213,10 +218,10 @@ export class Stage {
 
   /** A node has done a turn. */
   turned(node: SimNode): void {
-    const { life } = node;
-    if (life === undefined) return;
+    const { booted } = node;
+    if (booted === undefined) return;
     this.#record(node);
-    const { commitIndex, currentTerm } = life.raft;
+    const { commitIndex, currentTerm } = booted.raft;
     this.trace.turned(this.time.nowMs(), node.actor, commitIndex, currentTerm);
     if (this.setup.trace !== undefined) this.#remarkLeadership(node);
     this.invariants.turned(node);
@@ -249,7 +254,7 @@ export class Stage {
       time: this.time,
       seed,
       drawLatencyMs: () => minMs + (maxMs - minMs) * prng.next(),
-      room: options,
+      capacity: options,
       deliver: (frame) => {
         this.#deliveries += 1;
         this.trace.arrived(this.time.nowMs(), frame, nameOf);
@@ -270,17 +275,17 @@ export class Stage {
     });
   }
 
-  #record({ id, life, isPaused, isRefused, storage }: SimNode): void {
+  #record({ id, booted, isPaused, isRefused, storage }: SimNode): void {
     const { probe } = this.setup;
     if (probe === undefined) return;
-    const state = life === undefined ? 'down' : isPaused ? 'paused' : 'running';
+    const state = booted === undefined ? 'down' : isPaused ? 'paused' : 'running';
     const failure = isRefused ? 'its storage lets it down' : undefined;
-    const log = life && storage?.log;
-    probe.look(this.time.nowMs(), { id, state, life, log, failure });
+    const log = booted && storage?.log;
+    probe.look(this.time.nowMs(), { id, state, booted, log, failure });
   }
 
-  #remarkLeadership({ id, life }: SimNode): void {
-    const { role, currentTerm } = life?.raft ?? {};
+  #remarkLeadership({ id, booted }: SimNode): void {
+    const { role, currentTerm } = booted?.raft ?? {};
     const isLeading = role === 'leader';
     if (isLeading === this.#leading.has(id)) return;
     if (isLeading) this.#leading.add(id);
