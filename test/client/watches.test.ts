@@ -139,7 +139,7 @@ test('a watch that began before a leader was known goes on with the leader', asy
   cluster.transferLeadership('n3');
   await cluster.pass(1_000);
 
-  const serving = cluster.nodes.filter(({ life }) => life?.replica.watches.isServing);
+  const serving = cluster.nodes.filter(({ booted }) => booted?.replica.watches.isServing);
 
   t.deepEqual(
     serving.map(({ id }) => id),

@@ -9,7 +9,8 @@ import type { Mistake } from './mistake.js';
 import { type ChiOutput, type LogLevel, Printer } from './printer.js';
 import { Run } from './run.js';
 import type { Runtime } from './runtime.js';
-import { nodesStarted, readScript, type Script } from './script.js';
+import { readScript, type Script } from './script.js';
+import { nodesStarted } from './started-nodes.js';
 import { Threads } from './threads.js';
 
 /** What a run needs, and how it behaves. */

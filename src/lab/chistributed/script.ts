@@ -1,13 +1,10 @@
-/** Script files: reading them, the lines still to run, and the nodes that a script names. */
+/** Script files: reading them, and the lines still to run. */
 import { readFile, stat } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { RaftError } from '../../errors.js';
 import { decodeText, TextError } from '../text/line-reader.js';
-import { commands } from './commands/commands.js';
-import { parseOptions } from './commands/options.js';
-import { readLine, splitWords, withoutQuotes } from './line.js';
-import { PythonError } from './python.js';
+import { splitWords, withoutQuotes } from './line.js';
 
 /** A script that was read. */
 export interface Script {
@@ -82,49 +79,8 @@ export class ScriptLines {
   }
 }
 
-/**
- * The nodes that the `start` commands of a script name, in order of first mention.
- *
- * Scripts that it loads are read too, those that cannot be read are passed over; what follows
- * `quit` does not count.
- */
-export async function nodesStarted(script: Script): Promise<string[]> {
-  const names = new Set<string>();
-  const seen = new Set<string>([script.path]);
-  /** Resolves to whether the script quits. */
-  const collect = async ({ path, lines }: Script): Promise<boolean> => {
-    for (const raw of lines) {
-      const line = readLine(raw);
-      if (line?.kind !== 'command') continue;
-      if (line.name === 'quit') return true;
-      try {
-        if (line.name === 'start') addNode(names, line.argumentText);
-        const isLoad = line.name === 'load' || line.name === '_relative_load';
-        const file = isLoad ? loadedFile(line.argumentText) : undefined;
-        if (file === undefined) continue;
-        const loaded = await readScript(file, line.name === 'load' ? '.' : dirname(path));
-        if (seen.has(loaded.path)) continue;
-        seen.add(loaded.path);
-        if (await collect(loaded)) return true;
-      } catch (error) {
-        // The line reports its own fault when it is run.
-        if (!(error instanceof PythonError || error instanceof RaftError)) throw error;
-      }
-    }
-    return false;
-  };
-  await collect(script);
-  return [...names];
-}
-
-function addNode(names: Set<string>, argumentText: string): void {
-  const startOptions = commands.get('start')?.options ?? [];
-  const { texts, refused, helpAsked } = parseOptions(startOptions, argumentText);
-  const id = texts.get('node_id');
-  if (id !== undefined && refused === undefined && helpAsked === 0) names.add(id);
-}
-
-function loadedFile(argumentText: string): string | undefined {
+/** The file that the arguments of `load` name. */
+export function loadedFile(argumentText: string): string | undefined {
   const [word] = splitWords(argumentText);
   return word === undefined ? undefined : withoutQuotes(word);
 }

@@ -13,22 +13,12 @@ import type {
 } from '../../api/store.js';
 import type { Clock } from '../../clock.js';
 import { isRaftError, RaftError } from '../../errors.js';
-import { type HistoryEvent, precondition } from '../check/event.js';
+import { precondition } from '../check/event.js';
 import type { SeenEntry, SeenStep } from '../check/fields.js';
 import type { Json } from '../check/json.js';
 import { type EarlyEnd, errorFor, Interrupted, interrupted } from './early-end.js';
+import type { Answer, Request } from './request.js';
 import { UnknownOutcome } from './unknown-outcome.js';
-
-/** The fields of an invocation. */
-export type Request = Omit<HistoryEvent, 'process' | 'type' | 'time' | 'error'>;
-
-/** The fields of the event that ends the operation. */
-export type Answer = Pick<
-  HistoryEvent,
-  'value' | 'revision' | 'entries' | 'results' | 'error' | 'isSettled'
-> & {
-  readonly type: 'ok' | 'fail' | 'info';
-};
 
 /** What a store has resolved to. */
 interface Done {

@@ -5,7 +5,8 @@ import type { Store } from '../../api/store.js';
 import { type Clock, sleep } from '../../clock.js';
 import { Prng } from '../../prng.js';
 import type { HistoryEvent } from '../check/event.js';
-import { type Answer, Caller } from './call.js';
+import { Caller } from './call.js';
+import type { Answer } from './request.js';
 import type { UnknownOutcome } from './unknown-outcome.js';
 import {
   keysEnd,

@@ -5,7 +5,7 @@
  * `fail`. So the check judges the claim of `settle()` as it judges any answer.
  */
 import { isRaftError, type RaftError, type Settled } from '../../errors.js';
-import type { Answer, Request } from './call.js';
+import type { Answer, Request } from './request.js';
 
 /** After these, another try cannot find out more. */
 const finalCodes: ReadonlySet<string> = new Set(['RAFT_SESSION_EXPIRED', 'RAFT_STOPPED']);

@@ -7,8 +7,8 @@
  */
 import type { Prng } from '../../prng.js';
 import type { Json } from '../check/json.js';
-import type { Answer, Request } from './call.js';
 import { drawEarlyEnd, type EarlyEnd } from './early-end.js';
+import type { Answer, Request } from './request.js';
 
 /** A request, and how the program ends it early. The history tells only of the request. */
 export type WorkloadCall = Request & { readonly earlyEnd?: EarlyEnd };

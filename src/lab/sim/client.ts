@@ -5,10 +5,17 @@ import { Client } from '../../client/client.js';
 import type { Clock } from '../../clock.js';
 import type { Prng } from '../../prng.js';
 import { Inbox, type SimFrame } from './inbox.js';
+import type { SimNode } from './node.js';
+import type { Surroundings } from './surroundings.js';
 import type { End } from './wire.js';
-import type { World } from './world.js';
 
 const wakeMsMax = 0.1;
+
+/** What a client needs of the world in which it runs. */
+export interface ClientWorld extends Surroundings {
+  readonly nodes: readonly SimNode[];
+  stir(): void;
+}
 
 export class SimClient {
   readonly id: string;
@@ -16,7 +23,7 @@ export class SimClient {
   /** It is closed while the thread is gone. The next thread has a new one. */
   store: Client;
   readonly clock: Clock;
-  readonly #world: World;
+  readonly #world: ClientWorld;
   readonly #prng: Prng;
   readonly #inbox = new Inbox();
   readonly #isMain: boolean;
@@ -27,7 +34,7 @@ export class SimClient {
   #tickEnds: (() => void)[] = [];
 
   /** The main thread has opened the cluster. It looks at the calendar for all. */
-  constructor(world: World, self: End, { isMain }: { readonly isMain: boolean }) {
+  constructor(world: ClientWorld, self: End, { isMain }: { readonly isMain: boolean }) {
     this.#isMain = isMain;
     const { time, host } = world;
     this.id = self.id;

@@ -13,14 +13,24 @@ import { reserveStoreMemory } from '../../store/memory/memory.js';
 import type { Disk } from './disk/disk.js';
 import { Inbox, type SimFrame } from './inbox.js';
 import { recordOf } from './scenario.js';
+import type { Surroundings } from './surroundings.js';
 import { LocalClock } from './virtual-time.js';
 import type { End } from './wire.js';
-import type { World } from './world.js';
 
 /** Runs are short, and there are many of them. */
 const memoryBytesMax = 2 ** 28;
 /** How long a thread that was woken may take to run, in ms. */
 const wakeMsMax = 0.1;
+
+/** What a node tells the world in which it runs. */
+export interface NodeWorld extends Surroundings {
+  readonly shortages: SharedArrayBuffer;
+  turned(node: SimNode): void;
+  refused(node: SimNode, error: unknown): void;
+  failed(node: SimNode, error: unknown): void;
+  tellDeath(endedTerm: number | undefined): void;
+  reach(what: string): void;
+}
 
 export class SimNode {
   readonly id: string;
@@ -33,7 +43,7 @@ export class SimNode {
   incarnation = 0;
   /** Whether the node is down because of its storage. */
   isRefused = false;
-  readonly #world: World;
+  readonly #world: NodeWorld;
   readonly #record: ReplicaRecord;
   /** Draws how long it takes until a node that was woken runs. */
   readonly #prng: Prng;
@@ -47,7 +57,7 @@ export class SimNode {
   #stalledUntilMs = 0;
 
   /** `clockRate` says how fast its clock runs, 1 being right. */
-  constructor(world: World, self: End, disk: Disk, clockRate: number) {
+  constructor(world: NodeWorld, self: End, disk: Disk, clockRate: number) {
     this.#world = world;
     this.#record = { ...recordOf(self, world.ends.nodes, world.setup), shortages: world.shortages };
     this.#prng = world.prng.fork(self.id).fork('wake');

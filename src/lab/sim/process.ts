@@ -2,8 +2,9 @@
 import type { ReadOptions } from '../../api/store.js';
 import { type HistoryEvent, precondition } from '../check/event.js';
 import type { Json } from '../check/json.js';
-import { type Answer, Caller, type Request } from '../faults/call.js';
+import { Caller } from '../faults/call.js';
 import { interrupted } from '../faults/early-end.js';
+import type { Answer, Request } from '../faults/request.js';
 import type { UnknownOutcome } from '../faults/unknown-outcome.js';
 import { keysEnd } from '../faults/workload.js';
 import { UnsettledCalls } from './checks/unsettled-calls.js';

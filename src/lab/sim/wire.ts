@@ -14,7 +14,6 @@ import { Network } from '../../network/network.js';
 import type { Channel } from '../../replica/channel.js';
 import { frameName } from '../../replica/wire.js';
 import type { SimFrame } from './inbox.js';
-import type { ScenarioOptions } from './scenario.js';
 import type { VirtualTime } from './virtual-time.js';
 
 /** An actor and the end that it plays in the network. */
@@ -31,7 +30,7 @@ export interface WiringOptions {
   /** Draws how long a frame is under way when nothing is wrong, in ms. */
   readonly drawLatencyMs: () => number;
   /** Bytes that may be under way on one link; one frame always fits. */
-  readonly capacity: Pick<ScenarioOptions, 'controlBytes' | 'bulkBytes' | 'answerBytes'>;
+  readonly capacity: Readonly<Record<'controlBytes' | 'bulkBytes' | 'answerBytes', number>>;
   /** A frame has arrived at a living actor. */
   readonly deliver: (frame: SimFrame) => void;
   /** A frame was sent: for those who watch. */

@@ -9,11 +9,11 @@ import { Prng } from '../../prng.js';
 import { failoverCandidate } from '../../replica/failover.js';
 import { Invariants } from './checks/invariants.js';
 import type { Report } from './checks/ledger.js';
-import { SimClient } from './client.js';
+import { type ClientWorld, SimClient } from './client.js';
 import { type Disk, MemoryDisk } from './disk/disk.js';
 import { FileDisk } from './disk/file-disk.js';
 import type { StorageWatch } from './disk/storage-incarnation.js';
-import { SimNode } from './node.js';
+import { type NodeWorld, SimNode } from './node.js';
 import { ProcessHost } from './process-host.js';
 import type { Probe } from './recording/probe.js';
 import { diskSizesOf, type ScenarioOptions } from './scenario.js';
@@ -51,7 +51,7 @@ const { nextTick } = process;
 /** Actor ids of clients begin after those of all nodes. */
 const firstClientActor = 100;
 
-export class World {
+export class World implements NodeWorld, ClientWorld {
   readonly time: VirtualTime;
   readonly host: ProcessHost;
   readonly trace: Trace;

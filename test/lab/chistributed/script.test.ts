@@ -1,7 +1,8 @@
 import { chmod, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { nodesStarted, readScript } from '../../../src/lab/chistributed/script.js';
+import { readScript } from '../../../src/lab/chistributed/script.js';
+import { nodesStarted } from '../../../src/lab/chistributed/started-nodes.js';
 import { times } from '../../soak.js';
 import { started, temporaryFolder, transcribe, transcribeLines } from './transcript.js';
 

@@ -4,8 +4,24 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isRaftError } from '../../../errors.js';
+import type { Printer } from '../printer.js';
 import { type JsonValue, pythonText } from '../python.js';
-import type { ChiNode, Run } from '../run.js';
+import type { ScriptCluster } from '../runtime.js';
+
+/** What requests need of the run of a script. */
+interface RequestHost {
+  readonly options: { readonly waitLimitMs: number; readonly signal: AbortSignal };
+  readonly printer: Printer;
+  open(): Promise<ScriptCluster>;
+  isAlive(nodeId: string): boolean;
+  pause(limitMs: number, until?: Promise<unknown>): Promise<boolean>;
+}
+
+/** The node that a request goes to. */
+interface AskedNode {
+  readonly id: string;
+  readonly starting?: Promise<void> | undefined;
+}
 
 interface ScriptRequest {
   readonly kind: 'get' | 'set';
@@ -27,7 +43,7 @@ const noQuorumText = 'request timed out: no quorum or no leader';
 export const outstandingMax = 4_096;
 
 export class ScriptRequests {
-  readonly #run: Run;
+  readonly #run: RequestHost;
   /** Requests without an answer. `done` tells whoever waits for it. */
   readonly #pending: Map<number, { readonly request: ScriptRequest; readonly done: () => void }> =
     new Map();
@@ -38,13 +54,13 @@ export class ScriptRequests {
   #onSettled: () => void = () => {};
   #isClosed = false;
 
-  constructor(run: Run) {
+  constructor(run: RequestHost) {
     this.#run = run;
   }
 
   /** Sends a request under the next number. Its answer is printed when it comes. */
   async send(
-    node: ChiNode,
+    node: AskedNode,
     request: ScriptRequest,
     options: { readonly wait: boolean },
   ): Promise<void> {
@@ -140,8 +156,8 @@ export class ScriptRequests {
 
 /** What a node answers. Never rejects; `undefined` when nobody answers. */
 export async function answerOf(
-  run: Run,
-  node: ChiNode,
+  run: RequestHost,
+  node: AskedNode,
   { kind, key, value }: ScriptRequest,
 ): Promise<Answer | undefined> {
   // A request to a node that is starting is not lost here. It waits until the node is up.

@@ -1,5 +1,6 @@
 /** Watches all keys during a whole run. So the history tells in which order everything happened. */
-import { type Answer, Caller } from '../../faults/call.js';
+import { Caller } from '../../faults/call.js';
+import type { Answer } from '../../faults/request.js';
 import { keysEnd } from '../../faults/workload.js';
 import type { SimClient } from '../client.js';
 import type { Recording } from '../process.js';

@@ -1,5 +1,5 @@
 /** The calls of a run whose outcome is unknown. `settle()` is asked about each of them. */
-import type { Answer } from '../../faults/call.js';
+import type { Answer } from '../../faults/request.js';
 import type { UnknownOutcome } from '../../faults/unknown-outcome.js';
 import type { SimClient } from '../client.js';
 import type { World } from '../world.js';

@@ -1,0 +1,50 @@
+/** Finds the nodes of a script that has no configuration. */
+import { dirname } from 'node:path';
+import { RaftError } from '../../errors.js';
+import { commands } from './commands/commands.js';
+import { parseOptions } from './commands/options.js';
+import { readLine } from './line.js';
+import { PythonError } from './python.js';
+import { loadedFile, readScript, type Script } from './script.js';
+
+/**
+ * The nodes that the `start` commands of a script name, in order of first mention.
+ *
+ * Scripts that it loads are read too, those that cannot be read are passed over; what follows
+ * `quit` does not count.
+ */
+export async function nodesStarted(script: Script): Promise<string[]> {
+  const names = new Set<string>();
+  const seen = new Set<string>([script.path]);
+  /** Resolves to whether the script quits. */
+  const collect = async ({ path, lines }: Script): Promise<boolean> => {
+    for (const raw of lines) {
+      const line = readLine(raw);
+      if (line?.kind !== 'command') continue;
+      if (line.name === 'quit') return true;
+      try {
+        if (line.name === 'start') addNode(names, line.argumentText);
+        const isLoad = line.name === 'load' || line.name === '_relative_load';
+        const file = isLoad ? loadedFile(line.argumentText) : undefined;
+        if (file === undefined) continue;
+        const loaded = await readScript(file, line.name === 'load' ? '.' : dirname(path));
+        if (seen.has(loaded.path)) continue;
+        seen.add(loaded.path);
+        if (await collect(loaded)) return true;
+      } catch (error) {
+        // The line reports its own fault when it is run.
+        if (!(error instanceof PythonError || error instanceof RaftError)) throw error;
+      }
+    }
+    return false;
+  };
+  await collect(script);
+  return [...names];
+}
+
+function addNode(names: Set<string>, argumentText: string): void {
+  const startOptions = commands.get('start')?.options ?? [];
+  const { texts, refused, helpAsked } = parseOptions(startOptions, argumentText);
+  const id = texts.get('node_id');
+  if (id !== undefined && refused === undefined && helpAsked === 0) names.add(id);
+}

@@ -1,0 +1,15 @@
+/** What simulated nodes and clients share. `World` provides it. */
+import type { Prng } from '../../prng.js';
+import type { ProcessHost } from './process-host.js';
+import type { Scenario } from './scenario.js';
+import type { VirtualTime } from './virtual-time.js';
+import type { End, Wiring } from './wire.js';
+
+export interface Surroundings {
+  readonly setup: Pick<Scenario, 'options' | 'seed'>;
+  readonly time: VirtualTime;
+  readonly host: ProcessHost;
+  readonly wiring: Wiring;
+  readonly prng: Prng;
+  readonly ends: { readonly nodes: readonly End[]; readonly clients: readonly End[] };
+}
