@@ -10,7 +10,6 @@ import { tryFile, tryFolder, writeOutput } from '../output-file.js';
 import { createProgress } from '../terminal/progress.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { batchJson, batchJunit, batchTap, batchText } from './batch-report.js';
-import { findScripts, runBatch } from './batch-run.js';
 
 const options = {
   repeat: setting('runs of each script', whole({ min: 1, max: 1_000_000, default: 1 })),
@@ -66,6 +65,8 @@ async function run(
   if (flags.tap && flags.json) {
     throw invalidOption('--tap', 'and --json both write to standard output', 'one of them');
   }
+  // Loaded here, so that other commands start without it.
+  const { findScripts, runBatch } = await import('./batch-run.js');
   const scripts = await findScripts(folder);
   if (flags.transcripts !== undefined) await tryFolder('--transcripts', flags.transcripts);
   if (flags.junit !== undefined) await tryFile('--junit', flags.junit);

@@ -1,15 +1,12 @@
 /** `balsa chi`: the simulator of the course, with its options, on a cluster in this process. */
 
 import { clusterSeed } from '../../cluster/options.js';
-import { Simulated } from '../../lab/chistributed/simulated.js';
-import { Threads } from '../../lab/chistributed/threads.js';
 import { flag, optional } from '../../options.js';
 import { setting, type ValuesOf } from '../../setting.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../definition.js';
 import { batchCommand } from './batch.js';
 import { addChiOptions, type ChiOptions } from './options.js';
-import { lenientConfiguration, runChi } from './session.js';
 
 const options = {
   seed: setting('makes election timeouts repeatable', optional(clusterSeed)),
@@ -44,7 +41,9 @@ Exit codes:
   255  the configuration is wrong`,
   commands: [batchCommand],
   run: async ({ seed, virtualTime, ...given }: ValuesOf<typeof options> & ChiOptions, terminal) => {
-    const runtime = virtualTime ? new Simulated() : new Threads();
+    // Loaded here, so that other commands start without it.
+    const { lenientConfiguration, runChi, runtimeOf } = await import('./session.js');
+    const runtime = runtimeOf({ virtualTime });
     return runChi(terminal, given, { configuration: lenientConfiguration(given), seed, runtime });
   },
 });

@@ -1,14 +1,11 @@
 /** `balsa run FILE.chi`: runs a script of chistributed on a cluster in this process. */
 
 import { clusterSeed } from '../../cluster/options.js';
-import { Simulated } from '../../lab/chistributed/simulated.js';
-import { Threads } from '../../lab/chistributed/threads.js';
 import { flag, optional } from '../../options.js';
 import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../definition.js';
 import { addConfigOptions, type ConfigOptions } from './options.js';
-import { linesOfStandardInput, reportMistakes, runFor } from './session.js';
 
 const options = {
   seed: setting('makes election timeouts repeatable', optional(clusterSeed)),
@@ -45,12 +42,16 @@ Exit codes:
     terminal,
     file: string,
   ) => {
+    // Loaded here, so that other commands start without it.
+    const { linesOfStandardInput, reportMistakes, runFor, runtimeOf } = await import(
+      './session.js'
+    );
     const isGiven = configFile !== undefined || config !== undefined;
     const result = await runFor(terminal, {
       ...(file === '-' ? { input: linesOfStandardInput() } : { script: file }),
       configuration: isGiven ? { file: configFile, overrides: config } : undefined,
       seed,
-      runtime: virtualTime ? new Simulated() : new Threads(),
+      runtime: runtimeOf({ virtualTime }),
     });
     if (result.exitCode !== exitCode.ok) return result.exitCode;
     const mistakes = await reportMistakes(terminal, result.mistakes, file);

@@ -10,11 +10,19 @@ import {
   type RunScriptResult,
   runScript,
 } from '../../lab/chistributed/run-script.js';
+import type { Runtime } from '../../lab/chistributed/runtime.js';
+import { Simulated } from '../../lab/chistributed/simulated.js';
+import { Threads } from '../../lab/chistributed/threads.js';
 import { linesOf, TextError } from '../../lab/text/line-reader.js';
 import { readInput } from '../input-file.js';
 import { Shell } from '../terminal/shell.js';
 import type { Output, Terminal } from '../terminal/terminal.js';
 import type { ChiOptions } from './options.js';
+
+/** Where the nodes of a script run. */
+export function runtimeOf({ virtualTime }: { readonly virtualTime: boolean }): Runtime {
+  return virtualTime ? new Simulated() : new Threads();
+}
 
 /** Runs a script, then the lines of standard input. Resolves to the exit code. */
 export async function runChi(

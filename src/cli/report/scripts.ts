@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { builtFile } from '../../built-file.js';
 import { seconds } from '../../format/figures.js';
 import { type Markup, markup } from '../../format/markup.js';
-import { findScripts, type JudgedRun, runBatch } from '../chi/batch-run.js';
+import type { JudgedRun } from '../chi/batch-run.js';
 import {
   type Chapter,
   figureOf,
@@ -21,6 +21,7 @@ const limitSeconds = 300;
 
 export async function scripts(laboratory: Laboratory): Promise<Chapter> {
   const { effort, seed, signal, tell, origin } = laboratory;
+  const { findScripts, runBatch } = await import('../chi/batch-run.js');
   const found = await findScripts(fileURLToPath(builtFile(`../${folder}`)));
   const virtualTime = !effort.hasLiveScripts;
   const flags = { repeat: 1, parallel, timeout: limitSeconds, transcripts: undefined };
