@@ -9,6 +9,7 @@ import type {
   RecordedEvent,
   VerdictEvent,
 } from '../../src/lab/recording/recording.js';
+import { type Reign, Reigns } from '../../src/lab/recording/reigns.js';
 import { counted } from '../shared/words.js';
 
 /** Something that lasted. */
@@ -16,11 +17,6 @@ interface Span {
   readonly from: number;
   /** `Infinity`: it still lasts. */
   to: number;
-}
-
-export interface Reign extends Span {
-  readonly id: string;
-  readonly term: number;
 }
 
 export interface Trouble extends Span {
@@ -39,14 +35,14 @@ export const callsBinMs = 20;
 const badness = { ok: 0, fail: 1, info: 2 };
 
 export class Chronicle {
-  readonly reigns: Reign[] = [];
+  readonly #reigns = new Reigns();
+  readonly reigns: readonly Reign[] = this.#reigns.all;
   readonly troubles: Trouble[] = [];
   readonly happenings: Happening[] = [];
   /** The worst that calls came to, by `callsBinMs` of the recording. */
   readonly calls = new Map<number, CallEvent['outcome']>();
   /** For the charts: time in s, calls per second, and two latencies. */
   readonly load: [number[], number[], (number | null)[], (number | null)[]] = [[], [], [], []];
-  readonly #reignOf = new Map<string, Reign>();
   readonly #troubleOf = new Map<string, Trouble>();
 
   add(events: readonly RecordedEvent[]): void {
@@ -103,15 +99,9 @@ export class Chronicle {
 
   /** A reign lasts for as long as the node itself believes that it leads. */
   #crown({ id, term, role, state }: NodeEvent, at: number): void {
-    const before = this.#reignOf.get(id);
     const leads = role === 'leader' && (state === 'running' || state === 'paused');
-    if (before?.term === term && leads) return;
-    if (before !== undefined) before.to = at;
-    this.#reignOf.delete(id);
-    if (!leads) return;
-    const reign = { id, term, from: at, to: Number.POSITIVE_INFINITY };
-    this.#reignOf.set(id, reign);
-    this.reigns.push(reign);
+    if (leads) this.#reigns.lead(id, term, at);
+    else this.#reigns.end(id, at);
   }
 }
 
