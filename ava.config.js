@@ -7,6 +7,7 @@ startInstead(new URL('dist/ava/worker.js', import.meta.url));
 const long = /\/test\/(?:lab|cli|cluster|store|web|package)\b/;
 
 const isSoak = process.env.BALSA_SOAK !== undefined;
+const hasFiles = process.argv.slice(2).some((word) => word.includes('test/'));
 
 export default {
   files: ['test/**/*.test.ts'],
@@ -17,6 +18,7 @@ export default {
   concurrency: isSoak ? 3 : 4,
   // Each process needs 0.1 s to read extra certificates. Only `npm install` needs them.
   environmentVariables: {
+    ...(isSoak || hasFiles ? {} : { BALSA_QUICK: '1' }),
     NODE_EXTRA_CA_CERTS: '',
     BALSA_NPM_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? '',
   },

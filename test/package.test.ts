@@ -37,7 +37,7 @@ const files = {
   };`,
 };
 
-test('every link in the documents of the package leads to a file of the package', async (t) => {
+soak('every link in the documents of the package leads to a file of the package', async (t) => {
   const paths = filesIn(join(await unpacked(t), 'node_modules/balsa'));
 
   for (const page of paths.filter((path) => path.endsWith('.md'))) {
@@ -56,7 +56,7 @@ for (const [kind, load] of [
   ['module', `import { createCluster } from 'balsa';`],
   ['commonjs', `const { createCluster } = require('balsa');`],
 ]) {
-  test(`an uncaught error in ${kind} shows one short line of the package`, async (t) => {
+  soak(`an uncaught error in ${kind} shows one short line of the package`, async (t) => {
     const words = [`--input-type=${kind}`, '-e', `${load} createCluster({ size: 99 });`];
 
     for (const flag of ['--enable-source-maps', '--no-enable-source-maps']) {
@@ -71,7 +71,7 @@ for (const [kind, load] of [
   });
 }
 
-test('a cluster starts if a tool has copied the package without replica-script.js', async (t) => {
+soak('a cluster starts if a tool has copied the package without replica-script.js', async (t) => {
   const cwd = await unpacked(t, apps);
   await rm(join(cwd, 'node_modules/balsa/lib/workers/replica-script.js'));
 
@@ -85,7 +85,7 @@ for (const [kind, load, app] of [
   ['module', `import { transferHandlers } from 'comlink/dist/esm/comlink.mjs';`, 'app.js'],
   ['commonjs', `const { transferHandlers } = require('comlink');`, 'app.cjs'],
 ] as const) {
-  test(`a program in ${kind} may add transfer handlers to Comlink`, async (t) => {
+  soak(`a program in ${kind} may add transfer handlers to Comlink`, async (t) => {
     const program = `${load}
       const serialize = (value) => [JSON.stringify(value), []];
       transferHandlers.set('json', { canHandle: () => true, serialize, deserialize: JSON.parse });

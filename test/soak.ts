@@ -1,12 +1,24 @@
-/** `npm run soak` runs some tests for longer than `npm test`, and some that `npm test` skips. */
+/**
+ * For files named `*.both.test.ts`, which `npm test` and `npm run soak` both run.
+ *
+ * If such a file has tests of the kinds `soak` or `sized`, the soak runs only these, because
+ * `npm test` has run the others. A file with neither runs whole.
+ */
 import test from 'ava';
 
-const isSoak = process.env['BALSA_SOAK'] !== undefined;
+type Register = typeof test.serial.skip;
 
-/** How often a test does something: `quick` times in `npm test`, `long` times in the soak. */
+const isSoak = process.env['BALSA_SOAK'] !== undefined;
+/** ava.config.js sets it, unless the command names files: then all of their tests run. */
+const isQuick = process.env['BALSA_QUICK'] !== undefined;
+
+/** How often a test does something: `long` times in the soak, else `quick` times. */
 export function times(quick: number, long: number): number {
   return isSoak ? long : quick;
 }
 
-/** A test that only the soak runs. */
-export const soak: typeof test.serial.skip = isSoak ? test.serial : test.serial.skip;
+/** A test that depends on `times`, so that both commands run it. */
+export const sized: Register = isSoak ? test.serial.only : test.serial;
+
+/** A test that `npm test` leaves to the soak. */
+export const soak: Register = isQuick ? test.serial.skip : sized;

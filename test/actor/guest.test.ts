@@ -10,6 +10,7 @@ import { messageActor } from '../../src/actor/messages/message-actor.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import { type ErrorRecord, unpackError } from '../../src/errors.js';
 import { ManualClock } from '../client/manual-clock.js';
+import { soak } from '../soak.js';
 import type { GuestOrder } from './fixtures/guest-thread.js';
 import { obligingRef } from './fixtures/obliging-protocol.js';
 import { deathOf, until, obligingWorker as worker } from './fixtures/waits.js';
@@ -297,7 +298,7 @@ test.serial('a port takes no actor id before a thread opens it', async (t) => {
 });
 
 for (const order of ['exit', 'throw', 'idle', 'terminate'] as const) {
-  test.serial(`a thread that ends by '${order}' gives its actor id back`, async (t) => {
+  soak(`a thread that ends by '${order}' gives its actor id back`, async (t) => {
     await using supervisor = new Supervisor({ actorsMax: 2 });
     const port = supervisor.openPort([]);
 
@@ -342,7 +343,7 @@ test.serial(
   },
 );
 
-test.serial('hundreds of guests come and go while a peer of theirs is paused', async (t) => {
+soak('hundreds of guests come and go while a peer of theirs is paused', async (t) => {
   const linkOptions = { controlBytes: 4096, bulkBytes: 4096 };
   await using supervisor = new Supervisor({ linkOptions, actorsMax: 512 });
   const { actor } = await supervisor.start({ id: 'a', worker });

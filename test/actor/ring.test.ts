@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import type { FrameMemory } from '../../src/actor/mailbox/envelope.js';
 import { allocateLink, LinkMemory } from '../../src/actor/mailbox/link.js';
 import { type RingPlace, RingReader, RingWriter } from '../../src/actor/mailbox/ring.js';
+import { soak } from '../soak.js';
 
 const dataStart = 64;
 
@@ -190,7 +191,7 @@ test('frames around the place where an emptied ring begins anew come out whole a
   t.notThrows(() => fc.assert(property, { numRuns: 100 }));
 });
 
-test('frames come out whole and in order while the memory grows under both ends', (t) => {
+soak('frames come out whole and in order while the memory grows under both ends', (t) => {
   const step = fc.record({ size: fc.integer({ min: 8, max: 250_000 }), pulls: fc.nat({ max: 2 }) });
   const property = fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
     const buffers = allocateLink(1, 2, { bulkBytes: 2 ** 19 });

@@ -3,6 +3,7 @@ import test from 'ava';
 import type { ChildSpec } from '../../src/actor/supervisor/child.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
+import { soak } from '../soak.js';
 import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.js';
 import { deathOf, eventOf, recorded, until, obligingWorker as worker } from './fixtures/waits.js';
 
@@ -45,7 +46,7 @@ test.serial('one-for-all stops the siblings in reverse and starts all in order',
   ]);
 });
 
-test.serial('one-for-all gives the group up when it dies too often', async (t) => {
+soak('one-for-all gives the group up when it dies too often', async (t) => {
   await using supervisor = supervise({ strategy: 'one-for-all', intensity: 1, periodMs: 60_000 });
   const [a] = await supervisor.startAll([spec('a'), spec('b')]);
   const gaveUp = eventOf(supervisor, 'gave-up');
@@ -63,7 +64,7 @@ test.serial('one-for-all gives the group up when it dies too often', async (t) =
   );
 });
 
-test.serial('one-for-all goes on until all siblings live again', async (t) => {
+soak('one-for-all goes on until all siblings live again', async (t) => {
   await using supervisor = supervise({ strategy: 'one-for-all' });
   let lives = 0;
   const data = (): ObligingData => {
@@ -83,7 +84,7 @@ test.serial('one-for-all goes on until all siblings live again', async (t) => {
   );
 });
 
-test.serial('startAll stops what it started, in reverse, when one cannot start', async (t) => {
+soak('startAll stops what it started, in reverse, when one cannot start', async (t) => {
   await using supervisor = supervise();
   const events = recorded(supervisor);
 
@@ -107,7 +108,7 @@ test.serial('a stop lets the actor close, and does not restart it', async (t) =>
   await supervisor.stop('a');
 });
 
-test.serial('an actor that does not close is ended after its shutdown time', async (t) => {
+soak('an actor that does not close is ended after its shutdown time', async (t) => {
   await using supervisor = supervise();
   await supervisor.start(spec('a', { shutdownTimeoutMs: 20 }, { neverCloses: true }));
   const death = deathOf(supervisor, 'a');
@@ -117,7 +118,7 @@ test.serial('an actor that does not close is ended after its shutdown time', asy
   t.is((await death).error?.code, 'RAFT_TIMEOUT');
 });
 
-test.serial('links outlive a restart, at both ends', async (t) => {
+soak('links outlive a restart, at both ends', async (t) => {
   await using supervisor = supervise();
   const [a, b] = await supervisor.startAll([spec('a'), spec('b')]);
   if (!a || !b) return t.fail();
@@ -135,7 +136,7 @@ test.serial('links outlive a restart, at both ends', async (t) => {
   }
 });
 
-test.serial('actors can be connected before they are started', async (t) => {
+soak('actors can be connected before they are started', async (t) => {
   await using supervisor = supervise();
   const [a, b] = [supervisor.allocateActor(), supervisor.allocateActor()];
   await supervisor.connect(a, b);
@@ -145,7 +146,7 @@ test.serial('actors can be connected before they are started', async (t) => {
   t.is(await supervisor.ask(obligingRef(a), { kind: 'askPeer', peer: b, ask: 'incarnation' }), 1);
 });
 
-test.serial('links that come during the start are announced to the behavior', async (t) => {
+soak('links that come during the start are announced to the behavior', async (t) => {
   await using supervisor = supervise();
   const [a, before] = [supervisor.allocateActor(), supervisor.allocateActor()];
   await supervisor.connect(a, before);
@@ -168,7 +169,7 @@ test.serial('links that come during the start are announced to the behavior', as
   t.deepEqual(await supervisor.ask(ref, { kind: 'peers' }), [before, during, after]);
 });
 
-test.serial('an actor sees the deaths of its peers', async (t) => {
+soak('an actor sees the deaths of its peers', async (t) => {
   await using supervisor = supervise();
   const [a, b] = await supervisor.startAll([spec('a'), spec('b')]);
   if (!a || !b) return t.fail();
@@ -208,7 +209,7 @@ test.serial('ids are not endless', async (t) => {
   await t.throwsAsync(supervisor.start(spec('a')), { code: 'RAFT_OVERLOADED' });
 });
 
-test.serial(
+soak(
   'a dispose stops the children in reverse, is idempotent, and refuses what comes',
   async (t) => {
     const closes = new SharedArrayBuffer(16);
@@ -228,7 +229,7 @@ test.serial(
   },
 );
 
-test.serial('a dispose during a start, and during the wait for a restart, ends both', async (t) => {
+soak('a dispose during a start, and during the wait for a restart, ends both', async (t) => {
   const supervisor = supervise({ backoff: { initialMs: 60_000, maxMs: 60_000 } });
   await supervisor.start(spec('waiting'));
   const restarting = eventOf(supervisor, 'restarting', 'waiting');

@@ -4,6 +4,7 @@ import { openGuest } from '../../src/actor/guest.js';
 import { envelopeBytes } from '../../src/actor/mailbox/envelope.js';
 import type { Lane } from '../../src/actor/mailbox/link.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
+import { soak } from '../soak.js';
 import { pingKind } from './fixtures/kinds.js';
 import { eventOf, until, floodingWorker as worker } from './fixtures/waits.js';
 
@@ -28,7 +29,7 @@ test.serial(
   },
 );
 
-test.serial(
+soak(
   'a link that is switched to and fro under a flood keeps its order and loses nothing',
   async (t) => {
     await using supervisor = new Supervisor({ linkOptions: { bulkBytes: 2 ** 16 } });
@@ -64,7 +65,7 @@ test.serial(
   },
 );
 
-test.serial('no ring of the bell is lost in thousands of short exchanges', async (t) => {
+soak('no ring of the bell is lost in thousands of short exchanges', async (t) => {
   await using supervisor = new Supervisor();
   const peer = await supervisor.start({ id: 'peer', worker });
   const rounds = 10_000;
@@ -94,7 +95,7 @@ test.serial('no ring of the bell is lost in thousands of short exchanges', async
   t.is(round, rounds);
 });
 
-test.serial(
+soak(
   'what is held on the way reaches no successor, and nobody from the dead (pitfall 41)',
   async (t) => {
     await using supervisor = new Supervisor({ backoff: { initialMs: 0 } });

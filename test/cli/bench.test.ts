@@ -71,7 +71,7 @@ test.serial('balsa bench --json prints one object with the names that others rea
   t.is(report.command, `balsa bench ${args.join(' ')} --json`);
 });
 
-test.serial('one node, no baseline, gets at a rate from two threads', async (t) => {
+soak('one node, no baseline, gets at a rate from two threads', async (t) => {
   const args = ['--nodes', '1', '--seconds', '0.5', '--no-baseline', '--read-ratio', '1'];
   const load = ['--keys', '100', '--rate', '2000', '--clients', '2'];
   const report = reportIn(await bench(...args, ...load, '--json'));
@@ -82,7 +82,7 @@ test.serial('one node, no baseline, gets at a rate from two threads', async (t) 
   t.like(report.verified, { acknowledged: 0, lost: 0, digestsEqual: true });
 });
 
-test.serial('values of the longest and the shortest length are taken', async (t) => {
+soak('values of the longest and the shortest length are taken', async (t) => {
   const tiny = ['--nodes', '1', '--seconds', '0.1', '--no-baseline', '--outstanding', '2'];
   const long = await bench(...tiny, '--value-bytes', '524000', '--keys', '10', '--json');
   const short = await bench(...tiny, '--value-bytes', '8', '--keys', '1', '--json');
@@ -93,7 +93,7 @@ test.serial('values of the longest and the shortest length are taken', async (t)
   }
 });
 
-test.serial('off a terminal the table is plain, and there is no progress bar', async (t) => {
+soak('off a terminal the table is plain, and there is no progress bar', async (t) => {
   const ended = await balsa(['bench', '--nodes', '1', '--seconds', '0.1']);
 
   t.is(ended.exitCode, 0);
@@ -110,13 +110,10 @@ test.serial('more clients than calls is an option out of range', async (t) => {
   t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: --outstanding is '2'; expected at least/);
 });
 
-/** The smallest runs of these take several seconds, or test/releases makes them. */
-const slow = 'backup etcd outgrow recovery sizes snapshot start verbs'.split(' ');
-
 for (const benchmark of benchmarks) {
   const [, , ...words] = `${commandOf(benchmark)} ${benchmark.tiny}`.split(' ');
-  const run = slow.includes(benchmark.name) ? soak : test.serial;
-  run(`balsa bench ${words.join(' ')} gives every figure, and leaves nothing`, async (t) => {
+  const register = benchmark.name === 'mailbox' ? test.serial : soak;
+  register(`balsa bench ${words.join(' ')} gives every figure, and leaves nothing`, async (t) => {
     const directory = directoryOf(t);
     const { TMPDIR = '/tmp' } = process.env;
     process.env['TMPDIR'] = directory;
@@ -140,7 +137,7 @@ for (const benchmark of benchmarks) {
   });
 }
 
-test.serial('balsa bench report has a section with the command of each example', async (t) => {
+soak('balsa bench report has a section with the command of each example', async (t) => {
   const directory = directoryOf(t);
   const file = join(directory, 'benchmarks.md');
 
@@ -169,7 +166,7 @@ test.serial('balsa bench report finds out first that its file cannot be written'
   t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: --out cannot be written: ENOENT/);
 });
 
-test.serial('what the cluster forgets is found, and the run has failed', async (t) => {
+soak('what the cluster forgets is found, and the run has failed', async (t) => {
   await import('./fixtures/forgetful.js');
 
   const args = ['--seconds', '0.1', '--nodes', '1', '--keys', '1', '--no-baseline'];

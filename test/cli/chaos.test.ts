@@ -5,6 +5,7 @@ import test from 'ava';
 import { storyOf } from '../../src/cli/verdict.js';
 import { readHistory } from '../../src/lab/check/history.js';
 import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 import { balsa, start } from './balsa.js';
 import { balsaHere } from './in-process.js';
 
@@ -46,7 +47,7 @@ test.serial('a live run: a history that is linearizable, its faults, and a page'
   });
 });
 
-test.serial('disks that fail: nodes stop and start again, and nothing is lost', async (t) => {
+soak('disks that fail: nodes stop and start again, and nothing is lost', async (t) => {
   const flags = ['--seconds', '1', '--clients', '4', '--nemesis', 'disk', '--seed', '6'];
 
   const { exitCode, stdout } = await balsaHere(['chaos', ...flags]);
@@ -68,7 +69,7 @@ test('a run with disks that fail cannot be recorded', async (t) => {
   t.regex(stderr, /--record works only with nodes in memory/);
 });
 
-test.serial('Ctrl-C ends a run soon, and leaves a history that can be read', async (t) => {
+soak('Ctrl-C ends a run soon, and leaves a history that can be read', async (t) => {
   await inFolder(async (folder) => {
     const history = join(folder, 'history.jsonl');
     const running = start([
@@ -105,7 +106,7 @@ test('options that cannot be are refused before anything is started', async (t) 
   }
 });
 
-test.serial(
+soak(
   'a disk that is full while the history is written: the verdict, and exit code 2',
   async (t) => {
     await inFolder(async (folder) => {
@@ -123,7 +124,7 @@ test.serial(
   },
 );
 
-test.serial('a run in which no fault of --nemesis has happened does not pass', async (t) => {
+soak('a run in which no fault of --nemesis has happened does not pass', async (t) => {
   const flags = ['--nodes', '1', '--seconds', '0.6', '--nemesis', 'transfer', '--clients', '1'];
 
   const { exitCode, stderr } = await balsa(['chaos', ...flags]);
@@ -132,7 +133,7 @@ test.serial('a run in which no fault of --nemesis has happened does not pass', a
   t.regex(stderr, /no fault has happened/);
 });
 
-test.serial('a recording that lacks the input log of a node does not pass', async (t) => {
+soak('a recording that lacks the input log of a node does not pass', async (t) => {
   const folder = directoryOf(t);
   await balsa(['chaos', '--seconds', '0.1', '--nemesis', 'none', '--record', folder]);
   await rm(join(folder, 'n2.1.tape'));

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { runCommandLine } from '../../src/cli/command-line.js';
 import { type TemporaryFolder, temporaryFolder } from '../lab/chistributed/transcript.js';
+import { soak } from '../soak.js';
 import { balsa, start } from './balsa.js';
 import { inProcess } from './in-process.js';
 
@@ -45,7 +46,7 @@ test('a run fails that prints something else than expected; one without expectat
   });
 });
 
-test('the report is a table for people, and TAP or JUnit on request', async (t) => {
+soak('the report is a table for people, and TAP or JUnit on request', async (t) => {
   await using folder = await folderOf({ ...failing, 'bad.expected': '<&"\u0001>\n' });
   const junit = join(folder.path, 'report.xml');
 
@@ -69,7 +70,7 @@ test('the report is a table for people, and TAP or JUnit on request', async (t) 
   t.regex(xml, /<testcase classname="good" name="good, run 1" time="\d+\.\d{3}"\/>/);
 });
 
-test('nodes come from the configuration beside the script, or of the folder', async (t) => {
+soak('nodes come from the configuration beside the script, or of the folder', async (t) => {
   await using folder = await folderOf({
     'chistributed.conf': 'nodes: b\n',
     'one.chi': 'get -n a\nget -n b\n',
@@ -91,7 +92,7 @@ test('nodes come from the configuration beside the script, or of the folder', as
   t.regex(failures[0].failure, /^exit code 255: ERROR: Option nodes must be one string/);
 });
 
-test('live scripts: transcripts are stored, elections and errors counted', async (t) => {
+soak('live scripts: transcripts are stored, elections and errors counted', async (t) => {
   await using folder = await folderOf({
     'live.chi':
       'start -n a\nleader --wait\nset -n a -k x -v 1 --wait\nget -n a -k y --wait\nstart -n a\n' +
@@ -119,7 +120,7 @@ test('live scripts: transcripts are stored, elections and errors counted', async
   t.regex(await readFile(join(out, 'live.10.out'), 'utf8'), /^Leader: a/);
 });
 
-test('a run that fails is listed with its seed, which is one more for each run', async (t) => {
+soak('a run that fails is listed with its seed, which is one more for each run', async (t) => {
   await using folder = await folderOf({ 'live.chi': 'start -n a\nquit\n', 'live.expected': 'x\n' });
   const options = ['--repeat', '3', '--seed', '4294967295', '--json'];
 
@@ -136,7 +137,7 @@ test('a run that fails is listed with its seed, which is one more for each run',
   );
 });
 
-test('a run that does not end in time fails, with what it had printed until then', async (t) => {
+soak('a run that does not end in time fails, with what it had printed until then', async (t) => {
   await using folder = await folderOf({ 'slow.chi': 'show_queue\nwait -t 1000\nquit\n' });
   const out = join(folder.path, 'out');
 
@@ -151,7 +152,7 @@ test('a run that does not end in time fails, with what it had printed until then
   t.is(await readFile(join(out, 'slow.1.out'), 'utf8'), printed);
 });
 
-test('Ctrl-C in the middle ends all runs and leaves no process behind', async (t) => {
+soak('Ctrl-C in the middle ends all runs and leaves no process behind', async (t) => {
   await using folder = await folderOf({
     'slow.chi': 'start -n a\nstatus\nwait -t 1000\nquit\n',
     'fast.chi': 'quit\n',

@@ -6,6 +6,7 @@ import test from 'ava';
 import { runTool } from '../../src/cli/chi/chistributed-program.js';
 import { runCommandLine } from '../../src/cli/command-line.js';
 import { temporaryFolder } from '../lab/chistributed/transcript.js';
+import { soak } from '../soak.js';
 import { balsa, type Ended, start } from './balsa.js';
 import { inProcess } from './in-process.js';
 
@@ -148,7 +149,7 @@ test.serial(
   },
 );
 
-test.serial(
+soak(
   'a script that cannot be run is told, and standard input is read all the same (§4)',
   async (t) => {
     await using folder = await temporaryFolder();
@@ -177,7 +178,7 @@ test.serial(
   },
 );
 
-test.serial('two runners on the same ports do not meet: neither binds them', async (t) => {
+soak('two runners on the same ports do not meet: neither binds them', async (t) => {
   const args = ['chi', '--run', `${examples}basic.chi`, '--pub-port', '9', '--router-port', '9'];
 
   const [one, other] = await Promise.all([balsa(args), balsa(args)]);
@@ -196,49 +197,38 @@ test('an installation gets both programs', async (t) => {
   t.true(existsSync(new URL(bin.balsa, root)));
 });
 
-test.serial(
-  'balsa chi takes the configuration beside the script before that of the folder',
-  async (t) => {
-    await using folder = await temporaryFolder();
-    const { path: cwd } = folder;
-    await folder.write('one.chi', 'get -n only\nget -n default\nquit\n');
-    await folder.write('two.chi', 'start -n own\nget -n only\nget -n default\nquit\n');
-    await folder.write('one.conf', 'nodes: only\n');
-    const runs = ['one', 'two'].map(
-      (name) => () => balsa(['chi', '--run', `${name}.chi`], { cwd }),
-    );
+soak('balsa chi takes the configuration beside the script before that of the folder', async (t) => {
+  await using folder = await temporaryFolder();
+  const { path: cwd } = folder;
+  await folder.write('one.chi', 'get -n only\nget -n default\nquit\n');
+  await folder.write('two.chi', 'start -n own\nget -n only\nget -n default\nquit\n');
+  await folder.write('one.conf', 'nodes: only\n');
+  const runs = ['one', 'two'].map((name) => () => balsa(['chi', '--run', `${name}.chi`], { cwd }));
 
-    const [one] = await Promise.all(runs.map((run) => run()));
-    const started = await balsa(['chi', '--run', 'two.chi'], { cwd });
-    await folder.write('chistributed.conf', 'nodes: default\n');
-    const two = await balsa(['chi', '--run', 'two.chi'], { cwd });
+  const [one] = await Promise.all(runs.map((run) => run()));
+  const started = await balsa(['chi', '--run', 'two.chi'], { cwd });
+  await folder.write('chistributed.conf', 'nodes: default\n');
+  const two = await balsa(['chi', '--run', 'two.chi'], { cwd });
 
-    t.is(one?.stdout, 'No such node: default\n');
-    t.is(started.stdout, 'No such node: only\nNo such node: default\n');
-    t.is(two.stdout, 'No such node: own\nNo such node: only\n');
-  },
-);
+  t.is(one?.stdout, 'No such node: default\n');
+  t.is(started.stdout, 'No such node: only\nNo such node: default\n');
+  t.is(two.stdout, 'No such node: own\nNo such node: only\n');
+});
 
-test.serial(
-  'balsa chi without any configuration says what is missing, as the tool does',
-  async (t) => {
-    await using folder = await temporaryFolder();
-    const { path: cwd } = folder;
+soak('balsa chi without any configuration says what is missing, as the tool does', async (t) => {
+  await using folder = await temporaryFolder();
+  const { path: cwd } = folder;
 
-    const nothing = await balsa(['chi'], { cwd });
-    const many = await balsa(['chi', '-c', 'nodes=a b c d e f g h i j'], { cwd });
+  const nothing = await balsa(['chi'], { cwd });
+  const many = await balsa(['chi', '-c', 'nodes=a b c d e f g h i j'], { cwd });
 
-    t.is(nothing.exitCode, 255);
-    t.regex(
-      nothing.stdout,
-      /^ERROR: Unexpected exception Configuration file \(chistributed\.conf\)/,
-    );
-    t.is(many.exitCode, 2);
-    t.regex(many.stderr, /^balsa: RAFT_INVALID_OPTION: nodes is .*; expected 1 to 9 different/);
-  },
-);
+  t.is(nothing.exitCode, 255);
+  t.regex(nothing.stdout, /^ERROR: Unexpected exception Configuration file \(chistributed\.conf\)/);
+  t.is(many.exitCode, 2);
+  t.regex(many.stderr, /^balsa: RAFT_INVALID_OPTION: nodes is .*; expected 1 to 9 different/);
+});
 
-test.serial(
+soak(
   'messages that a failed node misses are held, shown, and delivered on request (§6.2)',
   async (t) => {
     const lines = [
@@ -269,7 +259,7 @@ test.serial(
   },
 );
 
-test.serial('a message by hand reaches a node; one that it cannot read is told (§4)', async (t) => {
+soak('a message by hand reaches a node; one that it cannot read is told (§4)', async (t) => {
   const vote = { type: 'requestVote', destination: 'b', source: 'a', term: 40, isTransfer: true };
   const log = { lastLogIndex: 90, lastLogTerm: 39 };
   const lines = [
@@ -287,7 +277,7 @@ test.serial('a message by hand reaches a node; one that it cannot read is told (
   t.true(Number(term) > 40, stdout);
 });
 
-test.serial('Ctrl-C ends a run that waits, with a line and status 130 (§1)', async (t) => {
+soak('Ctrl-C ends a run that waits, with a line and status 130 (§1)', async (t) => {
   const running = start(['chi', '-c', 'nodes=a', '-v']);
   running.process.stdin?.write('start -n a\nstatus\nwait -t 1000\n');
   await new Promise((resolve) => running.lines.once('line', resolve));

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { ask } from '../lab/live/request.js';
+import { soak } from '../soak.js';
 import { balsa, lineWith, start } from './balsa.js';
 
 for (const words of [
@@ -28,7 +29,7 @@ for (const words of [
   });
 }
 
-test.serial('a port that cannot be used ends balsa dashboard with 2', async (t) => {
+soak('a port that cannot be used ends balsa dashboard with 2', async (t) => {
   const { exitCode, stderr } = await balsa(['dashboard', '--port', '70000']);
 
   t.is(exitCode, 2);
@@ -38,7 +39,7 @@ test.serial('a port that cannot be used ends balsa dashboard with 2', async (t) 
   );
 });
 
-test.serial('a port that is in use leaves no data directory behind', async (t) => {
+soak('a port that is in use leaves no data directory behind', async (t) => {
   const parent = await mkdtemp(join(tmpdir(), 'balsa-port-'));
   t.teardown(() => rm(parent, { recursive: true }));
   const server = createServer().listen(0, '127.0.0.1');

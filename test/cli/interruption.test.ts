@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 import { type Ended, lineWith, type Preload, type Running, start } from './balsa.js';
 
 /** Starts the demonstration and waits for a line of its story. */
@@ -21,7 +22,8 @@ const signals = [
 ] as const;
 
 for (const [signal, exitCode, verb] of signals) {
-  test.serial(`${signal} closes the cluster and ends with ${exitCode}, quietly`, async (t) => {
+  const register = signal === 'SIGINT' ? test.serial : soak;
+  register(`${signal} closes the cluster and ends with ${exitCode}, quietly`, async (t) => {
     const running = await startedUntil(verb);
 
     running.process.kill(signal);
@@ -40,7 +42,7 @@ const benchmarks = [
 ];
 
 for (const args of benchmarks) {
-  test.serial(`SIGINT ends balsa ${args.join(' ')} with 130 and without a report`, async (t) => {
+  soak(`SIGINT ends balsa ${args.join(' ')} with 130 and without a report`, async (t) => {
     const running = start(args, { preload: 'tells-of-leaders' });
     await lineWith(running, 'a leader is there');
 
@@ -60,7 +62,7 @@ const onDisk = [
 ];
 
 for (const args of onDisk) {
-  test.serial(`SIGHUP leaves no temporary directory of balsa ${args[0]}`, async (t) => {
+  soak(`SIGHUP leaves no temporary directory of balsa ${args[0]}`, async (t) => {
     const directory = directoryOf(t);
     const env = { TMPDIR: directory };
     const running = start(args, { preload: 'tells-of-leaders', env });
@@ -75,7 +77,7 @@ for (const args of onDisk) {
   });
 }
 
-test.serial('a second signal does not wait for the cluster to close', async (t) => {
+soak('a second signal does not wait for the cluster to close', async (t) => {
   const running = await startedUntil('elected', { preload: 'never-closes' });
 
   running.process.kill('SIGINT');
@@ -88,20 +90,17 @@ test.serial('a second signal does not wait for the cluster to close', async (t) 
   assertGone(t, running);
 });
 
-test.serial(
-  'a cluster that does not close in time is left to the end of the process',
-  async (t) => {
-    const running = await startedUntil('elected', { preload: 'never-closes' });
+soak('a cluster that does not close in time is left to the end of the process', async (t) => {
+  const running = await startedUntil('elected', { preload: 'never-closes' });
 
-    running.process.kill('SIGINT');
-    const ended = await running.ended;
+  running.process.kill('SIGINT');
+  const ended = await running.ended;
 
-    t.is(ended.exitCode, 130);
-    assertGone(t, running);
-  },
-);
+  t.is(ended.exitCode, 130);
+  assertGone(t, running);
+});
 
-test.serial('a reader that goes away ends the command without a word', async (t) => {
+soak('a reader that goes away ends the command without a word', async (t) => {
   const running = await startedUntil('elected');
 
   running.process.stdout?.destroy();

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster } from '../../src/index.js';
 import { damageLog, directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 import { balsaHere } from './in-process.js';
 
 /** The directory of a cluster that has run and is closed. */
@@ -76,7 +77,7 @@ test.serial('a node whose directory was lost is rebuilt, and serves', async (t) 
   t.true(cluster.status().nodes.every(({ failure }) => failure === undefined));
 });
 
-test.serial('a damaged directory is set aside, not thrown away', async (t) => {
+soak('a damaged directory is set aside, not thrown away', async (t) => {
   const dataDir = await closedCluster(t);
   const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((node) => join(dataDir, node)) as [
     string,
@@ -93,7 +94,7 @@ test.serial('a damaged directory is set aside, not thrown away', async (t) => {
   t.is(await cluster.get('k0'), 0);
 });
 
-test.serial(
+soak(
   'a node is rebuilt from all others or not at all, and never under a running cluster',
   async (t) => {
     const dataDir = await closedCluster(t);
@@ -128,7 +129,7 @@ const losses: Readonly<Record<string, (node: (id: string) => string, other: stri
 };
 
 for (const [what, lose] of Object.entries(losses)) {
-  test.serial(`balsa log verify names a node that ${what}, and checks the others`, async (t) => {
+  soak(`balsa log verify names a node that ${what}, and checks the others`, async (t) => {
     const dataDir = await closedCluster(t, 1);
     lose((id) => join(dataDir, id), await closedCluster(t, 1));
 
@@ -140,7 +141,7 @@ for (const [what, lose] of Object.entries(losses)) {
   });
 }
 
-test.serial('balsa log verify does not pass a single node without its identity', async (t) => {
+soak('balsa log verify does not pass a single node without its identity', async (t) => {
   const directory = join(await closedCluster(t, 1), 'n1');
   rmSync(join(directory, 'identity.json'));
 

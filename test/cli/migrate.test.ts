@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { openStore } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 import { balsaHere } from './in-process.js';
 
 const date = new Date(0);
@@ -34,7 +35,7 @@ test.serial('all keys of a closed cluster go into a new one, and are verified', 
   t.not((await store.entry('leased'))?.leaseId, undefined);
 });
 
-test.serial('a dry run makes no directory', async (t) => {
+soak('a dry run makes no directory', async (t) => {
   const { from, to } = await places(t);
 
   const { exitCode, stdout } = await balsaHere([
@@ -46,7 +47,7 @@ test.serial('a dry run makes no directory', async (t) => {
   t.false(existsSync(to));
 });
 
-test.serial('a target with keys is refused, unless it may be replaced', async (t) => {
+soak('a target with keys is refused, unless it may be replaced', async (t) => {
   const { directory, from, to } = await places(t);
   const file = join(directory, 'backup');
   t.is((await balsaHere(['snapshot', 'export', file, '--data-dir', from])).exitCode, 0);
@@ -88,7 +89,7 @@ test.serial('a source or an option that cannot be used is named', async (t) => {
   t.false(existsSync(to));
 });
 
-test.serial('an address without etcd:// does not become a directory', async (t) => {
+soak('an address without etcd:// does not become a directory', async (t) => {
   const { from } = await places(t);
 
   for (const to of ['http://10.0.0.1:2379', '10.0.0.1:2379']) {

@@ -70,7 +70,7 @@ test('an interruption ends the browser, and leaves no half PDF', async (t) => {
   t.deepEqual(files, []);
 });
 
-test.serial('a report has a summary, its chapters, and how to repeat it', async (t) => {
+soak('a report has a summary, its chapters, and how to repeat it', async (t) => {
   const html = join(directoryOf(t), 'paper.html');
 
   const ended = await balsaHere(['report', 'museum', ...quick, '--html', html]);

@@ -1,24 +1,22 @@
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
+import { soak } from '../soak.js';
 import { balsa } from './balsa.js';
 
 /** This file runs from dist/test/cli. */
 const folder = fileURLToPath(new URL('../../../examples/chistributed/', import.meta.url));
 
 for (const script of ['basic', 'tour']) {
-  test.serial(
-    `balsa run ${script}.chi prints what is expected of it, letter by letter`,
-    async (t) => {
-      const expected = await readFile(`${folder}${script}.expected`, 'utf8');
+  soak(`balsa run ${script}.chi prints what is expected of it, letter by letter`, async (t) => {
+    const expected = await readFile(`${folder}${script}.expected`, 'utf8');
 
-      const ended = await balsa(['run', `${folder}${script}.chi`]);
+    const ended = await balsa(['run', `${folder}${script}.chi`]);
 
-      t.is(ended.stdout, expected);
-      t.is(ended.stderr, '');
-      t.is(ended.exitCode, 0);
-    },
-  );
+    t.is(ended.stdout, expected);
+    t.is(ended.stderr, '');
+    t.is(ended.exitCode, 0);
+  });
 }
 
 test.serial('balsa run - takes its lines from standard input', async (t) => {
@@ -30,20 +28,17 @@ test.serial('balsa run - takes its lines from standard input', async (t) => {
   t.is(ended.exitCode, 0);
 });
 
-test.serial(
-  'a node without a majority answers within its time limit that there is none',
-  async (t) => {
-    const lines = ['start -n a', 'set -n a -k x -v 1 --wait', 'get -n b -k x', 'quit', ''];
+soak('a node without a majority answers within its time limit that there is none', async (t) => {
+  const lines = ['start -n a', 'set -n a -k x -v 1 --wait', 'get -n b -k x', 'quit', ''];
 
-    const ended = await balsa(['run', '-c', 'nodes=a b', '-'], { input: lines.join('\n') });
+  const ended = await balsa(['run', '-c', 'nodes=a b', '-'], { input: lines.join('\n') });
 
-    const error = 'ERROR: SET id=1 failed (x=1): request timed out: no quorum or no leader';
-    t.is(ended.stdout, `${error}\n`);
-    t.is(ended.exitCode, 0);
-  },
-);
+  const error = 'ERROR: SET id=1 failed (x=1): request timed out: no quorum or no leader';
+  t.is(ended.stdout, `${error}\n`);
+  t.is(ended.exitCode, 0);
+});
 
-test.serial('a partition separates until it is removed, whoever leads', async (t) => {
+soak('a partition separates until it is removed, whoever leads', async (t) => {
   const lines = [
     ...['start -n a', 'start -n b', 'start -n c', 'set -n a -k x -v 1 --wait'],
     ...['create_partition -n p -p c', 'show_partitions', 'set -n a -k x -v 2 --wait'],
@@ -67,20 +62,17 @@ test.serial('a partition separates until it is removed, whoever leads', async (t
   );
 });
 
-test.serial(
-  'a script that is not there is exit code 2; a configuration that is wrong, 255',
-  async (t) => {
-    const [script, configuration] = await Promise.all([
-      balsa(['run', 'nowhere.chi']),
-      balsa(['run', '-c', 'nodes', `${folder}basic.chi`]),
-    ]);
+soak('a script that is not there is exit code 2; a configuration that is wrong, 255', async (t) => {
+  const [script, configuration] = await Promise.all([
+    balsa(['run', 'nowhere.chi']),
+    balsa(['run', '-c', 'nodes', `${folder}basic.chi`]),
+  ]);
 
-    t.is(script.exitCode, 2);
-    t.regex(script.stderr, /^ERROR: .*nowhere\.chi does not exist or is not a file\n$/);
-    t.is(configuration.exitCode, 255);
-    t.is(
-      configuration.stdout,
-      'ERROR: Unexpected exception Invalid configuration parameter: nodes\n',
-    );
-  },
-);
+  t.is(script.exitCode, 2);
+  t.regex(script.stderr, /^ERROR: .*nowhere\.chi does not exist or is not a file\n$/);
+  t.is(configuration.exitCode, 255);
+  t.is(
+    configuration.stdout,
+    'ERROR: Unexpected exception Invalid configuration parameter: nodes\n',
+  );
+});

@@ -3,6 +3,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { stripVTControlCharacters } from 'node:util';
 import test from 'ava';
 import { temporaryFolder } from '../lab/chistributed/transcript.js';
+import { soak } from '../soak.js';
 import { pathOf } from './balsa.js';
 
 /** A person at a terminal: types, and waits for what appears. */
@@ -73,7 +74,7 @@ test.serial('a person is asked, helped to complete, and reminded of what was typ
   t.is(await person.ended, 0);
 });
 
-test.serial('an answer appears above what is being typed, in its colour (§5)', async (t) => {
+soak('an answer appears above what is being typed, in its colour (§5)', async (t) => {
   const person = new Person('-c nodes=a');
   await person.sees(prompt);
   person.type('start -n a\r');
@@ -94,7 +95,7 @@ test.serial('an answer appears above what is being typed, in its colour (§5)', 
   t.regex(stripVTControlCharacters(person.seen), /^\s*$/);
 });
 
-test.serial('Ctrl-C ends the shell, and the nodes with it (§1)', async (t) => {
+soak('Ctrl-C ends the shell, and the nodes with it (§1)', async (t) => {
   const person = new Person('-c nodes=a');
   await person.sees(prompt);
   person.type('start -n a\r');
@@ -105,18 +106,15 @@ test.serial('Ctrl-C ends the shell, and the nodes with it (§1)', async (t) => {
   t.is(await person.ended, 130);
 });
 
-test.serial(
-  'a script that quits never asks; one that does not is followed by the shell',
-  async (t) => {
-    await using folder = await temporaryFolder();
-    const quits = new Person(`--run ${await folder.write('quits.chi', 'show_queue\nquit\n')}`);
-    const goesOn = new Person(`--run ${await folder.write('goes-on.chi', 'show_queue\n')}`);
+soak('a script that quits never asks; one that does not is followed by the shell', async (t) => {
+  await using folder = await temporaryFolder();
+  const quits = new Person(`--run ${await folder.write('quits.chi', 'show_queue\nquit\n')}`);
+  const goesOn = new Person(`--run ${await folder.write('goes-on.chi', 'show_queue\n')}`);
 
-    t.is(await quits.ended, 0);
-    t.is(quits.seen, 'No messages in message queue.\r\n');
-    await goesOn.sees('No messages in message queue.\r\n');
-    await goesOn.sees(prompt);
-    goesOn.type(controlD);
-    t.is(await goesOn.ended, 0);
-  },
-);
+  t.is(await quits.ended, 0);
+  t.is(quits.seen, 'No messages in message queue.\r\n');
+  await goesOn.sees('No messages in message queue.\r\n');
+  await goesOn.sees(prompt);
+  goesOn.type(controlD);
+  t.is(await goesOn.ended, 0);
+});

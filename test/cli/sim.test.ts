@@ -2,6 +2,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
+import { soak } from '../soak.js';
 import { balsa } from './balsa.js';
 import { balsaHere } from './in-process.js';
 
@@ -14,7 +15,7 @@ test('balsa sim runs the seeds that it is given, on threads, and says how fast',
   t.regex(stdout, /\nevery invariant held, every history is linearizable\n$/);
 });
 
-test('fresh seeds are named, so that a run can be repeated', async (t) => {
+soak('fresh seeds are named, so that a run can be repeated', async (t) => {
   const { exitCode, stderr } = await balsa(['sim', '--minutes', '0.01']);
 
   t.is(exitCode, 0);
@@ -31,7 +32,7 @@ test('balsa sim replay gives the same trace each time', async (t) => {
   t.regex(first.stdout, /seed 7 broke nothing; its history is linearizable; trace [0-9a-f]{16}\n$/);
 });
 
-test('balsa sim replay shows what the seed has drawn, and the history', async (t) => {
+soak('balsa sim replay shows what the seed has drawn, and the history', async (t) => {
   const { stdout, stderr } = await balsaHere(['sim', 'replay', '7', '--scenario', '--history']);
 
   const lines = stdout.trimEnd().split('\n');
@@ -47,7 +48,7 @@ test('balsa sim replay shows what the seed has drawn, and the history', async (t
   t.regex(stderr, /^seed 7 broke nothing; its history is linearizable/);
 });
 
-test('balsa sim replay writes a page that shows the cluster', async (t) => {
+soak('balsa sim replay writes a page that shows the cluster', async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'balsa-sim-'));
   t.teardown(() => rm(folder, { recursive: true }));
   const page = join(folder, 'seed.html');
@@ -61,7 +62,7 @@ test('balsa sim replay writes a page that shows the cluster', async (t) => {
   t.true(html.includes('<title>seed 7</title>'));
 });
 
-test('the history of a seed can be checked as it is printed', async (t) => {
+soak('the history of a seed can be checked as it is printed', async (t) => {
   const replayed = await balsaHere(['sim', 'replay', '7', '--history']);
   const checked = await balsa(['check', '-'], { input: replayed.stdout });
 
@@ -91,7 +92,7 @@ for (const [option, value] of [
   });
 }
 
-test('balsa sim shrink has nothing to do with a seed that breaks nothing', async (t) => {
+soak('balsa sim shrink has nothing to do with a seed that breaks nothing', async (t) => {
   const { exitCode, stdout } = await balsaHere(['sim', 'shrink', '7']);
 
   t.is(exitCode, 0);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 import { balsaHere } from './in-process.js';
 
 /** The directory of a cluster that has `k` and is closed, and a place beside it. */
@@ -42,7 +43,7 @@ test.serial(
   },
 );
 
-test.serial(
+soak(
   'of a cluster that is in use the newest saved state is exported, and it says so',
   async (t) => {
     const directory = directoryOf(t);
@@ -70,22 +71,19 @@ test.serial(
   },
 );
 
-test.serial(
-  'a node whose identity is damaged keeps nobody from backing the others up',
-  async (t) => {
-    const { dataDir, file } = await closedCluster(t);
-    const identity = join(dataDir, 'n1', 'identity.json');
-    const sound = readFileSync(identity, 'utf8');
+soak('a node whose identity is damaged keeps nobody from backing the others up', async (t) => {
+  const { dataDir, file } = await closedCluster(t);
+  const identity = join(dataDir, 'n1', 'identity.json');
+  const sound = readFileSync(identity, 'utf8');
 
-    for (const damaged of ['{', sound.replace('"n3"', '"m3"')]) {
-      writeFileSync(identity, damaged);
-      const exported = await balsaHere(['snapshot', 'export', file, '--data-dir', dataDir]);
-      t.is(exported.exitCode, 0, exported.stderr);
-    }
-  },
-);
+  for (const damaged of ['{', sound.replace('"n3"', '"m3"')]) {
+    writeFileSync(identity, damaged);
+    const exported = await balsaHere(['snapshot', 'export', file, '--data-dir', dataDir]);
+    t.is(exported.exitCode, 0, exported.stderr);
+  }
+});
 
-test.serial('nodes of two clusters in one directory are not taken for one', async (t) => {
+soak('nodes of two clusters in one directory are not taken for one', async (t) => {
   const directory = directoryOf(t);
   const file = join(directory, 'backup');
   const [one, two] = [join(directory, 'one'), join(directory, 'two')];
@@ -127,7 +125,7 @@ test.serial('balsa snapshot names what cannot be used', async (t) => {
   t.false(existsSync(join(directory, 'new')), 'no cluster is founded for it');
 });
 
-test.serial('a custom state machine is restored without its module', async (t) => {
+soak('a custom state machine is restored without its module', async (t) => {
   const directory = directoryOf(t);
   const [dataDir, file] = [join(directory, 'data'), join(directory, 'backup')];
   const stateMachine = new URL('../cluster/fixtures/ledger-machine.js', import.meta.url);

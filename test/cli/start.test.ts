@@ -1,4 +1,5 @@
 import test from 'ava';
+import { soak } from '../soak.js';
 import { balsaHere } from './in-process.js';
 
 test.serial('balsa start tells the whole story, and ends with its sum', async (t) => {
@@ -27,7 +28,7 @@ test.serial('balsa start tells the whole story, and ends with its sum', async (t
   t.true(Number(/(\d+) elections/.exec(sum)?.[1]) >= 3);
 });
 
-test.serial('balsa alone is the demonstration, in plain text off a terminal', async (t) => {
+soak('balsa alone is the demonstration, in plain text off a terminal', async (t) => {
   const ended = await balsaHere(['--seconds', '0.1', '--nodes', '5']);
 
   t.is(ended.stderr, '');
@@ -47,7 +48,7 @@ test.serial('balsa alone is the demonstration, in plain text off a terminal', as
   );
 });
 
-test.serial('what the cluster forgets is found, and the demonstration has failed', async (t) => {
+soak('what the cluster forgets is found, and the demonstration has failed', async (t) => {
   const args = ['start', '--seconds', '0.1'];
   await import('./fixtures/forgetful.js');
   const ended = await balsaHere(args);

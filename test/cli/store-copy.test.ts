@@ -7,6 +7,7 @@ import {
 } from '../../src/cli/commands/migrate/store-copy.js';
 import { type Cluster, createCluster } from '../../src/index.js';
 import { Prng } from '../../src/prng.js';
+import { soak } from '../soak.js';
 
 const quiet = { signal: new AbortController().signal, tell: () => undefined };
 
@@ -46,7 +47,7 @@ function copy(source: Cluster, target: Cluster, options: Partial<CopyOptions> = 
   });
 }
 
-test.serial('only what differs is written, whatever was there', async (t) => {
+soak('only what differs is written, whatever was there', async (t) => {
   const prng = new Prng(1);
   for (let round = 0; round < 30; round += 1) {
     const draw = (): [string, string][] => {

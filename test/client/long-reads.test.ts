@@ -1,5 +1,6 @@
 /** Reads whose answers are too long for one turn of a node. */
 import test from 'ava';
+import { soak } from '../soak.js';
 import { kibi, Simulated } from './simulated.js';
 
 const keys = Array.from({ length: 60 }, (_, at) => `key/${'x'.repeat(at % 7)}${at}`);
@@ -27,7 +28,7 @@ test('gets that travel together are answered a few at a time, each with its valu
   t.like(reader.counters, { pendingCalls: 0, awaited: 0 });
 });
 
-test('the rest of such gets is answered by the next leader', async (t) => {
+soak('the rest of such gets is answered by the next leader', async (t) => {
   using cluster = await filled();
   const reads = keys.map((key) => cluster.reader.get(key, { timeoutMs: 10_000 }));
 
@@ -106,7 +107,7 @@ test('a request that fits still does when its keys are asked for at a revision',
   t.deepEqual(values, [...keys.slice(0, 12).map(textOf), ...absent.map(() => undefined)]);
 });
 
-test('getMany ends although the store is compacted all the time', async (t) => {
+soak('getMany ends although the store is compacted all the time', async (t) => {
   using cluster = await filled();
   const { reader, writer } = cluster;
   let isRead = false;
@@ -121,7 +122,7 @@ test('getMany ends although the store is compacted all the time', async (t) => {
   t.deepEqual(values, keys.map(textOf));
 });
 
-test('the time limit of a read in parts is for all of them', async (t) => {
+soak('the time limit of a read in parts is for all of them', async (t) => {
   using cluster = await filled();
   const { reader, writer } = cluster;
   for (let first = 0; first < 6_500; first += 50) {

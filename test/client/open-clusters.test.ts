@@ -8,12 +8,13 @@ import test from 'ava';
 import { Piscina } from 'piscina';
 import { poolOptions } from '../../src/built-file.js';
 import { connect, createCluster } from '../../src/index.js';
+import { soak } from '../soak.js';
 
 const quick = { size: 1 };
 const fixture = new URL('fixtures/finds-cluster.js', import.meta.url);
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 
-test.serial('threads of a pool, and threads within threads, find the cluster', async (t) => {
+soak('threads of a pool, and threads within threads, find the cluster', async (t) => {
   await using cluster = await createCluster(quick);
   const pool = new Piscina({ ...poolOptions(fixture), minThreads: 2, maxThreads: 2 });
   try {
@@ -26,7 +27,7 @@ test.serial('threads of a pool, and threads within threads, find the cluster', a
   t.deepEqual(await cluster.getMany(['a', 'd', 'from within']), [1, 1, 1]);
 });
 
-test.serial('a thread of a pool outlives a cluster, and finds the next one', async (t) => {
+soak('a thread of a pool outlives a cluster, and finds the next one', async (t) => {
   // Between two tasks the thread is blocked, so no message tells it that its cluster is closed.
   const pool = new Piscina({ ...poolOptions(fixture), minThreads: 1, maxThreads: 1 });
   t.teardown(() => pool.destroy());
@@ -95,10 +96,8 @@ test.serial('a cluster may live in any thread, and is forgotten when that is kil
   await t.throwsAsync(connect({ timeoutMs: 100 }), { code: 'RAFT_TIMEOUT' });
 });
 
-test.serial(
-  'ES modules and CommonJS share the client, and the process ends by itself',
-  async (t) => {
-    const program = `
+soak('ES modules and CommonJS share the client, and the process ends by itself', async (t) => {
+  const program = `
     import { createRequire } from 'node:module';
     import { connect, createCluster } from 'balsa';
     const cluster = await createCluster({ size: 1 });
@@ -109,17 +108,16 @@ test.serial(
     console.log(other.connect !== connect, b.counters.attempts === a.counters.attempts);
     await cluster.close();`;
 
-    const { stdout } = await promisify(execFile)(
-      process.execPath,
-      ['--input-type=module', '-e', program],
-      { cwd: root, timeout: 30_000 },
-    );
+  const { stdout } = await promisify(execFile)(
+    process.execPath,
+    ['--input-type=module', '-e', program],
+    { cwd: root, timeout: 30_000 },
+  );
 
-    t.is(stdout, 'true true\n');
-  },
-);
+  t.is(stdout, 'true true\n');
+});
 
-test.serial('another version of balsa in the process does not find the cluster', async (t) => {
+soak('another version of balsa in the process does not find the cluster', async (t) => {
   await using _ = await createCluster(quick);
   // The tests run another build than users do.
   const other = await import(new URL('../../../lib/src/index.js', import.meta.url).href);

@@ -1,6 +1,7 @@
 /** What a watch survives, what it costs, and what it leaves behind. */
 import test from 'ava';
 import type { RevisionChanges } from '../../src/api/store.js';
+import { soak } from '../soak.js';
 import { kibi, mebi, Simulated } from './simulated.js';
 
 const short = { historyBytes: 64 * kibi, historyBytesMax: 512 * kibi };
@@ -25,7 +26,7 @@ test('a watch that keeps reading gets a burst that is longer than the history', 
   t.is((await cluster.run(values)).length, 12);
 });
 
-test('a watch that is not read outlives any writes to other keys, and all leaders', async (t) => {
+soak('a watch that is not read outlives any writes to other keys, and all leaders', async (t) => {
   using cluster = new Simulated(short);
   const watch = cluster.reader.watch('config');
 
@@ -40,7 +41,7 @@ test('a watch that is not read outlives any writes to other keys, and all leader
 });
 
 for (const next of ['the same node', 'another node']) {
-  test(`a blocked thread loses only its busy watch, if ${next} leads afterwards`, async (t) => {
+  soak(`a blocked thread loses only its busy watch, if ${next} leads afterwards`, async (t) => {
     using cluster = new Simulated(short);
     await cluster.run(cluster.writer.set('start', 1));
     const { leaderId } = cluster;
@@ -78,7 +79,7 @@ test('only the watch that lags beyond the limit ends', async (t) => {
   t.true((await unread.next()).done);
 });
 
-test('a revision that is larger than the limit comes whole, also if its node dies', async (t) => {
+soak('a revision that is larger than the limit comes whole, also if its node dies', async (t) => {
   using cluster = new Simulated(short);
   const name = (at: number): string => `item/${`${at}`.padStart(200, '0')}`;
   for (const part of range(10)) {
@@ -100,7 +101,7 @@ test('a revision that is larger than the limit comes whole, also if its node die
   t.true(changes.every(({ key }, at) => key === name(at)));
 });
 
-test('a watch gets each change once while frames are lost, copied and overtaken', async (t) => {
+soak('a watch gets each change once while frames are lost, copied and overtaken', async (t) => {
   for (const seed of range(5)) {
     using cluster = new Simulated(short, { seed });
     await cluster.run(cluster.writer.set('start', 1));

@@ -12,6 +12,7 @@ import {
 } from '../../src/index.js';
 import { markedName } from '../../src/storage/directory/process-mark.js';
 import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 
 const small = { entryBytesMax: 64 * 1024, logBytesMax: 2 ** 21, checkpointBytes: 128 * 1024 };
 
@@ -33,7 +34,8 @@ async function countUp(cluster: Cluster, signal: AbortSignal): Promise<number> {
 }
 
 for (const kind of ['memory', 'disk'] as const) {
-  test.serial(
+  const register = kind === 'memory' ? test.serial : soak;
+  register(
     `in ${kind}, a cluster that serves is exported and restored into one of another size`,
     async (t) => {
       const directory = directoryOf(t);
@@ -94,7 +96,7 @@ test.serial('an export has what was acknowledged before it, whoever leads now', 
   t.true(index >= written.index, `${index} after ${written.index}`);
 });
 
-test.serial('writes in a restored cluster are not taken for those of older clients', async (t) => {
+soak('writes in a restored cluster are not taken for those of older clients', async (t) => {
   const file = join(directoryOf(t), 'backup');
   {
     await using cluster = await createCluster(small);
@@ -113,7 +115,7 @@ test.serial('writes in a restored cluster are not taken for those of older clien
   ]);
 });
 
-test.serial('a file that is damaged, foreign or newer founds nothing', async (t) => {
+soak('a file that is damaged, foreign or newer founds nothing', async (t) => {
   const directory = directoryOf(t);
   const file = join(directory, 'backup');
   {
@@ -156,7 +158,7 @@ test.serial('a file that is damaged, foreign or newer founds nothing', async (t)
   t.deepEqual(readdirSync(directory), ['backup']);
 });
 
-test.serial('nodes that have data are not given that of a backup', async (t) => {
+soak('nodes that have data are not given that of a backup', async (t) => {
   const directory = directoryOf(t);
   const [dataDir, restoreFrom] = [join(directory, 'data'), join(directory, 'backup')];
   {
@@ -173,7 +175,7 @@ test.serial('nodes that have data are not given that of a backup', async (t) => 
   t.is(await cluster.get('k'), 'of the cluster');
 });
 
-test.serial('an export that is aborted while it is written leaves no file', async (t) => {
+soak('an export that is aborted while it is written leaves no file', async (t) => {
   const directory = directoryOf(t);
   await using cluster = await createCluster({ size: 1 });
   const value = 'v'.repeat(100);
@@ -196,7 +198,7 @@ test.serial('an export that is aborted while it is written leaves no file', asyn
   t.deepEqual(readdirSync(directory), ['again']);
 });
 
-test.serial('an export ends although the leader stands still, and leaves nothing', async (t) => {
+soak('an export ends although the leader stands still, and leaves nothing', async (t) => {
   t.timeout(120_000);
   const directory = directoryOf(t);
   const goOn = join(directoryOf(t), 'go-on');
@@ -229,7 +231,7 @@ test.serial('an export ends although the leader stands still, and leaves nothing
   t.deepEqual(readdirSync(directory), ['backup']);
 });
 
-test.serial('an export removes what killed ones left beside it, and nothing else', async (t) => {
+soak('an export removes what killed ones left beside it, and nothing else', async (t) => {
   const directory = directoryOf(t);
   await using cluster = await createCluster({ ...small, size: 1 });
   // The number of no process: beyond what a system gives.
@@ -242,7 +244,7 @@ test.serial('an export removes what killed ones left beside it, and nothing else
   t.deepEqual(readdirSync(directory).sort(), ['backup', other, underWay].sort());
 });
 
-test.serial('an export that cannot be written fails alone: its node goes on', async (t) => {
+soak('an export that cannot be written fails alone: its node goes on', async (t) => {
   const directory = directoryOf(t);
   await using cluster = await createCluster(small);
   await fill(cluster, 'k');
@@ -260,7 +262,7 @@ test.serial('an export that cannot be written fails alone: its node goes on', as
   t.true(existsSync(join(directory, 'backup')));
 });
 
-test.serial('an export works when no node can write a snapshot of its own', async (t) => {
+soak('an export works when no node can write a snapshot of its own', async (t) => {
   const restoreFrom = join(directoryOf(t), 'backup');
   const dataDir = directoryOf(t);
   await using cluster = await createCluster({ dataDir });
@@ -275,7 +277,7 @@ test.serial('an export works when no node can write a snapshot of its own', asyn
   t.is(await restored.get('k'), 1);
 });
 
-test.serial('a custom state machine is backed up and restored, with its results', async (t) => {
+soak('a custom state machine is backed up and restored, with its results', async (t) => {
   const file = join(directoryOf(t), 'backup');
   const stateMachine = new URL('fixtures/ledger-machine.js', import.meta.url);
   const add = { kind: 'add', by: 1 } as const;

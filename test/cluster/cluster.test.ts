@@ -1,5 +1,6 @@
 import test from 'ava';
 import { createCluster } from '../../src/index.js';
+import { soak } from '../soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 
@@ -20,7 +21,7 @@ test.serial('three nodes elect a leader and serve set and get at each of them', 
   t.is(await cluster.get('nobody wrote this'), undefined);
 });
 
-test.serial('no election timeout passes at the start, nor when the leader has died', async (t) => {
+soak('no election timeout passes at the start, nor when the leader has died', async (t) => {
   await using cluster = await createCluster({
     electionTimeout: { minMs: 600_000, maxMs: 1_200_000 },
   });
@@ -61,7 +62,7 @@ test.serial('delete, cas, setMany and getMany say what they did', async (t) => {
 });
 
 for (const size of [1, 2, 5, 7]) {
-  test.serial(`a cluster of ${size} serves, and all replicas end with one digest`, async (t) => {
+  soak(`a cluster of ${size} serves, and all replicas end with one digest`, async (t) => {
     await using cluster = await createCluster({ ...quick, size });
 
     await Promise.all(Array.from({ length: 200 }, (_, at) => cluster.set(`k${at % 50}`, at)));
@@ -175,7 +176,7 @@ test.serial(
   },
 );
 
-test.serial('a transfer ends in time although the leader stands still', async (t) => {
+soak('a transfer ends in time although the leader stands still', async (t) => {
   const source = `const channel = new BroadcastChannel('stands still');
   channel.unref();
   export function createStateMachine() {

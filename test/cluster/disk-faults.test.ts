@@ -2,12 +2,13 @@ import test from 'ava';
 import type { Assembly } from '../../src/cluster/assembly.js';
 import { connect, createCluster, type RaftError } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 
 for (const [name, faults, code] of [
   ['EIO', { errorChance: 1 }, 'EIO'],
   ['a full disk', { fullChance: 1 }, 'ENOSPC'],
 ] as const) {
-  test.serial(
+  soak(
     `a leader whose disk says ${name} stops, and nothing acknowledged is lost (pitfall 39)`,
     async (t) => {
       await using cluster = await createCluster({ dataDir: directoryOf(t) });
@@ -55,7 +56,7 @@ test.serial('a disk may end its node before the call that makes it fail is answe
   await t.throwsAsync(cluster.disk('n1', {}), { code: 'RAFT_NODE_DOWN' });
 });
 
-test.serial(
+soak(
   'a disk that stalls for ever is not hidden by heartbeats: another node leads (pitfall 39)',
   async (t) => {
     await using cluster = await createCluster({ dataDir: directoryOf(t) });
@@ -72,7 +73,7 @@ test.serial(
   },
 );
 
-test.serial(
+soak(
   'all disks are full at once: nobody acknowledges, nothing hangs, and with room all is there',
   async (t) => {
     const dataDir = directoryOf(t);
@@ -117,7 +118,7 @@ test.serial('a cluster without disks has none that could fail', async (t) => {
   await t.throwsAsync(attempt, { code: 'RAFT_INVALID_OPTION' });
 });
 
-test.serial('two restarts at once bring back a node whose disk has failed', async (t) => {
+soak('two restarts at once bring back a node whose disk has failed', async (t) => {
   await using cluster = await createCluster({ dataDir: directoryOf(t) });
   const down = cluster.once('node-down');
   await cluster.disk('n1', { fullChance: 1 });

@@ -10,6 +10,7 @@ import {
 } from '../../src/storage/directory/identity.js';
 import { nodeFileSystem } from '../../src/storage/file-system/file-system.js';
 import { damageLog, directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 
 test.serial(
   'what was acknowledged is there after the cluster was closed and opened again',
@@ -27,7 +28,7 @@ test.serial(
   },
 );
 
-test.serial('a cluster that comes back sits out no election timeout', async (t) => {
+soak('a cluster that comes back sits out no election timeout', async (t) => {
   const dataDir = directoryOf(t);
   {
     await using cluster = await createCluster({ dataDir });
@@ -42,7 +43,7 @@ test.serial('a cluster that comes back sits out no election timeout', async (t) 
   t.is(await cluster.get('k', { timeoutMs: 60_000 }), 1);
 });
 
-test.serial(
+soak(
   'a cluster that is closed leaves its state, so that the next start is spared the log',
   async (t) => {
     const dataDir = directoryOf(t);
@@ -62,7 +63,7 @@ test.serial(
   },
 );
 
-test.serial('a node that crashes reads its directory and catches up', async (t) => {
+soak('a node that crashes reads its directory and catches up', async (t) => {
   await using cluster = await createCluster({ dataDir: directoryOf(t), seed: 4 });
   await cluster.set('before', 1);
   const leader = await cluster.waitForLeader();
@@ -77,7 +78,7 @@ test.serial('a node that crashes reads its directory and catches up', async (t) 
   t.deepEqual(await cluster.getMany(['before', 'after']), [1, 2]);
 });
 
-test.serial('each node can have a directory of its own, and its own name for it', async (t) => {
+soak('each node can have a directory of its own, and its own name for it', async (t) => {
   const root = directoryOf(t);
   const dataDir = { a: join(root, 'disk-1'), b: join(root, 'disk-2'), c: join(root, 'disk-3') };
   {
@@ -93,7 +94,7 @@ test.serial('each node can have a directory of its own, and its own name for it'
   }
 });
 
-test.serial(
+soak(
   'a node whose directory is gone neither votes nor serves; the others do (lost disks)',
   async (t) => {
     const dataDir = directoryOf(t);
@@ -123,7 +124,7 @@ test.serial(
   },
 );
 
-test.serial('a node whose log is damaged is down, and says which command mends it', async (t) => {
+soak('a node whose log is damaged is down, and says which command mends it', async (t) => {
   const dataDir = directoryOf(t);
   {
     await using cluster = await createCluster({ dataDir });
@@ -154,29 +155,26 @@ for (const [what, replace] of [
   ['a file is in the place of its directory', (path: string) => writeFileSync(path, '')],
   ['its directory is gone', () => {}],
 ] as const) {
-  test.serial(
-    `a node that is down because ${what} runs again once that was put right`,
-    async (t) => {
-      const dataDir = directoryOf(t);
-      await (await createCluster({ dataDir })).close();
-      const [own, away] = [join(dataDir, 'n2'), join(dataDir, 'away')];
-      renameSync(own, away);
-      replace(own);
-      await using cluster = await createCluster({ dataDir });
-      await t.throwsAsync(cluster.restart('n2'), { message: /n2/ });
+  soak(`a node that is down because ${what} runs again once that was put right`, async (t) => {
+    const dataDir = directoryOf(t);
+    await (await createCluster({ dataDir })).close();
+    const [own, away] = [join(dataDir, 'n2'), join(dataDir, 'away')];
+    renameSync(own, away);
+    replace(own);
+    await using cluster = await createCluster({ dataDir });
+    await t.throwsAsync(cluster.restart('n2'), { message: /n2/ });
 
-      rmSync(own, { recursive: true });
-      renameSync(away, own);
-      await cluster.restart('n2');
+    rmSync(own, { recursive: true });
+    renameSync(away, own);
+    await cluster.restart('n2');
 
-      const { index } = await cluster.set('k', 1);
-      await cluster.waitForApplied(index, { nodes: ['n2'] });
-      await t.throwsAsync(lockDirectory(own), { code: 'RAFT_STORAGE_LOCKED' }, 'it is held again');
-    },
-  );
+    const { index } = await cluster.set('k', 1);
+    await cluster.waitForApplied(index, { nodes: ['n2'] });
+    await t.throwsAsync(lockDirectory(own), { code: 'RAFT_STORAGE_LOCKED' }, 'it is held again');
+  });
 }
 
-test.serial('a log that is gone from a directory that is not counts as lost, too', async (t) => {
+soak('a log that is gone from a directory that is not counts as lost, too', async (t) => {
   const dataDir = directoryOf(t);
   await (await createCluster({ dataDir })).close();
   rmSync(join(dataDir, 'n3', '0000000001.wal'));
@@ -188,24 +186,21 @@ test.serial('a log that is gone from a directory that is not counts as lost, too
   t.is(failure?.code, 'RAFT_STORAGE_LOST');
 });
 
-test.serial(
-  'without a majority of directories a cluster does not open, and says why',
-  async (t) => {
-    const dataDir = directoryOf(t);
-    await (await createCluster({ dataDir })).close();
-    for (const node of ['n1', 'n3']) rmSync(join(dataDir, node), { recursive: true });
+soak('without a majority of directories a cluster does not open, and says why', async (t) => {
+  const dataDir = directoryOf(t);
+  await (await createCluster({ dataDir })).close();
+  for (const node of ['n1', 'n3']) rmSync(join(dataDir, node), { recursive: true });
 
-    const error = await t.throwsAsync(() => createCluster({ dataDir }), {
-      code: 'RAFT_STORAGE_LOST',
-    });
+  const error = await t.throwsAsync(() => createCluster({ dataDir }), {
+    code: 'RAFT_STORAGE_LOST',
+  });
 
-    t.like(error, { details: { nodeId: 'n1' } });
-    // Nothing was made that would count as a node's data next time.
-    await t.throwsAsync(() => createCluster({ dataDir }), { code: 'RAFT_STORAGE_LOST' });
-  },
-);
+  t.like(error, { details: { nodeId: 'n1' } });
+  // Nothing was made that would count as a node's data next time.
+  await t.throwsAsync(() => createCluster({ dataDir }), { code: 'RAFT_STORAGE_LOST' });
+});
 
-test.serial('a directory of another cluster, or of another node, is refused', async (t) => {
+soak('a directory of another cluster, or of another node, is refused', async (t) => {
   const dataDir = directoryOf(t);
   const other = directoryOf(t);
   await (await createCluster({ dataDir })).close();
@@ -223,7 +218,7 @@ test.serial('a directory of another cluster, or of another node, is refused', as
   t.regex(failure?.message ?? '', /belongs to n3 of cluster/);
 });
 
-test.serial('a cluster is not opened with other nodes than it was founded with', async (t) => {
+soak('a cluster is not opened with other nodes than it was founded with', async (t) => {
   const dataDir = directoryOf(t);
   await (await createCluster({ dataDir })).close();
 
@@ -251,7 +246,7 @@ test.serial(
   },
 );
 
-test.serial('a path that cannot be a directory is the failure of its node alone', async (t) => {
+soak('a path that cannot be a directory is the failure of its node alone', async (t) => {
   const root = directoryOf(t);
   const dataDir = { n1: join(root, '1'), n2: join(root, '2'), n3: join(root, '3') };
   await (await createCluster({ dataDir })).close();
@@ -268,7 +263,7 @@ test.serial('a path that cannot be a directory is the failure of its node alone'
   await t.throwsAsync(() => createCluster({ dataDir: fresh }), { code: 'RAFT_STORAGE_FAILED' });
 });
 
-test.serial('a founding that was interrupted is finished, not taken for a loss', async (t) => {
+soak('a founding that was interrupted is finished, not taken for a loss', async (t) => {
   const dataDir = directoryOf(t);
   mkdirSync(join(dataDir, 'n1'), { recursive: true });
   const nodes = ['n1', 'n2', 'n3'];
@@ -281,7 +276,7 @@ test.serial('a founding that was interrupted is finished, not taken for a loss',
   t.true(cluster.status().nodes.every(({ failure }) => failure === undefined));
 });
 
-test.serial('a relative dataDir stays where it was when the cluster was created', async (t) => {
+soak('a relative dataDir stays where it was when the cluster was created', async (t) => {
   const [root, elsewhere] = [directoryOf(t), directoryOf(t)];
   const before = process.cwd();
   t.teardown(() => process.chdir(before));

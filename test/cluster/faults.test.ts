@@ -1,6 +1,6 @@
 import test from 'ava';
 import { type Cluster, createCluster, type RaftError } from '../../src/index.js';
-import { times } from '../soak.js';
+import { sized, soak, times } from '../soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 
@@ -74,9 +74,9 @@ class Writer {
   }
 }
 
-const kills = times(6, 200);
+const kills = times(3, 200);
 
-test.serial(
+sized(
   `each node is killed in turn under load, ${kills} times in all, and nothing is lost`,
   async (t) => {
     const patient = { timeoutMs: 100_000 };
@@ -131,7 +131,7 @@ test.serial(
   },
 );
 
-test.serial(
+soak(
   'a cut-off leader gives no linearizable answer, and an old one only when asked for',
   async (t) => {
     await using cluster = await createCluster(quick);
@@ -151,7 +151,7 @@ test.serial(
   },
 );
 
-test.serial('restarting a follower disturbs nobody (openraft t50)', async (t) => {
+soak('restarting a follower disturbs nobody (openraft t50)', async (t) => {
   // Long enough that no busy machine makes the others miss their leader by itself.
   const electionTimeout = { minMs: 1000, maxMs: 2000 };
   await using cluster = await createCluster({ ...quick, electionTimeout });
@@ -175,7 +175,7 @@ test.serial('restarting a follower disturbs nobody (openraft t50)', async (t) =>
   t.deepEqual(await writer.lost(), []);
 });
 
-test.serial('agreement on lossy links (MIT TestUnreliableAgree3C)', async (t) => {
+soak('agreement on lossy links (MIT TestUnreliableAgree3C)', async (t) => {
   await using cluster = await createCluster({ ...quick, size: 5 });
   await cluster.waitForLeader();
   using storm = cluster.link({ lossRate: 0.1, delayMs: { kind: 'uniform', minMs: 0, maxMs: 26 } });
@@ -195,7 +195,7 @@ test.serial('agreement on lossy links (MIT TestUnreliableAgree3C)', async (t) =>
   t.is(seen.keys, 50);
 });
 
-test.serial('corrupt, duplicated and reordered frames change nothing but the pace', async (t) => {
+soak('corrupt, duplicated and reordered frames change nothing but the pace', async (t) => {
   await using cluster = await createCluster(quick);
   await cluster.waitForLeader();
   using storm = cluster.link({
@@ -259,28 +259,25 @@ test.serial('every shape of partition heals into one digest', async (t) => {
   t.is(await cluster.get('k'), shapes.length - 1);
 });
 
-test.serial(
-  'a link fault between roles hits the nodes that have them when it begins',
-  async (t) => {
-    // Two nodes are left, and both are needed. A short stall must not cause an election.
-    const electionTimeout = { minMs: 500, maxMs: 1000 };
-    await using cluster = await createCluster({ ...quick, electionTimeout });
-    const leader = await cluster.waitForLeader();
-    await cluster.set('k', 1);
+soak('a link fault between roles hits the nodes that have them when it begins', async (t) => {
+  // Two nodes are left, and both are needed. A short stall must not cause an election.
+  const electionTimeout = { minMs: 500, maxMs: 1000 };
+  await using cluster = await createCluster({ ...quick, electionTimeout });
+  const leader = await cluster.waitForLeader();
+  await cluster.set('k', 1);
 
-    using _ = cluster.link({ between: { from: 'leader', to: 'followers' }, lossRate: 1 });
-    const next = await cluster.waitForLeader({
-      among: cluster.nodes.filter((id) => id !== leader),
-    });
-    for (let at = 0; at < 50; at += 1) await cluster.set('k', at, { node: next });
+  using _ = cluster.link({ between: { from: 'leader', to: 'followers' }, lossRate: 1 });
+  const next = await cluster.waitForLeader({
+    among: cluster.nodes.filter((id) => id !== leader),
+  });
+  for (let at = 0; at < 50; at += 1) await cluster.set('k', at, { node: next });
 
-    // Lost is what the node says that led then, not what the leader of now says.
-    t.not(cluster.leaderId, leader);
-    t.is(await cluster.get('k', { node: next }), 49);
-  },
-);
+  // Lost is what the node says that led then, not what the leader of now says.
+  t.not(cluster.leaderId, leader);
+  t.is(await cluster.get('k', { node: next }), 49);
+});
 
-test.serial('what a node forwards counts after a redirectSet by hand in its name', async (t) => {
+soak('what a node forwards counts after a redirectSet by hand in its name', async (t) => {
   await using cluster = await createCluster(quick);
   const leader = await cluster.waitForLeader();
   const follower = cluster.nodes.find((id) => id !== leader) as string;

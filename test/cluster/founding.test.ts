@@ -21,7 +21,7 @@ import { openFileStorage } from '../../src/storage/index.js';
 import { BackupReader, BackupWriter } from '../../src/storage/snapshot/backup-file.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
 import { directoryOf } from '../directory.js';
-import { times } from '../soak.js';
+import { sized, soak, times } from '../soak.js';
 import { onDisk } from '../storage/fixtures/simulated-disks.js';
 import { makeEntry } from '../storage/model.js';
 
@@ -77,9 +77,9 @@ class CountingDisk extends SimulatedDisk {
   }
 }
 
-test('a start that fails has a code and leaves no file open, whatever the disk refuses', (t) => {
+sized('a start that fails has a code and leaves no file open, whatever the disk refuses', (t) => {
   const codes = new Map<string, number>();
-  for (let seed = 0; seed < times(120, 400); seed += 1) {
+  for (let seed = 0; seed < times(40, 400); seed += 1) {
     const disk = new CountingDisk();
     const faulty = new FaultyFileSystem(disk, () => {});
     if (seed % 2 === 1) openAll(disk);
@@ -139,29 +139,32 @@ function beginningOf(disk: SimulatedDisk): string {
   return [...new Set(beginnings)].join(' and ');
 }
 
-test('power lost at any write of a restore: all nodes have the state, or no cluster begins', (t) => {
-  const disk = new SimulatedDisk();
-  const outcomes = new Set<string>();
+soak(
+  'power lost at any write of a restore: all nodes have the state, or no cluster begins',
+  (t) => {
+    const disk = new SimulatedDisk();
+    const outcomes = new Set<string>();
 
-  for (const left of cutsDuring(disk, () => restoreAll(disk, 5))) {
-    let outcome: string;
-    try {
-      outcome = beginningOf(left.clone());
-    } catch (error) {
-      outcome = (error as RaftError).code;
+    for (const left of cutsDuring(disk, () => restoreAll(disk, 5))) {
+      let outcome: string;
+      try {
+        outcome = beginningOf(left.clone());
+      } catch (error) {
+        outcome = (error as RaftError).code;
+      }
+      outcomes.add(outcome);
+      // The same command is given again, with a newer file.
+      if (outcome !== '5, 90, 7') restoreAll(left, 6);
+      t.is(beginningOf(left), outcome === '5, 90, 7' ? outcome : '6, 90, 7');
     }
-    outcomes.add(outcome);
-    // The same command is given again, with a newer file.
-    if (outcome !== '5, 90, 7') restoreAll(left, 6);
-    t.is(beginningOf(left), outcome === '5, 90, 7' ? outcome : '6, 90, 7');
-  }
 
-  t.deepEqual([...outcomes].sort(), ['0, 0, 0', '5, 90, 7', 'RAFT_INVALID_OPTION']);
-});
+    t.deepEqual([...outcomes].sort(), ['0, 0, 0', '5, 90, 7', 'RAFT_INVALID_OPTION']);
+  },
+);
 
-test('a restore that fails has a code and leaves no file open, whatever the disk refuses', (t) => {
+sized('a restore that fails has a code and leaves no file open, whatever the disk refuses', (t) => {
   const outcomes = new Set<string>();
-  for (let seed = 0; seed < times(120, 400); seed += 1) {
+  for (let seed = 0; seed < times(40, 400); seed += 1) {
     const disk = new CountingDisk();
     const faulty = new FaultyFileSystem(disk, () => {});
     faulty.faults = { seed, errorChance: 0.01 };
@@ -198,23 +201,26 @@ for (const [what, spoil] of [
   ['lost', (disk: SimulatedDisk) => removeAll(disk, '/d/n2')],
   ['damaged', (disk: SimulatedDisk) => disk.damage('/d/n2/0000000001.wal', 400, 1)],
 ] as const) {
-  test(`power lost at any write while a ${what} node is rebuilt: it serves whole or not at all`, (t) => {
-    const disk = ranCluster();
-    spoil(disk);
-    const outcomes = new Set<string>();
-    const rebuild = (on: SimulatedDisk): unknown =>
-      rebuildFrom('/d/n2', ['/d/n1', '/d/n3'], onDisk(on));
+  soak(
+    `power lost at any write while a ${what} node is rebuilt: it serves whole or not at all`,
+    (t) => {
+      const disk = ranCluster();
+      spoil(disk);
+      const outcomes = new Set<string>();
+      const rebuild = (on: SimulatedDisk): unknown =>
+        rebuildFrom('/d/n2', ['/d/n1', '/d/n3'], onDisk(on));
 
-    for (const left of cutsDuring(disk, () => rebuild(disk))) {
-      const state = stateOfSecond(left);
-      outcomes.add(state);
-      if (state !== 'whole') rebuild(left);
-      t.is(stateOfSecond(left), 'whole', state);
-    }
+      for (const left of cutsDuring(disk, () => rebuild(disk))) {
+        const state = stateOfSecond(left);
+        outcomes.add(state);
+        if (state !== 'whole') rebuild(left);
+        t.is(stateOfSecond(left), 'whole', state);
+      }
 
-    const refusal = what === 'lost' ? [] : ['RAFT_STORAGE_CORRUPT'];
-    t.deepEqual([...outcomes].sort(), ['RAFT_STORAGE_LOST', ...refusal, 'whole'].sort());
-  });
+      const refusal = what === 'lost' ? [] : ['RAFT_STORAGE_CORRUPT'];
+      t.deepEqual([...outcomes].sort(), ['RAFT_STORAGE_LOST', ...refusal, 'whole'].sort());
+    },
+  );
 }
 
 function removeAll(disk: SimulatedDisk, directory: string): void {

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { type Cluster, type ClusterEvent, createCluster, type RaftError } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 
 const storeBytesMax = 2 ** 20;
 const small = { threads: 0, storeBytesMax, entryBytesMax: 2 ** 16, logBytesMax: 2 ** 21 } as const;
@@ -29,7 +30,7 @@ async function fill(cluster: Cluster): Promise<number> {
   return count + (await untilFull((at) => cluster.set(`file/s${at}`, 0)));
 }
 
-test.serial('a burst of writes ends exactly at the limit, on all nodes alike', async (t) => {
+soak('a burst of writes ends exactly at the limit, on all nodes alike', async (t) => {
   await using cluster = await createCluster(small);
 
   const writes = Array.from({ length: 1_000 }, (_, at) => cluster.set(`file/${at}`, value));
@@ -61,7 +62,7 @@ test.serial('a full store refuses every call that adds data', async (t) => {
   t.deepEqual(await cluster.get('file/0'), value);
 });
 
-test.serial('a full store still releases, compacts, exports and deletes', async (t) => {
+soak('a full store still releases, compacts, exports and deletes', async (t) => {
   await using cluster = await createCluster(small);
   const [lease, lock] = [await cluster.lease(), await cluster.lock('report')];
   const count = await fill(cluster);
@@ -81,7 +82,7 @@ test.serial('a full store still releases, compacts, exports and deletes', async 
   t.is(await cluster.count({}), 1);
 });
 
-test.serial('the next leader keeps the limit', async (t) => {
+soak('the next leader keeps the limit', async (t) => {
   await using cluster = await createCluster(small);
   await fill(cluster);
 
@@ -90,7 +91,7 @@ test.serial('the next leader keeps the limit', async (t) => {
   await t.throwsAsync(cluster.set('new', value), full);
 });
 
-test.serial('a log replays alike under a lower limit, and under a higher one', async (t) => {
+soak('a log replays alike under a lower limit, and under a higher one', async (t) => {
   const options = { threads: 0, dataDir: directoryOf(t) };
   await using first = await createCluster({ ...options, storeBytesMax: 2 ** 18 });
   const count = await fill(first);
@@ -107,13 +108,13 @@ test.serial('a log replays alike under a lower limit, and under a higher one', a
   t.is(await higher.count({}), count);
 });
 
-test.serial('snapshotBytesMax sets the limit, too', async (t) => {
+soak('snapshotBytesMax sets the limit, too', async (t) => {
   await using cluster = await createCluster({ threads: 0, snapshotBytesMax: storeBytesMax });
 
   t.is(await untilFull((at) => cluster.set(`file/${at}`, value)), 104);
 });
 
-test.serial('an event and the metrics warn at 80 %, once', async (t) => {
+soak('an event and the metrics warn at 80 %, once', async (t) => {
   await using cluster = await createCluster(small);
   const events: ClusterEvent[] = [];
   cluster.on('store-nearly-full', (event) => events.push(event));
@@ -129,7 +130,7 @@ test.serial('an event and the metrics warn at 80 %, once', async (t) => {
   t.regex(await cluster.prometheus(), /^balsa_node_nearly_full\{.*\} 1$/m);
 });
 
-test.serial('leases count against the limit, and give their room back', async (t) => {
+soak('leases count against the limit, and give their room back', async (t) => {
   await using cluster = await createCluster({ ...small, storeBytesMax: 2 ** 14 });
   const leases: AsyncDisposable[] = [];
 
@@ -141,7 +142,7 @@ test.serial('leases count against the limit, and give their room back', async (t
   await t.notThrowsAsync(cluster.set('new', value));
 });
 
-test.serial('the answers that sessions keep never fill the log of a small store', async (t) => {
+soak('the answers that sessions keep never fill the log of a small store', async (t) => {
   await using cluster = await createCluster({ ...small, storeBytesMax: 2 ** 14 });
   await cluster.set('key', value);
 
@@ -153,7 +154,7 @@ test.serial('the answers that sessions keep never fill the log of a small store'
   t.deepEqual(await cluster.get('key'), value);
 });
 
-test.serial('a custom machine fills the store, and a short command empties it', async (t) => {
+soak('a custom machine fills the store, and a short command empties it', async (t) => {
   const stateMachine = new URL('./fixtures/pile-machine.js', import.meta.url);
   await using cluster = await createCluster({ ...small, stateMachine });
 

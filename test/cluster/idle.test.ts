@@ -5,6 +5,7 @@ import { Worker } from 'node:worker_threads';
 import test from 'ava';
 import type { Cluster } from '../../src/index.js';
 import { createCluster } from '../../src/index.js';
+import { soak } from '../soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 
@@ -45,7 +46,7 @@ for (const [how, hurt] of [
   ['paused', (cluster: Cluster) => cluster.pause('leader')],
   ['cut off', (cluster: Cluster) => cluster.isolate('leader')],
 ] as const) {
-  test.serial(`a leader that is ${how} while the cluster rests is replaced`, async (t) => {
+  soak(`a leader that is ${how} while the cluster rests is replaced`, async (t) => {
     await using cluster = await createCluster(quick);
     await cluster.set('k', 1);
     await rest(cluster);
@@ -58,7 +59,7 @@ for (const [how, hurt] of [
   });
 }
 
-test.serial('a thread that was killed with open calls keeps nobody awake', async (t) => {
+soak('a thread that was killed with open calls keeps nobody awake', async (t) => {
   await using cluster = await createCluster(quick);
   const worker = new Worker(new URL('fixtures/dies-with-client.js', import.meta.url), {
     workerData: await cluster.port(),
@@ -69,7 +70,7 @@ test.serial('a thread that was killed with open calls keeps nobody awake', async
   await t.notThrowsAsync(rest(cluster));
 });
 
-test.serial('a cluster rests again when a fault is healed and a node is back', async (t) => {
+soak('a cluster rests again when a fault is healed and a node is back', async (t) => {
   await using cluster = await createCluster(quick);
   await cluster.set('k', 1);
   const fault = cluster.isolate('random follower');

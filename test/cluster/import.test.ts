@@ -7,6 +7,7 @@ import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { directoryOf } from '../directory.js';
 import { apply, type Command, payloadOf, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
+import { soak } from '../soak.js';
 import { all, inShort } from '../store/suite/stage.js';
 
 const quick = { size: 1, threads: 0 };
@@ -60,7 +61,7 @@ test('an import is one revision, which a watch sees, and leaves locks alone', as
   t.is(await cluster.get('large'), 'x'.repeat(400_000));
 });
 
-test('an import survives a crash of the leader, a node that is away, and a restart', async (t) => {
+soak('an import survives a crash of the leader, a node that is away, and a restart', async (t) => {
   const options = { ...small, dataDir: directoryOf(t), threads: 0 };
   const cluster = await createCluster(options);
   await fill(cluster, 3_000);
@@ -80,7 +81,7 @@ test('an import survives a crash of the leader, a node that is away, and a resta
   t.deepEqual(await again.getMany(['k0', 'k2999', 'later']), ['v0', 'v2999', undefined]);
 });
 
-test('an import that fails changes nothing, and leaves nothing behind', async (t) => {
+soak('an import that fails changes nothing, and leaves nothing behind', async (t) => {
   await using cluster = await createCluster({ ...quick, ...small, snapshotBytesMax: 400_000 });
   await fill(cluster, 2_000);
   const file = await exported(t, cluster);
@@ -112,7 +113,7 @@ test('an import that fails changes nothing, and leaves nothing behind', async (t
   t.is(await cluster.get('k0'), 'changed');
 });
 
-test('an export of another codec is refused', async (t) => {
+soak('an export of another codec is refused', async (t) => {
   await using source = await createCluster({ ...quick, codec: 'json' });
   await using cluster = await createCluster(quick);
 
@@ -121,7 +122,7 @@ test('an export of another codec is refused', async (t) => {
   t.like(error, { code: 'RAFT_INVALID_OPTION', details: { option: 'codec' } });
 });
 
-test('custom machines are replaced together with the keys, or not at all', async (t) => {
+soak('custom machines are replaced together with the keys, or not at all', async (t) => {
   const open = (machines: Record<string, URL>) => createCluster({ ...quick, machines });
   await using source = await open({ a: machineOf('sum'), b: machineOf('sum') });
   await source.machine('a').submit(5);

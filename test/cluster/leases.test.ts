@@ -4,6 +4,7 @@ import { Worker } from 'node:worker_threads';
 import test, { type ExecutionContext } from 'ava';
 import { type Cluster, createCluster, type Store } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 import type { HolderData } from './fixtures/holding-thread.js';
 
 const quick = {
@@ -29,7 +30,7 @@ async function isGone(store: Store, key: string): Promise<void> {
   for await (const { changes } of watch) if (changes.at(-1)?.type === 'delete') return;
 }
 
-test.serial('a blocked thread keeps its lock for longer than the time of its lease', async (t) => {
+soak('a blocked thread keeps its lock for longer than the time of its lease', async (t) => {
   await using cluster = await createCluster(quick);
   await holder(t, cluster, 100);
 
@@ -60,7 +61,7 @@ for (const [what, hurt] of [
   });
 }
 
-test.serial('what a thread of another run held ends with the time of its lease', async (t) => {
+soak('what a thread of another run held ends with the time of its lease', async (t) => {
   const dataDir = directoryOf(t);
   {
     await using cluster = await createCluster({ ...quick, dataDir });
@@ -74,18 +75,15 @@ test.serial('what a thread of another run held ends with the time of its lease',
   t.false(lock.signal.aborted);
 });
 
-test.serial(
-  'a lock that nobody could release in time is free when the cluster is back',
-  async (t) => {
-    await using cluster = await createCluster({ ...quick, requestTimeoutMs: 300 });
-    const lock = await cluster.lock('report');
-    const lost = cluster.nodes.slice(1);
-    await cluster.crash(lost, { restart: false });
+soak('a lock that nobody could release in time is free when the cluster is back', async (t) => {
+  await using cluster = await createCluster({ ...quick, requestTimeoutMs: 300 });
+  const lock = await cluster.lock('report');
+  const lost = cluster.nodes.slice(1);
+  await cluster.crash(lost, { restart: false });
 
-    await t.throwsAsync(lock.release(), { code: 'RAFT_TIMEOUT' });
-    await cluster.restart(lost);
+  await t.throwsAsync(lock.release(), { code: 'RAFT_TIMEOUT' });
+  await cluster.restart(lost);
 
-    await using next = await cluster.lock('report');
-    t.true(next.token > lock.token);
-  },
-);
+  await using next = await cluster.lock('report');
+  t.true(next.token > lock.token);
+});

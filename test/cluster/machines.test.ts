@@ -2,6 +2,7 @@
 import test from 'ava';
 import { type ClusterOptions, connect, createCluster } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 const ledger = new URL('fixtures/ledger-machine.js', import.meta.url);
@@ -43,7 +44,7 @@ test.serial('a machine that the cluster does not have is refused by name', async
   });
 });
 
-test.serial('all nodes give a machine the same time and the same random numbers', async (t) => {
+soak('all nodes give a machine the same time and the same random numbers', async (t) => {
   const source = `export function createStateMachine() {
     let drawn = [];
     return {
@@ -72,7 +73,7 @@ test.serial('all nodes give a machine the same time and the same random numbers'
   await cluster.waitForConverged();
 });
 
-test.serial('machines come back from snapshots, and others may be added', async (t) => {
+soak('machines come back from snapshots, and others may be added', async (t) => {
   const options: ClusterOptions = {
     ...quick,
     dataDir: directoryOf(t),

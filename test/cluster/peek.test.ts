@@ -7,6 +7,7 @@ import test from 'ava';
 import { isRaftError } from '../../src/errors.js';
 import { type Cluster, createCluster } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 import type { Peeked, PeekerData } from './fixtures/peeking-thread.js';
 
 const quick = {
@@ -47,7 +48,7 @@ const faults: Readonly<Record<string, (cluster: Cluster) => Promise<() => unknow
 };
 
 for (const [what, hurt] of Object.entries(faults)) {
-  test.serial(`no thread reads an old value when the leader ${what}`, async (t) => {
+  soak(`no thread reads an old value when the leader ${what}`, async (t) => {
     await using cluster = await createCluster(quick);
     const words = new Int32Array(new SharedArrayBuffer(8));
     const workerData: PeekerData = { port: await cluster.port(), words };
@@ -99,7 +100,7 @@ test.serial('without a leader peek says so at once, and get waits for the next o
   t.is(await late, 1);
 });
 
-test.serial('what was on disk can be read without a message after a restart', async (t) => {
+soak('what was on disk can be read without a message after a restart', async (t) => {
   const dataDir = directoryOf(t);
   {
     await using cluster = await createCluster({ ...quick, dataDir });
@@ -113,7 +114,7 @@ test.serial('what was on disk can be read without a message after a restart', as
   t.is(cluster.peek('count'), 7);
 });
 
-test('a loop of reads lets the rest of its thread work', async (t) => {
+soak('a loop of reads lets the rest of its thread work', async (t) => {
   await using cluster = await createCluster({ size: 1 });
   for (const read of [
     () => cluster.get('is done'),

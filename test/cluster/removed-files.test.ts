@@ -9,6 +9,7 @@ import {
   type RaftError,
 } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 
 async function start(
   t: ExecutionContext,
@@ -58,7 +59,7 @@ const removals: readonly (readonly [string, (dataDir: string) => void, ClusterOp
 ];
 
 for (const [what, remove, options] of removals) {
-  test.serial(`a cluster whose dataDir ${what} stops, and says so`, async (t) => {
+  soak(`a cluster whose dataDir ${what} stops, and says so`, async (t) => {
     const { cluster, dataDir, failed } = await start(t, options);
 
     remove(dataDir);
@@ -86,7 +87,7 @@ test.serial('a node whose snapshot is removed stops', async (t) => {
   t.deepEqual(failed, ['n1 RAFT_STORAGE_LOST']);
 });
 
-test.serial('a node whose directory is removed stops, and the others go on', async (t) => {
+soak('a node whose directory is removed stops, and the others go on', async (t) => {
   const { cluster, dataDir, failed } = await start(t, {});
   const leader = await cluster.waitForLeader();
 
@@ -98,7 +99,7 @@ test.serial('a node whose directory is removed stops, and the others go on', asy
 });
 
 for (const threads of [3, 1, 0]) {
-  test.serial(`a removal just before close is reported, on ${threads} threads`, async (t) => {
+  soak(`a removal just before close is reported, on ${threads} threads`, async (t) => {
     const { cluster, dataDir, failed } = await start(t, { threads });
 
     rmSync(dataDir, { recursive: true });
@@ -107,7 +108,7 @@ for (const threads of [3, 1, 0]) {
     t.is(failed.length, 3);
   });
 
-  test.serial(`the first write after a rest ends as unknown, on ${threads} threads`, async (t) => {
+  soak(`the first write after a rest ends as unknown, on ${threads} threads`, async (t) => {
     const { cluster, dataDir } = await start(t, { threads });
     // A cluster has no event for its rest, which begins after an election timeout.
     await new Promise((resolve) => setTimeout(resolve, 400));

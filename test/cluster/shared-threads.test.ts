@@ -5,6 +5,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import test, { type ExecutionContext } from 'ava';
 import { type Cluster, createCluster } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 
@@ -31,7 +32,7 @@ for (const threads of [0, 1]) {
     t.is(await cluster.get('k', { node: second as string, consistency: 'stale' }), 3);
   });
 
-  test.serial(`${where}, all nodes can die at once and lose nothing`, async (t) => {
+  soak(`${where}, all nodes can die at once and lose nothing`, async (t) => {
     await using cluster = await createCluster({ ...quick, threads });
     for (let round = 1; round <= 5; round += 1) {
       await cluster.set('round', round);
@@ -40,7 +41,7 @@ for (const threads of [0, 1]) {
     }
   });
 
-  test.serial(`${where}, what was acknowledged on disk is there after every end`, async (t) => {
+  soak(`${where}, what was acknowledged on disk is there after every end`, async (t) => {
     const options = { ...quick, threads, dataDir: directoryOf(t) };
     const reopened = async (use: (cluster: Cluster) => Promise<void>): Promise<void> => {
       await using cluster = await createCluster(options);
@@ -59,14 +60,14 @@ for (const threads of [0, 1]) {
     });
   });
 
-  test.serial(`${where}, a state machine of one's own runs`, async (t) => {
+  soak(`${where}, a state machine of one's own runs`, async (t) => {
     const stateMachine = new URL('./fixtures/ledger-machine.js', import.meta.url);
     await using cluster = await createCluster({ ...quick, threads, stateMachine });
 
     t.like(await cluster.submit({ kind: 'add', by: 2 }), { result: { total: 2 } });
   });
 
-  test.serial(`${where}, a node that cannot start says why, and nothing is left`, async (t) => {
+  soak(`${where}, a node that cannot start says why, and nothing is left`, async (t) => {
     const stateMachine = new URL('data:text/javascript,throw new Error("spoilt")');
 
     await t.throwsAsync(createCluster({ threads, stateMachine }), {
@@ -76,7 +77,7 @@ for (const threads of [0, 1]) {
   });
 }
 
-test.serial('a disk that stalls keeps neither the caller nor the other nodes', async (t) => {
+soak('a disk that stalls keeps neither the caller nor the other nodes', async (t) => {
   await using cluster = await createCluster({ ...quick, threads: 0, dataDir: directoryOf(t) });
   await cluster.set('k', 1);
 
@@ -97,7 +98,7 @@ function replaceInFs(t: ExecutionContext, functions: object): void {
   t.teardown(() => install(Object.fromEntries(originals)));
 }
 
-test.serial('no sync blocks the caller during a start, export, close or restore', async (t) => {
+soak('no sync blocks the caller during a start, export, close or restore', async (t) => {
   const folder = directoryOf(t);
   const backup = `${folder}/backup`;
   const wait = (): void => t.fail(new Error('a sync blocked the thread').stack);
@@ -112,7 +113,7 @@ test.serial('no sync blocks the caller during a start, export, close or restore'
   }
 });
 
-test.serial('a first start, an export and a restore reject if a sync fails', async (t) => {
+soak('a first start, an export and a restore reject if a sync fails', async (t) => {
   const folder = directoryOf(t);
   const restoreFrom = `${folder}/backup`;
   await using cluster = await createCluster({ threads: 0 });
@@ -150,7 +151,7 @@ for (const [sync, when, status, files] of [
   });
 }
 
-test.serial('a node that is killed while it reads ahead never opens its storage', async (t) => {
+soak('a node that is killed while it reads ahead never opens its storage', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0, dataDir: directoryOf(t) });
   const { readdir } = fs.promises;
   t.teardown(() => Object.assign(fs.promises, { readdir }));
@@ -175,7 +176,7 @@ test.serial('a node that is killed while it reads ahead never opens its storage'
   t.deepEqual(opened, []);
 });
 
-test.serial('a shared thread that never comes back can be crashed and closed', async (t) => {
+soak('a shared thread that never comes back can be crashed and closed', async (t) => {
   const machine = `export const createStateMachine = () => ({
     apply() {},
     query(isStuck) { while (isStuck); return 'free'; },
@@ -194,7 +195,7 @@ test.serial('a shared thread that never comes back can be crashed and closed', a
   await cluster.close();
 });
 
-test.serial('a shared thread that cannot be loaded is the error of the start', async (t) => {
+soak('a shared thread that cannot be loaded is the error of the start', async (t) => {
   const worker = new URL('data:text/javascript,throw new Error("no such worker")');
 
   await t.throwsAsync(createCluster({ threads: 1, worker }), {
@@ -204,7 +205,7 @@ test.serial('a shared thread that cannot be loaded is the error of the start', a
 });
 
 for (const threads of [0, 1, 2]) {
-  test(`balsa/worker runs two nodes on ${threads} threads`, async (t) => {
+  soak(`balsa/worker runs two nodes on ${threads} threads`, async (t) => {
     const worker = new URL(import.meta.resolve('balsa/worker'));
     await using cluster = await createCluster({ size: 2, threads, worker });
 

@@ -13,7 +13,7 @@ import { Prng } from '../../src/prng.js';
 import { directoryOf } from '../directory.js';
 import { times } from '../soak.js';
 
-const kills = times(3, 40);
+const kills = times(2, 40);
 const keys = 8;
 const writer = fileURLToPath(new URL('./fixtures/write-cluster-until-killed.js', import.meta.url));
 

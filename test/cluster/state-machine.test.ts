@@ -14,6 +14,7 @@ import {
   type RaftError,
 } from '../../src/index.js';
 import { commandsMaxOf, resultBytesMax } from '../../src/protocol/custom-machine.js';
+import { soak } from '../soak.js';
 
 const run = promisify(execFile);
 const ledger: ClusterOptions = {
@@ -28,7 +29,7 @@ const moduleOf = (source: string): URL =>
 const summary = ({ code, details }: RaftError): string => `${code} ${details.outcome}`;
 const failure = (call: Promise<unknown>): Promise<string> => call.then(() => 'no failure', summary);
 
-test.serial('the example takes each job once although the leader dies', async (t) => {
+soak('the example takes each job once although the leader dies', async (t) => {
   const url = new URL('../../examples/bring-your-own-state-machine.js', import.meta.url);
 
   const { stdout } = await run(process.execPath, [fileURLToPath(url)], { timeout: 40_000 });
@@ -63,35 +64,32 @@ test.serial('commands have results and questions answers, at every node and clie
   t.is((await client.submit({ kind: 'echo', value: undefined })).result, undefined);
 });
 
-test.serial(
-  'leaders that die have each command done once (§6.3 of the dissertation)',
-  async (t) => {
-    await using cluster = await createCluster({ ...ledger, seed: 3 });
-    await using client = await connect(await cluster.port());
-    using _loss = cluster.link({ between: 'everyone', lossRate: 0.05, duplicateRate: 0.2 });
-    const results: { readonly total: number }[] = [];
+soak('leaders that die have each command done once (§6.3 of the dissertation)', async (t) => {
+  await using cluster = await createCluster({ ...ledger, seed: 3 });
+  await using client = await connect(await cluster.port());
+  using _loss = cluster.link({ between: 'everyone', lossRate: 0.05, duplicateRate: 0.2 });
+  const results: { readonly total: number }[] = [];
 
-    for (let round = 0; round < 3; round += 1) {
-      const calls = Array.from({ length: 200 }, (_, at) =>
-        (at % 2 === 0 ? cluster : client).submit(add),
-      );
-      await cluster.crash(await cluster.waitForLeader());
-      for (const { result } of await Promise.all(calls)) results.push(result as { total: number });
-      // Linearizable: all that was acknowledged is seen, by another client too.
-      t.like(await client.query('state'), { total: results.length });
-    }
-
-    const totals = results.map(({ total }) => total).sort((a, b) => a - b);
-    t.deepEqual(
-      totals,
-      Array.from({ length: 600 }, (_, at) => at + 1),
+  for (let round = 0; round < 3; round += 1) {
+    const calls = Array.from({ length: 200 }, (_, at) =>
+      (at % 2 === 0 ? cluster : client).submit(add),
     );
-    cluster.heal();
-    await cluster.waitForConverged();
-  },
-);
+    await cluster.crash(await cluster.waitForLeader());
+    for (const { result } of await Promise.all(calls)) results.push(result as { total: number });
+    // Linearizable: all that was acknowledged is seen, by another client too.
+    t.like(await client.query('state'), { total: results.length });
+  }
 
-test.serial('a node comes back with its machine from the snapshot and the log', async (t) => {
+  const totals = results.map(({ total }) => total).sort((a, b) => a - b);
+  t.deepEqual(
+    totals,
+    Array.from({ length: 600 }, (_, at) => at + 1),
+  );
+  cluster.heal();
+  await cluster.waitForConverged();
+});
+
+soak('a node comes back with its machine from the snapshot and the log', async (t) => {
   const dataDir = mkdtempSync(join(tmpdir(), 'balsa-machine-'));
   t.teardown(() => rmSync(dataDir, { recursive: true, force: true }));
   const small = { ...ledger, dataDir, entryBytesMax: 4096, checkpointBytes: 4096 };
@@ -115,7 +113,7 @@ test.serial('a node comes back with its machine from the snapshot and the log', 
   await again.waitForConverged();
 });
 
-test.serial('a node that was away for long gets the machine in a snapshot (§7)', async (t) => {
+soak('a node that was away for long gets the machine in a snapshot (§7)', async (t) => {
   await using cluster = await createCluster({
     ...ledger,
     entryBytesMax: 4096,
@@ -144,25 +142,22 @@ test.serial('a node that was away for long gets the machine in a snapshot (§7)'
   await cluster.waitForConverged();
 });
 
-test.serial(
-  'a node that comes back to a module that was spoilt says so, and stays down',
-  async (t) => {
-    const directory = mkdtempSync(join(tmpdir(), 'balsa-machine-'));
-    t.teardown(() => rmSync(directory, { recursive: true, force: true }));
-    const module = join(directory, 'machine.mjs');
-    writeFileSync(module, decodeURIComponent(counter('').href.replace(/^[^,]*,/, '')));
-    await using cluster = await createCluster({ ...ledger, stateMachine: pathToFileURL(module) });
-    t.is((await cluster.submit(0)).result, 1);
+soak('a node that comes back to a module that was spoilt says so, and stays down', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'balsa-machine-'));
+  t.teardown(() => rmSync(directory, { recursive: true, force: true }));
+  const module = join(directory, 'machine.mjs');
+  writeFileSync(module, decodeURIComponent(counter('').href.replace(/^[^,]*,/, '')));
+  await using cluster = await createCluster({ ...ledger, stateMachine: pathToFileURL(module) });
+  t.is((await cluster.submit(0)).result, 1);
 
-    writeFileSync(module, 'export const createStateMachine = 0;');
-    const error = await t.throwsAsync(cluster.restart('n2'), { code: 'RAFT_MACHINE_FAILED' });
+  writeFileSync(module, 'export const createStateMachine = 0;');
+  const error = await t.throwsAsync(cluster.restart('n2'), { code: 'RAFT_MACHINE_FAILED' });
 
-    t.regex(error?.message ?? '', /exports no function createStateMachine/);
-    const n2 = cluster.status().nodes.find(({ id }) => id === 'n2');
-    t.like(n2, { state: 'down', failure: { code: 'RAFT_MACHINE_FAILED' } });
-    t.is((await cluster.submit(0)).result, 2);
-  },
-);
+  t.regex(error?.message ?? '', /exports no function createStateMachine/);
+  const n2 = cluster.status().nodes.find(({ id }) => id === 'n2');
+  t.like(n2, { state: 'down', failure: { code: 'RAFT_MACHINE_FAILED' } });
+  t.is((await cluster.submit(0)).result, 2);
+});
 
 const counter = (name: string): URL =>
   moduleOf(`export function createStateMachine() {
@@ -170,7 +165,7 @@ const counter = (name: string): URL =>
     return { ${name} apply: () => ++sum, query: () => sum, snapshot() {}, restore() {} };
   }`);
 
-test.serial('a directory belongs to one machine, before there is a snapshot too', async (t) => {
+soak('a directory belongs to one machine, before there is a snapshot too', async (t) => {
   const dataDir = mkdtempSync(join(tmpdir(), 'balsa-machine-'));
   t.teardown(() => rmSync(dataDir, { recursive: true, force: true }));
   const open = (name: string): Promise<Cluster> =>
@@ -211,7 +206,7 @@ const badModules: readonly (readonly [string, URL, RegExp])[] = [
 ];
 
 for (const [what, stateMachine, message] of badModules) {
-  test.serial(`a module that ${what} is one clear error, and nothing is left behind`, async (t) => {
+  soak(`a module that ${what} is one clear error, and nothing is left behind`, async (t) => {
     const error = await t.throwsAsync(createCluster({ ...ledger, size: 1, stateMachine }), {
       message,
     });
@@ -255,7 +250,7 @@ test.serial('what a machine throws fails its own call, and all nodes go on alike
 });
 
 for (const entryBytesMax of [4096, 2 ** 20]) {
-  test.serial(`the largest results all arrive, with entries of ${entryBytesMax}`, async (t) => {
+  soak(`the largest results all arrive, with entries of ${entryBytesMax}`, async (t) => {
     await using cluster = await createCluster({ ...ledger, entryBytesMax });
     const count = Math.min(2 * commandsMaxOf(entryBytesMax), 600);
     const bytes = resultBytesMax - 1; // and one for the form of the value
@@ -270,14 +265,14 @@ for (const entryBytesMax of [4096, 2 ** 20]) {
   });
 }
 
-test.serial('an answer may be longer than a frame, and no longer than 16 MiB', async (t) => {
+soak('an answer may be longer than a frame, and no longer than 16 MiB', async (t) => {
   await using cluster = await createCluster({ ...ledger, size: 1 });
 
   t.is(((await cluster.query(3 * 2 ** 20)) as Uint8Array).length, 3 * 2 ** 20);
   await t.throwsAsync(cluster.query(2 ** 24), { code: 'RAFT_MACHINE_FAILED', message: /at most/ });
 });
 
-test.serial('a node whose machine gives no snapshot stops and says why', async (t) => {
+soak('a node whose machine gives no snapshot stops and says why', async (t) => {
   await using cluster = await createCluster({
     ...ledger,
     size: 1,
@@ -296,10 +291,8 @@ test.serial('a node whose machine gives no snapshot stops and says why', async (
   await t.throwsAsync(filling);
 });
 
-test.serial(
-  'a command that kills every node again and again ends in a clear refusal',
-  async (t) => {
-    const stateMachine = moduleOf(`
+soak('a command that kills every node again and again ends in a clear refusal', async (t) => {
+  const stateMachine = moduleOf(`
     export const createStateMachine = () => ({
       apply: (command) => (command === 'poison' ? process.exit(1) : command),
       query: () => null,
@@ -307,19 +300,18 @@ test.serial(
       restore() {},
     });
   `);
-    const restart = { intensity: 1, periodMs: 600_000 };
-    await using cluster = await createCluster({ ...ledger, stateMachine, restart });
-    const givenUp = cluster.nodes.map((id) =>
-      cluster.once('node-given-up', { when: ({ nodeId }) => nodeId === id }),
-    );
+  const restart = { intensity: 1, periodMs: 600_000 };
+  await using cluster = await createCluster({ ...ledger, stateMachine, restart });
+  const givenUp = cluster.nodes.map((id) =>
+    cluster.once('node-given-up', { when: ({ nodeId }) => nodeId === id }),
+  );
 
-    const day = { timeoutMs: 86_400_000 };
-    const poison = await t.throwsAsync(cluster.submit('poison', day), { code: 'RAFT_NO_QUORUM' });
+  const day = { timeoutMs: 86_400_000 };
+  const poison = await t.throwsAsync(cluster.submit('poison', day), { code: 'RAFT_NO_QUORUM' });
 
-    t.like(poison, { details: { outcome: 'unknown' }, cause: { code: 'RAFT_NODE_DOWN' } });
-    await Promise.race(givenUp);
-    const next = await t.throwsAsync(cluster.submit('harmless', day), { code: 'RAFT_NO_QUORUM' });
-    t.like(next, { details: { outcome: 'rejected' } });
-    t.regex(next?.message ?? '', /died too often and is not started again/);
-  },
-);
+  t.like(poison, { details: { outcome: 'unknown' }, cause: { code: 'RAFT_NODE_DOWN' } });
+  await Promise.race(givenUp);
+  const next = await t.throwsAsync(cluster.submit('harmless', day), { code: 'RAFT_NO_QUORUM' });
+  t.like(next, { details: { outcome: 'rejected' } });
+  t.regex(next?.message ?? '', /died too often and is not started again/);
+});

@@ -5,6 +5,7 @@ import { type ClusterOptions, createCluster } from '../../src/index.js';
 import { balsaHere } from '../cli/in-process.js';
 import { directoryOf } from '../directory.js';
 import { bytesIn, unpack } from '../releases/fixtures/stored.js';
+import { soak } from '../soak.js';
 
 const refusal = { code: 'RAFT_INVALID_OPTION', message: /have the codec 'json'/ };
 const late = { is: true };
@@ -40,7 +41,7 @@ test.serial('the recorded codec is the default, and another one changes nothing'
   t.deepEqual(await lateIn({ size: 1, dataDir: restored }), late);
 });
 
-test.serial('the commands that copy values pass the codec on', async (t) => {
+soak('the commands that copy values pass the codec on', async (t) => {
   const folder = directoryOf(t);
   const { dataDir } = await writeJson(folder);
   const [file = '', imported = '', copy = ''] = ['a', 'b', 'c'].map((name) => join(folder, name));
@@ -52,7 +53,7 @@ test.serial('the commands that copy values pass the codec on', async (t) => {
   t.deepEqual(await lateIn({ dataDir: copy }), late);
 });
 
-test.serial('data of format 2 gets only a codec that is stated and fits its values', async (t) => {
+soak('data of format 2 gets only a codec that is stated and fits its values', async (t) => {
   const { folder, dataDir } = unpack(t, '8a61e6b-json');
 
   await t.throwsAsync(lateIn({ dataDir }));

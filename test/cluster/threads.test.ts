@@ -7,6 +7,7 @@ import test from 'ava';
 import { Piscina } from 'piscina';
 import { poolOptions } from '../../src/built-file.js';
 import { connect, createCluster } from '../../src/index.js';
+import { soak } from '../soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 const fixture = (name: string): URL => new URL(`fixtures/${name}`, import.meta.url);
@@ -32,36 +33,33 @@ test.serial('clients in the threads of a Piscina pool talk to the nodes directly
   t.is((await cluster.inspect('n1')).keys, 1200);
 });
 
-test.serial(
-  'a port with each request costs nothing but the client that a thread keeps',
-  async (t) => {
-    await using cluster = await createCluster(quick);
-    const pool = new Piscina({
-      ...poolOptions(fixture('request-thread.js')),
-      minThreads: 2,
-      maxThreads: 2,
-    });
-    // More than there are ids for clients.
-    const requests = 1_100;
-    try {
-      for (let at = 0; at < requests; at += 100) {
-        const served = Array.from({ length: 100 }, async (_, more) => {
-          const port = await cluster.port();
-          // Nothing has to be transferred, but older programs do it.
-          const transferList = more % 2 === 0 ? [port.guest.control] : [];
-          return pool.run({ port, key: `${at + more}` }, { transferList });
-        });
-        await Promise.all(served);
-      }
-    } finally {
-      await pool.destroy();
+soak('a port with each request costs nothing but the client that a thread keeps', async (t) => {
+  await using cluster = await createCluster(quick);
+  const pool = new Piscina({
+    ...poolOptions(fixture('request-thread.js')),
+    minThreads: 2,
+    maxThreads: 2,
+  });
+  // More than there are ids for clients.
+  const requests = 1_100;
+  try {
+    for (let at = 0; at < requests; at += 100) {
+      const served = Array.from({ length: 100 }, async (_, more) => {
+        const port = await cluster.port();
+        // Nothing has to be transferred, but older programs do it.
+        const transferList = more % 2 === 0 ? [port.guest.control] : [];
+        return pool.run({ port, key: `${at + more}` }, { transferList });
+      });
+      await Promise.all(served);
     }
+  } finally {
+    await pool.destroy();
+  }
 
-    t.is((await cluster.inspect(await cluster.waitForLeader())).keys, requests);
-  },
-);
+  t.is((await cluster.inspect(await cluster.waitForLeader())).keys, requests);
+});
 
-test.serial('a client whose thread is killed leaves the cluster as it was', async (t) => {
+soak('a client whose thread is killed leaves the cluster as it was', async (t) => {
   await using cluster = await createCluster(quick);
   await cluster.waitForLeader();
   for (let round = 0; round < 3; round += 1) {
@@ -78,7 +76,7 @@ test.serial('a client whose thread is killed leaves the cluster as it was', asyn
   await cluster.waitForConverged();
 });
 
-test.serial('clients that come and go leave no memory behind', async (t) => {
+soak('clients that come and go leave no memory behind', async (t) => {
   await using cluster = await createCluster(quick);
   const before = process.memoryUsage.rss();
   for (let round = 0; round < 100; round += 1) {
@@ -91,7 +89,7 @@ test.serial('clients that come and go leave no memory behind', async (t) => {
   t.true(grownMebibytes < 200, `${grownMebibytes} MiB for 100 clients`);
 });
 
-test.serial('a port of a cluster that was closed is refused at once', async (t) => {
+soak('a port of a cluster that was closed is refused at once', async (t) => {
   const cluster = await createCluster(quick);
   const port = await cluster.port();
   await cluster.close();
@@ -101,7 +99,7 @@ test.serial('a port of a cluster that was closed is refused at once', async (t) 
   t.like(late, { code: 'RAFT_STOPPED', details: { outcome: 'rejected' } });
 });
 
-test.serial('a port that is opened while its cluster closes never waits', async (t) => {
+soak('a port that is opened while its cluster closes never waits', async (t) => {
   const cluster = await createCluster(quick);
   const ports = await Promise.all(Array.from({ length: 8 }, () => cluster.port()));
   const closing = cluster.close();
@@ -135,7 +133,7 @@ test.serial('a process that embeds a cluster exits when it closes it', async (t)
   t.is(stdout, 'closed\n');
 });
 
-test.serial('a process that embeds a cluster does not exit before its work is done', async (t) => {
+soak('a process that embeds a cluster does not exit before its work is done', async (t) => {
   const { stdout } = await run(process.execPath, [
     fileURLToPath(fixture('embedding.js')),
     'works-on',
@@ -144,7 +142,7 @@ test.serial('a process that embeds a cluster does not exit before its work is do
   t.is(stdout, 'read 1\n');
 });
 
-test.serial('a process that fails with a cluster open ends, and its threads with it', async (t) => {
+soak('a process that fails with a cluster open ends, and its threads with it', async (t) => {
   const failed = await t.throwsAsync(
     run(process.execPath, [fileURLToPath(fixture('embedding.js')), 'throws']),
   );

@@ -4,7 +4,7 @@ import type { Lock } from '../../src/api/store.js';
 import type { EtcdOptions } from '../../src/etcd/options.js';
 import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
 import { all, inShort, until } from '../store/suite/stage.js';
-import { etcdOfFile, quickEtcd, urlOf, waitersAre, withEtcd } from './members.js';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf, waitersAre, withEtcd } from './members.js';
 import { type Exchange, Relay } from './relay.js';
 
 const etcd = etcdOfFile(quickEtcd);
@@ -21,31 +21,34 @@ function opener(t: ExecutionContext, options?: EtcdOptions): (url?: string) => P
   };
 }
 
-withEtcd('reads skip a long line, in both directions, with limits and in the past', async (t) => {
-  const store = await opener(t)();
-  const keys = ['job/0', 'job/x', 'job/y', 'job/z'];
-  await store.setMany(keys.map((key) => [key, 1]));
-  await store.lock('job', long);
-  for (let at = 0; at < 80; at += 1) store.lock('job', long).catch(() => undefined);
-  await waitersAre(store, 'job', 80);
-  const { revision } = await store.atomic().commit();
+soakWithEtcd(
+  'reads skip a long line, in both directions, with limits and in the past',
+  async (t) => {
+    const store = await opener(t)();
+    const keys = ['job/0', 'job/x', 'job/y', 'job/z'];
+    await store.setMany(keys.map((key) => [key, 1]));
+    await store.lock('job', long);
+    for (let at = 0; at < 80; at += 1) store.lock('job', long).catch(() => undefined);
+    await waitersAre(store, 'job', 80);
+    const { revision } = await store.atomic().commit();
 
-  for (const past of [{}, { revision }]) {
-    for (const reverse of [false, true]) {
-      for (const limit of [1, 2, 4, 100]) {
-        const options = { ...past, reverse, limit };
-        const expected = (reverse ? keys.toReversed() : keys).slice(0, limit);
-        const entries = await all(store.entries({}, options));
-        t.deepEqual(await all(store.keys({}, options)), expected);
-        t.deepEqual(
-          entries.map(({ key }) => key),
-          expected,
-        );
-        t.is(await store.count({}, options), expected.length);
+    for (const past of [{}, { revision }]) {
+      for (const reverse of [false, true]) {
+        for (const limit of [1, 2, 4, 100]) {
+          const options = { ...past, reverse, limit };
+          const expected = (reverse ? keys.toReversed() : keys).slice(0, limit);
+          const entries = await all(store.entries({}, options));
+          t.deepEqual(await all(store.keys({}, options)), expected);
+          t.deepEqual(
+            entries.map(({ key }) => key),
+            expected,
+          );
+          t.is(await store.count({}, options), expected.length);
+        }
       }
     }
-  }
-});
+  },
+);
 
 withEtcd('keys that only look like lock keys are read, watched and deleted', async (t) => {
   const store = await opener(t, { codec: 'bytes' })();
@@ -94,22 +97,25 @@ withEtcd('a watch gives the delete of a key like a lock key after a compaction',
 });
 
 for (const exactlyOnce of [false, true]) {
-  withEtcd(`a delete between 200 locks is one revision, exactlyOnce ${exactlyOnce}`, async (t) => {
-    const store = await opener(t, { exactlyOnce })();
-    const names = Array.from({ length: 200 }, (_, at) => `user/${at}`);
-    await Promise.all(names.map((name) => store.set(`${name}/profile`, 1)));
-    await Promise.all(names.map((name) => store.lock(name, long)));
-    const watch = store.watch({});
+  soakWithEtcd(
+    `a delete between 200 locks is one revision, exactlyOnce ${exactlyOnce}`,
+    async (t) => {
+      const store = await opener(t, { exactlyOnce })();
+      const names = Array.from({ length: 200 }, (_, at) => `user/${at}`);
+      await Promise.all(names.map((name) => store.set(`${name}/profile`, 1)));
+      await Promise.all(names.map((name) => store.lock(name, long)));
+      const watch = store.watch({});
 
-    const { deleted, revision } = await store.delete({ prefix: 'user/' });
+      const { deleted, revision } = await store.delete({ prefix: 'user/' });
 
-    const { value } = await watch.next();
-    t.deepEqual([deleted, value.changes.length, value.revision], [200, 200, revision]);
-    t.is((await store.locks()).length, 200);
-  });
+      const { value } = await watch.next();
+      t.deepEqual([deleted, value.changes.length, value.revision], [200, 200, revision]);
+      t.is((await store.locks()).length, 200);
+    },
+  );
 }
 
-withEtcd('a delete spares locks that are taken before each of its attempts', async (t) => {
+soakWithEtcd('a delete spares locks that are taken before each of its attempts', async (t) => {
   const relay = await Relay.before(t, (await etcd()).addresses);
   const open = opener(t);
   const [store, other] = [await open(relay.url), await open()];
@@ -128,7 +134,7 @@ withEtcd('a delete spares locks that are taken before each of its attempts', asy
   t.is((await other.locks()).length, 12);
 });
 
-withEtcd('a delete beside a lock knows its count although its answer is lost', async (t) => {
+soakWithEtcd('a delete beside a lock knows its count although its answer is lost', async (t) => {
   const relay = await Relay.before(t, (await etcd()).addresses);
   const store = await opener(t, { exactlyOnce: true })(relay.url);
   await store.setMany(Object.entries({ 'job/0': 1, 'job/z': 1 }));

@@ -6,7 +6,17 @@ import type { EtcdOptions } from '../../src/etcd/options.js';
 import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
 import { times } from '../soak.js';
 import { all, codeOf } from '../store/suite/stage.js';
-import { ask, etcdOfFile, leasesOf, quickEtcd, urlOf, waitersAre, withEtcd } from './members.js';
+import {
+  ask,
+  etcdOfFile,
+  leasesOf,
+  quickEtcd,
+  sizedWithEtcd,
+  soakWithEtcd,
+  urlOf,
+  waitersAre,
+  withEtcd,
+} from './members.js';
 import { Relay } from './relay.js';
 
 const etcd = etcdOfFile(quickEtcd);
@@ -105,31 +115,34 @@ withEtcd('a lock key whose answer is lost is put once, and keeps its place', asy
   t.is(lock.token, revision + 1);
 });
 
-withEtcd('each waiter of a long line costs a few requests, and reads a few keys', async (t) => {
-  const count = times(300, 3_000);
-  const relay = await Relay.before(t, (await etcd()).addresses);
-  const stores = [await open(t, {}, relay.url), await open(t, {}, relay.url)];
-  const direct = await open(t);
-  const first = await direct.lock('l', long);
-  const tokens: number[] = [];
-  const turns = Array.from({ length: count }, async (_, at) => {
-    await using lock = await (stores[at % 2] as EtcdStore).lock('l', long);
-    tokens.push(lock.token);
-  });
-  await waitersAre(direct, 'l', count);
+sizedWithEtcd(
+  'each waiter of a long line costs a few requests, and reads a few keys',
+  async (t) => {
+    const count = times(100, 3_000);
+    const relay = await Relay.before(t, (await etcd()).addresses);
+    const stores = [await open(t, {}, relay.url), await open(t, {}, relay.url)];
+    const direct = await open(t);
+    const first = await direct.lock('l', long);
+    const tokens: number[] = [];
+    const turns = Array.from({ length: count }, async (_, at) => {
+      await using lock = await (stores[at % 2] as EtcdStore).lock('l', long);
+      tokens.push(lock.token);
+    });
+    await waitersAre(direct, 'l', count);
 
-  await first.release();
-  await Promise.all(turns);
+    await first.release();
+    await Promise.all(turns);
 
-  t.deepEqual(
-    tokens,
-    tokens.toSorted((a, b) => a - b),
-  );
-  t.true(relay.methods.length < 12 * count, `${relay.methods.length} requests`);
-  t.true(relay.answerBytes < 3_000 * count, `${relay.answerBytes} bytes`);
-});
+    t.deepEqual(
+      tokens,
+      tokens.toSorted((a, b) => a - b),
+    );
+    t.true(relay.methods.length < 12 * count, `${relay.methods.length} requests`);
+    t.true(relay.answerBytes < 3_000 * count, `${relay.answerBytes} bytes`);
+  },
+);
 
-withEtcd('a single waiter at the end of a long line does not read it', async (t) => {
+soakWithEtcd('a single waiter at the end of a long line does not read it', async (t) => {
   const relay = await Relay.before(t, (await etcd()).addresses);
   const [many, single] = [await open(t), await open(t, {}, relay.url)];
   const first = await many.lock('l', long);
@@ -144,7 +157,7 @@ withEtcd('a single waiter at the end of a long line does not read it', async (t)
   t.true(relay.answerBytes < 10_000, `${relay.answerBytes} bytes`);
 });
 
-withEtcd('leases are renewed in groups, and one that has ended is lost alone', async (t) => {
+soakWithEtcd('leases are renewed in groups, and one that has ended is lost alone', async (t) => {
   const relay = await Relay.before(t, (await etcd()).addresses);
   const store = await open(t, {}, relay.url);
   const leases = await Promise.all(Array.from({ length: 50 }, () => store.lease({ ttlMs: 6_000 })));

@@ -3,12 +3,17 @@ import test from 'ava';
 import { EtcdMembers, etcdVersion } from '../../benchmarks/harness/etcd/etcd-members.js';
 import type { EtcdStore } from '../../src/etcd/store.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
+import { sized, soak } from '../soak.js';
 
 /** Without it, these tests are skipped. */
 export const isEtcdInstalled: boolean = (await etcdVersion()) !== undefined;
 
-/** A test that runs in `npm test` if etcd is installed. */
+/** A test that runs if etcd is installed. */
 export const withEtcd: typeof test.serial.skip = isEtcdInstalled ? test.serial : test.serial.skip;
+
+/** The same for `soak` and `sized` of test/soak.ts. */
+export const soakWithEtcd: typeof soak = isEtcdInstalled ? soak : test.serial.skip;
+export const sizedWithEtcd: typeof sized = isEtcdInstalled ? sized : test.serial.skip;
 
 export interface EtcdPlan {
   readonly size: number;

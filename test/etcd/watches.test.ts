@@ -9,7 +9,7 @@ import { resolveEtcdOptions } from '../../src/etcd/options.js';
 import { EtcdStore } from '../../src/etcd/store.js';
 import { openStore } from '../../src/index.js';
 import { inShort } from '../store/suite/stage.js';
-import { ask, base64, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
+import { ask, base64, etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.js';
 import { Balancer, Relay } from './relay.js';
 
 const etcd = etcdOfFile(quickEtcd);
@@ -58,7 +58,7 @@ withEtcd('a new watch does not skip changes that are compacted before etcd has i
   t.true(['b=1', 'RAFT_COMPACTED'].includes(await nextOf(watch)));
 });
 
-withEtcd(
+soakWithEtcd(
   'a client that was idle during a compaction can open a watch, unless it is late',
   async (t) => {
     const members = await etcd();
@@ -95,7 +95,7 @@ withEtcd('a compaction does not overtake a watch of the same thread', async (t) 
   t.is(await nextOf(watch), 'c=1');
 });
 
-withEtcd('the pings of an idle watch of all keys add nothing to it', async (t) => {
+soakWithEtcd('the pings of an idle watch of all keys add nothing to it', async (t) => {
   await using store = await openStore(urlOf(await etcd()), { ...patient, exactlyOnce: true });
   await store.set('first', 1);
   const watch = store.watch({});
@@ -109,7 +109,7 @@ withEtcd('the pings of an idle watch of all keys add nothing to it', async (t) =
   }
 });
 
-withEtcd('a reader that falls far behind gets every change once', async (t) => {
+soakWithEtcd('a reader that falls far behind gets every change once', async (t) => {
   await using store = await openStore(urlOf(await etcd()), patient);
   const watch = store.watch({ prefix: 'd/' });
   const { revision: since } = await store.set('d/large', 0);
@@ -160,7 +160,7 @@ async function backedUp(t: ExecutionContext) {
 
 const wasRestored = { code: 'RAFT_COMPACTED', details: { isRestored: true } };
 
-withEtcd('a restore from a backup ends watches and locks, and new ones work', async (t) => {
+soakWithEtcd('a restore from a backup ends watches and locks, and new ones work', async (t) => {
   const { store, restore } = await backedUp(t);
   const lock = await store.lock('job', { ttlMs: 600_000 });
   const lost = new Promise((resolve) => lock.signal.addEventListener('abort', resolve));
@@ -176,7 +176,7 @@ withEtcd('a restore from a backup ends watches and locks, and new ones work', as
   t.is(await nextOf(next), 'config=2');
 });
 
-withEtcd('a restore ends a watch even if etcd has passed the old revision again', async (t) => {
+soakWithEtcd('a restore ends a watch even if etcd has passed the old revision again', async (t) => {
   const { store, restore } = await backedUp(t);
   const watch = store.watch('config');
 
@@ -185,7 +185,7 @@ withEtcd('a restore ends a watch even if etcd has passed the old revision again'
   t.like(await t.throwsAsync(watch.next()), wasRestored);
 });
 
-withEtcd('a watch ends if its address leads to another cluster', async (t) => {
+soakWithEtcd('a watch ends if its address leads to another cluster', async (t) => {
   const [[young = ''], [old = '']] = [(await otherEtcd()).addresses, (await etcd()).addresses];
   const balancer = await Balancer.before(t, () => young);
   await using store = await openStore(balancer.url, patient);

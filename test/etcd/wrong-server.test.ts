@@ -17,6 +17,7 @@ import { encode } from '../../src/etcd/protobuf/wire.js';
 import { EtcdStore } from '../../src/etcd/store.js';
 import { type EtcdOptions, openStore } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 
 /** For servers that never answer. All others are refused at once, and need no limit. */
 const soon = { requestTimeoutMs: 2_000 };
@@ -72,14 +73,14 @@ async function fakeEtcd(
 
 type Reply = (error: null, answer: Buffer) => void;
 
-test.serial('an address where nobody listens is named', async (t) => {
+soak('an address where nobody listens is named', async (t) => {
   // A port that was free a moment ago may be given to another test. This one never is.
   const told = await refusal(t, 'etcd://127.0.0.1:1', soon);
 
   t.regex(told, /^RAFT_TIMEOUT no answer within 2000 ms; 127.0.0.1:\d+: no connection: .*REFUSED/);
 });
 
-test.serial('a server that says nothing does not delay the error', async (t) => {
+soak('a server that says nothing does not delay the error', async (t) => {
   const port = await listen(
     t,
     createServer(() => undefined),
@@ -97,7 +98,7 @@ test.serial('a server that speaks another protocol is no etcd', async (t) => {
   t.regex(await refusal(t, `etcd://127.0.0.1:${port}`), /^RAFT_WRONG_SERVER .*client port/);
 });
 
-test.serial('a server of web pages is no etcd', async (t) => {
+soak('a server of web pages is no etcd', async (t) => {
   const server = createHttp2Server((_, response) => response.end('hello'));
   const port = await listen(t, server);
 
@@ -119,7 +120,7 @@ test.serial('an etcd that is too old says its version', async (t) => {
   );
 });
 
-test.serial('each of several members is named with its problem', async (t) => {
+soak('each of several members is named with its problem', async (t) => {
   const old = await fakeEtcd(t, '3.3.25');
   const silent = await listen(
     t,
@@ -131,7 +132,7 @@ test.serial('each of several members is named with its problem', async (t) => {
   t.regex(told, new RegExp(`^RAFT_TIMEOUT .*:${old}: this is etcd 3.3.25.*:${silent}: no answer`));
 });
 
-test.serial('a certificate that nobody trusts is refused, and so is the lack of one', async (t) => {
+soak('a certificate that nobody trusts is refused, and so is the lack of one', async (t) => {
   const { key, certificate } = await certificateIn(directoryOf(t), '127.0.0.1');
   const pair = { private_key: key, cert_chain: certificate };
   const port = await fakeEtcd(t, '3.3.25', ServerCredentials.createSsl(null, [pair]));
@@ -150,7 +151,7 @@ test.serial('a certificate that nobody trusts is refused, and so is the lack of 
   t.regex(await refusal(t, url, soon), /are credentials given if, and only if, it has TLS/);
 });
 
-test.serial('an IP address must be in the certificate, and is no name (RFC 6066)', async (t) => {
+soak('an IP address must be in the certificate, and is no name (RFC 6066)', async (t) => {
   const { key, certificate } = await certificateIn(directoryOf(t), '10.0.0.1');
   const names = new Set<string>();
   const server = createTlsServer({

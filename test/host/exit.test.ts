@@ -3,10 +3,12 @@ import test from 'ava';
 import { createCluster } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
 import { filesIn } from '../package/project.js';
+import { soak } from '../soak.js';
 import { runProgram } from './program.js';
 
 for (const way of ['calls process.exit', 'throws', 'runs out of work', 'exits beside its thread']) {
-  test.serial(`a program that ${way} leaves its write and no lock behind`, async (t) => {
+  const register = way === 'calls process.exit' ? test.serial : soak;
+  register(`a program that ${way} leaves its write and no lock behind`, async (t) => {
     const dataDir = directoryOf(t);
 
     const printed = await runProgram('exits', [dataDir, way]).catch(({ stdout }) => stdout.trim());

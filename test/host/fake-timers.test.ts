@@ -3,7 +3,8 @@ import test from 'ava';
 import { FakeTime } from '../../src/clock/fake-time.js';
 import { createCluster } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
-import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../etcd/members.js';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
+import { soak } from '../soak.js';
 import { runProgram } from './program.js';
 
 const etcd = etcdOfFile(quickEtcd);
@@ -13,14 +14,14 @@ for (const whose of ['node:test', 'Sinon']) {
     const fakes = `fakes of ${whose} that come ${when}`;
 
     for (const threads of [0, 3]) {
-      test.serial(`a cluster on ${threads} threads works under ${fakes}`, async (t) => {
+      soak(`a cluster on ${threads} threads works under ${fakes}`, async (t) => {
         const options = JSON.stringify({ threads, dataDir: directoryOf(t) });
 
         t.is(await runProgram('under-fakes', [whose, when, options]), 'done');
       });
     }
 
-    withEtcd(`a store on etcd works under ${fakes}`, async (t) => {
+    soakWithEtcd(`a store on etcd works under ${fakes}`, async (t) => {
       t.is(await runProgram('under-fakes', [whose, when, urlOf(await etcd())]), 'done');
     });
   }

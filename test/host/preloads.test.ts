@@ -5,6 +5,7 @@ import { pathToFileURL } from 'node:url';
 import test from 'ava';
 import { Preloads } from '../../src/actor/supervisor/preloads.js';
 import { emptyProject } from '../package/project.js';
+import { soak } from '../soak.js';
 import { type Launch, runProgram } from './program.js';
 
 const machineOf = (answer: string): string => `export const createStateMachine = () => ({
@@ -34,7 +35,7 @@ const launches: readonly (readonly [string, Launch, number])[] = [
 ];
 
 for (const [how, launch, threads] of launches) {
-  test.serial(`a preload of ${how} runs in no node`, async (t) => {
+  soak(`a preload of ${how} runs in no node`, async (t) => {
     const cwd = emptyProject(t, files);
 
     t.is(await runProgram('one-write', [JSON.stringify({ threads })], { ...launch, cwd }), '1');
@@ -50,18 +51,15 @@ test.serial('a preload that a custom machine does not need runs in no node', asy
   t.is(runsIn(cwd), 1);
 });
 
-test.serial(
-  'the nodes get the one preload without which their machine does not load',
-  async (t) => {
-    const cwd = emptyProject(t, files);
-    const flags = ['-r', './greeting.cjs', '-r', './count.cjs'];
+soak('the nodes get the one preload without which their machine does not load', async (t) => {
+  const cwd = emptyProject(t, files);
+  const flags = ['-r', './greeting.cjs', '-r', './count.cjs'];
 
-    t.is(await runProgram('one-write', withMachine(cwd, 'needy.js'), { flags, cwd }), 'hi');
-    t.is(runsIn(cwd), 1);
-  },
-);
+  t.is(await runProgram('one-write', withMachine(cwd, 'needy.js'), { flags, cwd }), 'hi');
+  t.is(runsIn(cwd), 1);
+});
 
-test.serial('a preload that creates a cluster with a missing machine is tried once', async (t) => {
+soak('a preload that creates a cluster with a missing machine is tried once', async (t) => {
   const cwd = emptyProject(t, files);
 
   t.is(await runProgram('one-write', [], { flags: ['--import', './set-up.js'], cwd }), '1');

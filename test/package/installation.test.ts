@@ -24,7 +24,7 @@ function bytesIn(folder: string): number {
   return sizes.reduce((sum, size) => sum + Math.ceil(size / 4096) * 4096, 0);
 }
 
-test('the package and its dependencies have less than 15 MB and no install script', async (t) => {
+soak('the package and its dependencies have less than 15 MB and no install script', async (t) => {
   const folder = join(await unpacked(t), 'node_modules/balsa');
   const dependencies = lockOf(root).filter(([path, { dev }]) => path !== '' && !dev);
   // The lock also has the binaries of other platforms.

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { soak } from '../soak.js';
 import { filesIn, root, run, unpacked } from './project.js';
 
 /** Prints the stack of a call in a node, and that of an error of the library. */
@@ -31,7 +32,7 @@ function firstLineOf(stack: string): string {
   return readFileSync(join(root, path), 'utf8').split('\n')[Number(line) - 1] ?? '';
 }
 
-test('with --enable-source-maps, stacks of a node and of the library name the line', async (t) => {
+soak('with --enable-source-maps, stacks of a node and of the library name the line', async (t) => {
   const cwd = await unpacked(t, files);
   const worker = 'node_modules/balsa/lib/workers/replica-bundle.js';
 

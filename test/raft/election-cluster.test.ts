@@ -1,6 +1,7 @@
 /** Elections among several nodes: pitfalls 7 to 9 and 32 of docs/museum.md. */
 import test from 'ava';
 import type { Message } from '../../src/raft/index.js';
+import { soak } from '../soak.js';
 import { only, preVote, preVoteAnswer, vote } from './harness/messages.js';
 import { TestNetwork } from './harness/network.js';
 import { follower } from './harness/roles.js';
@@ -289,7 +290,7 @@ test('pitfall 7: a node of higher term and older log does not freeze the cluster
   t.not(net.leader?.id, 'n3');
 });
 
-test('pitfall 32: with independent generators few of 1,000 elections are split', (t) => {
+soak('pitfall 32: with independent generators few of 1,000 elections are split', (t) => {
   const net = new TestNetwork({ ...basic, size: 5, seed: 32 });
   const elections = 1000;
   let terms = 0;

@@ -1,5 +1,6 @@
 /** Leases: pitfall 31 of docs/museum.md. */
 import test from 'ava';
+import { sized, times } from '../soak.js';
 import { appended, heartbeat, heartbeatAnswer, only, requestVote } from './harness/messages.js';
 import { TestNetwork } from './harness/network.js';
 import type { TestNode } from './harness/node.js';
@@ -261,17 +262,20 @@ function restart(node: TestNode): void {
   node.restart();
 }
 
-test('within the drift allowed no lease read is stale, with skewed clocks, cuts and transfers', (t) => {
-  let reads = 0;
-  for (let seed = 0; seed < 12; seed += 1) {
-    // The slowest clock loses two ticks in ten against the fastest.
-    const rates = [80, 100, 90].map((_, i, all) => all[(i + seed) % 3] ?? 100);
-    const [served = 0, stale = 0] = staleLeaseReads(seed, rates, 2);
-    t.is(stale, 0, `seed ${seed}`);
-    reads += served;
-  }
-  t.true(reads > 1000, `${reads} reads were served`);
-});
+sized(
+  'within the drift allowed no lease read is stale, with skewed clocks, cuts and transfers',
+  (t) => {
+    let reads = 0;
+    for (let seed = 0; seed < times(2, 12); seed += 1) {
+      // The slowest clock loses two ticks in ten against the fastest.
+      const rates = [80, 100, 90].map((_, i, all) => all[(i + seed) % 3] ?? 100);
+      const [served = 0, stale = 0] = staleLeaseReads(seed, rates, 2);
+      t.is(stale, 0, `seed ${seed}`);
+      reads += served;
+    }
+    t.true(reads > times(100, 1_000), `${reads} reads were served`);
+  },
+);
 
 for (const { ticks, drift, isStale } of [
   { ticks: 0.3, drift: 2, isStale: true },

@@ -2,6 +2,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { InvariantError } from '../../src/raft/index.js';
+import { sized, times } from '../soak.js';
 import {
   append,
   appended,
@@ -240,7 +241,7 @@ test('of two snapshots that come before one is handed out the later is installed
   t.like(node.sent().at(-1), { to: 'n3', kind: 'append-entries-response', matchIndex: 3 });
 });
 
-test('any history in which logs are compacted before everybody has them', (t) => {
+sized('any history in which logs are compacted before everybody has them', (t) => {
   let installs = 0;
   const rate = (max: number): fc.Arbitrary<number> =>
     fc.integer({ min: 0, max: 100 }).map((percent) => (percent * max) / 100);
@@ -265,9 +266,9 @@ test('any history in which logs are compacted before everybody has them', (t) =>
       requireConvergence(outcome, 600);
       for (const node of outcome.net.nodes.values()) installs += node.installs;
     }),
-    { numRuns: 60 },
+    { numRuns: times(10, 60) },
   );
-  t.true(installs > 20, `${installs} installs`);
+  t.true(installs > times(0, 20), `${installs} installs`);
 });
 
 test('a node that was away while everything was compacted catches up without a write', (t) => {

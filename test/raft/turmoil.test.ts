@@ -5,7 +5,7 @@
  */
 import test from 'ava';
 import fc from 'fast-check';
-import { times } from '../soak.js';
+import { sized, times } from '../soak.js';
 import { TestNetwork } from './harness/network.js';
 import {
   type Outcome,
@@ -42,24 +42,27 @@ for (const sizes of [
   [4, 5],
   [6, 7],
 ]) {
-  test(`loss, repeats, reordering, cuts, crashes, slow disks: ${sizes} nodes (tigerbeetle vopr)`, (t) => {
-    fc.assert(
-      fc.property(history(sizes), (options) => {
-        requireConvergence(runTurmoil(options), 300);
-      }),
-      { numRuns: times(12, 40) },
-    );
-    t.pass();
-  });
+  sized(
+    `loss, repeats, reordering, cuts, crashes, slow disks: ${sizes} nodes (tigerbeetle vopr)`,
+    (t) => {
+      fc.assert(
+        fc.property(history(sizes), (options) => {
+          requireConvergence(runTurmoil(options), 300);
+        }),
+        { numRuns: times(4, 40) },
+      );
+      t.pass();
+    },
+  );
 }
 
-test('a learner takes part and counts for nothing', (t) => {
+sized('a learner takes part and counts for nothing', (t) => {
   fc.assert(
     fc.property(history([3]), (options) => {
       const voters = ['n1', 'n2', 'n3'];
       requireConvergence(runTurmoil({ ...options, voters, learners: ['n4'] }), 300);
     }),
-    { numRuns: times(8, 20) },
+    { numRuns: times(3, 20) },
   );
   t.pass();
 });

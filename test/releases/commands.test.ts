@@ -12,7 +12,7 @@ const etcdFile = process.env['PATH']
   ?.split(':')
   .map((folder) => join(folder, 'etcd'))
   .find(existsSync);
-const withEtcd = etcdFile ? test.serial : test.serial.skip;
+const withEtcd = etcdFile ? soak : test.serial.skip;
 
 /** The page that `balsa bench report` writes for these words. */
 async function reportOf(t: ExecutionContext, words: string): Promise<string> {
@@ -40,13 +40,13 @@ test.serial('sim playback --json counts the input logs, and has no departure', a
   t.is(typeof report.digests, 'number');
 });
 
-test.serial('bench report passes --kills on to failover', async (t) => {
+soak('bench report passes --kills on to failover', async (t) => {
   const page = await reportOf(t, 'failover --kills 1 --trials 1');
 
   t.regex(page, /\n\| 5 nodes \| 1 \|.*`balsa bench failover --nodes 5 --kills 1` \|/);
 });
 
-test.serial('bench report has the sections sync, snapshot and memory', async (t) => {
+soak('bench report has the sections sync, snapshot and memory', async (t) => {
   const page = await reportOf(t, 'sync snapshot memory --seconds 0.1');
 
   t.regex(page, /\| through the thread pool \|.*`balsa bench sync --seconds 0.1` \|/);

@@ -15,7 +15,7 @@ import { verifyLog } from '../../src/storage/index.js';
 import { type NodeContents, readContents } from '../../src/storage/node-contents.js';
 import { BackupReader } from '../../src/storage/snapshot/backup-file.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
-import { times } from '../soak.js';
+import { sized, soak, times } from '../soak.js';
 import { expectedOf, segmentBytes, storedFiles } from './fixtures/stored.js';
 
 const directories = { n1: '/data/n1', n2: '/data/n2', n3: '/data/n3' };
@@ -122,7 +122,7 @@ function failing(
 const killed = '015d181-killed';
 const expected = expectedOf(killed);
 
-test('an upgrade that is cut off at any change is finished by the next start', (t) => {
+soak('an upgrade that is cut off at any change is finished by the next start', (t) => {
   const disk = diskWith(killed);
   let cuts = 0;
 
@@ -142,20 +142,23 @@ test('an upgrade that is cut off at any change is finished by the next start', (
   t.true(cuts > 300, `${cuts} cuts`);
 });
 
-test('after any cut, two nodes finish the upgrade, and the third never serves another state', (t) => {
-  const disk = diskWith(killed);
-  let count = 0;
+sized(
+  'after any cut, two nodes finish the upgrade, and the third never serves another state',
+  (t) => {
+    const disk = diskWith(killed);
+    let count = 0;
 
-  for (const left of cutsDuring(disk, () => open(disk))) {
-    count += 1;
-    if (count % times(5, 1) !== 0) continue;
-    const away = paths[Math.floor(count / 3) % 3] ?? '';
-    t.is(open(without(left, away)).length, 2);
-    const states = open(left).map((path) => stateOf(left, path));
-    t.true(states.length >= 2);
-    for (const state of states) t.deepEqual(state, { keys: expected, digest: states[0]?.digest });
-  }
-});
+    for (const left of cutsDuring(disk, () => open(disk))) {
+      count += 1;
+      if (count % times(20, 1) !== 0) continue;
+      const away = paths[Math.floor(count / 3) % 3] ?? '';
+      t.is(open(without(left, away)).length, 2);
+      const states = open(left).map((path) => stateOf(left, path));
+      t.true(states.length >= 2);
+      for (const state of states) t.deepEqual(state, { keys: expected, digest: states[0]?.digest });
+    }
+  },
+);
 
 test('a disk that is full from any write on loses nothing, and the upgrade ends with room', (t) => {
   const original = diskWith(killed);
@@ -181,29 +184,32 @@ test('a disk that is full from any write on loses nothing, and the upgrade ends 
   t.true(failures > 20, `${failures} failures`);
 });
 
-test('an import that is cut off at any change leaves the old state or the new one on all nodes', (t) => {
-  const old = expectedOf('015d181-imported');
-  const disk = diskWith('015d181-imported');
-  open(disk);
-  const reader = new BackupReader(diskWith('015d181-closed'), '/export.balsa');
-  const backup = {
-    name: reader.name,
-    words: reader.words,
-    byteLength: 0,
-    ...readableSnapshot(reader),
-  };
-  const replace = (): void => {
-    for (const _ of replaceFrom(disk, backup, { clusterId: 'next', directories, segmentBytes }));
-  };
-  const seen = { old: 0, new: 0 };
+soak(
+  'an import that is cut off at any change leaves the old state or the new one on all nodes',
+  (t) => {
+    const old = expectedOf('015d181-imported');
+    const disk = diskWith('015d181-imported');
+    open(disk);
+    const reader = new BackupReader(diskWith('015d181-closed'), '/export.balsa');
+    const backup = {
+      name: reader.name,
+      words: reader.words,
+      byteLength: 0,
+      ...readableSnapshot(reader),
+    };
+    const replace = (): void => {
+      for (const _ of replaceFrom(disk, backup, { clusterId: 'next', directories, segmentBytes }));
+    };
+    const seen = { old: 0, new: 0 };
 
-  for (const left of cutsDuring(disk, replace)) {
-    t.deepEqual(open(left), paths);
-    const isNew = readIdentity(left, directories.n1)?.clusterId === 'next';
-    seen[isNew ? 'new' : 'old'] += 1;
-    const keys = isNew ? expectedOf('015d181-closed') : old;
-    for (const path of paths) t.deepEqual(stateOf(left, path).keys, keys);
-  }
+    for (const left of cutsDuring(disk, replace)) {
+      t.deepEqual(open(left), paths);
+      const isNew = readIdentity(left, directories.n1)?.clusterId === 'next';
+      seen[isNew ? 'new' : 'old'] += 1;
+      const keys = isNew ? expectedOf('015d181-closed') : old;
+      for (const path of paths) t.deepEqual(stateOf(left, path).keys, keys);
+    }
 
-  t.true(seen.old > 50 && seen.new > 50, JSON.stringify(seen));
-});
+    t.true(seen.old > 50 && seen.new > 50, JSON.stringify(seen));
+  },
+);

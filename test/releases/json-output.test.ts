@@ -7,6 +7,7 @@ import test from 'ava';
 import { etcdVersion } from '../../benchmarks/harness/etcd/etcd-members.js';
 import { h2loadVersion } from '../../benchmarks/harness/etcd/h2load.js';
 import { balsaHere } from '../cli/in-process.js';
+import { soak } from '../soak.js';
 
 const list = new URL('../../../test/releases/json-fields.txt', import.meta.url);
 const hasEtcd = (await etcdVersion()) !== undefined && (await h2loadVersion()) !== undefined;
@@ -80,7 +81,8 @@ const meanings: Readonly<Record<string, (last: Parsed, all: Parsed[]) => unknown
 for (const block of readFileSync(list, 'utf8').trim().split(/\n\n/)) {
   const [command = '', ...lines] = block.split('\n');
   const words = command.split(' ').slice(1);
-  const run = command.includes('etcd') && !hasEtcd ? test.serial.skip : test.serial;
+  const register = /replay|reelection/.test(command) ? test.serial : soak;
+  const run = command.includes('etcd') && !hasEtcd ? test.serial.skip : register;
   run(`${command} prints the fields of every release`, async (t) => {
     const { exitCode, stdout, stderr } = await balsaHere(words);
 

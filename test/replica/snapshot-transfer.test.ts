@@ -1,5 +1,6 @@
 /** A snapshot under way to members while the leader takes the next ones (§7). */
 import test from 'ava';
+import { soak } from '../soak.js';
 import { Fleet } from './fleet.js';
 
 const entryBytesMax = 4096;
@@ -62,7 +63,7 @@ test('pitfall 26: a snapshot arrives, however many the leader takes meanwhile', 
   );
 });
 
-test('pitfall 26: of two members that need snapshots each gets its own in turn', (t) => {
+soak('pitfall 26: of two members that need snapshots each gets its own in turn', (t) => {
   const { fleet, write } = busyFleet(5);
   const [first, second] = followersOf(fleet) as [string, string];
   fleet.isolate(first);

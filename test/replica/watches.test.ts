@@ -6,6 +6,7 @@ import { clientFrame } from '../../src/protocol/frames.js';
 import { WatchIndex } from '../../src/replica/watches/watch-index.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { apply, set } from '../protocol/batches.js';
+import { soak } from '../soak.js';
 import { frameOf, Watcher } from './watcher.js';
 
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
@@ -37,7 +38,7 @@ test('the index finds exactly the watches whose range has a key', (t) => {
   t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 500 }));
 });
 
-test('a change looks at a few of 100,000 watches that it does not concern', (t) => {
+soak('a change looks at a few of 100,000 watches that it does not concern', (t) => {
   const machine = new StoreStateMachine();
   const watcher = new Watcher(machine);
   const opened = range(100_000).map((at) => {

@@ -110,7 +110,7 @@ const kinds: readonly [string, DiskFaults][] = [
   ['all that is loud', { errorChance: 0.01, fullChance: 0.01, stallChance: 0.1 }],
 ];
 
-const numRuns = times(100, 400);
+const numRuns = times(60, 400);
 const enough = numRuns / 20;
 
 for (const [name, faults] of kinds) {

@@ -6,6 +6,7 @@ import fc from 'fast-check';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { apply, applyEach, type Command, clock, del, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
+import { sized, soak, times } from '../soak.js';
 
 const setFor = (key: string, ttlMs: number): Command => set(key, 1, [-1, 0, ttlMs]);
 
@@ -15,7 +16,7 @@ function started(): StoreStateMachine {
   return machine;
 }
 
-test('a key ends exactly at its deadline, whatever leaders, runs and snapshots come', (t) => {
+sized('a key ends exactly at its deadline, whatever leaders, runs and snapshots come', (t) => {
   const key = fc.constantFrom('a', 'b', 'c', 'd');
   const kind = fc.constantFrom('set', 'set', 'plain', 'add', 'delete', 'term', 'run', 'snapshot');
   const steps = fc.array(fc.tuple(kind, key, fc.integer({ min: 1, max: 50 }), fc.nat(15)), {
@@ -52,7 +53,7 @@ test('a key ends exactly at its deadline, whatever leaders, runs and snapshots c
     }
   });
 
-  fc.assert(property, { seed: 1 });
+  fc.assert(property, { seed: 1, numRuns: times(5, 100) });
 });
 
 test('a change of leader and a new run take no step for a key with a deadline', (t) => {
@@ -67,7 +68,7 @@ test('a change of leader and a new run take no step for a key with a deadline', 
   t.is(machine.size, 5_000);
 });
 
-test('a deadline costs at most 40 bytes, also if it is set again and again', (t) => {
+soak('a deadline costs at most 40 bytes, also if it is set again and again', (t) => {
   setFlagsFromString('--expose-gc');
   const gc: () => void = runInNewContext('gc');
   const count = 100_000;

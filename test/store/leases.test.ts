@@ -8,6 +8,7 @@ import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { type Answer, apply, applyEach, ask, type Command, get, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { changesAfter } from '../replica/watcher.js';
+import { soak } from '../soak.js';
 
 const forMs = (key: string, ttlMs: number): Command => set(key, 1, [-1, 0, ttlMs]);
 const lease = (ttlMs: number, owner = ''): Command => {
@@ -95,7 +96,7 @@ test('a lease of a thread has no end until somebody else renews it', (t) => {
   t.like(apply(machine, 6, { commands: [under('a', 1)] }), [{ outcome: 'lease-ended' }]);
 });
 
-test('of thousands of leases each ends in its time, on a restored replica as well', (t) => {
+soak('of thousands of leases each ends in its time, on a restored replica as well', (t) => {
   const prng = new Prng('leases');
   const times = Array.from({ length: 5000 }, () => prng.int(1, 1000));
   const machine = new StoreStateMachine();
@@ -114,7 +115,7 @@ test('of thousands of leases each ends in its time, on a restored replica as wel
   }
 });
 
-test('a key that is set for a day, again and again, needs the memory of one lease', (t) => {
+soak('a key that is set for a day, again and again, needs the memory of one lease', (t) => {
   setFlagsFromString('--expose-gc');
   const gc: () => void = runInNewContext('gc');
   const used = (): number => {

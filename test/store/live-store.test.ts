@@ -2,7 +2,8 @@
 import test from 'ava';
 import { connect } from '../../src/client/open-clusters.js';
 import { systemClock } from '../../src/clock.js';
-import { createCluster } from '../../src/cluster/cluster.js';
+import { type Cluster, createCluster } from '../../src/cluster/cluster.js';
+import { soak } from '../soak.js';
 import { testStore } from './suite.js';
 
 const supports = {
@@ -15,13 +16,15 @@ const supports = {
 };
 
 for (const codec of ['balsa', 'json'] as const) {
-  const cluster = createCluster({ name: codec, codec, requestTimeoutMs: 60_000 });
-  test.after.always(async () => (await cluster).close());
+  let cluster: Promise<Cluster> | undefined;
+  test.after.always(async () => (await cluster)?.close());
   testStore(`live, ${codec}`, {
     open: async () => {
+      cluster ??= createCluster({ name: codec, codec, requestTimeoutMs: 60_000 });
       await cluster;
       return await connect({ name: codec });
     },
     supports: { ...supports, anyValue: codec === 'balsa' },
+    register: codec === 'balsa' ? test.serial : soak,
   });
 }

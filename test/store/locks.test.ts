@@ -6,6 +6,7 @@ import { EncodedValue } from '../../src/protocol/value.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { apply, type Command, clock, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
+import { sized, times } from '../soak.js';
 
 const ttlMs = 100;
 
@@ -21,7 +22,7 @@ interface Place {
   readonly token: number;
 }
 
-test('the lines are those of a plain list, and each new holder is told once', (t) => {
+sized('the lines are those of a plain list, and each new holder is told once', (t) => {
   const kind = fc.constantFrom('lock', 'lock', 'lock', 'release', 'break', 'leave', 'snapshot');
   const step = fc.tuple(kind, fc.constantFrom('a', 'b'), fc.constantFrom('x', 'y'), fc.nat(4));
   const property = fc.property(fc.array(step, { size: 'large' }), (steps) => {
@@ -65,7 +66,7 @@ test('the lines are those of a plain list, and each new holder is told once', (t
     }
   });
 
-  fc.assert(property, { seed: 1 });
+  fc.assert(property, { seed: 1, numRuns: times(5, 100) });
 });
 
 test('a token is above that of a lock that data format 2 kept in a key', (t) => {

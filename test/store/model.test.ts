@@ -56,9 +56,7 @@ test('a log has the answers and the state of a plain map with exactly-once clien
     });
   });
 
-  t.notThrows(() =>
-    fc.assert(property, { numRuns: times(200, 2_000), includeErrorInReport: true }),
-  );
+  t.notThrows(() => fc.assert(property, { numRuns: times(50, 2_000), includeErrorInReport: true }));
 });
 
 const question = fc.record<Question>({
@@ -106,9 +104,7 @@ test('every revision since the last compaction can be read: keys, pages and chan
     for (const each of asked) readsAsModel(machine, model, each);
   });
 
-  t.notThrows(() =>
-    fc.assert(property, { numRuns: times(150, 1_500), includeErrorInReport: true }),
-  );
+  t.notThrows(() => fc.assert(property, { numRuns: times(40, 1_500), includeErrorInReport: true }));
 });
 
 test('replicas agree at every index, whoever answers and whoever restored (pitfalls 25, 34)', (t) => {
@@ -139,7 +135,5 @@ test('replicas agree at every index, whoever answers and whoever restored (pitfa
     for (const [image, expected] of images) assert.deepEqual(bytesOf(image), expected);
   });
 
-  t.notThrows(() =>
-    fc.assert(property, { numRuns: times(100, 1_500), includeErrorInReport: true }),
-  );
+  t.notThrows(() => fc.assert(property, { numRuns: times(15, 1_500), includeErrorInReport: true }));
 });

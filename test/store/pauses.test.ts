@@ -9,6 +9,7 @@ import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { finish } from '../../src/store/work.js';
 import { apply, type Batch, type Command, clock, payloadOf, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
+import { sized, soak, times } from '../soak.js';
 import { logs } from './logs.js';
 
 const count = 6_000;
@@ -100,7 +101,7 @@ test('the memory of deleted keys is freed a piece in each turn', (t) => {
   t.is(machine.records.next(machine.records.all), 0);
 });
 
-test('a store that was emptied uses few pages, however large it was', (t) => {
+soak('a store that was emptied uses few pages, however large it was', (t) => {
   const machine = new StoreStateMachine();
   const many = Array.from({ length: 100_000 }, (_, at) => set(`${at}`, 1));
   apply(machine, 1, { commands: many }, { commands: [deleteAll] });
@@ -110,7 +111,7 @@ test('a store that was emptied uses few pages, however large it was', (t) => {
   t.true(machine.records.memory.count < 32, `${machine.records.memory.count} pages`);
 });
 
-test('a session with many answers is saved in short pieces, and comes back whole', (t) => {
+soak('a session with many answers is saved in short pieces, and comes back whole', (t) => {
   const machine = new StoreStateMachine();
   apply(machine, 1, { commands: [{ kind: 'register', key: 'import', args: [] }] });
   const writes = keys.map((_, at) => ({
@@ -131,7 +132,7 @@ test('a session with many answers is saved in short pieces, and comes back whole
   t.deepEqual(apply(copy, 3, ...writes), answers);
 });
 
-test('answers and state do not depend on where the work pauses', (t) => {
+sized('answers and state do not depend on where the work pauses', (t) => {
   const steps = fc.integer({ min: 1, max: 6 });
   const property = fc.property(logs, steps, fc.nat(40), (log, steps, runAt) => {
     const [slow, quick] = [new StoreStateMachine(), new StoreStateMachine()];
@@ -148,7 +149,7 @@ test('answers and state do not depend on where the work pauses', (t) => {
     }
   });
 
-  fc.assert(property, { seed: 1 });
+  fc.assert(property, { seed: 1, numRuns: times(15, 100) });
 });
 
 test('a snapshot that is installed takes the place of an entry that has paused', (t) => {

@@ -5,6 +5,7 @@ import { entriesOf } from '../../src/client/answers.js';
 import { commandFlag } from '../../src/protocol/command.js';
 import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { apply, ask, set } from '../protocol/batches.js';
+import { soak } from '../soak.js';
 import { readSpan } from './spans.js';
 
 const everything = { key: '', end: undefined };
@@ -35,7 +36,7 @@ for (const isReverse of [false, true]) {
   });
 }
 
-test('keys are counted in parts of 20,000', (t) => {
+soak('keys are counted in parts of 20,000', (t) => {
   const machine = new StoreStateMachine();
   apply(machine, 1, { commands: range(50_000).map((at) => set(nameOf(at), at)) });
   const flags = commandFlag.isCount;

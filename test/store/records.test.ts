@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
-import { times } from '../soak.js';
+import { sized, soak, times } from '../soak.js';
 import { byBytes } from './model.js';
 import { TextRecords } from './text-records.js';
 
@@ -34,7 +34,7 @@ const values = fc
   )
   .chain((length) => fc.nat({ max: 25 }).map((at) => String.fromCharCode(97 + at).repeat(length)));
 
-test('records hold what a Map held after each revision, whatever is done in which order', (t) => {
+sized('records hold what a Map held after each revision, whatever is done in which order', (t) => {
   const step = fc.record({
     kind: fc.constantFrom('set', 'set', 'set', 'set', 'delete', 'delete', 'forget', 'compact'),
     key: keys,
@@ -67,7 +67,7 @@ test('records hold what a Map held after each revision, whatever is done in whic
     }
   });
 
-  t.notThrows(() => fc.assert(property, { numRuns: times(20, 150), includeErrorInReport: true }));
+  t.notThrows(() => fc.assert(property, { numRuns: times(8, 150), includeErrorInReport: true }));
 });
 
 test('keys that differ in one bit, in their length or in their last byte are different keys', (t) => {
@@ -98,22 +98,25 @@ test('keys with the same hash are found, and stay when the other one goes', (t) 
   t.is(records.get(other), `<${other}>`);
 });
 
-test('100,000 keys are found while the table grows, and half of them after the others are gone', (t) => {
-  const records = new TextRecords();
-  const count = 100_000;
-  // Neighbours come at different times.
-  for (let i = 0; i < count; i += 1) records.set(`key${(i * 7919) % count}`, `${i}`);
-  for (let i = 0; i < count; i += 2) assert(records.delete(`key${(i * 7919) % count}`));
-  records.compact();
+soak(
+  '100,000 keys are found while the table grows, and half of them after the others are gone',
+  (t) => {
+    const records = new TextRecords();
+    const count = 100_000;
+    // Neighbours come at different times.
+    for (let i = 0; i < count; i += 1) records.set(`key${(i * 7919) % count}`, `${i}`);
+    for (let i = 0; i < count; i += 2) assert(records.delete(`key${(i * 7919) % count}`));
+    records.compact();
 
-  t.is(records.records.size, count / 2);
-  for (let i = 0; i < count; i += 1) {
-    assert.equal(records.get(`key${(i * 7919) % count}`), i % 2 === 0 ? undefined : `${i}`);
-  }
-  const found = records.all().map(([key]) => key);
-  t.is(found.length, count / 2);
-  assert.deepEqual(found, found.toSorted());
-});
+    t.is(records.records.size, count / 2);
+    for (let i = 0; i < count; i += 1) {
+      assert.equal(records.get(`key${(i * 7919) % count}`), i % 2 === 0 ? undefined : `${i}`);
+    }
+    const found = records.all().map(([key]) => key);
+    t.is(found.length, count / 2);
+    assert.deepEqual(found, found.toSorted());
+  },
+);
 
 test('new records take the places between those that are left', (t) => {
   const texts = new TextRecords();

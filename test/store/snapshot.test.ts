@@ -7,6 +7,7 @@ import { StoreStateMachine } from '../../src/store/store-state-machine.js';
 import { apply, ask, type Batch, del, payloadOf, register, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { changesAfter } from '../replica/watcher.js';
+import { soak } from '../soak.js';
 
 function outcomes(machine: StoreStateMachine, index: number, ...batches: Batch[]): string[] {
   return apply(machine, index, ...batches).map(({ outcome }) => outcome);
@@ -197,7 +198,7 @@ test('a restored store has the history, and knows where that ends', (t) => {
   }
 });
 
-test('100,000 clients with one write each cost less than 200 bytes a client', (t) => {
+soak('100,000 clients with one write each cost less than 200 bytes a client', (t) => {
   setFlagsFromString('--expose-gc');
   const gc: () => void = runInNewContext('gc');
   const used = (): number => {

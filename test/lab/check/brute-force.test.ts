@@ -6,7 +6,7 @@ import { checkHistory } from '../../../src/lab/check/history-check.js';
 import { type RegisterInput, registerModel } from '../../../src/lab/check/model.js';
 import { hasKnownOutcome, type Operation, operationsOf } from '../../../src/lab/check/operation.js';
 import { Prng } from '../../../src/prng.js';
-import { times } from '../../soak.js';
+import { sized, times } from '../../soak.js';
 import { isLinearizable, outputOf } from './brute-force.js';
 import { drawHistory, drawShape } from './random-history.js';
 
@@ -19,23 +19,26 @@ function callOf(operation: Operation): Parameters<typeof checkCalls>[1][number] 
 }
 
 /** Both verdicts have to come up, or nothing was compared. */
-test('both searches agree with one that tries every order, on small random histories', async (t) => {
-  const counts = { linearizable: 0, illegal: 0, unknown: 0 };
-  const property = fc.asyncProperty(fc.integer(), async (seed) => {
-    const prng = new Prng(seed);
-    const operations = operationsOf(drawHistory(prng, drawShape(prng, 7)));
+sized(
+  'both searches agree with one that tries every order, on small random histories',
+  async (t) => {
+    const counts = { linearizable: 0, illegal: 0, unknown: 0 };
+    const property = fc.asyncProperty(fc.integer(), async (seed) => {
+      const prng = new Prng(seed);
+      const operations = operationsOf(drawHistory(prng, drawShape(prng, 7)));
 
-    const legal = operations.some(hasKnownOutcome) ? 'linearizable' : 'unknown';
-    const expected = isLinearizable(operations) ? legal : 'illegal';
-    counts[expected] += 1;
-    t.is((await checkHistory(operations)).verdict, expected);
-    t.is(checkCalls(registerModel, operations.map(callOf) as never).verdict, expected);
-  });
+      const legal = operations.some(hasKnownOutcome) ? 'linearizable' : 'unknown';
+      const expected = isLinearizable(operations) ? legal : 'illegal';
+      counts[expected] += 1;
+      t.is((await checkHistory(operations)).verdict, expected);
+      t.is(checkCalls(registerModel, operations.map(callOf) as never).verdict, expected);
+    });
 
-  await fc.assert(property, { numRuns: times(1_000, 5_000) });
-  t.true(counts.illegal > times(100, 500));
-  t.true(counts.linearizable > times(100, 500));
-});
+    await fc.assert(property, { numRuns: times(300, 5_000) });
+    t.true(counts.illegal > times(20, 500));
+    t.true(counts.linearizable > times(20, 500));
+  },
+);
 
 test('the fast search agrees with the plain one on longer histories', async (t) => {
   const property = fc.asyncProperty(fc.integer(), async (seed) => {
@@ -117,7 +120,7 @@ test('what is called a linearization is one', async (t) => {
   await fc.assert(property, { numRuns: 300 });
 });
 
-test('an illegal history is so from the operation on that is named, and not before', async (t) => {
+sized('an illegal history is so from the operation on that is named, and not before', async (t) => {
   let illegal = 0;
   const property = fc.asyncProperty(fc.integer(), async (seed) => {
     const prng = new Prng(seed);
@@ -143,6 +146,6 @@ test('an illegal history is so from the operation on that is named, and not befo
     t.true(isLinearizable(beginning((time) => time < end)));
   });
 
-  await fc.assert(property, { numRuns: times(500, 2_000) });
-  t.true(illegal > times(50, 200));
+  await fc.assert(property, { numRuns: times(200, 2_000) });
+  t.true(illegal > times(10, 200));
 });

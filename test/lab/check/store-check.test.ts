@@ -4,7 +4,7 @@ import type { HistoryEvent, OperationName } from '../../../src/lab/check/event.j
 import { operationsOf } from '../../../src/lab/check/operation.js';
 import { checkStore, type StoreResult } from '../../../src/lab/check/store/store-check.js';
 import { Prng } from '../../../src/prng.js';
-import { times } from '../../soak.js';
+import { sized, soak, times } from '../../soak.js';
 import { type DrawnOperation, drawStoreHistory, spoil } from './store-history.js';
 import { isExplained } from './try-orders.js';
 
@@ -186,8 +186,8 @@ for (const [title, lines] of Object.entries(right)) {
   });
 }
 
-test('what a store does that is right is linearizable', (t) => {
-  for (let seed = 0; seed < times(400, 10_000); seed += 1) {
+sized('what a store does that is right is linearizable', (t) => {
+  for (let seed = 0; seed < times(100, 10_000); seed += 1) {
     const prng = new Prng(seed);
     const shape = {
       processes: prng.int(1, 6),
@@ -204,36 +204,39 @@ test('what a store does that is right is linearizable', (t) => {
   }
 });
 
-test('the check agrees with one that tries every order, on small histories that may be wrong', (t) => {
-  const counts = { agreed: 0, illegal: 0, missed: 0 };
-  for (let seed = 0; seed < times(1_000, 20_000); seed += 1) {
-    const prng = new Prng(seed);
-    const shape = {
-      processes: prng.int(2, 4),
-      operations: prng.int(2, 6),
-      keys: prng.int(1, 2),
-      infoRate: prng.pick([0, 0.2]),
-      watches: [],
-      tells: prng.chance(0.6),
-      ops: prng.chance(0.5) ? methods : prng.shuffle(methods).slice(0, 3),
-    };
-    const spoilsRevisions = prng.chance(0.3);
-    const events = spoil(prng, drawStoreHistory(prng, shape), { spoilsRevisions });
-    if (events.some(({ ttlMs }) => ttlMs !== undefined)) continue;
+sized(
+  'the check agrees with one that tries every order, on small histories that may be wrong',
+  (t) => {
+    const counts = { agreed: 0, illegal: 0, missed: 0 };
+    for (let seed = 0; seed < times(1_000, 20_000); seed += 1) {
+      const prng = new Prng(seed);
+      const shape = {
+        processes: prng.int(2, 4),
+        operations: prng.int(2, 6),
+        keys: prng.int(1, 2),
+        infoRate: prng.pick([0, 0.2]),
+        watches: [],
+        tells: prng.chance(0.6),
+        ops: prng.chance(0.5) ? methods : prng.shuffle(methods).slice(0, 3),
+      };
+      const spoilsRevisions = prng.chance(0.3);
+      const events = spoil(prng, drawStoreHistory(prng, shape), { spoilsRevisions });
+      if (events.some(({ ttlMs }) => ttlMs !== undefined)) continue;
 
-    const isRight = isExplained(operationsOf(events));
-    const { verdict, reason } = check(events);
-    if (isRight) t.is(verdict, 'linearizable', `seed ${seed}: ${reason}`);
-    else if (verdict === 'illegal') counts.illegal += 1;
-    // The check does not know whether others, who are not in the history, took a revision.
-    else if (!spoilsRevisions) counts.missed += 1;
-    counts.agreed += 1;
-  }
-  t.true(counts.illegal > counts.agreed / 10);
-  t.true(counts.missed < counts.illegal / 50, `${counts.missed} of ${counts.illegal}`);
-});
+      const isRight = isExplained(operationsOf(events));
+      const { verdict, reason } = check(events);
+      if (isRight) t.is(verdict, 'linearizable', `seed ${seed}: ${reason}`);
+      else if (verdict === 'illegal') counts.illegal += 1;
+      // The check does not know whether others, who are not in the history, took a revision.
+      else if (!spoilsRevisions) counts.missed += 1;
+      counts.agreed += 1;
+    }
+    t.true(counts.illegal > counts.agreed / 10);
+    t.true(counts.missed < counts.illegal / 50, `${counts.missed} of ${counts.illegal}`);
+  },
+);
 
-test('a long history with every method and two watches is judged without a search', (t) => {
+soak('a long history with every method and two watches is judged without a search', (t) => {
   const shape = { processes: 16, operations: 20_000, keys: 50, infoRate: 0.02, tells: true };
   const watches = [{}, { prefix: 'm' }];
   const events = drawStoreHistory(new Prng(1), { ...shape, watches, ops: methods });

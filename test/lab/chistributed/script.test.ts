@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { readScript } from '../../../src/lab/chistributed/script.js';
 import { nodesStarted } from '../../../src/lab/chistributed/started-nodes.js';
-import { times } from '../../soak.js';
+import { sized, soak, times } from '../../soak.js';
 import { started, temporaryFolder, transcribe, transcribeLines } from './transcript.js';
 
 test('a script has LF or CRLF, and a last line with or without an end', async (t) => {
@@ -163,7 +163,7 @@ test('load reports what it cannot load, and the run goes on (§4)', async (t) =>
   );
 });
 
-test('scripts that load themselves, once or twice a time, come to an end', async (t) => {
+soak('scripts that load themselves, once or twice a time, come to an end', async (t) => {
   await using folder = await temporaryFolder();
   for (const content of ['@@self.chi\n', '@@self.chi\n@@self.chi\n']) {
     const script = await folder.write('self.chi', content);
@@ -174,7 +174,7 @@ test('scripts that load themselves, once or twice a time, come to an end', async
   }
 });
 
-test('a script of tens of thousands of lines runs to its end', async (t) => {
+sized('a script of tens of thousands of lines runs to its end', async (t) => {
   const count = times(20_000, 100_000);
   await using folder = await temporaryFolder();
   const lines = started('a', 'b', 'c');

@@ -1,5 +1,5 @@
 /** The workload `outcomes` on both engines. Real clients need threads, or an etcd. */
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { Store } from '../../../src/api/store.js';
 import { openClient } from '../../../src/client/port.js';
 import { systemClock } from '../../../src/clock.js';
@@ -11,8 +11,8 @@ import { fullLabelOf } from '../../../src/lab/check/label.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
 import { HistoryRecorder } from '../../../src/lab/faults/recorder.js';
 import { needsOf } from '../../../src/lab/faults/workload.js';
-import { etcdOfFile, isEtcdInstalled, urlOf } from '../../etcd/members.js';
-import { times } from '../../soak.js';
+import { etcdOfFile, soakWithEtcd, urlOf } from '../../etcd/members.js';
+import { sized, times } from '../../soak.js';
 
 /** A run goes on until it has so many claims of `settle()`. */
 const claimsMin = times(12, 1_000);
@@ -45,23 +45,19 @@ async function judge(t: ExecutionContext, stores: readonly Store[]): Promise<voi
   );
 }
 
-test.serial(
-  'a cluster tells the truth about calls that throw, time out or are aborted',
-  async (t) => {
-    await using cluster = await createCluster(needsOf('outcomes').cluster);
-    await using one = await openClient(await cluster.port());
-    await using other = await openClient(await cluster.port());
-    // A write has to take longer than the shortest time limits.
-    cluster.link({ delayMs: 1 });
+sized('a cluster tells the truth about calls that throw, time out or are aborted', async (t) => {
+  await using cluster = await createCluster(needsOf('outcomes').cluster);
+  await using one = await openClient(await cluster.port());
+  await using other = await openClient(await cluster.port());
+  // A write has to take longer than the shortest time limits.
+  cluster.link({ delayMs: 1 });
 
-    await judge(t, [one, other]);
-  },
-);
+  await judge(t, [one, other]);
+});
 
 const etcd = etcdOfFile();
-const withEtcd = isEtcdInstalled ? test.serial : test.serial.skip;
 
-withEtcd('a store in etcd does the same, with and without exactlyOnce', async (t) => {
+soakWithEtcd('a store in etcd does the same, with and without exactlyOnce', async (t) => {
   const url = urlOf(await etcd());
   await using exact = await openEtcdStore(url, { exactlyOnce: true });
   await using plain = await openEtcdStore(url);

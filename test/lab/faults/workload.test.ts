@@ -5,6 +5,7 @@ import { operationsOf } from '../../../src/lab/check/operation.js';
 import { HistoryRecorder } from '../../../src/lab/faults/recorder.js';
 import { type WorkloadName, workloadNames } from '../../../src/lab/faults/workload.js';
 import { Prng } from '../../../src/prng.js';
+import { soak } from '../../soak.js';
 import { type Defect, defects, faultyStore } from './faulty-store.js';
 import { HurriedClock } from './hurried-clock.js';
 
@@ -36,7 +37,8 @@ async function record({ workload, seed = 1, defect, signal }: Run): Promise<Hist
 }
 
 for (const workload of workloadNames) {
-  test(`${workload}: what a store does that is right is linearizable`, async (t) => {
+  const register = workload === 'register' || workload === 'transactions' ? test : soak;
+  register(`${workload}: what a store does that is right is linearizable`, async (t) => {
     const events = await record({ workload });
     const { verdict, keys } = await checkHistory(operationsOf(events));
 
@@ -75,7 +77,8 @@ const workloadsOf: { readonly [name in Defect]: readonly WorkloadName[] } = {
 
 for (const defect of defects) {
   for (const workload of workloadsOf[defect]) {
-    test(`${workload}: the defect '${defect}' is found`, async (t) => {
+    const register = workload === 'register' ? test : soak;
+    register(`${workload}: the defect '${defect}' is found`, async (t) => {
       const { verdict } = await checkHistory(operationsOf(await record({ workload, defect })));
 
       t.is(verdict, 'illegal');
@@ -83,7 +86,7 @@ for (const defect of defects) {
   }
 }
 
-test('one seed fixes a history, and another one gives another', async (t) => {
+soak('one seed fixes a history, and another one gives another', async (t) => {
   const first = await record({ workload: 'cas', seed: 5 });
 
   t.deepEqual(await record({ workload: 'cas', seed: 5 }), first);
@@ -105,20 +108,26 @@ test('an abort ends the processes, and every operation is completed', async (t) 
   t.deepEqual(await record({ workload: 'bank', signal: abort.signal }), []);
 });
 
-test('an append carries the list that was read and one element, a transfer all accounts', async (t) => {
-  const casOf = async (workload: WorkloadName): Promise<HistoryEvent[]> =>
-    (await record({ workload })).filter(({ op, type }) => op === 'cas' && type === 'invoke');
+soak(
+  'an append carries the list that was read and one element, a transfer all accounts',
+  async (t) => {
+    const casOf = async (workload: WorkloadName): Promise<HistoryEvent[]> =>
+      (await record({ workload })).filter(({ op, type }) => op === 'cas' && type === 'invoke');
 
-  for (const { expected, value } of await casOf('append')) {
-    t.deepEqual((value as number[]).slice(0, -1), expected ?? []);
-  }
-  for (const { value } of await casOf('bank')) {
-    const total = Object.values(value as Record<string, number>).reduce((sum, one) => sum + one, 0);
-    t.is(total, 500);
-  }
-});
+    for (const { expected, value } of await casOf('append')) {
+      t.deepEqual((value as number[]).slice(0, -1), expected ?? []);
+    }
+    for (const { value } of await casOf('bank')) {
+      const total = Object.values(value as Record<string, number>).reduce(
+        (sum, one) => sum + one,
+        0,
+      );
+      t.is(total, 500);
+    }
+  },
+);
 
-test('every lock that was taken is released, also if the time ends meanwhile', async (t) => {
+soak('every lock that was taken is released, also if the time ends meanwhile', async (t) => {
   const events = await record({ workload: 'locks' });
 
   const taken = events.filter(({ op, type }) => op === 'lock' && type === 'ok');

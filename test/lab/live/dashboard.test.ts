@@ -5,6 +5,7 @@ import { dashboard } from '../../../src/lab/live/index.js';
 import type { Order, OrderResult } from '../../../src/lab/recording/live.js';
 import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
 import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
 import { ask, begin, pathOf } from './request.js';
 import { steadyCluster } from './steady-cluster.js';
 import { Viewer } from './viewer.js';
@@ -74,7 +75,7 @@ test.serial('each order is carried out, and its answer is a sentence', async (t)
   t.deepEqual(cluster.faults, []);
 });
 
-test.serial('healing starts a node once, even if its disk has stopped it', async (t) => {
+soak('healing starts a node once, even if its disk has stopped it', async (t) => {
   await using cluster = await steadyCluster({ size: 3, dataDir: directoryOf(t) });
   await using page = await dashboard(cluster);
   const node = cluster.nodes.find((id) => id !== cluster.leaderId) ?? '';
@@ -88,7 +89,7 @@ test.serial('healing starts a node once, even if its disk has stopped it', async
   t.is(stateOf(cluster, node), 'running');
 });
 
-test.serial('an order that cannot be carried out says why', async (t) => {
+soak('an order that cannot be carried out says why', async (t) => {
   await using cluster = await steadyCluster({ size: 2 });
   await using page = await dashboard(cluster);
 
@@ -106,7 +107,7 @@ test.serial('an order that cannot be carried out says why', async (t) => {
   });
 });
 
-test.serial('who comes gets the whole recording, then what is new, and a verdict', async (t) => {
+soak('who comes gets the whole recording, then what is new, and a verdict', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   await using page = await dashboard(cluster, { isAlwaysFilming: true });
   await cluster.set('</script><b>', '\n\ndata: []\n\n');
@@ -127,7 +128,7 @@ test.serial('who comes gets the whole recording, then what is new, and a verdict
   t.deepEqual([...nodes.keys()], ['n1', 'n2', 'n3']);
 });
 
-test.serial('closing the page takes back what was done there', async (t) => {
+soak('closing the page takes back what was done there', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   await cluster.transferLeadership('n3', { timeoutMs: 60_000 });
   await cluster.set('own', 1);

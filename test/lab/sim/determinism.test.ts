@@ -5,6 +5,7 @@ import test from 'ava';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
+import { soak } from '../../soak.js';
 
 const fixture = fileURLToPath(new URL('fixtures/digests.js', import.meta.url));
 /** Seeds of short runs: some in memory, some with a write-ahead log and disks that fail. */
@@ -25,7 +26,7 @@ async function traceOf(scenario: Scenario): Promise<{ trace: string; digest: str
   return { trace: lines.join('\n'), digest };
 }
 
-test.serial('a scenario gives the same trace when JSON has kept it, byte for byte', async (t) => {
+soak('a scenario gives the same trace when JSON has kept it, byte for byte', async (t) => {
   for (const seed of seeds) {
     const scenario = drawScenario(seed);
     const copy = JSON.parse(JSON.stringify(scenario)) as Scenario;
@@ -39,7 +40,7 @@ test.serial('a scenario gives the same trace when JSON has kept it, byte for byt
   }
 });
 
-test.serial('another process gives the same trace', async (t) => {
+soak('another process gives the same trace', async (t) => {
   const here: string[] = [];
   for (const seed of seeds) here.push((await runScenario(drawScenario(seed))).digest);
 

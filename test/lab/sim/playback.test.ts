@@ -11,6 +11,7 @@ import type { InputRecord } from '../../../src/replica/input-log/input-log.js';
 import { readInputLog } from '../../../src/replica/input-log/input-log-file.js';
 import type { Ended } from '../../cli/balsa.js';
 import { inProcess } from '../../cli/in-process.js';
+import { soak } from '../../soak.js';
 
 /** A cluster that loses its leader twice, once to a crash, and whose log is trimmed. */
 async function record(directory: string): Promise<void> {
@@ -114,7 +115,7 @@ test('a run on threads plays back turn by turn, crashes and all, and the command
   t.true((departed?.line ?? 0) >= (lines[at]?.line ?? 0));
 });
 
-test('a turn that ends otherwise, and sends otherwise, is named', async (t) => {
+soak('a turn that ends otherwise, and sends otherwise, is named', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   await record(directory);

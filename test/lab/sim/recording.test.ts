@@ -3,11 +3,12 @@ import { Projector } from '../../../src/lab/recording/scene.js';
 import { recordScenario } from '../../../src/lab/sim/recording/recorded-run.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
+import { soak } from '../../soak.js';
 
 const scenario = drawScenario(7);
 const run = recordScenario(7, scenario);
 
-test('a seed goes the same way whether it is recorded or not', async (t) => {
+soak('a seed goes the same way whether it is recorded or not', async (t) => {
   const recorded = await run;
   const { digest } = await runScenario(scenario);
 

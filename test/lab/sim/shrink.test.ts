@@ -5,6 +5,7 @@ import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { shrinkScenario } from '../../../src/lab/sim/shrink.js';
 import { type RunResult, runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
+import { soak } from '../../soak.js';
 
 const nothing: Omit<RunResult, 'violation'> = {
   seed: 1,
@@ -86,7 +87,7 @@ test('no more runs are spent than allowed', async (t) => {
   t.is(shrunk?.runs, runs);
 });
 
-test('a real run is shrunk to a scenario, a test and a timeline that show the same', async (t) => {
+soak('a real run is shrunk to a scenario, a test and a timeline that show the same', async (t) => {
   const drawn = drawScenario(2);
   const crash = { at: 5, until: drawn.safetyMs, fault: { kind: 'crash', nodes: 'all' } } as const;
   const scenario = { ...drawn, faults: [...drawn.faults, crash], livenessMs: 5 };

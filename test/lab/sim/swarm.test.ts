@@ -2,44 +2,47 @@ import test from 'ava';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawPlainScenario, drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { times } from '../../soak.js';
+import { soak } from '../../soak.js';
 
-const count = times(10, 1_200);
 const scenarios = Array.from({ length: 400 }, (_, seed) => drawScenario(seed));
 
-test.serial(
-  'nothing breaks in the first seeds, and they come to every kind of trouble',
-  async (t) => {
-    const missing = new Set([
-      'fault: clock-jump',
-      'fault: disk',
-      'late news of a death',
-      'log trimmed',
-      'named write repeated',
-      'power lost',
-      'refused: RAFT_STORAGE_CORRUPT',
-      'refused: RAFT_STORAGE_FAILED',
-      'refused: RAFT_STORAGE_LOST',
-      'quiescence',
-      'settled as done',
-      'settled as not done',
-      'snapshot installed',
-      'snapshot taken',
-    ]);
+soak('nothing breaks in the first seeds, and they come to every kind of trouble', async (t) => {
+  const missing = new Set([
+    'fault: clock-jump',
+    'fault: disk',
+    'late news of a death',
+    'log trimmed',
+    'named write repeated',
+    'power lost',
+    'refused: RAFT_STORAGE_CORRUPT',
+    'refused: RAFT_STORAGE_FAILED',
+    'refused: RAFT_STORAGE_LOST',
+    'quiescence',
+    'settled as done',
+    'settled as not done',
+    'snapshot installed',
+    'snapshot taken',
+  ]);
 
-    // Seed 12 reaches most of them, so a few seeds are enough.
-    for (let seed = 12; seed < 12 + count || (missing.size > 0 && seed < 400); seed += 1) {
-      t.timeout(120_000);
-      const { violation, verdict, counts } = await runScenario(drawScenario(seed));
+  for (let seed = 12; seed < 1_212; seed += 1) {
+    t.timeout(120_000);
+    const { violation, verdict, counts } = await runScenario(drawScenario(seed));
 
-      t.is(violation, undefined, `seed ${seed}`);
-      t.is(verdict, 'linearizable', `seed ${seed}`);
-      t.true(counts.ok > 0 && counts.elections > 0 && counts.committed > 0, `seed ${seed}`);
-      for (const what of Object.keys(counts.reached)) missing.delete(what);
-    }
-    t.deepEqual([...missing], []);
-  },
-);
+    t.is(violation, undefined, `seed ${seed}`);
+    t.is(verdict, 'linearizable', `seed ${seed}`);
+    t.true(counts.ok > 0 && counts.elections > 0 && counts.committed > 0, `seed ${seed}`);
+    for (const what of Object.keys(counts.reached)) missing.delete(what);
+  }
+  t.deepEqual([...missing], []);
+});
+
+test.serial('nothing breaks in a seed that comes to most kinds of trouble', async (t) => {
+  const { violation, verdict, counts } = await runScenario(drawScenario(12));
+
+  t.is(violation, undefined);
+  t.is(verdict, 'linearizable');
+  t.true(counts.ok > 0 && counts.elections > 0 && counts.committed > 0);
+});
 
 test('the swarm draws every kind of fault, size and option', (t) => {
   const distinct = (of: (scenario: Scenario) => readonly unknown[]): unknown[] =>
@@ -168,7 +171,7 @@ test('clocks of a run with lease reads differ by less than the options allow', (
   }
 });
 
-test('a cluster that does not come to rest in time is a violation, and says why', async (t) => {
+soak('a cluster that does not come to rest in time is a violation, and says why', async (t) => {
   const drawn = drawScenario(1);
   const crash = { at: 0, until: drawn.safetyMs, fault: { kind: 'crash', nodes: 'all' } } as const;
 
@@ -178,7 +181,7 @@ test('a cluster that does not come to rest in time is a violation, and says why'
   t.regex(violation?.text ?? '', /ms after the last fault: nobody leads/);
 });
 
-test('a fault that has nobody to act on is passed over', async (t) => {
+soak('a fault that has nobody to act on is passed over', async (t) => {
   const lines: string[] = [];
   const transfer = { at: 0, until: 1, fault: { kind: 'crash', nodes: 'leader' } } as const;
 

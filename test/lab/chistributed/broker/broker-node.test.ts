@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { RecordFields } from '../../../../src/replica/records/message-record.js';
-import { times } from '../../../soak.js';
+import { sized, soak, times } from '../../../soak.js';
 import { PaperBroker } from './paper-broker.js';
 
 const five = ['node-1', 'node-2', 'node-3', 'node-4', 'node-5'];
@@ -40,26 +40,29 @@ test('a node sends nothing before its helloResponse is acknowledged, whatever co
   t.is(broker.answers.length, 2);
 });
 
-test('a node that hears no hello says so itself after a second, until it is heard (6.4)', async (t) => {
-  using broker = new PaperBroker(three, { acknowledges: false });
-  broker.start('node-1');
+soak(
+  'a node that hears no hello says so itself after a second, until it is heard (6.4)',
+  async (t) => {
+    using broker = new PaperBroker(three, { acknowledges: false });
+    broker.start('node-1');
 
-  await broker.advance(995);
-  t.is(broker.sent.length, 0);
+    await broker.advance(995);
+    t.is(broker.sent.length, 0);
 
-  await broker.advance(5);
-  t.is(broker.sent.length, 1);
+    await broker.advance(5);
+    t.is(broker.sent.length, 1);
 
-  await broker.advance(2_000);
-  t.is(broker.sent.length, 3);
+    await broker.advance(2_000);
+    t.is(broker.sent.length, 3);
 
-  broker.acknowledges = true;
-  await broker.advance(1_000);
-  const before = broker.sent.filter(({ message }) => message['type'] === 'helloResponse').length;
-  await broker.advance(5_000);
-  const after = broker.sent.filter(({ message }) => message['type'] === 'helloResponse').length;
-  t.is(after, before);
-});
+    broker.acknowledges = true;
+    await broker.advance(1_000);
+    const before = broker.sent.filter(({ message }) => message['type'] === 'helloResponse').length;
+    await broker.advance(5_000);
+    const after = broker.sent.filter(({ message }) => message['type'] === 'helloResponse').length;
+    t.is(after, before);
+  },
+);
 
 test('hello is answered at any time, also while the node runs', async (t) => {
   using broker = new PaperBroker(three);
@@ -103,7 +106,7 @@ test('every node answers get and set itself, once, with the id and the fields of
   t.is(broker.answers.length, 13);
 });
 
-test('values keep their JSON type, and a long one comes in pieces', async (t) => {
+soak('values keep their JSON type, and a long one comes in pieces', async (t) => {
   using broker = new PaperBroker(three);
   await broker.startAll();
 
@@ -128,21 +131,24 @@ test('a request that cannot be served is answered with the reason', async (t) =>
   t.regex(await ask('k', 'x'.repeat(2 ** 20)), /^a value of \d+ bytes/);
 });
 
-test('an id that is no whole number is not answered: the answer would freeze the tool (8)', async (t) => {
-  using broker = new PaperBroker(three);
-  await broker.startAll();
+soak(
+  'an id that is no whole number is not answered: the answer would freeze the tool (8)',
+  async (t) => {
+    using broker = new PaperBroker(three);
+    await broker.startAll();
 
-  for (const id of ['4', 4.5, null, [1]]) {
-    broker.publish('node-1', { type: 'get', id, key: 'a' });
-    broker.publish('node-1', { type: 'set', id, key: 'a', value: '1' });
-  }
-  broker.publish('node-1', { type: 'get', key: 'a' });
-  await broker.advance(5_000);
+    for (const id of ['4', 4.5, null, [1]]) {
+      broker.publish('node-1', { type: 'get', id, key: 'a' });
+      broker.publish('node-1', { type: 'set', id, key: 'a', value: '1' });
+    }
+    broker.publish('node-1', { type: 'get', key: 'a' });
+    await broker.advance(5_000);
 
-  t.deepEqual(broker.answers, []);
-});
+    t.deepEqual(broker.answers, []);
+  },
+);
 
-test('a request that comes during an election is served after it', async (t) => {
+soak('a request that comes during an election is served after it', async (t) => {
   using broker = new PaperBroker(three);
   const leader = await broker.startAll();
   const others = three.filter((name) => name !== leader);
@@ -157,38 +163,41 @@ test('a request that comes during an election is served after it', async (t) => 
 });
 
 for (const role of ['leader', 'follower']) {
-  test(`a ${role} that is cut off answers with an error within 2.5 s, never with what it holds`, async (t) => {
-    using broker = new PaperBroker(five);
-    const leader = await broker.startAll();
-    await broker.answer(broker.set('node-1', 'a', 'old'));
-    const lonely = role === 'leader' ? leader : (five.find((name) => name !== leader) ?? '');
-    const healthy = five.find((name) => name !== lonely) ?? '';
+  soak(
+    `a ${role} that is cut off answers with an error within 2.5 s, never with what it holds`,
+    async (t) => {
+      using broker = new PaperBroker(five);
+      const leader = await broker.startAll();
+      await broker.answer(broker.set('node-1', 'a', 'old'));
+      const lonely = role === 'leader' ? leader : (five.find((name) => name !== leader) ?? '');
+      const healthy = five.find((name) => name !== lonely) ?? '';
 
-    broker.cut('fail', [lonely]);
-    const first = broker.get(lonely, 'a');
-    const beganMs = broker.nowMs;
-    await broker.until(() => broker.answersTo(first).length > 0);
-    t.regex(errorOf(broker.answersTo(first)[0] ?? { message: {} }), noQuorum);
-    t.true(broker.nowMs - beganMs <= patienceMs);
+      broker.cut('fail', [lonely]);
+      const first = broker.get(lonely, 'a');
+      const beganMs = broker.nowMs;
+      await broker.until(() => broker.answersTo(first).length > 0);
+      t.regex(errorOf(broker.answersTo(first)[0] ?? { message: {} }), noQuorum);
+      t.true(broker.nowMs - beganMs <= patienceMs);
 
-    const set = broker.set(healthy, 'a', 'new');
-    t.is((await broker.answer(set)).message['value'], 'new');
-    for (let round = 0; round < 5; round += 1) {
-      const askedMs = broker.nowMs;
-      const get = await broker.answer(broker.get(lonely, 'a'));
-      t.regex(errorOf(get), noQuorum);
-      t.true(get.atMs - askedMs <= patienceMs);
-      const failed = await broker.answer(broker.set(lonely, 'a', 'lost'));
-      t.regex(errorOf(failed), noQuorum);
-    }
+      const set = broker.set(healthy, 'a', 'new');
+      t.is((await broker.answer(set)).message['value'], 'new');
+      for (let round = 0; round < 5; round += 1) {
+        const askedMs = broker.nowMs;
+        const get = await broker.answer(broker.get(lonely, 'a'));
+        t.regex(errorOf(get), noQuorum);
+        t.true(get.atMs - askedMs <= patienceMs);
+        const failed = await broker.answer(broker.set(lonely, 'a', 'lost'));
+        t.regex(errorOf(failed), noQuorum);
+      }
 
-    broker.held.heal('fail', { deliver: false });
-    await broker.advance(1_000);
-    t.is((await broker.answer(broker.get(lonely, 'a'))).message['value'], 'new');
-  });
+      broker.held.heal('fail', { deliver: false });
+      await broker.advance(1_000);
+      t.is((await broker.answer(broker.get(lonely, 'a'))).message['value'], 'new');
+    },
+  );
 }
 
-test('a set that the lost leader may have kept is answered as in doubt', async (t) => {
+soak('a set that the lost leader may have kept is answered as in doubt', async (t) => {
   using broker = new PaperBroker(three);
   const leader = await broker.startAll();
   await broker.answer(broker.set(leader, 'a', '0'));
@@ -200,7 +209,7 @@ test('a set that the lost leader may have kept is answered as in doubt', async (
   t.true(answer.atMs <= patienceMs + 2_000);
 });
 
-test('what a partition held back changes nothing when it is delivered late', async (t) => {
+soak('what a partition held back changes nothing when it is delivered late', async (t) => {
   using broker = new PaperBroker(five);
   const leader = await broker.startAll();
   await broker.answer(broker.set(leader, 'a', 'of everybody'));
@@ -224,7 +233,7 @@ test('what a partition held back changes nothing when it is delivered late', asy
   }
 });
 
-test('an answer of the leader to another incarnation of a node finds nobody', async (t) => {
+soak('an answer of the leader to another incarnation of a node finds nobody', async (t) => {
   using broker = new PaperBroker(three);
   const leader = await broker.startAll();
   const node = three.find((name) => name !== leader) ?? '';
@@ -246,7 +255,7 @@ test('an answer of the leader to another incarnation of a node finds nobody', as
   t.true('error' in (await broker.answer(second)).message);
 });
 
-test('a message that no node would send is passed over', async (t) => {
+soak('a message that no node would send is passed over', async (t) => {
   using broker = new PaperBroker(three);
   const leader = await broker.startAll();
   const strange: RecordFields[] = [
@@ -272,32 +281,35 @@ test('a message that no node would send is passed over', async (t) => {
   t.is(await broker.untilLeader(), leader);
 });
 
-for (const seed of ['1', '2', '3', '4', '5', '6', '7', '8'].slice(0, times(3, 8))) {
-  test(`under random partitions no read is older than an acknowledged set (seed ${seed})`, async (t) => {
-    using broker = new PaperBroker(five, { seed });
-    const random = lehmer(Number(seed));
-    await broker.startAll();
-    let acknowledged = 0;
-    for (let round = 1; round <= 25; round += 1) {
-      const name = five[random(five.length)] ?? '';
-      const side = five.filter(() => random(2) === 0);
-      broker.cut('weather', side);
-      const set = broker.set(name, 'k', round);
-      await broker.advance(random(600));
-      const floor = acknowledged;
-      const get = broker.get(five[random(five.length)] ?? '', 'k');
-      const found = (await broker.answer(get)).message;
-      if ('value' in found) t.true(Number(found['value']) >= floor, `${round}`);
-      if ('value' in (await broker.answer(set)).message) acknowledged = round;
-      broker.held.heal('weather', { deliver: random(2) === 0 });
-      await broker.advance(random(900));
-    }
-    await broker.advance(3_000);
+for (const seed of ['1', '2', '3', '4', '5', '6', '7', '8'].slice(0, times(1, 8))) {
+  sized(
+    `under random partitions no read is older than an acknowledged set (seed ${seed})`,
+    async (t) => {
+      using broker = new PaperBroker(five, { seed });
+      const random = lehmer(Number(seed));
+      await broker.startAll();
+      let acknowledged = 0;
+      for (let round = 1; round <= 25; round += 1) {
+        const name = five[random(five.length)] ?? '';
+        const side = five.filter(() => random(2) === 0);
+        broker.cut('weather', side);
+        const set = broker.set(name, 'k', round);
+        await broker.advance(random(600));
+        const floor = acknowledged;
+        const get = broker.get(five[random(five.length)] ?? '', 'k');
+        const found = (await broker.answer(get)).message;
+        if ('value' in found) t.true(Number(found['value']) >= floor, `${round}`);
+        if ('value' in (await broker.answer(set)).message) acknowledged = round;
+        broker.held.heal('weather', { deliver: random(2) === 0 });
+        await broker.advance(random(900));
+      }
+      await broker.advance(3_000);
 
-    t.is(broker.answers.length, 50);
-    const last = (await broker.answer(broker.get('node-1', 'k'))).message;
-    t.true(Number(last['value']) >= acknowledged);
-  });
+      t.is(broker.answers.length, 50);
+      const last = (await broker.answer(broker.get('node-1', 'k'))).message;
+      t.true(Number(last['value']) >= acknowledged);
+    },
+  );
 }
 
 /** Small whole numbers that look random and repeat. */

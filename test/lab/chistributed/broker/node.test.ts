@@ -2,6 +2,7 @@
 import test from 'ava';
 import { parseNodeArguments } from '../../../../src/cli/chi/node-arguments.js';
 import { loadZeromq } from '../../../../src/lab/chistributed/broker/broker-sockets.js';
+import { soak } from '../../../soak.js';
 import { type Answer, Broker, runNode } from './broker.js';
 
 // Each name is the beginning of the next: subscriptions match by prefix.
@@ -29,7 +30,7 @@ test.serial('without the package the error says what to install', async (t) => {
   t.regex(error?.message ?? '', /Cannot find package 'zeromq'\); npm install zeromq@6$/);
 });
 
-test.serial('every node gets and sets; a failed one errs and catches up', async (t) => {
+soak('every node gets and sets; a failed one errs and catches up', async (t) => {
   await using broker = await Broker.open(names);
   await broker.startAll();
 
@@ -82,7 +83,7 @@ test.serial(
   },
 );
 
-test.serial('requests that come mixed, or are for another node, are answered once', async (t) => {
+soak('requests that come mixed, or are for another node, are answered once', async (t) => {
   await using broker = await Broker.open(['a', 'b']);
   const unknown = ['--role', 'leader', '-x', '--data=7', 'word', '--', '--'];
   // Unknown arguments are ignored, wherever they are.
@@ -99,66 +100,56 @@ test.serial('requests that come mixed, or are for another node, are answered onc
   t.deepEqual(broker.faults, []);
 });
 
-test.serial(
-  'two and two nodes fail every request, and serve when they are one again',
-  async (t) => {
-    await using broker = await Broker.open(['a', 'b', 'c', 'd']);
-    await broker.startAll();
-    t.like(await served(() => broker.set('a', 'k', '1')), { value: '1' });
+soak('two and two nodes fail every request, and serve when they are one again', async (t) => {
+  await using broker = await Broker.open(['a', 'b', 'c', 'd']);
+  await broker.startAll();
+  t.like(await served(() => broker.set('a', 'k', '1')), { value: '1' });
 
-    broker.cut('half', ['a', 'b']);
-    const requests = broker.names.flatMap((name) => [
-      broker.get(name, 'k'),
-      broker.set(name, 'k', '2'),
-    ]);
-    for (const { message } of await Promise.all(requests))
-      t.regex(String(message['error']), errors);
-    t.true(broker.held.length > 0);
+  broker.cut('half', ['a', 'b']);
+  const requests = broker.names.flatMap((name) => [
+    broker.get(name, 'k'),
+    broker.set(name, 'k', '2'),
+  ]);
+  for (const { message } of await Promise.all(requests)) t.regex(String(message['error']), errors);
+  t.true(broker.held.length > 0);
 
-    broker.heal('half', { deliver: true });
-    t.like(await served(() => broker.set('d', 'k', '3')), { value: '3' });
-    t.like(await served(() => broker.get('a', 'k')), { value: '3' });
-    t.deepEqual(broker.faults, []);
-  },
-);
+  broker.heal('half', { deliver: true });
+  t.like(await served(() => broker.set('d', 'k', '3')), { value: '3' });
+  t.like(await served(() => broker.get('a', 'k')), { value: '3' });
+  t.deepEqual(broker.faults, []);
+});
 
-test.serial(
-  'a second start announces itself, and goes on with the state of the first',
-  async (t) => {
-    await using broker = await Broker.open(['a', 'b', 'c']);
-    await broker.start('b');
-    await broker.start('c');
-    const first = broker.spawn('a');
-    await broker.heard('a');
-    await served(() => broker.set('b', 'k', '1'));
-    first.process.kill('SIGKILL');
-    await first.ended;
+soak('a second start announces itself, and goes on with the state of the first', async (t) => {
+  await using broker = await Broker.open(['a', 'b', 'c']);
+  await broker.start('b');
+  await broker.start('c');
+  const first = broker.spawn('a');
+  await broker.heard('a');
+  await served(() => broker.set('b', 'k', '1'));
+  first.process.kill('SIGKILL');
+  await first.ended;
 
-    await broker.start('a');
+  await broker.start('a');
 
-    t.like(await served(() => broker.get('a', 'k')), { value: '1' });
-    t.deepEqual(broker.faults, []);
-  },
-);
+  t.like(await served(() => broker.get('a', 'k')), { value: '1' });
+  t.deepEqual(broker.faults, []);
+});
 
-test.serial(
-  'a second start of a node that still runs ends at once and spoils nothing',
-  async (t) => {
-    await using broker = await Broker.open(['a', 'b']);
-    await broker.startAll();
-    await served(() => broker.set('a', 'k', '1'));
+soak('a second start of a node that still runs ends at once and spoils nothing', async (t) => {
+  await using broker = await Broker.open(['a', 'b']);
+  await broker.startAll();
+  await served(() => broker.set('a', 'k', '1'));
 
-    const { exitCode, stderr } = await broker.spawn('a').ended;
+  const { exitCode, stderr } = await broker.spawn('a').ended;
 
-    t.is(exitCode, 1);
-    t.regex(stderr, /^balsa-node: RAFT_STORAGE_LOCKED: .* is in use by process \d+/);
-    t.deepEqual(broker.faults.splice(0), ['a ended with 1']);
-    t.like(await served(() => broker.get('a', 'k')), { value: '1' });
-    t.deepEqual(broker.faults, []);
-  },
-);
+  t.is(exitCode, 1);
+  t.regex(stderr, /^balsa-node: RAFT_STORAGE_LOCKED: .* is in use by process \d+/);
+  t.deepEqual(broker.faults.splice(0), ['a ended with 1']);
+  t.like(await served(() => broker.get('a', 'k')), { value: '1' });
+  t.deepEqual(broker.faults, []);
+});
 
-test.serial('--debug tells on standard error what goes on; SIGTERM ends it with 0', async (t) => {
+soak('--debug tells on standard error what goes on; SIGTERM ends it with 0', async (t) => {
   await using broker = await Broker.open(['a', 'b']);
   const quiet = broker.spawn('a');
   const debugging = broker.spawn('b', { debug: true });
@@ -178,7 +169,7 @@ test.serial('--debug tells on standard error what goes on; SIGTERM ends it with 
   t.regex(stderr, /b answers \{"type":"setResponse","id":\d+,"key":"k","value":"1"\}$/m);
 });
 
-test.serial('a node whose broker goes away ends with 1 and says so', async (t) => {
+soak('a node whose broker goes away ends with 1 and says so', async (t) => {
   await using broker = await Broker.open(['a', 'b', 'c']);
   const nodes = broker.names.map((name) => broker.spawn(name));
   await Promise.all(broker.names.map((name) => broker.heard(name)));
@@ -192,7 +183,7 @@ test.serial('a node whose broker goes away ends with 1 and says so', async (t) =
   }
 });
 
-test('a node that finds no broker ends with 1 and says so', async (t) => {
+soak('a node that finds no broker ends with 1 and says so', async (t) => {
   const { exitCode, stderr } = await runNode([
     ...['--node-name', 'a', '--pub-endpoint', 'tcp://127.0.0.1:1'],
     ...['--router-endpoint', 'tcp://127.0.0.1:1'],
@@ -221,7 +212,7 @@ for (const [what, words, expected] of unusable) {
   });
 }
 
-test('an invalid endpoint is refused with one line and exit code 2', async (t) => {
+soak('an invalid endpoint is refused with one line and exit code 2', async (t) => {
   const words = ['--node-name', 'a', '--pub-endpoint', 'here', ...router];
   const { exitCode, stdout, stderr } = await runNode(words);
 
