@@ -3,7 +3,7 @@
  *
  * The stack of an error names all async functions that wait for the current one. So each piece of
  * code runs in a function with a name of its own, and the name is looked for in the stack. An
- * `AsyncLocalStorage` would make every promise of the thread 100 to 300 ns slower on Node.js 20.
+ * `AsyncLocalStorage` would make every promise of the thread slower on Node.js 20.
  */
 export class Nesting {
   readonly #names = new Set<string>();

@@ -225,10 +225,7 @@ interface ResolvedDurability {
 const dayMs = 86_400_000;
 const mebibyte = 2 ** 20;
 
-/**
- * How many nodes a cluster may have. A set costs 1.0 µs of CPU time with 1 node, 1.8 with 3, 4.2
- * with 5 and 7.4 with 7 (EPYC, 1,024 sets outstanding, at 660aaab).
- */
+/** How many nodes a cluster may have. Each one adds to the CPU time of every write. */
 export const clusterSize: Option<number> = whole({ min: 1, max: 9, default: 3 });
 
 /** The seed that fixes the random choices of a cluster. */

@@ -2,9 +2,8 @@
  * Strings in shared memory: the keys and values of a batch.
  *
  * The documented `buffer.write(text, at, 'utf8')` and `buffer.toString('latin1', …)` look the
- * encoding up on each call. The methods below them do not, which saves 10 ns of the 250 that a
- * `set` may cost. Every Node.js has them since 0.x, and undici uses them too. Only this file
- * relies on them.
+ * encoding up on each call. The methods below them do not, which shows in the cost of a
+ * `set`. Every Node.js has them, and undici uses them too. Only this file relies on them.
  */
 
 interface RawBuffer {
@@ -93,8 +92,8 @@ export function readUtf16(bytes: Buffer, start: number, end: number): string {
 /**
  * Reads a string that is known to be ASCII. `view` covers the memory of `bytes`.
  *
- * Every command has a key, and most keys are short. For up to 16 characters this takes 12 to 25 ns,
- * and `latin1Slice` 40 to 60.
+ * Every command has a key, and most keys are short. For up to 16 characters this is quicker than
+ * `latin1Slice`.
  */
 export function readAscii(bytes: Buffer, view: DataView, start: number, end: number): string {
   const length = end - start;

@@ -200,7 +200,7 @@ const inHeapMax = 64;
 const pooledMax = 1024;
 
 /**
- * An `ArrayBuffer` for each value would cost 200 to 700 ns, most of it when it is collected. So
+ * An `ArrayBuffer` for each value would be slow to make, and slower still to collect. So
  * small values lie in the pool of Node's small Buffers, which cannot be transferred by mistake.
  */
 function bytesOf(bytes: Buffer, start: number, end: number): Uint8Array {

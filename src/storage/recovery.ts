@@ -2,8 +2,7 @@
  * From the files of a directory to the state that a node begins with: the newest undamaged
  * snapshot, and the log after it.
  *
- * Applying the log takes most of a start. For 1 GiB with 8.8 million sets, in the cache, it took
- * 3.8 s: reading 0.6, checksums 0.2, decoding 0.3, copying 0.9, applying 1.9 (EPYC, at 660aaab).
+ * Applying the log takes more of a start than reading and checking it.
  */
 
 import { isRaftError } from '../errors.js';

@@ -28,7 +28,7 @@ export function kindOf(value: object): ObjectKind {
   if (Array.isArray(value)) return 'array';
   const prototype = Object.getPrototypeOf(value);
   const tag = tagOf.call(value);
-  // Each question to `types` takes 10 to 30 ns, and most objects need none.
+  // Each question to `types` is a call into C++, and most objects need none.
   if (prototype === Object.prototype && tag === '[object Object]' && hasKey(value)) return 'object';
   if (ArrayBuffer.isView(value)) return 'view';
   if (types.isDate(value)) return 'date';

@@ -192,7 +192,7 @@ class NodeFile implements OpenFile {
     }
   }
 
-  /** Synchronous: 104 µs for 4 KiB, where the thread pool takes 135 (EPYC, ext4, at 660aaab). */
+  /** Synchronous, because the way through the thread pool would make every write slower. */
   sync(): void {
     fs.fdatasyncSync(this.#descriptor);
   }

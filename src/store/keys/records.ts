@@ -396,7 +396,7 @@ function copy(source: ByteSource, start: number, end: number, to: MemoryView, at
   const whole = start + ((end - start) & ~3);
   let word = target >>> 2;
   let from = start;
-  // Four at a time: 14 ns for 100 bytes instead of 26.
+  // Four at a time, which is quicker than a plain loop.
   for (; from + 16 <= whole; from += 16) {
     words[word] = view.getInt32(from, true);
     words[word + 1] = view.getInt32(from + 4, true);
