@@ -37,7 +37,7 @@ const self = 'test/tidy';
 
 const root = new URL('../../', import.meta.url);
 const isCode = (path: string): boolean =>
-  /^(?:src|workers|web|test|benchmarks|examples)\/.*\.ts$/.test(path);
+  /^(?:src|workers|web|test|benchmarks|examples|build)\/.*\.ts$/.test(path);
 /** Not the declarations for foreign code, nor the entry of a thread, whose default Piscina runs. */
 const isOurs = (path: string): boolean =>
   isCode(path) && !/\.d\.ts$|^workers\/|^test\/.*\/fixtures\//.test(path);

@@ -156,6 +156,8 @@ export const importTable: ImportTable = {
   // Pages run in a browser.
   web: ['lab/check (types)', 'lab/recording'],
   examples: [],
+  // The reference is made from the option tables and the commands of all modules.
+  build: ['*'],
   test: ['*'],
 };
 
@@ -166,7 +168,7 @@ export const packageTable: PackageTable = {
   balsa: ['examples/', 'test/host/test-runners.test.ts'],
   'cli-progress': ['src/cli/'],
   comlink: ['src/actor/control.ts', 'src/actor/comlink-node-adapter.d.ts'],
-  commander: ['src/cli/'],
+  commander: ['src/cli/', 'build/reference/'],
   // Examples of the documentation are in TypeScript, too.
   esbuild: ['test/docs.test.ts'],
   'fast-check': ['test/'],
@@ -182,13 +184,14 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   // The list of public names comes from the compiler.
-  typescript: ['test/releases/'],
+  typescript: ['test/releases/', 'build/reference/'],
   uplot: ['web/dashboard/load-charts.ts'],
   yaml: ['src/lab/chistributed/configuration.ts'],
   zeromq: ['src/lab/chistributed/broker/', 'test/lab/chistributed/broker/'],
   'node:assert': ['test/'],
   'node:buffer': ['src/lab/text/'],
   'node:child_process': [
+    'build/reference/',
     'src/cli/pages/browser.ts',
     'src/cli/report/pdf.ts',
     'src/lab/measure/machine.ts',
@@ -200,6 +203,7 @@ export const packageTable: PackageTable = {
   'node:diagnostics_channel': ['src/client/', 'src/cluster/', 'src/lab/live/', 'test/'],
   'node:events': ['src/actor/', 'src/etcd/transport/', 'benchmarks/', 'test/'],
   'node:fs': [
+    'build/reference/',
     'src/lab/measure/',
     // Where the tsconfig.json of tsx is.
     'src/actor/supervisor/preloads.ts',
@@ -220,6 +224,7 @@ export const packageTable: PackageTable = {
   'node:http': ['src/lab/live/', 'test/lab/live/'],
   'node:http2': ['benchmarks/grpc-channel.ts', 'test/'],
   'node:module': [
+    'build/reference/',
     'src/etcd/connection/grpc.ts',
     'src/actor/supervisor/preloads.ts',
     'src/cli/',
@@ -242,6 +247,7 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   'node:path': [
+    'build/reference/',
     'src/lab/measure/',
     'src/actor/supervisor/preloads.ts',
     'src/legacy/format-1-lock.ts',
@@ -270,6 +276,7 @@ export const packageTable: PackageTable = {
   ],
   'node:tls': ['src/etcd/connection/dialer.ts', 'test/etcd/wrong-server.test.ts'],
   'node:url': [
+    'build/reference/',
     'src/lab/measure/',
     'src/actor/supervisor/preloads.ts',
     'src/replica/node/node-script.ts',

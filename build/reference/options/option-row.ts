@@ -1,0 +1,80 @@
+/**
+ * What the reference says of one option. A docstring states the range and the default, too, for
+ * the editor. The reference takes them from the option's table, drops them from the description,
+ * and reports a docstring whose default is another.
+ */
+import { type Member, plainText } from '../types/model.js';
+import type { Limits } from './limits.js';
+import { amountOf, choiceInWords, rangeInWords, valueInWords } from './wording.js';
+
+export interface OptionRow {
+  /** `undefined` if the type says it all. */
+  readonly range: string | undefined;
+  readonly standard: string;
+  readonly description: string;
+  readonly problems: readonly string[];
+}
+
+const literal =
+  /`?'?(\d(?:[\d,.]*\d)?(?: [KMG]iB)?|true|false|Infinity|(?<=[`'])[\w-]+(?=[`']))'?`?/.source;
+const statedLiteral = new RegExp(`\\b[Dd]efault:? ${literal}`);
+/** 'Default 3.' and ', default 3.' say nothing but the value. */
+const onlyLiteral = new RegExp(
+  `(?:(?<=\\.)\\sDefault|^Default|([,;])\\sdefault):?\\s${literal}(?: ms)?\\.(?!\\d)`,
+);
+/** 'Default: the leader.' */
+const statedWords = /(?:(?<=\.) Default|^Default|([,;]) default):? ((?:[^.]|\.\S)+)\.(?= |$)/;
+/** 'Whole ms > 0.' and '1 to 9.' */
+const onlyRange =
+  /(?<=^|\. )(?:(?:A whole|Whole) (?:ms|number)|[Mm]s|From)? ?(?:>=? |from |(?=\d))[\d,]+(?: [KMG]iB)?(?: to [\d,]+(?: [KMG]iB)?)?\.(?: |$)/;
+
+export function optionRow(option: Member, limits: Limits | undefined): OptionRow {
+  const doc = option.doc.replace(/(?<!\n)\n(?!\n|- )\s*/g, ' ');
+  const range = limits && rangeOf(option, limits);
+  const { standard, rest, problem } = standardOf(option, limits, doc);
+  const isNumber = /^number\b/.test(plainText(option.type));
+  const problems = [
+    ...(problem === undefined ? [] : [problem]),
+    ...(isNumber && range === undefined ? ['has no range in an option table'] : []),
+  ];
+  const description = range === undefined ? rest : rest.replace(onlyRange, '');
+  const others = limits?.dependsOn.map((name) => `\`${name}\``).join(', ');
+  const note = isNumber && others && !range?.includes('`') ? ` (depends on ${others})` : '';
+  return { range: range && range + note, standard, description: description.trim(), problems };
+}
+
+function rangeOf({ name, type }: Member, { expected }: Limits): string | undefined {
+  const words = rangeInWords(name, expected) ?? choiceInWords(expected, "'");
+  return words ?? (/^number\b/.test(plainText(type)) ? expected : undefined);
+}
+
+interface Standard {
+  readonly standard: string;
+  /** The docstring without what `standard` says. */
+  readonly rest: string;
+  readonly problem?: string | undefined;
+}
+
+function standardOf(option: Member, limits: Limits | undefined, doc: string): Standard {
+  const without = (pattern: RegExp): string =>
+    doc.replace(pattern, (_, comma) => (comma === undefined ? '' : '.'));
+  const value = limits?.standard;
+  // A word that follows from other options would be true for their samples only.
+  const isDerived = typeof value === 'string' && limits?.dependsOn.length !== 0;
+  if (limits?.standardInWords) {
+    return { standard: limits.standardInWords, rest: without(statedWords) };
+  }
+  if (value !== undefined && !isDerived) {
+    const standard = valueInWords(option.name, value);
+    const stated = statedLiteral.exec(doc)?.[1];
+    const isSame = stated === `${value}` || amountOf(stated ?? '') === value;
+    const isWrong = stated !== undefined && typeof value !== 'object' && !isSame;
+    const problem = isWrong ? `says default ${stated}, but its table has ${standard}` : undefined;
+    return { standard, rest: without(onlyLiteral), problem };
+  }
+  if (!option.isOptional) return { standard: 'required', rest: doc };
+  const words = statedWords.exec(doc)?.[2];
+  if (words !== undefined) return { standard: words, rest: without(statedWords) };
+  const problem = limits === undefined ? 'has no default' : undefined;
+  return { standard: 'none', rest: doc, problem };
+}

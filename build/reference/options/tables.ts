@@ -1,0 +1,90 @@
+/** Which table validates which public type. A new type of options gets a row here. */
+import { askOptions } from '../../../src/actor/messages/messenger.js';
+import { childSpec } from '../../../src/actor/supervisor/child.js';
+import { supervisorOptions } from '../../../src/actor/supervisor/supervisor-options.js';
+import { methodOptions } from '../../../src/api/call-options.js';
+import { wantedOption } from '../../../src/client/open-clusters.js';
+import { exportOptions } from '../../../src/cluster/backups/backup.js';
+import { diskFaultOptions } from '../../../src/cluster/faults/disk-faults.js';
+import { crashOptions } from '../../../src/cluster/faults/node-faults.js';
+import { slowMotionOptions } from '../../../src/cluster/faults/slow-motion.js';
+import { logLength } from '../../../src/cluster/observer.js';
+import { clusterOptions } from '../../../src/cluster/options.js';
+import { appliedOptions, leaderOptions } from '../../../src/cluster/waits.js';
+import { etcdOptions } from '../../../src/etcd/options.js';
+import { onceOptions } from '../../../src/events.js';
+import { bounds } from '../../../src/lab/check/call-check.js';
+import { historyCheckOptions } from '../../../src/lab/check/history-check.js';
+import { dashboardOptions } from '../../../src/lab/live/dashboard.js';
+import { distributions } from '../../../src/network/distribution.js';
+import { partitionOptions, releaseOptions } from '../../../src/network/installed.js';
+import { effectOption, linkOptions, ruleOptions } from '../../../src/network/rule.js';
+import type { Option } from '../../../src/options.js';
+import { waitOptions } from '../../../src/waiting.js';
+import { type LimitTable, limitsOf } from './limits.js';
+import { raftLimits } from './raft-limits.js';
+
+const cluster = limitsOf(clusterOptions);
+const etcd = limitsOf(etcdOptions);
+const supervisor = limitsOf(supervisorOptions);
+const requestTimeoutMs = cluster.get('requestTimeoutMs')?.standard as number;
+const calls = methodOptions({ requestTimeoutMs, hasSessions: true });
+const write = limitsOf(calls.write.table);
+const nobody = { nodes: new Set<string>(), clients: new Set<string>() };
+
+/**
+ * By the name of a type. `Type.method` is for options that are written in place, and `Type.kind`
+ * for a variant.
+ */
+export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
+  ClusterOptions: cluster,
+  TimeoutRange: cluster.get('electionTimeout')?.parts,
+  RestartOptions: cluster.get('restart')?.parts,
+  ConnectOptions: limitsOf(wantedOption.table),
+  EtcdOptions: etcd,
+  EtcdCredentials: etcd.get('credentials')?.parts,
+
+  CallOptions: limitsOf(calls.call.table),
+  ReadOptions: limitsOf(calls.read.table),
+  RangeOptions: limitsOf(calls.range.table),
+  WriteOptions: write,
+  WriteName: write.get('once')?.parts,
+  SetOptions: limitsOf(calls.set.table),
+  DeleteOptions: limitsOf(calls.delete.table),
+  IncrementOptions: limitsOf(calls.increment.table),
+  WatchOptions: limitsOf(calls.watch.table),
+  LeaseOptions: limitsOf(calls.lease.table),
+  BreakLockOptions: limitsOf(calls.breakLock.table),
+
+  WaitOptions: limitsOf(waitOptions),
+  LeaderOptions: limitsOf(leaderOptions),
+  BackupOptions: limitsOf(exportOptions),
+  OnceOptions: limitsOf(onceOptions),
+  'Cluster.waitForApplied': limitsOf(appliedOptions),
+  'Cluster.log': limitsOf({ entriesMax: logLength }),
+
+  CrashOptions: limitsOf(crashOptions),
+  PartitionOptions: limitsOf(partitionOptions),
+  ReleaseOptions: limitsOf(releaseOptions),
+  LinkOptions: limitsOf(linkOptions(nobody)),
+  Rule: limitsOf(ruleOptions(nobody), { effect: { kind: 'drop' } }),
+  DiskFaults: limitsOf(diskFaultOptions),
+  SlowMotionOptions: limitsOf(slowMotionOptions),
+  ...variantsOf('Effect', effectOption),
+  ...variantsOf('Distribution', distributions),
+
+  RaftOptions: raftLimits(),
+  SupervisorOptions: supervisor,
+  Backoff: supervisor.get('backoff')?.parts,
+  RingOptions: supervisor.get('linkOptions')?.parts,
+  ChildSpec: limitsOf(childSpec),
+  AskOptions: limitsOf(askOptions),
+  CheckOptions: limitsOf(bounds),
+  HistoryCheckOptions: limitsOf(historyCheckOptions),
+  DashboardOptions: limitsOf(dashboardOptions),
+};
+
+function variantsOf(type: string, { tables = {} }: Option<unknown>): Record<string, LimitTable> {
+  const kinds = Object.entries(tables);
+  return Object.fromEntries(kinds.map(([kind, table]) => [`${type}.${kind}`, limitsOf(table)]));
+}

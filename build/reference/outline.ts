@@ -1,0 +1,236 @@
+/**
+ * What is on which page, and in which order. Nothing can be forgotten here: a member that is not
+ * named stands below its type, and a type that is not named on the first page that uses it.
+ */
+
+export interface SectionOutline {
+  readonly title: string;
+  readonly introduction?: string;
+  /** Functions, types and members, such as `Store.get`. */
+  readonly items: readonly string[];
+}
+
+interface PageHead {
+  readonly file: string;
+  readonly title: string;
+  /** One line for the first page. */
+  readonly summary: string;
+  readonly introduction: string;
+}
+
+export interface PageOutline extends PageHead {
+  /** The module that programs import its names from. */
+  readonly entry: string;
+  /** Whether it shows the comment at the top of the entry's file. */
+  readonly hasEntryDoc?: boolean;
+  /** The unions whose variants get a heading each. */
+  readonly unfolded?: readonly string[];
+  readonly sections: readonly SectionOutline[];
+}
+
+/** `names` are words. One that begins with a dot is a member of `type`. */
+function section(title: string, type: string, names: string, introduction = ''): SectionOutline {
+  const items = names.split(' ').map((name) => (name.startsWith('.') ? type + name : name));
+  return { title, introduction, items };
+}
+
+const store: PageOutline = {
+  file: 'store.md',
+  title: 'Store',
+  summary: 'Reads, writes, transactions, watches, leases and locks',
+  introduction:
+    'The methods of the key-value store. A `Cluster` and a `Client` have all of them, and so ' +
+    'does what `openStore` resolves to.',
+  entry: 'balsa',
+  sections: [
+    section('The store', 'Store', 'Store .close'),
+    section('Reading', 'Store', '.get .peek .entry .getMany .entries .keys .count'),
+    section('Writing', 'Store', '.set .setMany .delete .increment .cas'),
+    section('Transactions', 'Store', '.transaction Transaction .atomic Atomic'),
+    section('Watches and history', 'Store', '.watch RevisionChanges Change .compact'),
+    section('Leases', 'Store', '.lease Lease'),
+    section('Locks', 'Store', '.lock Lock .locks LockInfo .breakLock'),
+    section('Keys and values', '', 'Key KeyRange ReadRange Value StoreEntry'),
+    section('Results', '', 'WriteResult SetResult CasResult DeleteResult AtomicResult'),
+    section('Errors', '', 'RaftError ErrorDetails Settled ErrorCode errorCodes'),
+  ],
+};
+
+const cluster: PageOutline = {
+  file: 'cluster.md',
+  title: 'Cluster and clients',
+  summary: 'Opening a store, status and metrics, backups, custom state machines',
+  introduction:
+    'How to open a store, and what a cluster can do beyond the methods of `Store`. Its ' +
+    '[events](events.md) and [faults](faults.md) have their own pages.',
+  entry: 'balsa',
+  sections: [
+    section('Opening', '', 'createCluster connect openStore'),
+    section('The cluster', 'Cluster', 'Cluster .nodes .options .leaderId .transferLeadership'),
+    section('Clients', 'Cluster', '.client .port Client'),
+    section('Waiting', 'Cluster', '.waitForLeader .waitForApplied .waitForConverged'),
+    section(
+      'Status and metrics',
+      'Cluster',
+      '.status .metrics .prometheus .traffic .inspect .log .leases .turns .toString',
+    ),
+    section('Backups', 'Cluster', '.exportSnapshot .importSnapshot'),
+    section('Custom state machines', '', 'MachineClient MachineFactory Machine MachineContext'),
+  ],
+};
+
+const options: PageOutline = {
+  file: 'options.md',
+  title: 'Options',
+  summary: 'The options of a cluster, of etcd and of each call, with ranges and defaults',
+  introduction:
+    'An option that is misspelt or out of range is refused with `RAFT_INVALID_OPTION`. The ' +
+    'options of faults are [on their page](faults.md).',
+  entry: 'balsa',
+  sections: [
+    section(
+      'Opening a store',
+      '',
+      'ClusterOptions TimeoutRange RestartOptions ConnectOptions EtcdOptions EtcdCredentials',
+    ),
+    section('Every call', '', 'CallOptions'),
+    section('Reads', '', 'ReadOptions RangeOptions WatchOptions'),
+    section('Writes', '', 'WriteOptions WriteName SetOptions DeleteOptions IncrementOptions'),
+    section('Leases and locks', '', 'LeaseOptions BreakLockOptions'),
+    section('Waits and backups', '', 'WaitOptions LeaderOptions BackupOptions'),
+  ],
+};
+
+const events: PageOutline = {
+  file: 'events.md',
+  title: 'Events',
+  summary: 'What a cluster reports, and how to listen',
+  introduction:
+    'A `Cluster` reports what happens to its nodes. The diagnostics channel `balsa:event` gets ' +
+    'the same events as `{ cluster, event }`, and `NODE_DEBUG=balsa` prints them.',
+  entry: 'balsa',
+  unfolded: ['ClusterEvent'],
+  sections: [
+    section('Listening', 'Cluster', '.on .onAny .once OnceOptions'),
+    section('The events', '', 'ClusterEvent DownReason'),
+  ],
+};
+
+const faults: PageOutline = {
+  file: 'faults.md',
+  title: 'Faults',
+  summary: 'Crashes, pauses, partitions, bad links, failing disks, slow motion',
+  introduction: 'The methods of a `Cluster` that inject faults into its nodes, network and disks.',
+  entry: 'balsa',
+  unfolded: ['PartitionShape', 'Effect', 'Distribution'],
+  sections: [
+    section('Nodes', 'Cluster', 'Selector .crash CrashOptions .restart .pause .resume'),
+    section('Partitions', 'Cluster', '.partition .isolate PartitionOptions PartitionShape'),
+    section('Links', 'Cluster', '.link LinkOptions .rule Rule Effect Distribution'),
+    section('Healing', 'Cluster', '.heal .faults Fault ReleaseOptions'),
+    section('Disks', 'Cluster', '.disk DiskFaults'),
+    section('Messages', 'Cluster', '.slowMotion SlowMotionOptions .hopMs .onMessage .held .inject'),
+  ],
+};
+
+const raft: PageOutline = {
+  file: 'raft.md',
+  title: '`balsa/raft`',
+  summary: 'The pure core of Raft, for your own storage and transport',
+  introduction: "`import { Raft } from 'balsa/raft'`",
+  entry: 'balsa/raft',
+  hasEntryDoc: true,
+  sections: [
+    section('The node', '', 'Raft RaftOptions Ready RaftStatus InvariantError'),
+    section(
+      'Messages',
+      '',
+      'Message Envelope RequestVote RequestVoteResponse PreVote PreVoteResponse AppendEntries ' +
+        'AppendEntriesResponse Heartbeat HeartbeatResponse InstallSnapshot ' +
+        'InstallSnapshotResponse ReadIndexRequest ReadIndexResponse TimeoutNow',
+    ),
+  ],
+};
+
+const actor: PageOutline = {
+  file: 'actor.md',
+  title: '`balsa/actor`',
+  summary: 'Supervised actors on worker threads',
+  introduction: '',
+  entry: 'balsa/actor',
+  hasEntryDoc: true,
+  sections: [
+    section('Supervising', '', 'Supervisor SupervisorOptions Backoff ChildSpec Child'),
+    section('Actors with messages', '', 'messageActor Handlers actorRef Messenger AskOptions'),
+    section(
+      'Actors with frames',
+      '',
+      'runActor ActorContext Behavior Frame LinkWriter RingOptions',
+    ),
+    section('Guests', '', 'openGuest Guest'),
+    section('Events', '', 'SupervisorEvent ChildEvent LinkEvent DownReason'),
+  ],
+};
+
+const chaos: PageOutline = {
+  file: 'chaos.md',
+  title: '`balsa/chaos`',
+  summary: 'The checker of linearizability, for histories of any store',
+  introduction: '',
+  entry: 'balsa/chaos',
+  hasEntryDoc: true,
+  sections: [
+    section('Checking a history', '', 'checkHistory HistoryCheckOptions HistoryResult Verdict'),
+    section('Histories', '', 'HistoryEvent readHistory formatEvent operationsOf historyPage'),
+    section('Checking calls against a model', '', 'checkCalls CheckOptions CallsResult Call Model'),
+    section('Models', '', 'registerModel casModel appendModel bankModel'),
+  ],
+};
+
+const dashboard: PageOutline = {
+  file: 'dashboard.md',
+  title: '`balsa/dashboard`',
+  summary: 'The live page of a cluster in your program',
+  introduction: 'Serves the live page of a cluster. docs/dashboard.md explains what it shows.',
+  entry: 'balsa/dashboard',
+  sections: [section('Serving the page', '', 'dashboard DashboardOptions Dashboard')],
+};
+
+export const outline: readonly PageOutline[] = [
+  store,
+  cluster,
+  options,
+  events,
+  faults,
+  raft,
+  actor,
+  chaos,
+  dashboard,
+];
+
+export const commandsOutline: PageHead = {
+  file: 'commands.md',
+  title: 'Commands',
+  summary: '`balsa`, `balsa-chistributed` and `balsa-node`, with every flag',
+  introduction:
+    'The package has three programs: [`balsa`](#balsa), ' +
+    '[`balsa-chistributed`](#balsa-chistributed) and [`balsa-node`](#balsa-node). Each prints ' +
+    'its help with `--help`. The commands within a script are in ' +
+    '[docs/chistributed.md](../chistributed.md).',
+};
+
+export const indexOutline: Omit<PageHead, 'summary'> & { readonly conventions: string } = {
+  file: 'README.md',
+  title: 'Reference',
+  introduction:
+    'Every function, method, option, event, fault and command of balsa. The error codes are in ' +
+    '[docs/errors.md](../errors.md).',
+  conventions: `
+- A \`?\` marks a parameter or a field that may be left out. \`readonly\` is not shown.
+- A range includes both ends. Numbers are whole, unless the range says "with fractions".
+- Options take plain numbers: milliseconds if the name has \`Ms\`, and bytes if it has \`Bytes\`.
+  1 KiB is 1,024 bytes.
+- "Depends on" names other options that move a range or a default. The figures hold while those
+  have their defaults.
+- § cites a section of the Raft paper, and "dissertation" is Diego Ongaro's.`.trim(),
+};

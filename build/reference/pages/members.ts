@@ -1,0 +1,97 @@
+/** Methods as a list of their parameters; fields and options as tables. */
+import type { LimitTable } from '../options/limits.js';
+import { optionRow } from '../options/option-row.js';
+import { limitTables } from '../options/tables.js';
+import { isTag, type Member, plainText, type Signature } from '../types/model.js';
+import type { Links } from './links.js';
+import { blocks, code, list, table } from './markdown.js';
+import { prose } from './prose.js';
+import { labelOf } from './titles.js';
+
+/** What the parts of a page are written with. */
+export interface Writer {
+  readonly links: Links;
+  /** Names what is being written, such as `Store.get`. */
+  readonly path: string;
+  /** Hears what the source has to mend. */
+  readonly report: (problem: string) => void;
+}
+
+export function within(writer: Writer, name: string): Writer {
+  return { ...writer, path: `${writer.path}.${name}` };
+}
+
+/** A docstring as Markdown. It has to exist. */
+export function described(doc: string, { links, path, report }: Writer): string {
+  if (doc === '') report(`${path} has no description`);
+  return prose(doc, links);
+}
+
+/** What stands below the heading of a method or a property. */
+export function memberBody({ doc, type, signature }: Member, writer: Writer): string {
+  if (signature !== undefined) return callBody(signature, doc, writer);
+  return blocks(list([`Type: ${writer.links.type(type)}`]), described(doc, writer));
+}
+
+export function callBody(signature: Signature, doc: string, writer: Writer): string {
+  const { parameters, typeParameters, result } = signature;
+  const { links, path } = writer;
+  const isVoid = ['', 'void'].includes(plainText(result));
+  return blocks(
+    list([
+      ...parameters.map((one) => `${code(labelOf(one))}: ${links.type(one.type)}`),
+      ...(isVoid ? [] : [`Returns ${links.type(result)}`]),
+      ...(typeParameters === '' ? [] : [`Generic: ${code(typeParameters)}`]),
+    ]),
+    described(doc, writer),
+    parameters.map(({ name, fields }) =>
+      name === 'options'
+        ? optionTable(fields, limitTables[path], writer)
+        : fieldTable(fields, writer),
+    ),
+  );
+}
+
+export function fieldTable(fields: readonly Member[], writer: Writer): string {
+  const rowsOf = (field: Member, prefix: string): string[][] => {
+    const name = prefix + field.name;
+    // The type tells all about `kind: 'drop'`.
+    const description =
+      isTag(field) && field.doc === '' ? '' : described(field.doc, within(writer, name));
+    const type = field.fields.length > 0 ? code('object') : writer.links.type(field.type);
+    return [
+      [code(prefix + labelOf(field)), type, description],
+      ...field.fields.flatMap((inner) => rowsOf(inner, `${name}.`)),
+    ];
+  };
+  return table(
+    ['Field', 'Type', 'Description'],
+    fields.flatMap((field) => rowsOf(field, '')),
+  );
+}
+
+export function optionTable(
+  options: readonly Member[],
+  limits: LimitTable | undefined,
+  writer: Writer,
+): string {
+  const rows = options.map((option) => {
+    const inner = within(writer, option.name);
+    const { accepts, standard, description } = optionCells(option, limits, inner);
+    return [code(option.name), accepts, standard, described(description, inner)];
+  });
+  return table(['Option', 'Accepts', 'Default', 'Description'], rows);
+}
+
+export function optionCells(
+  option: Member,
+  limits: LimitTable | undefined,
+  { links, path, report }: Writer,
+): { accepts: string; standard: string; description: string } {
+  const { range, standard, description, problems } = optionRow(option, limits?.get(option.name));
+  for (const problem of problems) report(`${path} ${problem}`);
+  const type = links.type(option.type);
+  const isUnion = plainText(option.type).startsWith('number |');
+  const accepts = isUnion && range ? `${type}: ${range}` : (range ?? type);
+  return { accepts, standard: prose(standard, links), description };
+}

@@ -1,0 +1,93 @@
+/** Reads fields, methods and parameters from their declarations. */
+import {
+  isIdentifier,
+  isIndexedAccessTypeNode,
+  isTypeLiteralNode,
+  type Node,
+  SyntaxKind,
+} from 'typescript/unstable/ast';
+import {
+  type Checker,
+  ModifierFlags,
+  SignatureKind,
+  SymbolFlags,
+  type Symbol as TypeSymbol,
+} from 'typescript/unstable/sync';
+import type { Member, Signature } from './model.js';
+import { docBefore, findAll, type Resolver, typeParametersOf, typeTextOf } from './syntax.js';
+
+export interface Compiler {
+  readonly checker: Checker;
+  readonly resolve: Resolver;
+}
+
+/** The parts that the nodes of fields, methods, functions and parameters share. */
+interface Declared extends Node {
+  readonly name?: Node;
+  readonly type?: Node;
+  readonly parameters?: readonly Declared[];
+  readonly modifierFlags?: number;
+  readonly initializer?: Node;
+  readonly questionToken?: Node;
+  readonly postfixToken?: Node;
+  readonly dotDotDotToken?: Node;
+}
+
+/** Whether programs may use it. `@internal` marks what is public only for other modules. */
+export function isPublic(node: Declared): boolean {
+  const isHidden = ((node.modifierFlags ?? 0) & ModifierFlags.NonPublicAccessibilityModifier) !== 0;
+  return (
+    !isHidden && !node.name?.getText().startsWith('#') && !docBefore(node).includes('@internal')
+  );
+}
+
+/** A property of a type. Its symbol knows whether `Partial` or `Required` was applied. */
+export function propertyOf(symbol: TypeSymbol, node: Declared, compiler: Compiler): Member {
+  const isOptional = (symbol.flags & SymbolFlags.Optional) !== 0;
+  const member = { ...memberOf(node, compiler), name: symbol.name, isOptional };
+  if (node.type === undefined || !isIndexedAccessTypeNode(node.type)) return member;
+  // `get: Client['get']` is shown as the method that it names.
+  const type = compiler.checker.getTypeOfSymbol(symbol);
+  const [signature] = type ? compiler.checker.getSignaturesOfType(type, SignatureKind.Call) : [];
+  const method = signature?.declaration?.resolve();
+  if (method === undefined) return member;
+  const doc = member.doc || docBefore(method);
+  return { ...member, doc, type: [], signature: signatureOf(method, compiler) };
+}
+
+export function signatureOf(node: Declared, compiler: Compiler): Signature {
+  return {
+    doc: docBefore(node),
+    typeParameters: typeParametersOf(node),
+    parameters: (node.parameters ?? []).map((parameter) => memberOf(parameter, compiler)),
+    result: typeTextOf(node.type, compiler.resolve),
+  };
+}
+
+function memberOf(node: Declared, compiler: Compiler): Member {
+  const isParameter = node.kind === SyntaxKind.Parameter;
+  // A parameter that is taken apart has no name.
+  const name = node.name && isIdentifier(node.name) ? node.name.text : 'options';
+  const mark = isParameter ? (node.questionToken ?? node.initializer) : node.postfixToken;
+  const head = {
+    name: node.dotDotDotToken ? `...${name}` : name,
+    doc: docBefore(node),
+    isOptional: mark !== undefined,
+  };
+  if (node.kind === SyntaxKind.MethodDeclaration || node.kind === SyntaxKind.MethodSignature) {
+    return { ...head, type: [], fields: [], signature: signatureOf(node, compiler) };
+  }
+  const type = node.type ? typeTextOf(node.type, compiler.resolve) : inferredType(node, compiler);
+  return { ...head, type, fields: fieldsIn(node.type, compiler) };
+}
+
+function inferredType({ name }: Declared, { checker }: Compiler): string[] {
+  const type = name && checker.getTypeAtLocation(name);
+  return [type ? checker.typeToString(type) : 'unknown'];
+}
+
+function fieldsIn(type: Node | undefined, compiler: Compiler): Member[] {
+  const [literal] = type ? findAll(type, isTypeLiteralNode) : [];
+  const fields = literal?.members.map((field) => memberOf(field, compiler)) ?? [];
+  return fields.some(({ doc }) => doc !== '') ? fields : [];
+}
