@@ -7,7 +7,7 @@ import { whole } from '../src/options.js';
 import { Prng } from '../src/prng.js';
 import { BatchWriter } from '../src/protocol/batch-writer.js';
 import { setting } from '../src/setting.js';
-import { StoreStateMachine } from '../src/store/store-state-machine.js';
+import { StateMachine } from '../src/store/state-machine.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 
@@ -40,7 +40,7 @@ export const pauses: Benchmark = benchmark({
     }
     for (; times.round < rounds; times.round += 1) {
       tell(times.round / rounds, 'taking and restoring a snapshot');
-      const copy = new StoreStateMachine();
+      const copy = new StateMachine();
       const intake = copy.restore();
       const snapshot = times.measure('a snapshot begins', () => store.machine.snapshot());
       for (;;) {
@@ -71,7 +71,7 @@ export const pauses: Benchmark = benchmark({
 });
 
 class FilledStore {
-  readonly machine = new StoreStateMachine();
+  readonly machine = new StateMachine();
   readonly #writer = new BatchWriter();
   readonly #bytes = Buffer.alloc(2 ** 20);
   readonly #value = 'v'.repeat(100);

@@ -8,7 +8,7 @@ import { type FileSystem, nodeFileSystem } from '../../src/storage/file-system/f
 import { createMemory, openMemoryStorage, type Storage } from '../../src/storage/index.js';
 import { fillMemory, recoverState } from '../../src/storage/recovery.js';
 import { segmentPath } from '../../src/storage/wal/wal-segment.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 
 /**
  * `read`: from the disk or its cache. `crc`: the checksums. `decode`: the rest of finding the
@@ -50,7 +50,7 @@ export async function measureSteps(
 }
 
 async function applyAll({ log }: Storage, signal: AbortSignal): Promise<Elapsed> {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   const elapsed = stopwatch();
   for (let index = log.firstIndex; index <= log.lastIndex; index += 1) {
     const payload = log.payload(index);

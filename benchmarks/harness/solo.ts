@@ -9,7 +9,7 @@ import type { Frame } from '../../src/actor/mailbox/mailbox.js';
 import { clientFrame, leaderHintBytes, readHeaderBytes } from '../../src/protocol/frames.js';
 import { answerRead } from '../../src/replica/read-answer.js';
 import { originOf, Replies } from '../../src/replica/replies.js';
-import { type StoreOptions, StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine, type StoreOptions } from '../../src/store/state-machine.js';
 
 /** Its links have the rings of the actor runtime's default. */
 const entryBytesMax = 2 ** 20;
@@ -21,13 +21,13 @@ export function runSolo(): Promise<void> {
 
 class Solo implements Behavior {
   readonly #context: ActorContext<StoreOptions>;
-  readonly #machine: StoreStateMachine;
+  readonly #machine: StateMachine;
   readonly #replies: Replies;
   #lastApplied = 0;
 
   constructor(context: ActorContext<StoreOptions>) {
     this.#context = context;
-    this.#machine = new StoreStateMachine(context.data);
+    this.#machine = new StateMachine(context.data);
     const exchange = {
       channel: (to: number) => context.link(to),
       hold: (source: number) => context.mailbox.hold(source),

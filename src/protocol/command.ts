@@ -120,6 +120,9 @@ export const op = {
   full: 30,
 } as const;
 
+/** The argument `ifRevision` of a command for which every revision will do. */
+export const anyRevision = -1;
+
 const opNames = new Map<number, string>(Object.entries(op).map(([name, code]) => [code, name]));
 
 /** The name of an operation, such as `set`. */
@@ -323,20 +326,6 @@ export class BatchReader {
     }
     if (!isWholeNumber(lowestSerial)) throw malformed(`lowestSerial ${lowestSerial}`);
   }
-}
-
-/**
- * Checks a whole payload before any of it has an effect, and returns the number of its commands.
- * Throws `RAFT_BROKEN_INVARIANT`: bytes from outside were checked before they came into the log, by
- * `isOneBatch`.
- */
-export function checkPayload(payload: ByteRange, reader: BatchReader = new BatchReader()): number {
-  let commands = 0;
-  reader.reset(payload);
-  while (reader.nextBatch()) {
-    while (reader.nextCommand()) commands++;
-  }
-  return commands;
 }
 
 export function roundUp(byteLength: number, alignment: 4 | 8): number {

@@ -6,11 +6,7 @@ import type { ActorId } from '../actor/space.js';
 import { Prng } from '../prng.js';
 import { Raft, type RaftOptions } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
-import {
-  type StoreOptions,
-  type StoreParts,
-  StoreStateMachine,
-} from '../store/store-state-machine.js';
+import { StateMachine, type StoreOptions, type StoreParts } from '../store/state-machine.js';
 import type { Exchange } from './channel.js';
 import { type Member, Replica, type ReplicaLimits, type ReplicaOptions } from './replica.js';
 import { restoreSnapshot } from './snapshots/snapshot-reader.js';
@@ -56,7 +52,7 @@ export interface Incarnation extends Pick<ReplicaOptions, 'onLeadership' | 'onDu
 
 export interface BootedReplica {
   readonly raft: Raft;
-  readonly machine: StoreStateMachine;
+  readonly machine: StateMachine;
   readonly replica: Replica;
   /** The ticks of the replica count from here. */
   readonly startedAtMs: number;
@@ -67,7 +63,7 @@ export function bootReplica(record: ReplicaRecord, life: Incarnation): BootedRep
   const { self, members, limits } = record;
   const { storage, exchange, onLeadership, onDurable } = life;
   const { machines, memory } = life;
-  const machine = new StoreStateMachine(record.store, { memory, ...(machines && { machines }) });
+  const machine = new StateMachine(record.store, { memory, ...(machines && { machines }) });
   if (storage.log.snapshotIndex > 0) restoreSnapshot(storage, machine);
   machine.promisedTerm = storage.log.hardState.currentTerm;
   const raft = createCore(record, life);

@@ -2,7 +2,7 @@
 import type { ActorId } from '../actor/space.js';
 import type { NodeId, Raft, Ready } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
-import type { StoreStateMachine } from '../store/store-state-machine.js';
+import type { StateMachine } from '../store/state-machine.js';
 import type { Exchange } from './channel.js';
 import type { LeaseExpiryOptions } from './leases/lease-expiry.js';
 import type { UsageOptions } from './usage-monitor.js';
@@ -33,7 +33,7 @@ export interface ReplicaLimits {
 export interface ReplicaParts {
   readonly raft: Raft;
   readonly storage: Storage;
-  readonly machine: StoreStateMachine;
+  readonly machine: StateMachine;
   readonly limits: ReplicaLimits;
 }
 

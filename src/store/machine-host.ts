@@ -17,6 +17,9 @@ import {
 import { decodeValue, encodeValue, type Value, valueByteLength } from '../protocol/value.js';
 import { type Digest, digestBytes } from './digest/digest.js';
 
+/** The custom machines of a store, by name. */
+export type Machines = ReadonlyMap<string, MachineHost>;
+
 /** Encoded bytes of the longest answer to a question. */
 const answerBytesMax = 2 ** 24;
 /** Characters of an error of the machine that its caller is told. They fit into a result. */

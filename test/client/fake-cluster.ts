@@ -28,7 +28,7 @@ import {
   refusalBytes,
   refusalCode,
 } from '../../src/protocol/frames.js';
-import { type StoreOptions, StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine, type StoreOptions } from '../../src/store/state-machine.js';
 import { ManualClock } from './manual-clock.js';
 
 /** What becomes of a request at a node. */
@@ -69,7 +69,7 @@ const clientActor: ActorId = 20;
 
 export class FakeCluster implements AsyncDisposable {
   readonly clock: ManualClock = new ManualClock();
-  readonly machine: StoreStateMachine;
+  readonly machine: StateMachine;
   readonly client: Client;
   readonly nodes: readonly FakeNode[];
   /** Every request that arrived, in order. */
@@ -86,7 +86,7 @@ export class FakeCluster implements AsyncDisposable {
 
   constructor(options: FakeClusterOptions = {}) {
     const { nodes: ids = ['n1', 'n2', 'n3'], link = {}, isRouted = false } = options;
-    this.machine = new StoreStateMachine(options.store);
+    this.machine = new StateMachine(options.store);
     this.#space.setIncarnation(clientActor, 1);
     this.#space.setIncarnation(supervisorId, 1);
     const detourBuffers = allocateLink(clientActor, supervisorId);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { type Cluster, createCluster } from '../../src/cluster/cluster.js';
 import { EncodedValue } from '../../src/protocol/value.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { directoryOf } from '../directory.js';
 import { apply, type Command, payloadOf, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
@@ -159,7 +159,7 @@ function stepsOf(id: string): Command[] {
 
 test('the parts of an import are in a snapshot, and only the last import goes on', (t) => {
   const [first, second] = [stepsOf('first'), stepsOf('second')];
-  const [machine, heir] = [new StoreStateMachine(), new StoreStateMachine()];
+  const [machine, heir] = [new StateMachine(), new StateMachine()];
   apply(machine, 1, { commands: [...first.slice(0, 1), ...second.slice(0, 1)] });
 
   restore(heir, snapshotOf(machine));
@@ -174,7 +174,7 @@ test('the parts of an import are in a snapshot, and only the last import goes on
 
 test('the parts of an import whose process has died are dropped in time', (t) => {
   const steps = stepsOf('dead');
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   apply(machine, 1, { commands: steps.slice(0, 2) });
 
   const [answer] = apply(machine, 2, { commands: steps.slice(2), timeMs: 1_001 });

@@ -131,7 +131,7 @@ export const clients: readonly Exhibit[] = [
     seen: 'etcd-io/etcd #18424; raftos #2; dissertation 6.3',
     edits: [
       {
-        file: 'store/state-machine.js',
+        file: 'store/entry-applier.js',
         find: 'return session.recall(batch.firstSerial);',
         replace: 'return undefined;',
       },
@@ -159,10 +159,10 @@ export const clients: readonly Exhibit[] = [
     seen: 'logcabin 445f383; zmq-raft',
     edits: [
       {
-        file: 'store/state-machine.js',
+        file: 'store/entry-applier.js',
         find: 'time.advance(batch.timeMs);',
         replace:
-          'this.#sessions.isAsked = entry.answered !== undefined; ' + 'time.advance(batch.timeMs);',
+          'state.sessions.isAsked = entry.answered !== undefined; ' + 'time.advance(batch.timeMs);',
       },
       {
         file: 'store/sessions/session.js',
@@ -178,7 +178,7 @@ export const clients: readonly Exhibit[] = [
     seen: 'sofa-jraft #1246',
     edits: [
       {
-        file: 'store/state-machine.js',
+        file: 'store/entry-applier.js',
         find: 'if (session && count > 0)',
         replace: 'if (session && entry.answered)',
       },

@@ -73,10 +73,10 @@ export const everyday: readonly Exhibit[] = [
     scenario: filled,
     edits: [
       {
-        file: 'store/store-state-machine.js',
+        file: 'store/commands/dispatch.js',
         find: 'if (command.op === op.deleteSpan)\n',
         replace:
-          'if (command.op === op.deleteSpan && this.records.byteLength > 15_000) ' +
+          'if (command.op === op.deleteSpan && state.contents.records.byteLength > 15_000) ' +
           'return void answer.push(outcome.full); if (command.op === op.deleteSpan)\n',
       },
     ],
@@ -145,11 +145,11 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('locks'),
     edits: [
       {
-        file: 'store/contents.js',
+        file: 'store/commands/key-commands.js',
         find: 'const stretch = records.stretchOf(command);',
         replace:
           'const stretch = records.stretchOf(command); ' +
-          'this.leases.end(this.leases.locks.holderOf(command.key()));',
+          'contents.leases.end(contents.leases.locks.holderOf(command.key()));',
       },
     ],
   },
@@ -207,7 +207,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('sweeps'),
     edits: [
       {
-        file: 'store/contents.js',
+        file: 'store/expiry.js',
         find: 'records.delete(records.leased.firstFrom(firstDeadlineId));',
         replace: 'records.delete(records.leased.firstFrom(firstDeadlineId)); records.publish();',
       },
@@ -221,7 +221,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('sweeps'),
     edits: [
       {
-        file: 'store/contents.js',
+        file: 'store/commands/key-commands.js',
         find: 'count += 1;\n',
         replace: 'count += 1; continue;\n',
       },

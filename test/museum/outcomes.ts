@@ -114,7 +114,7 @@ export const outcomes: readonly Exhibit[] = [
     seen: 'every check that only reads whether a write has arrived',
     edits: [
       {
-        file: 'store/state-machine.js',
+        file: 'store/entry-applier.js',
         find: 'if (session && count > 0)',
         replace: 'if (session && count > 0 && batch.op !== op.claim)',
       },

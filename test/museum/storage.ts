@@ -63,10 +63,10 @@ export const storage: readonly Exhibit[] = [
     seen: 'logcabin 445f383; nats-server 1fae6111c',
     edits: [
       {
-        file: 'store/state-machine.js',
-        find: 'const { lastClientId, image: rows } = this.#sessions;',
+        file: 'store/snapshot/state-snapshot.js',
+        find: 'const { lastClientId, snapshot: rows } = state.sessions;',
         replace:
-          'const { lastClientId } = this.#sessions; ' +
+          'const { lastClientId } = state.sessions; ' +
           'const rows = Object.assign([], { rowCount: 0 });',
       },
     ],

@@ -51,7 +51,7 @@ export const store: readonly Exhibit[] = [
     seen: 'the usual batch of writes without a transaction',
     edits: [
       {
-        file: 'store/store-state-machine.js',
+        file: 'store/commands/atomic-batch.js',
         find: 'results.push([code, contents.result]);',
         replace:
           '{ results.push([code, contents.result]); ' +

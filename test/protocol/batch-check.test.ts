@@ -3,14 +3,8 @@ import test from 'ava';
 import fc from 'fast-check';
 import { isOneBatch } from '../../src/protocol/batch-check.js';
 import { viewOf } from '../../src/protocol/bytes.js';
-import {
-  batchField,
-  batchHeaderBytes,
-  checkPayload,
-  commandFlag,
-  op,
-} from '../../src/protocol/command.js';
-import { type Command, get, payloadOf, register, set } from './batches.js';
+import { batchField, batchHeaderBytes, commandFlag, op } from '../../src/protocol/command.js';
+import { type Command, checkPayload, get, payloadOf, register, set } from './batches.js';
 
 const commands: readonly Command[] = [
   set('key', 'value'),

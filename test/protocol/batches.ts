@@ -5,11 +5,18 @@ import { entriesOf } from '../../src/client/answers.js';
 import { AnswerReader } from '../../src/protocol/answer.js';
 import { type BatchLimits, BatchWriter } from '../../src/protocol/batch-writer.js';
 import { type ByteRange, viewOf } from '../../src/protocol/bytes.js';
-import { type BatchStamp, batchField, batchHeaderBytes, op } from '../../src/protocol/command.js';
+import {
+  BatchReader,
+  type BatchStamp,
+  batchField,
+  batchHeaderBytes,
+  op,
+} from '../../src/protocol/command.js';
 import { outcomeName } from '../../src/protocol/outcome.js';
 import { readTicketUpdates } from '../../src/protocol/ticket.js';
 import { decodeValue, type Value } from '../../src/protocol/value.js';
-import type { EntryPosition, StateMachine } from '../../src/store/state-machine.js';
+import type { EntryPosition } from '../../src/store/entry-applier.js';
+import type { StateMachine } from '../../src/store/state-machine.js';
 
 export type Command =
   | {
@@ -159,4 +166,15 @@ function resultOf(kind: Command['kind'] | undefined, outcome: string, bytes: Buf
   if (kind === 'lock') return [...readTicketUpdates({ bytes, start: 0, end: bytes.length })][0];
   if (kind === 'page') return bytes;
   return decodeValue(bytes, 0, bytes.length);
+}
+
+/** Reads a whole payload, and returns the number of its commands. Throws if it is malformed. */
+export function checkPayload(payload: ByteRange): number {
+  const reader = new BatchReader();
+  let commands = 0;
+  reader.reset(payload);
+  while (reader.nextBatch()) {
+    while (reader.nextCommand()) commands++;
+  }
+  return commands;
 }

@@ -6,16 +6,16 @@ import type { Machine } from '../../src/protocol/custom-machine.js';
 import { bytesOf } from '../../src/protocol/snapshot-format.js';
 import type { Value } from '../../src/protocol/value.js';
 import { MachineHost } from '../../src/store/machine-host.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { times } from '../soak.js';
 import { apply, type Batch, del, register, set } from './batches.js';
 import { restore, snapshotOf } from './snapshots.js';
 
 const limits = { sessionsMax: 4, serialWindowMax: 16 };
 
-function storeWith(machine: Machine, options: object = limits): StoreStateMachine {
+function storeWith(machine: Machine, options: object = limits): StateMachine {
   const machines = new Map([['rows', new MachineHost(machine)]]);
-  return new StoreStateMachine(options, { machines });
+  return new StateMachine(options, { machines });
 }
 
 /** Rows in a persistent list: what a snapshot reads is never changed. */
@@ -162,7 +162,7 @@ test('a digest in the middle of a snapshot leaves the snapshot as it is', (t) =>
 });
 
 test('several snapshots are taken at the same time, each of its own moment', (t) => {
-  const machine = new StoreStateMachine(limits);
+  const machine = new StateMachine(limits);
   apply(machine, 1, { commands: [set('a', 'x')] });
   const first = machine.snapshot();
   const expected = snapshotOf(machine);
@@ -172,13 +172,13 @@ test('several snapshots are taken at the same time, each of its own moment', (t)
 
   t.deepEqual(bytesOf(first), expected);
 
-  const copy = new StoreStateMachine(limits);
+  const copy = new StateMachine(limits);
   restore(copy, bytesOf(second));
   t.deepEqual(copy.entries(), new Map([['a', 'y']]));
 });
 
 test('an image is taken in as it comes, in pieces of any length', (t) => {
-  const machine = new StoreStateMachine(limits);
+  const machine = new StateMachine(limits);
   apply(machine, 1, { commands: [register, register] });
   for (let key = 0; key < 20; key += 1) {
     const commands = [set(`key${key}`, 'v'.repeat(key))];
@@ -187,7 +187,7 @@ test('an image is taken in as it comes, in pieces of any length', (t) => {
   const image = snapshotOf(machine);
 
   for (let length = 1; length < 70; length += 1) {
-    const copy = new StoreStateMachine(limits);
+    const copy = new StateMachine(limits);
     const intake = copy.restore();
     const piece = new Uint8Array(length);
     for (let at = 0; at < image.length; at += length) {

@@ -2,7 +2,7 @@
 import test from 'ava';
 import { convertedSnapshot } from '../../src/legacy/format-2-snapshot.js';
 import { bytesOf } from '../../src/protocol/snapshot-format.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 
 const entries = new Map(
   Array.from({ length: 300 }, (_, at) => [`key ${at}`, 'v'.repeat(at === 7 ? 400_000 : 10 * at)]),
@@ -27,11 +27,11 @@ function imageOf(records: ReadonlyMap<string, string>): Buffer {
   ]);
 }
 
-function restored(image: Buffer): StoreStateMachine {
+function restored(image: Buffer): StateMachine {
   function* parts(): Generator<Buffer> {
     for (let at = 0; at < image.length; at += 9_973) yield image.subarray(at, at + 9_973);
   }
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   const intake = machine.restore();
   for (const bytes of convertedSnapshot({ parts }).parts()) intake.write(bytes);
   intake.finish();

@@ -14,7 +14,7 @@ import type { FileSystem } from '../../src/storage/file-system/file-system.js';
 import { verifyLog } from '../../src/storage/index.js';
 import { type NodeContents, readContents } from '../../src/storage/node-contents.js';
 import { BackupReader } from '../../src/storage/snapshot/backup-file.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { sized, soak, times } from '../soak.js';
 import { expectedOf, segmentBytes, storedFiles } from './fixtures/stored.js';
 
@@ -64,7 +64,7 @@ function stateOf(disk: FileSystem, directory: string): State {
 }
 
 function applied({ snapshot, entries }: NodeContents): State {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   if (snapshot !== undefined) {
     const intake = machine.restore();
     for (const bytes of snapshot.parts()) intake.write(bytes);

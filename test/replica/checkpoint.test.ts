@@ -7,7 +7,7 @@ import { Checkpoint } from '../../src/replica/snapshots/checkpoint.js';
 import { ExportJob } from '../../src/replica/snapshots/export-job.js';
 import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
 import { BackupReader } from '../../src/storage/snapshot/backup-file.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, set } from '../protocol/batches.js';
 import { snapshotOf } from '../protocol/snapshots.js';
 import { makeEntry } from '../storage/model.js';
@@ -32,7 +32,7 @@ const limits: ReplicaLimits = {
 
 test('an order whose snapshot is overtaken gets the next one, as it then stands', async (t) => {
   const storage = openMemoryStorage(createMemory({}));
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   for (let index = 1; index <= 40; index += 1) {
     storage.append([makeEntry(index, 1, 8)]);
     apply(machine, index, { commands: [set(`k${index}`, 'v'.repeat(100_000))] });
@@ -64,7 +64,7 @@ test('an order whose snapshot is overtaken gets the next one, as it then stands'
 /** A node with one large value. An export is queued, and no checkpoint is due. */
 function exporting(snapshotBytesMax = 2 ** 20) {
   const storage = openMemoryStorage(createMemory({ snapshotBytesMax }));
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   storage.append([makeEntry(1, 1, 8)]);
   apply(machine, 1, { commands: [set('k', 'v'.repeat(100_000))] });
   const checkpoint = new Checkpoint({ raft, storage, machine, limits });
@@ -133,7 +133,7 @@ test('an export goes on where the checkpoint beside it finds no room', async (t)
 
 test('pitfall 19: a snapshot has the index of what was applied, whatever is committed', (t) => {
   const storage = openMemoryStorage(createMemory({}));
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   for (let index = 1; index <= 40; index += 1) {
     storage.append([makeEntry(index, 1, 8)]);
     if (index <= 30) apply(machine, index, { commands: [set(`k${index}`, 1)] });
@@ -150,7 +150,7 @@ test('pitfall 19: a snapshot has the index of what was applied, whatever is comm
 
 test('a small state is saved where its history has no room', (t) => {
   const storage = openMemoryStorage(createMemory({ snapshotBytesMax: 2 ** 16 }));
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   for (let index = 1; index <= 100; index += 1) {
     storage.append([makeEntry(index, 1, 8)]);
     apply(machine, index, { commands: [set('k', 'v'.repeat(1_000))] });
@@ -167,7 +167,7 @@ test('a small state is saved where its history has no room', (t) => {
 test('the frames of one turn share the room that is left in the log', (t) => {
   const { entryBytesMax } = limits;
   const storage = openMemoryStorage(createMemory({ logBytesMax: 16 * entryBytesMax }));
-  const checkpoint = new Checkpoint({ raft, storage, machine: new StoreStateMachine(), limits });
+  const checkpoint = new Checkpoint({ raft, storage, machine: new StateMachine(), limits });
   const accepted = (): number =>
     Array.from({ length: 20 }).filter(() => checkpoint.hasRoomFor(entryBytesMax, 'store')).length;
 

@@ -23,13 +23,13 @@ import { bootReplica } from '../../src/replica/boot.js';
 import type { Member, Replica } from '../../src/replica/replica.js';
 import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
 import { reserveStoreMemory } from '../../src/store/memory/memory.js';
-import type { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import type { StateMachine } from '../../src/store/state-machine.js';
 
 /** One node of the fleet. */
 export interface FleetNode extends Member {
   replica: Replica;
   raft: Raft;
-  machine: StoreStateMachine;
+  machine: StateMachine;
   mailbox: Mailbox;
   readonly links: Map<ActorId, LinkWriter>;
   readonly memory: ReturnType<typeof createMemory>;
@@ -106,7 +106,7 @@ export class Fleet {
       }),
       isDown: false,
       leaderships: [],
-      ...({} as { replica: Replica; raft: Raft; machine: StoreStateMachine; mailbox: Mailbox }),
+      ...({} as { replica: Replica; raft: Raft; machine: StateMachine; mailbox: Mailbox }),
     }));
     for (const node of this.nodes) node.mailbox = new Mailbox(this.space, node.actor);
     for (const node of this.nodes) {

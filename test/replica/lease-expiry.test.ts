@@ -2,7 +2,7 @@ import test from 'ava';
 import { BatchReader, op } from '../../src/protocol/command.js';
 import { ownerName } from '../../src/protocol/frames.js';
 import { LeaseExpiry } from '../../src/replica/leases/lease-expiry.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, clock } from '../protocol/batches.js';
 
 const actor = 7;
@@ -11,7 +11,7 @@ const newsTicks = 100;
 
 /** A leader with the first lease of the second life of a client. */
 function open(): { readonly keeper: LeaseExpiry; readonly revoked: (ticks: number) => string[] } {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   const lease = { kind: 'lease', key: owner, args: [10_000] } as const;
   apply(machine, 1, { commands: [clock('run'), lease] });
   const keeper = new LeaseExpiry({ machine, run: 'run', startedAtMs: 0, tickMs: 10 });

@@ -13,7 +13,7 @@ import {
   type WatchRequest,
 } from '../../src/protocol/watch-message.js';
 import { Watches } from '../../src/replica/watches/watches.js';
-import type { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import type { StateMachine } from '../../src/store/state-machine.js';
 
 export interface Heard {
   readonly changes: StoreEntry[];
@@ -31,7 +31,7 @@ export class Watcher {
   readonly #channel: OrderedChannel;
   readonly #inbox: Buffer[] = [];
 
-  constructor(machine: StoreStateMachine) {
+  constructor(machine: StateMachine) {
     this.watches = new Watches(
       { machine, limits: { entryBytesMax } },
       { send: (_origin, _lane, _kind, body) => void this.#inbox.push(Buffer.from(body)) },
@@ -85,7 +85,7 @@ export function frameOf(kind: number, bytes: Buffer): Frame {
 
 /** What a new watch of a span hears. */
 export function changesAfter(
-  machine: StoreStateMachine,
+  machine: StateMachine,
   since: number,
   { key, end }: { readonly key: string; readonly end?: string | undefined } = { key: '' },
 ): Heard {

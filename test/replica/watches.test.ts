@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { viewOf } from '../../src/protocol/bytes.js';
 import { clientFrame } from '../../src/protocol/frames.js';
 import { WatchIndex } from '../../src/replica/watches/watch-index.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, set } from '../protocol/batches.js';
 import { soak } from '../soak.js';
 import { frameOf, Watcher } from './watcher.js';
@@ -39,7 +39,7 @@ test('the index finds exactly the watches whose range has a key', (t) => {
 });
 
 soak('a change looks at a few of 100,000 watches that it does not concern', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   const watcher = new Watcher(machine);
   const opened = range(100_000).map((at) => {
     return { id: at + 1, since: 1, start: `k${at}/`, end: at % 2 ? `k${at}/\0` : `k${at}0` };
@@ -56,7 +56,7 @@ soak('a change looks at a few of 100,000 watches that it does not concern', (t) 
 });
 
 test('a huge revision is reported in parts, and is covered only by the last one', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   const together = range(900).map((at) => set(`key${at}`, 'v'.repeat(1_000)));
   apply(machine, 1, { commands: [{ kind: 'atomic', key: '' }, ...together] });
   const watcher = new Watcher(machine);
@@ -73,7 +73,7 @@ test('a huge revision is reported in parts, and is covered only by the last one'
 });
 
 test('a watch that begins in the past repeats nothing for the others', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   const watcher = new Watcher(machine);
   watcher.ask({ opened: [{ id: 1, ...everything }] });
   apply(machine, 1, { commands: range(3).map((at) => set('k', at)) });
@@ -89,7 +89,7 @@ test('a watch that begins in the past repeats nothing for the others', (t) => {
 });
 
 test('the watches of a client that is gone are removed over several turns', (t) => {
-  const watcher = new Watcher(new StoreStateMachine());
+  const watcher = new Watcher(new StateMachine());
   watcher.ask({ opened: range(2_500).map((at) => ({ ...everything, id: at + 1 })) });
   const { watches } = watcher;
 
@@ -104,7 +104,7 @@ test('the watches of a client that is gone are removed over several turns', (t) 
 });
 
 test('frames that no client can have sent are ignored', (t) => {
-  const watcher = new Watcher(new StoreStateMachine());
+  const watcher = new Watcher(new StateMachine());
   const part = Buffer.alloc(24 + 30, 0xff).fill(0, 0, 24);
   part.writeUInt32LE(3, 16);
 

@@ -3,6 +3,7 @@ import test from 'ava';
 import { BatchReader } from '../../src/protocol/command.js';
 import { outcomeName } from '../../src/protocol/outcome.js';
 import { EncodedValue } from '../../src/protocol/value.js';
+import { changeKey, problemWith } from '../../src/store/commands/key-commands.js';
 import { Contents } from '../../src/store/contents.js';
 import { Pages, reserveStoreMemory } from '../../src/store/memory/memory.js';
 import { StoreTime } from '../../src/store/store-time.js';
@@ -14,8 +15,8 @@ function attemptOn(contents: Contents): (command: Command) => string {
     reader.reset(payloadOf([{ commands: [command] }]));
     reader.nextBatch();
     reader.nextCommand();
-    const problem = contents.problemWith(reader);
-    return outcomeName(problem ?? contents.do(reader, new StoreTime()));
+    const problem = problemWith(contents, reader);
+    return outcomeName(problem ?? changeKey(contents, reader, new StoreTime()));
   };
 }
 

@@ -3,15 +3,15 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import fc from 'fast-check';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, applyEach, type Command, clock, del, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { sized, soak, times } from '../soak.js';
 
 const setFor = (key: string, ttlMs: number): Command => set(key, 1, [-1, 0, ttlMs]);
 
-function started(): StoreStateMachine {
-  const machine = new StoreStateMachine();
+function started(): StateMachine {
+  const machine = new StateMachine();
   apply(machine, 1, { commands: [clock('first')] });
   return machine;
 }
@@ -44,7 +44,7 @@ sized('a key ends exactly at its deadline, whatever leaders, runs and snapshots 
       applyEach(machine, { index: at + 2, term }, batch);
       if (kind === 'snapshot') {
         const [image, digest] = [snapshotOf(machine), machine.digest()];
-        machine = new StoreStateMachine();
+        machine = new StateMachine();
         restore(machine, image);
         t.is(machine.digest(), digest);
       }
@@ -97,7 +97,7 @@ soak('a deadline costs at most 40 bytes, also if it is set again and again', (t)
 });
 
 test('a key of data format 2 gets its whole time once more, and never again', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   apply(machine, 1, { commands: [setFor('k', 100)], timeMs: 1_000 });
 
   applyEach(machine, { index: 2, term: 2 }, { commands: [clock('first', 5, 9_000)] });

@@ -3,19 +3,19 @@ import test from 'ava';
 import fc from 'fast-check';
 import { bytesOf } from '../../src/protocol/snapshot-format.js';
 import { EvictedNames } from '../../src/store/sessions/evicted-names.js';
-import { type StoreOptions, StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine, type StoreOptions } from '../../src/store/state-machine.js';
 import { apply, type Command } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
 
 const pay: Command = { kind: 'increment', key: 'paid', value: 1 };
 
 class Shop {
-  readonly machine: StoreStateMachine;
+  readonly machine: StateMachine;
   index = 0;
   timeMs = 0;
 
   constructor(options: StoreOptions = {}) {
-    this.machine = new StoreStateMachine({ sessionsMax: 2, sessionTtlMs: 1_000, ...options });
+    this.machine = new StateMachine({ sessionsMax: 2, sessionTtlMs: 1_000, ...options });
   }
 
   /** Registers the name as a client does, writes, and returns the outcome. */
@@ -135,6 +135,6 @@ test('the hash of a name is the stored one', (t) => {
 
   table.add('order 1', { serial: 2, usedAtMs: 3 });
 
-  const [[shard, rows] = [0, new Uint8Array()]] = table.images;
+  const [[shard, rows] = [0, new Uint8Array()]] = table.snapshot;
   t.deepEqual([shard, ...new Float64Array(rows.slice().buffer)], [201, 1859267830854658, 2, 3]);
 });

@@ -4,7 +4,7 @@ import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import { Prng } from '../../src/prng.js';
 import { LeaseTable } from '../../src/store/leases/lease-table.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { type Answer, apply, applyEach, ask, type Command, get, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { changesAfter } from '../replica/watcher.js';
@@ -17,13 +17,13 @@ const lease = (ttlMs: number, owner = ''): Command => {
 const under = (key: string, leaseId: number): Command => set(key, 1, [-1, leaseId, 0]);
 
 /** Time passes by a batch without commands, as a leader writes it when a lease ends. */
-function pass(machine: StoreStateMachine, index: number, timeMs: number, term = 1): string[] {
+function pass(machine: StateMachine, index: number, timeMs: number, term = 1): string[] {
   applyEach(machine, { index, term }, { commands: [], timeMs });
   return [...machine.entries().keys()];
 }
 
 test('the keys of a lease go together, in one revision, in the order of their bytes', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   const commands = [lease(100), under('b', 1), under('é', 1), under('a', 1), set('stays', 1)];
   apply(machine, 1, { commands, timeMs: 1000 });
   const { revision } = machine;
@@ -40,7 +40,7 @@ test('the keys of a lease go together, in one revision, in the order of their by
 });
 
 test('a key that is set again has the time of the last set, and none without one', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   apply(machine, 1, { commands: [forMs('a', 100), forMs('b', 100), forMs('c', 100)], timeMs: 0 });
   apply(machine, 2, { commands: [forMs('a', 100), set('b', 2)], timeMs: 50 });
 
@@ -51,7 +51,7 @@ test('a key that is set again has the time of the last set, and none without one
 
 for (const power of [31, 32]) {
   test(`the time of a key is that of its last set, also after 2^${power} leases`, (t) => {
-    const machine = new StoreStateMachine();
+    const machine = new StateMachine();
     apply(machine, 1, { commands: [lease(1000), under('first', 1)], timeMs: 0 });
     machine.leases.lastLeaseId = 2 ** power - 3;
 
@@ -66,7 +66,7 @@ for (const power of [31, 32]) {
 }
 
 test('a clock that is behind prolongs nothing, and one that jumps ends nothing early', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   apply(machine, 1, { commands: [forMs('a', 100)], timeMs: 1000 });
 
   apply(machine, 2, { commands: [forMs('b', 100)], timeMs: 0 });
@@ -76,7 +76,7 @@ test('a clock that is behind prolongs nothing, and one that jumps ends nothing e
 });
 
 test('after an election each lease has its whole time again, however long that took', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   apply(machine, 1, { commands: [forMs('a', 100)], timeMs: 1000 });
 
   t.deepEqual(pass(machine, 2, 5000, 2), ['a']);
@@ -85,7 +85,7 @@ test('after an election each lease has its whole time again, however long that t
 });
 
 test('a lease of a thread has no end until somebody else renews it', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   apply(machine, 1, { commands: [lease(100, 'run 7 1'), under('a', 1)], timeMs: 0 });
   t.deepEqual(pass(machine, 2, 1e9), ['a']);
 
@@ -99,13 +99,13 @@ test('a lease of a thread has no end until somebody else renews it', (t) => {
 soak('of thousands of leases each ends in its time, on a restored replica as well', (t) => {
   const prng = new Prng('leases');
   const times = Array.from({ length: 5000 }, () => prng.int(1, 1000));
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   apply(machine, 1, { commands: times.map((ttlMs, at) => forMs(`k${at}`, ttlMs)), timeMs: 0 });
-  const heir = new StoreStateMachine();
+  const heir = new StateMachine();
   restore(heir, snapshotOf(machine));
 
   for (let timeMs = 0; timeMs <= 1000; timeMs += 50) {
-    const read = (one: StoreStateMachine): Answer[] => {
+    const read = (one: StateMachine): Answer[] => {
       pass(one, timeMs + 2, timeMs);
       return ask(one, 1, get('k0'), get('k1'));
     };
@@ -136,7 +136,7 @@ soak('a key that is set for a day, again and again, needs the memory of one leas
 });
 
 test('a session ends by the same time, and its repeats are not applied', (t) => {
-  const machine = new StoreStateMachine({ sessionTtlMs: 100 });
+  const machine = new StateMachine({ sessionTtlMs: 100 });
   apply(machine, 1, { commands: [{ kind: 'register', key: 'worker' }], timeMs: 0 });
   const write = { clientId: 1, firstSerial: 1, commands: [set('k', 1)] };
   const [first] = apply(machine, 2, { ...write, timeMs: 50 });

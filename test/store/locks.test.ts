@@ -3,7 +3,7 @@ import test from 'ava';
 import fc from 'fast-check';
 import { ticketState } from '../../src/protocol/ticket.js';
 import { EncodedValue } from '../../src/protocol/value.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, type Command, clock, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { sized, times } from '../soak.js';
@@ -26,7 +26,7 @@ sized('the lines are those of a plain list, and each new holder is told once', (
   const kind = fc.constantFrom('lock', 'lock', 'lock', 'release', 'break', 'leave', 'snapshot');
   const step = fc.tuple(kind, fc.constantFrom('a', 'b'), fc.constantFrom('x', 'y'), fc.nat(4));
   const property = fc.property(fc.array(step, { size: 'large' }), (steps) => {
-    const machine = new StoreStateMachine();
+    const machine = new StateMachine();
     let places: Place[] = [];
     const told = new Set<number>();
     machine.onLockUpdate = ({ token }, state) => {
@@ -70,7 +70,7 @@ sized('the lines are those of a plain list, and each new holder is told once', (
 });
 
 test('a token is above that of a lock that data format 2 kept in a key', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   const [old] = apply(machine, 1, { commands: [set('report/1', null)] });
 
   const [, joined] = apply(machine, 2, { commands: [clock('first'), lock('report', 'x', 1)] });
@@ -79,7 +79,7 @@ test('a token is above that of a lock that data format 2 kept in a key', (t) => 
 });
 
 test('in a new run the old waiters are gone, and the old holder ends after its time', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   apply(machine, 1, { commands: [clock('first'), lock('l', 'x', 1), lock('l', 'y', 1)] });
 
   apply(machine, 2, { commands: [clock('second', 60)] });

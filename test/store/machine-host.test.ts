@@ -2,7 +2,7 @@ import test from 'ava';
 import type { Machine, MachineContext } from '../../src/protocol/custom-machine.js';
 import { EncodedValue, type Value } from '../../src/protocol/value.js';
 import { MachineHost } from '../../src/store/machine-host.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import {
   type Answer,
   apply,
@@ -58,14 +58,14 @@ const by = (firstSerial: number, ...values: Value[]): Batch => ({
 });
 
 /** A store with these machines beside it. */
-function storeWith(machines: Readonly<Record<string, Machine>>): StoreStateMachine {
+function storeWith(machines: Readonly<Record<string, Machine>>): StateMachine {
   const hosts = Object.entries(machines).map(
     ([place, own]) => [place, new MachineHost(own)] as const,
   );
-  return new StoreStateMachine(limits, { machines: new Map(hosts) });
+  return new StateMachine(limits, { machines: new Map(hosts) });
 }
 
-function withClient(journal: Machine = new Journal()): StoreStateMachine {
+function withClient(journal: Machine = new Journal()): StateMachine {
   const machine = storeWith({ '': journal });
   apply(machine, 1, { commands: [register] });
   return machine;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
 import { bytesOf, type StateSnapshot } from '../../src/protocol/snapshot-format.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { type Answer, applyEach, ask, type Batch, payloadOf } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { changesAfter } from '../replica/watcher.js';
@@ -43,7 +43,7 @@ function play(
 
 test('a log has the answers and the state of a plain map with exactly-once clients', (t) => {
   const property = fc.property(logs, (log) => {
-    const machine = new StoreStateMachine(limits);
+    const machine = new StateMachine(limits);
     const model = new StoreModel(limits);
     play(log, model, (batches, at, answers) => {
       assert.deepStrictEqual(applyEach(machine, at, ...batches).flat(), answers);
@@ -73,7 +73,7 @@ function whyNot({ oldest, revision }: StoreModel, asked: number): unknown[] | un
   return asked > revision ? ['future', [revision]] : undefined;
 }
 
-function readsAsModel(machine: StoreStateMachine, model: StoreModel, question: Question): void {
+function readsAsModel(machine: StateMachine, model: StoreModel, question: Question): void {
   const { key, revision, isReverse } = question;
   const state = model.states.get(revision || model.revision) ?? new Map<string, Row>();
   const problem = whyNot(model, revision);
@@ -97,7 +97,7 @@ function readsAsModel(machine: StoreStateMachine, model: StoreModel, question: Q
 test('every revision since the last compaction can be read: keys, pages and changes', (t) => {
   const questions = fc.array(question, { minLength: 5, maxLength: 15, size: 'max' });
   const property = fc.property(logs, questions, (log, asked) => {
-    const machine = new StoreStateMachine(limits);
+    const machine = new StateMachine(limits);
     const model = new StoreModel(limits);
     play(log, model, (batches, at) => applyEach(machine, at, ...batches));
 
@@ -110,16 +110,16 @@ test('every revision since the last compaction can be read: keys, pages and chan
 test('replicas agree at every index, whoever answers and whoever restored (pitfalls 25, 34)', (t) => {
   const moments = fc.array(fc.boolean(), { maxLength: 30, size: 'max' });
   const property = fc.property(logs, moments, fc.array(question), (log, when, asked) => {
-    const answering = new StoreStateMachine(limits);
-    const silent = new StoreStateMachine(limits);
-    let restarting = new StoreStateMachine(limits);
+    const answering = new StateMachine(limits);
+    const silent = new StateMachine(limits);
+    let restarting = new StateMachine(limits);
     /** Each is read to its end when the log is over. */
     const images: [StateSnapshot, Uint8Array][] = [];
     const model = new StoreModel(limits);
     play(log, model, (batches, at) => {
       if (when[at.index]) {
         const image = snapshotOf(restarting);
-        restarting = new StoreStateMachine(limits);
+        restarting = new StateMachine(limits);
         restore(restarting, image);
         images.push([answering.snapshot(), image]);
       }

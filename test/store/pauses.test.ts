@@ -5,7 +5,7 @@ import { viewOf } from '../../src/protocol/bytes.js';
 import { EncodedValue } from '../../src/protocol/value.js';
 import { reserveStoreMemory } from '../../src/store/memory/memory.js';
 import { isAbsent, isUnreadable, StoreReader } from '../../src/store/reader.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { finish } from '../../src/store/work.js';
 import { apply, type Batch, type Command, clock, payloadOf, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
@@ -20,7 +20,7 @@ const lease: Command = { kind: 'lease', key: 'thread', args: [100, 1] };
 
 /** Applies an entry with a small budget, and destroys its memory after the first turn. */
 function applySlowly(
-  machine: StoreStateMachine,
+  machine: StateMachine,
   [index, term, steps]: readonly [index: number, term: number, steps: number],
   batches: readonly Batch[],
   afterTurn: () => void = () => undefined,
@@ -59,7 +59,7 @@ const ends: Record<string, readonly [args: number[] | undefined, end: Batch]> = 
 for (const [name, [args, end]] of Object.entries(ends)) {
   test(`${name} changes few keys in a turn, and readers see all of it or none`, (t) => {
     const memory = reserveStoreMemory();
-    const machine = new StoreStateMachine({}, { memory });
+    const machine = new StateMachine({}, { memory });
     machine.promisedTerm = 1;
     machine.readableTerm = 1;
     apply(machine, 1, { commands: [clock('first'), lease, ...keys.map((k) => set(k, 1, args))] });
@@ -84,7 +84,7 @@ for (const [name, [args, end]] of Object.entries(ends)) {
 }
 
 test('the memory of deleted keys is freed a piece in each turn', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   apply(machine, 1, { commands: keys.map((key) => set(key, 1)) }, { commands: [deleteAll] });
   const compact = { kind: 'compact', key: '', args: [machine.revision] } as const;
   const { history } = machine.records;
@@ -102,7 +102,7 @@ test('the memory of deleted keys is freed a piece in each turn', (t) => {
 });
 
 soak('a store that was emptied uses few pages, however large it was', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   const many = Array.from({ length: 100_000 }, (_, at) => set(`${at}`, 1));
   apply(machine, 1, { commands: many }, { commands: [deleteAll] });
 
@@ -112,7 +112,7 @@ soak('a store that was emptied uses few pages, however large it was', (t) => {
 });
 
 soak('a session with many answers is saved in short pieces, and comes back whole', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   apply(machine, 1, { commands: [{ kind: 'register', key: 'import', args: [] }] });
   const writes = keys.map((_, at) => ({
     clientId: 1,
@@ -125,7 +125,7 @@ soak('a session with many answers is saved in short pieces, and comes back whole
     if (Buffer.from(piece).includes('import')) t.true(piece.length < 2 ** 15);
   }
 
-  const copy = new StoreStateMachine();
+  const copy = new StateMachine();
   restore(copy, snapshotOf(machine));
 
   t.is(copy.digest(), machine.digest());
@@ -135,7 +135,7 @@ soak('a session with many answers is saved in short pieces, and comes back whole
 sized('answers and state do not depend on where the work pauses', (t) => {
   const steps = fc.integer({ min: 1, max: 6 });
   const property = fc.property(logs, steps, fc.nat(40), (log, steps, runAt) => {
-    const [slow, quick] = [new StoreStateMachine(), new StoreStateMachine()];
+    const [slow, quick] = [new StateMachine(), new StateMachine()];
     let term = 0;
     for (const [at, entry] of log.entries()) {
       if (entry.isNewTerm) term += 1;
@@ -153,7 +153,7 @@ sized('answers and state do not depend on where the work pauses', (t) => {
 });
 
 test('a snapshot that is installed takes the place of an entry that has paused', (t) => {
-  const [machine, other] = [new StoreStateMachine(), new StoreStateMachine()];
+  const [machine, other] = [new StateMachine(), new StateMachine()];
   apply(other, 1, { commands: [set('other', 1)] });
   apply(machine, 1, { commands: keys.map((key) => set(key, 1)) });
   machine.budget.left = stepsMax;
@@ -167,7 +167,7 @@ test('a snapshot that is installed takes the place of an entry that has paused',
 });
 
 test('the digest of a large state is read in pieces, as it was at their beginning', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   apply(machine, 1, { commands: keys.map((key) => set(key, 'x'.repeat(400))) });
   const before = machine.digest();
   const work = machine.digesting();

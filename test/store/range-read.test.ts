@@ -3,7 +3,7 @@ import test from 'ava';
 import { codecs } from '../../src/api/codec.js';
 import { entriesOf } from '../../src/client/answers.js';
 import { commandFlag } from '../../src/protocol/command.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, ask, set } from '../protocol/batches.js';
 import { soak } from '../soak.js';
 import { readSpan } from './spans.js';
@@ -13,8 +13,8 @@ const range = (count: number): number[] => Array.from({ length: count }, (_, at)
 const nameOf = (at: number): string => `key${String(at).padStart(6, '0')}`;
 
 /** A store in which only every thousandth of 50,000 keys is left. */
-function sparseStore(): StoreStateMachine {
-  const machine = new StoreStateMachine();
+function sparseStore(): StateMachine {
+  const machine = new StateMachine();
   apply(machine, 1, { commands: range(15_000).map((at) => set(nameOf(at), at)) });
   const others = range(15_000).filter((at) => at % 300 !== 0);
   apply(machine, 2, { commands: others.map((at) => ({ kind: 'delete', key: nameOf(at) })) });
@@ -37,7 +37,7 @@ for (const isReverse of [false, true]) {
 }
 
 soak('keys are counted in parts of 20,000', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   apply(machine, 1, { commands: range(50_000).map((at) => set(nameOf(at), at)) });
   const flags = commandFlag.isCount;
   const counts: number[] = [];
@@ -60,7 +60,7 @@ soak('keys are counted in parts of 20,000', (t) => {
 });
 
 test('a page has 256 KiB and a value more at most', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   for (const at of range(10)) {
     apply(machine, at + 1, { commands: [set(nameOf(at), 'v'.repeat(100_000))] });
   }

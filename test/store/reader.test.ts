@@ -7,7 +7,7 @@ import { decodeValue } from '../../src/protocol/value.js';
 import { reserveStoreMemory } from '../../src/store/memory/memory.js';
 import { publishPromise, publishTerm } from '../../src/store/memory/published.js';
 import { isAbsent, isUnreadable, StoreReader } from '../../src/store/reader.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, type Command, del, payloadOf, set } from '../protocol/batches.js';
 import { times } from '../soak.js';
 import { type ReadsData, restingKeys, valueFor } from './fixtures/reads.js';
@@ -15,14 +15,14 @@ import { TextRecords } from './text-records.js';
 
 interface Node {
   readonly memory: SharedArrayBuffer;
-  machine: StoreStateMachine;
+  machine: StateMachine;
 }
 
 /** Three nodes, of which the first one leads term 1. */
 function threeNodes(): [leader: Node, other: Node, third: Node] {
   const [leader, other, third] = [0, 1, 2].map(() => {
     const memory = reserveStoreMemory();
-    const machine = new StoreStateMachine({}, { memory });
+    const machine = new StateMachine({}, { memory });
     machine.promisedTerm = 1;
     return { memory, machine };
   }) as [Node, Node, Node];
@@ -123,7 +123,7 @@ test('a leader is not read while another node is ahead: somebody may have read t
   apply(other.machine, 2, { commands: [set('k', 'new')] });
 
   t.is(read(reader, 'k'), 'unreadable');
-  other.machine = new StoreStateMachine({}, { memory: other.memory });
+  other.machine = new StateMachine({}, { memory: other.memory });
   t.is(read(reader, 'k'), 'unreadable', 'it starts again, and has forgotten what it has told');
   apply(leader.machine, 2, { commands: [set('k', 'new')] });
   t.is(read(reader, 'k'), 'new');
@@ -159,7 +159,7 @@ test('a promise outlives its node, and is never taken back', (t) => {
   for (const node of [other, third]) {
     node.machine.promisedTerm = 2;
     // The next life has read an older term from its disk.
-    node.machine = new StoreStateMachine({}, { memory: node.memory });
+    node.machine = new StateMachine({}, { memory: node.memory });
     node.machine.promisedTerm = 1;
   }
 
@@ -175,7 +175,7 @@ test('the memory of a node that starts again is not read until it leads', (t) =>
   apply(leader.machine, 1, { commands: [set('k', 'before')] });
   t.is(read(reader, 'k'), 'before');
 
-  const machine = new StoreStateMachine({}, { memory: leader.memory });
+  const machine = new StateMachine({}, { memory: leader.memory });
   t.is(read(reader, 'k'), 'unreadable');
 
   apply(machine, 1, { commands: [set('k', 'after')] });
@@ -191,7 +191,7 @@ test('the newest revision stays the newest when the only node that has applied i
   apply(leader.machine, 1, { commands: [set('k', 1), set('k', 2)] });
   const { revision } = leader.machine;
 
-  leader.machine = new StoreStateMachine({}, { memory: leader.memory });
+  leader.machine = new StateMachine({}, { memory: leader.memory });
 
   t.is(reader.newestRevision, revision);
 });

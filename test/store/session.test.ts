@@ -61,7 +61,7 @@ function tableOf(sessions: number, limits: SessionLimits): SessionTable {
 }
 
 const idsOf = (table: SessionTable): number[] =>
-  Array.from(table.image, ({ clientId }) => clientId);
+  Array.from(table.snapshot, ({ clientId }) => clientId);
 
 test('the least recently used session goes first, in the order of the log', (t) => {
   const table = tableOf(3, { sessionsMax: 3 });

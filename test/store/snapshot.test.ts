@@ -3,25 +3,25 @@ import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import { isRaftError } from '../../src/errors.js';
 import { batchField } from '../../src/protocol/command.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, ask, type Batch, del, payloadOf, register, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { changesAfter } from '../replica/watcher.js';
 import { soak } from '../soak.js';
 
-function outcomes(machine: StoreStateMachine, index: number, ...batches: Batch[]): string[] {
+function outcomes(machine: StateMachine, index: number, ...batches: Batch[]): string[] {
   return apply(machine, index, ...batches).map(({ outcome }) => outcome);
 }
 
-function restored(machine: StoreStateMachine): StoreStateMachine {
-  const copy = new StoreStateMachine();
+function restored(machine: StateMachine): StateMachine {
+  const copy = new StateMachine();
   restore(copy, snapshotOf(machine));
   return copy;
 }
 
 /** A small state with everything in it. */
-function populated(): StoreStateMachine {
-  const machine = new StoreStateMachine();
+function populated(): StateMachine {
+  const machine = new StateMachine();
   apply(machine, 1, { commands: [register, register] });
   apply(machine, 2, {
     clientId: 2,
@@ -53,7 +53,7 @@ test('client records survive two compactions with plain writes between (pitfall 
 });
 
 test('an answer that is remembered does not say how much history this replica has', (t) => {
-  const machines = [new StoreStateMachine(), new StoreStateMachine()];
+  const machines = [new StateMachine(), new StateMachine()];
   const compact = (revision: number) => ({ kind: 'compact', key: '', args: [revision] }) as const;
 
   const answers = machines.map((machine, at) => {
@@ -74,10 +74,10 @@ test('an answer that is remembered does not say how much history this replica ha
 
 test('the next client gets the next id after a restore, and the oldest goes first', (t) => {
   const limits = { sessionsMax: 2 };
-  const machine = new StoreStateMachine(limits);
+  const machine = new StateMachine(limits);
   apply(machine, 1, { commands: [register, register] });
   apply(machine, 2, { clientId: 1, firstSerial: 1, commands: [set('a', 1)] });
-  const copy = new StoreStateMachine(limits);
+  const copy = new StateMachine(limits);
   restore(copy, snapshotOf(machine));
 
   t.deepEqual(apply(copy, 3, { commands: [register] })[0]?.result, [3, 0]);
@@ -132,7 +132,7 @@ test('equal states have equal digests and each difference makes another', (t) =>
 
 test('the order in which keys came does not count, what stands at which key does', (t) => {
   const digestOf = (...writes: ReturnType<typeof set>[]): string => {
-    const machine = new StoreStateMachine();
+    const machine = new StateMachine();
     // All in one revision.
     apply(machine, 1, { commands: [{ kind: 'atomic', key: '' }, ...writes] });
     return machine.digest();
@@ -145,7 +145,7 @@ test('the order in which keys came does not count, what stands at which key does
 });
 
 test('a snapshot has the state, and no more changes than the history keeps', (t) => {
-  const machine = new StoreStateMachine({ historyBytes: 2 ** 20 });
+  const machine = new StateMachine({ historyBytes: 2 ** 20 });
   for (let index = 1; index <= 300; index += 1) {
     const commands = Array.from({ length: 100 }, () => set('key', 'v'.repeat(100)));
     apply(machine, index, { commands });
@@ -159,7 +159,7 @@ test('a snapshot has the state, and no more changes than the history keeps', (t)
 });
 
 test('keys that come and go between the pieces of a snapshot are not in it twice, or missed', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   const keys = Array.from({ length: 100 }, (_, at) => `key${100 + at}`);
   apply(machine, 1, { commands: keys.map((key) => set(key, 'v'.repeat(10_000))) });
   const compact = { kind: 'compact', key: '', args: [machine.revision] } as const;
@@ -180,7 +180,7 @@ test('keys that come and go between the pieces of a snapshot are not in it twice
 });
 
 test('a restored store has the history, and knows where that ends', (t) => {
-  const machine = new StoreStateMachine({ historyBytes: 2 ** 20 });
+  const machine = new StateMachine({ historyBytes: 2 ** 20 });
   const commands = Array.from({ length: 3000 }, (_, at) =>
     set(`key${at % 7}`, `${at}`.repeat(250)),
   );
@@ -205,7 +205,7 @@ soak('100,000 clients with one write each cost less than 200 bytes a client', (t
     gc();
     return process.memoryUsage().heapUsed + process.memoryUsage().arrayBuffers;
   };
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   const registration = payloadOf([{ commands: [register] }]);
   const write = payloadOf([
     { clientId: 1, firstSerial: 1, commands: [set('key', new Uint8Array(1_000))] },
@@ -248,7 +248,7 @@ test('a snapshot that is cut, too long or of another kind changes nothing', (t) 
 test('a snapshot is bytes of its own, whatever is done to the machine or to them', (t) => {
   const machine = populated();
   const image = snapshotOf(machine);
-  const copy = new StoreStateMachine();
+  const copy = new StateMachine();
   restore(copy, image);
   const before = copy.digest();
 

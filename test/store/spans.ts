@@ -3,7 +3,7 @@
 import { codecs } from '../../src/api/codec.js';
 import { entriesOf } from '../../src/client/answers.js';
 import { commandFlag } from '../../src/protocol/command.js';
-import type { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import type { StateMachine } from '../../src/store/state-machine.js';
 import { ask } from '../protocol/batches.js';
 
 export interface Question {
@@ -15,7 +15,7 @@ export interface Question {
 }
 
 /** All entries of a span, page by page as a client reads them, or why there are none. */
-export function readSpan(machine: StoreStateMachine, question: Question): unknown {
+export function readSpan(machine: StateMachine, question: Question): unknown {
   const { revision, limit, isReverse } = question;
   const flags = isReverse ? commandFlag.isReverse : 0;
   const found: unknown[] = [];

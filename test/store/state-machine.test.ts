@@ -2,7 +2,7 @@ import test from 'ava';
 import { isRaftError } from '../../src/errors.js';
 import { BatchWriter } from '../../src/protocol/batch-writer.js';
 import type { ByteRange } from '../../src/protocol/bytes.js';
-import { StoreStateMachine } from '../../src/store/store-state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import {
   apply,
   applyEach,
@@ -18,23 +18,23 @@ import {
 } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
 
-function outcomes(machine: StoreStateMachine, index: number, ...batches: Batch[]): string[] {
+function outcomes(machine: StateMachine, index: number, ...batches: Batch[]): string[] {
   return apply(machine, index, ...batches).map(({ outcome }) => outcome);
 }
 
-function restored(machine: StoreStateMachine): StoreStateMachine {
-  const copy = new StoreStateMachine();
+function restored(machine: StateMachine): StateMachine {
+  const copy = new StateMachine();
   restore(copy, snapshotOf(machine));
   return copy;
 }
 
-function contents(machine: StoreStateMachine): Record<string, unknown> {
+function contents(machine: StateMachine): Record<string, unknown> {
   return Object.fromEntries(machine.entries());
 }
 
 /** A machine with a session for client 1. */
-function withClient(options: object = {}): StoreStateMachine {
-  const machine = new StoreStateMachine(options);
+function withClient(options: object = {}): StateMachine {
+  const machine = new StateMachine(options);
   apply(machine, 1, { commands: [register] });
   return machine;
 }
@@ -79,7 +79,7 @@ test('two clients with equal serial numbers do not know of each other', (t) => {
 });
 
 test('clients that register in one entry get different ids', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
 
   const answers = apply(machine, 7, { commands: [register] }, { commands: [register, register] });
 
@@ -119,7 +119,7 @@ test('a command that is sent again after its reply was lost is applied once (pit
 });
 
 test('conditional writes: created, mismatch, missing key', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   const put = (key: string, expected: unknown, value: unknown): Batch => ({
     commands: [{ kind: 'cas', key, expected, value }],
   });
@@ -210,7 +210,7 @@ test('a command that cannot be done is an outcome, and the batch goes on (pitfal
 });
 
 test('a store with all its keys accepts any value for them, and no way around the limit', (t) => {
-  const machine = new StoreStateMachine({ keysMax: 2 });
+  const machine = new StateMachine({ keysMax: 2 });
   const together: Command = { kind: 'atomic', key: '' };
   t.deepEqual(
     outcomes(machine, 1, { commands: [together, set('a', 1), set('b', 1), set('c', 1)] }),
@@ -303,7 +303,7 @@ test('100,000 commands in one batch are applied once and answered in short form'
 });
 
 test('reads are answered from the state, in the order of the keys', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   apply(machine, 1, { commands: [set('a', 'x'), set('é', { deep: [1] })] });
 
   t.deepEqual(ask(machine, 5, get('é'), get('none'), get('a')), [
@@ -314,7 +314,7 @@ test('reads are answered from the state, in the order of the keys', (t) => {
 });
 
 test('a read between two commands of an entry changes nothing, and writes are no reads', (t) => {
-  const machine = new StoreStateMachine();
+  const machine = new StateMachine();
   apply(machine, 1, { commands: [set('a', 1)] });
   const before = machine.digest();
 
@@ -331,7 +331,7 @@ test('a read between two commands of an entry changes nothing, and writes are no
 
 test('the limit of keys is checked', (t) => {
   for (const keysMax of [0, 1.5, 2 ** 23 + 1, Number.NaN]) {
-    const error = t.throws(() => new StoreStateMachine({ keysMax }));
+    const error = t.throws(() => new StateMachine({ keysMax }));
     t.true(isRaftError(error, 'RAFT_INVALID_OPTION'));
   }
 });

@@ -26,7 +26,7 @@ import { dataFormat } from '../../storage/format.js';
 import { type MemoryStorageBuffers, openMemoryStorage } from '../../storage/index.js';
 import { BackupReader, type BackupState } from '../../storage/snapshot/backup-file.js';
 import { snapshotBytesFor } from '../../store/capacity.js';
-import { readHeader } from '../../store/state-machine.js';
+import { readHeader } from '../../store/snapshot/state-snapshot.js';
 import { type Candidate, isKnown, look, resume } from '../directories/given-directory.js';
 import { inTurns } from '../directories/in-turns.js';
 import { replaceNodes } from '../directories/upgrade.js';

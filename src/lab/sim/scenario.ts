@@ -6,7 +6,7 @@
 import type { Consistency } from '../../protocol/frames.js';
 import type { ReplicaRecord } from '../../replica/boot.js';
 import { snapshotBytesFor } from '../../store/capacity.js';
-import type { StoreOptions } from '../../store/store-state-machine.js';
+import type { StoreOptions } from '../../store/state-machine.js';
 import type { OperationName } from '../check/event.js';
 import type { EarlyEnd } from '../faults/early-end.js';
 import type { PlannedFault } from '../faults/fault.js';

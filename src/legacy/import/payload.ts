@@ -3,13 +3,12 @@
  */
 import { calendarMs, nextTurn } from '../../clock.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
-import { op } from '../../protocol/command.js';
+import { anyRevision, op } from '../../protocol/command.js';
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { EncodedValue } from '../../protocol/value.js';
-import { anyRevision } from '../../store/contents.js';
 import { valueBytesOf, valueStartOf } from '../../store/keys/version.js';
 import { MachineHost } from '../../store/machine-host.js';
-import { StoreStateMachine } from '../../store/store-state-machine.js';
+import { StateMachine } from '../../store/state-machine.js';
 
 /** An export whose checksums are right. */
 export interface ExportedState {
@@ -42,7 +41,7 @@ export async function payloadOf(state: ExportedState, check: () => void): Promis
     const key = Buffer.from(JSON.stringify([place, name]));
     return [place, keeper((value) => commands.push({ code: op.command, key, value }))] as const;
   });
-  const store = new StoreStateMachine({}, { machines: new Map(hosts) });
+  const store = new StateMachine({}, { machines: new Map(hosts) });
   const intake = store.restore();
   for (const part of state.parts) {
     intake.write(part);
@@ -69,7 +68,7 @@ function keeper(restore: (state: Uint8Array) => void): MachineHost {
  * A key keeps its deadline. In an export of data format 2 it keeps the time that it had left. Keys
  * of threads are left out: these threads are gone.
  */
-function* setsOf({ records, leases, time }: StoreStateMachine): Generator<Command> {
+function* setsOf({ records, leases, time }: StateMachine): Generator<Command> {
   const nowMs = time.run === undefined ? time.nowMs : time.atCalendar(calendarMs());
   const { all, memory } = records;
   for (let key = records.next(all); key !== 0; key = records.next(all)) {

@@ -12,7 +12,7 @@ import type { ByteRange } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
 import { overdueMs } from '../../protocol/entry.js';
 import { ownerOf } from '../../protocol/frames.js';
-import type { StoreStateMachine } from '../../store/store-state-machine.js';
+import type { StateMachine } from '../../store/state-machine.js';
 
 /** A leader may hear of a client so much later than it gets the client's first command. */
 const newsMs = 1_000;
@@ -22,7 +22,7 @@ const ownersMax = 16;
 const commandBytes = 96;
 
 export interface LeaseExpiryOptions {
-  readonly machine: StoreStateMachine;
+  readonly machine: StateMachine;
   /** Names this run of the cluster. Threads of other runs are gone. */
   readonly run: string;
   /** When this life of the node began, on the monotonic clock that all nodes of the run share. */

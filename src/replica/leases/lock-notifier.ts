@@ -4,7 +4,7 @@
  */
 import { clientFrame, ownerOf } from '../../protocol/frames.js';
 import { type TicketState, type TicketUpdate, writeTicketUpdates } from '../../protocol/ticket.js';
-import type { TicketRow } from '../../store/leases/lock-table.js';
+import type { TicketRow } from '../../store/leases/lease-row.js';
 import type { Replies } from '../replies.js';
 
 /** News in one frame. It fits into the smallest entry, and so into every ring. */

@@ -2,8 +2,7 @@
 import { bytesOf, type SnapshotReader } from '../../protocol/snapshot-format.js';
 import type { Storage } from '../../storage/storage.js';
 import { reserveStoreMemory } from '../../store/memory/memory.js';
-import type { StateMachine } from '../../store/state-machine.js';
-import { StoreStateMachine } from '../../store/store-state-machine.js';
+import { StateMachine } from '../../store/state-machine.js';
 import type { ReplicaParts } from '../replica.js';
 
 /** Bytes of a snapshot that are read at once. */
@@ -45,7 +44,7 @@ export function readerForInstall({ machine, storage }: ReplicaParts): SnapshotRe
     },
     finish: () => {
       if (intake !== undefined) return intake.finish();
-      const empty = new StoreStateMachine({}, { memory: reserveStoreMemory(2 ** 20) });
+      const empty = new StateMachine({}, { memory: reserveStoreMemory(2 ** 20) });
       const clearing = machine.restore();
       clearing.write(bytesOf(empty.snapshot()));
       clearing.finish();

@@ -14,19 +14,9 @@ import { type Outcome, outcome } from '../../protocol/outcome.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import { revisionOf } from '../keys/version.js';
 import type { MachineHost } from '../machine-host.js';
-import type { Machines } from '../snapshot/contents-snapshot.js';
-import type { StoreTime } from '../store-time.js';
-import type { Budget, Work } from '../work.js';
-
-/** An import that is under way. Snapshots have it, too. */
-export interface StagedImport {
-  readonly id: string;
-  /** Its client has given up by then, or is gone. */
-  readonly endsAtMs: number;
-  /** They never change. */
-  readonly parts: Uint8Array[];
-  byteLength: number;
-}
+import type { State } from '../state.js';
+import type { Work } from '../work.js';
+import { changeKey } from './key-commands.js';
 
 /** Does `op.stage`. The first part of an import ends any other import. */
 export function stagePart(contents: Contents, command: BatchReader, nowMs: number): Outcome {
@@ -44,31 +34,19 @@ export function stagePart(contents: Contents, command: BatchReader, nowMs: numbe
   return outcome.done;
 }
 
-/** What an import replaces, the time of the store, and what is left of the turn. */
-export interface ImportTarget {
-  readonly contents: Contents;
-  readonly machines: Machines;
-  readonly time: StoreTime;
-  readonly budget: Budget;
-}
-
 /** Does `op.adopt`: replaces all of the state, or nothing. */
-export function* adoptImport(
-  target: ImportTarget,
-  command: BatchReader,
-  answer: AnswerWriter,
-): Work {
-  const { contents } = target;
+export function* adoptImport(state: State, command: BatchReader, answer: AnswerWriter): Work {
+  const { contents } = state;
   const staged = contents.staged?.id === command.key() ? contents.staged : undefined;
   if (staged !== undefined) contents.staged = undefined;
   if (staged?.byteLength !== command.argument(0)) {
     answer.push(outcome.mismatch);
     return;
   }
-  const states = yield* machineStatesIn(staged.parts, target);
+  const states = yield* machineStatesIn(staged.parts, state);
   if (states === undefined) answer.push(outcome.refused);
   else if (replaceMachines(states, answer)) {
-    yield* replaceKeys(staged.parts, target);
+    yield* replaceKeys(staged.parts, state);
     answer.push(outcome.ok);
   }
 }
@@ -97,15 +75,15 @@ function* commandsIn(parts: readonly Uint8Array[]): Generator<BatchReader> {
 /** `undefined` if a state is for another machine, or if the bytes are no payload. */
 function* machineStatesIn(
   parts: readonly Uint8Array[],
-  { machines, budget }: ImportTarget,
+  { machines, budget }: State,
 ): Work<Map<MachineHost, Buffer> | undefined> {
   const states = new Map<MachineHost, Buffer>();
   try {
     for (const command of commandsIn(parts)) {
       if (budget.spend(stepsOf(command))) yield;
       if (command.op !== op.command) continue;
-      const [place, name] = JSON.parse(command.key()) as [string, string];
-      const machine = machines.get(place);
+      const [slot, name] = JSON.parse(command.key()) as [string, string];
+      const machine = machines.get(slot);
       if (machine === undefined || (name !== '' && name !== machine.name)) return undefined;
       states.set(machine, Buffer.from(command.bytes.subarray(command.keyEnd, command.valueEnd)));
     }
@@ -137,14 +115,11 @@ function replaceMachines(states: ReadonlyMap<MachineHost, Buffer>, answer: Answe
   return true;
 }
 
-function* replaceKeys(
-  parts: readonly Uint8Array[],
-  { contents, time, budget }: ImportTarget,
-): Work {
+function* replaceKeys(parts: readonly Uint8Array[], { contents, time, budget }: State): Work {
   const { records, leases } = contents;
   records.revision += 1;
   for (const command of commandsIn(parts)) {
-    if (command.op === op.set) contents.do(command, time);
+    if (command.op === op.set) changeKey(contents, command, time);
     if (budget.spend(stepsOf(command))) yield;
   }
   const { all } = records;

@@ -4,8 +4,8 @@
 
 import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
 import type { Contents } from '../contents.js';
+import type { Machines } from '../machine-host.js';
 import { addEntry } from '../queries/range-read.js';
-import type { Machines } from '../snapshot/contents-snapshot.js';
 import type { Work } from '../work.js';
 import { Digest } from './digest.js';
 
@@ -13,7 +13,7 @@ import { Digest } from './digest.js';
 const lookBytes = 16;
 
 /** Reads the contents of this moment a piece at a time, while they go on changing. */
-export function* digestOf(contents: Contents, machines: Machines): Work<string> {
+export function* digestContents(contents: Contents, machines: Machines): Work<string> {
   const { records, leases, compacted, staged } = contents;
   const { revision, history } = records;
   const { rows } = leases;

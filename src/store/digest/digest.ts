@@ -4,41 +4,9 @@
  * function must never change.
  */
 import { viewOf } from '../../protocol/bytes.js';
-import type { SessionTable } from '../sessions/session.js';
-import type { Work } from '../work.js';
 
 const seeds = [0x811c9dc5, 0x9e3779b9] as const;
 const primes = [0x01000193, 0x85ebca6b] as const;
-
-/** Bytes that are read in one turn. */
-const turnBytes = 2 ** 17;
-
-/**
- * Returns the work of adding the sessions of this moment. The order counts: they are evicted in it.
- */
-export function digestSessions(sessions: SessionTable, digest: Digest): Work {
-  const { image, evicted } = sessions;
-  const shards = evicted.images;
-  digest.number(sessions.lastClientId);
-  return (function* () {
-    let bytes = 0;
-    for (const { clientId, usedAtMs, floor, highest, answers } of image) {
-      for (const number of [clientId, Math.floor(usedAtMs), floor, highest]) digest.number(number);
-      for (const [firstSerial, answer] of answers) {
-        digest.number(firstSerial);
-        digest.all(answer);
-        bytes += answer.length;
-      }
-      if (bytes < turnBytes) continue;
-      bytes = 0;
-      yield;
-    }
-    for (const [, rows] of shards) {
-      digest.all(rows);
-      if (rows.length >= turnBytes / 64) yield;
-    }
-  })();
-}
 
 export function digestBytes(bytes: Uint8Array): string {
   const digest = new Digest();

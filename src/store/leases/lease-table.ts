@@ -10,21 +10,8 @@ import { type Due, DueHeap } from '../../due-heap.js';
 import { firstDeadlineId } from '../../protocol/entry.js';
 import { type TicketState, ticketState } from '../../protocol/ticket.js';
 import type { Budget, Work } from '../work.js';
-import { isTicket, LockTable, type TicketRow } from './lock-table.js';
-
-/** A lease. It never changes, so a snapshot needs no copy of it. */
-export interface LeaseRow {
-  readonly leaseId: number;
-  readonly ttlMs: number;
-  /** Infinity while its thread lives. */
-  readonly endsAtMs: number;
-  /** Names the thread; empty for none. */
-  readonly owner: string;
-  /** The number that its thread has given it. Data format 2 has none. */
-  readonly ticket?: number;
-  /** Data format 2 has such a lease for each `ttlMs`. It ends when no key has it any more. */
-  readonly isOfWrite: boolean;
-}
+import { isTicket, type LeaseRow, type TicketRow } from './lease-row.js';
+import { LockTable } from './lock-table.js';
 
 const leaseIdMax = firstDeadlineId - 1;
 /** Ends that may be out of date, besides two for each lease. */

@@ -4,14 +4,8 @@
  * A ticket is a lease without keys (`lease-table.ts`), so it ends as a lease does. Joining and
  * leaving take the same time however long the line is.
  */
-import type { LeaseRow } from './lease-table.js';
-
-/** A lease that stands in the line of a lock. */
-export interface TicketRow extends LeaseRow {
-  readonly lock: string;
-  /** The revision at which it joined. */
-  readonly token: number;
-}
+import { type TicketUpdate, ticketState } from '../../protocol/ticket.js';
+import type { TicketRow } from './lease-row.js';
 
 /** A held lock: its name, the token of its holder, and the number of those who wait. */
 export type LockRow = readonly [name: string, token: number, waiters: number];
@@ -36,10 +30,6 @@ interface Line {
 }
 
 const shardCount = 256;
-
-export function isTicket(lease: LeaseRow): lease is TicketRow {
-  return 'lock' in lease;
-}
 
 export class LockTable {
   /** By the hash of their names, so that they can be listed a part at a time. */
@@ -66,6 +56,12 @@ export class LockTable {
 
   isHolder({ lock, leaseId }: TicketRow): boolean {
     return this.holderOf(lock) === leaseId;
+  }
+
+  /** What the thread of a ticket is told about it. */
+  updateOf(row: TicketRow): TicketUpdate {
+    const state = this.isHolder(row) ? ticketState.held : ticketState.waiting;
+    return { ticket: row.ticket ?? 0, token: row.token, state };
   }
 
   join({ lock, leaseId, token }: TicketRow): void {

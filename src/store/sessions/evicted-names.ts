@@ -91,12 +91,12 @@ export class EvictedNames {
   }
 
   /** The shards of this moment, in their order. Nothing in them changes later. */
-  get images(): ShardSnapshot[] {
-    const images = Array.from(this.#shards, ([number, shard]): ShardSnapshot => {
+  get snapshot(): ShardSnapshot[] {
+    const shards = Array.from(this.#shards, ([number, shard]): ShardSnapshot => {
       shard.isShared = true;
       return [number, new Uint8Array(shard.numbers.buffer, 0, 8 * shard.length)];
     });
-    return images.sort(([a], [b]) => a - b);
+    return shards.sort(([a], [b]) => a - b);
   }
 
   /** Adds a shard of a snapshot. */

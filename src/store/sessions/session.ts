@@ -305,7 +305,7 @@ export class SessionTable {
   }
 
   /** All sessions of this moment, from least to most recently used; those with a name come last. */
-  get image(): SessionsSnapshot {
+  get snapshot(): SessionsSnapshot {
     const all = [...this.#unnamed.sessions.values(), ...this.#named.sessions.values()];
     const copies = all.map(({ copy }) => copy);
     return {

@@ -16,15 +16,19 @@ import {
   type StateSnapshot,
   valuePieces,
 } from '../../protocol/snapshot-format.js';
-import type { StagedImport } from '../commands/import-commands.js';
-import type { Contents } from '../contents.js';
+import type { Contents, StagedImport } from '../contents.js';
 import type { Records } from '../keys/records.js';
-import type { LeaseRow } from '../leases/lease-table.js';
-import type { MachineHost, MachineReader } from '../machine-host.js';
+import type { LeaseRow } from '../leases/lease-row.js';
+import type { MachineHost, MachineReader, Machines } from '../machine-host.js';
 import { addEntry } from '../queries/range-read.js';
-import type { ContentsReader } from '../state-machine.js';
 
-export type Machines = ReadonlyMap<string, MachineHost>;
+/** Reads the contents of an image. */
+export interface ContentsReader {
+  /** Reads what has arrived, as far as it is complete. */
+  read(cursor: PieceCursor): void;
+  /** Replaces the states of the machines. Throws `RAFT_STORAGE_CORRUPT` if something is missing. */
+  finish(): void;
+}
 
 /** Bytes of changes that even the snapshot of a full store has room for. */
 const changesBytesMin = 2 ** 20;
@@ -50,7 +54,7 @@ interface Numbers {
   readonly staged?: Omit<StagedImport, 'parts'> & { readonly parts: number };
 }
 
-export function snapshotOf(
+export function contentsSnapshotOf(
   contents: Contents,
   machines: Machines,
   bytesMax: number,
@@ -130,12 +134,8 @@ function* entriesOf(records: Records, from: number, to: number): Generator<Uint8
   return undefined;
 }
 
-/** Reads what `snapshotOf` wrote into contents that are empty. */
-export function contentsReaderOf(
-  contents: Contents,
-  machines: Machines,
-  done: () => void,
-): ContentsReader {
+/** Reads what `contentsSnapshotOf` wrote into contents that are empty. */
+export function contentsReaderOf(contents: Contents, machines: Machines): ContentsReader {
   const { records, leases } = contents;
   const entry = new EntryReader();
   /** Of the machines, in the order in which they were written. */
@@ -188,7 +188,6 @@ export function contentsReaderOf(
       if (!isComplete) throw corruptSnapshot('its end is missing');
       records.revision = numbers?.revision ?? 0;
       for (const part of parts) part.finish();
-      done();
     },
   };
 }

@@ -1,0 +1,91 @@
+/**
+ * Gives each command to the code that does it.
+ *
+ * Every command that changes keys takes one revision, however many keys it changes. An atomic batch
+ * counts as one command.
+ */
+import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
+import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import { outcome } from '../../protocol/outcome.js';
+import { explain } from '../queries/explain.js';
+import type { State } from '../state.js';
+import type { Work } from '../work.js';
+import { doAtomically } from './atomic-batch.js';
+import { setClock } from './clock-commands.js';
+import { adoptImport, stagePart } from './import-commands.js';
+import { changeKey, deleteSpan, isForKeys, problemWith } from './key-commands.js';
+import { doForLeases, isForLeases } from './lease-commands.js';
+import { exceeds } from './quota.js';
+
+/**
+ * Does the command at the reader, and adds its outcome to the answer. A command that may have to
+ * pause returns its work instead. `index` is that of its entry.
+ */
+export function doCommand(
+  state: State,
+  command: BatchReader,
+  index: number,
+  answer: AnswerWriter,
+): Work | undefined {
+  const { contents } = state;
+  const mayExceed = contents.bytesMax < Number.POSITIVE_INFINITY || command.op === op.full;
+  if (mayExceed && exceeds(command, contents)) answer.push(outcome.full);
+  else if (command.op === op.set || isForKeys(command)) doForKey(state, command, answer);
+  else return doOther(state, command, index, answer);
+  return undefined;
+}
+
+function doForKey({ contents, time }: State, command: BatchReader, answer: AnswerWriter): void {
+  const problem = problemWith(contents, command);
+  if (problem !== undefined) {
+    explain(contents, problem, command, answer);
+    return;
+  }
+  contents.records.revision += 1;
+  const code = changeKey(contents, command, time);
+  if (code !== outcome.ok) contents.records.revision -= 1;
+  answer.push(code, contents.result);
+}
+
+function doOther(
+  state: State,
+  command: BatchReader,
+  index: number,
+  answer: AnswerWriter,
+): Work | undefined {
+  if (isForLeases(command)) return doForLeases(state, command, answer);
+  if (command.op === op.atomic) return doAtomically(state, command, answer);
+  if (command.op === op.deleteSpan) return doForSpan(state, command, answer);
+  if (command.op === op.clock || command.op === op.calendar)
+    return setClock(state, command, answer);
+  if (command.op === op.adopt) return adoptImport(state, command, answer);
+  const { contents, machines, time } = state;
+  const machine = command.op === op.command ? machines.get(command.key()) : undefined;
+  if (machine !== undefined) machine.do(command, index, time.calendarMs, answer);
+  else if (command.op === op.register && command.clientId === 0) register(state, command, answer);
+  else if (command.op === op.claim) answer.push(outcome.claimed);
+  else if (command.op === op.stage) answer.push(stagePart(contents, command, time.nowMs));
+  else if (command.op === op.limit) setLimit(state, command, answer);
+  else answer.push(outcome.refused);
+  return undefined;
+}
+
+function* doForSpan({ contents, budget }: State, command: BatchReader, answer: AnswerWriter): Work {
+  contents.records.revision += 1;
+  const code = yield* deleteSpan(contents, command, budget);
+  if (code !== outcome.ok) contents.records.revision -= 1;
+  answer.push(code, contents.result);
+}
+
+function register({ sessions, time }: State, command: BatchReader, answer: AnswerWriter): void {
+  const session = command.has(commandFlag.hasArguments)
+    ? sessions.resume(command.key(), time.sessionMs)
+    : sessions.register(command.key(), time.sessionMs);
+  if (session === undefined) answer.push(outcome.full);
+  else answer.push(outcome.registered, numbersAsBytes(session.clientId, session.highest));
+}
+
+function setLimit({ contents }: State, command: BatchReader, answer: AnswerWriter): void {
+  contents.bytesMax = command.argument(0);
+  answer.push(outcome.done);
+}

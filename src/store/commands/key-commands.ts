@@ -1,0 +1,219 @@
+/**
+ * What each command does to the keys.
+ *
+ * A command is first judged and then done. So commands that belong together are judged as a whole
+ * before any of them has an effect.
+ */
+import { numbersAsBytes } from '../../protocol/answer.js';
+import { bytesIn } from '../../protocol/bytes.js';
+import { anyRevision, type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import { firstDeadlineId, leaseOfDeadline } from '../../protocol/entry.js';
+import { isExpected } from '../../protocol/expected-value.js';
+import { numberAt, numberLike } from '../../protocol/number.js';
+import { type Outcome, outcome } from '../../protocol/outcome.js';
+import { type Contents, stateBytesMax } from '../contents.js';
+import { revisionOf, valueBytesOf, valueStartOf } from '../keys/version.js';
+import type { StoreTime } from '../store-time.js';
+import type { Budget, Work } from '../work.js';
+
+const keyOps: ReadonlySet<number> = new Set([
+  op.set,
+  op.cas,
+  op.increment,
+  op.delete,
+  op.check,
+  op.compact,
+]);
+
+/** Whether `changeKey` does this command. */
+export function isForKeys(command: BatchReader): boolean {
+  return keyOps.has(command.op);
+}
+
+/** Whether a command of an atomic batch makes a new key. */
+export function isNew(contents: Contents, command: BatchReader): boolean {
+  const isWrite = command.op === op.set || command.op === op.increment;
+  return isWrite && contents.records.newest(contents.keyOf(command)) === 0;
+}
+
+/** Why a command cannot be done, after `added` new keys; `undefined` if it can. */
+export function problemWith(
+  contents: Contents,
+  command: BatchReader,
+  added = 0,
+): Outcome | undefined {
+  switch (command.op) {
+    case op.set:
+      if (!command.has(commandFlag.hasArguments)) return capacityProblem(contents, command, added);
+      if (!hasRevision(contents, command)) return outcome.mismatch;
+      if (!hasLease(contents, command.argument(1))) return outcome.leaseEnded;
+      return capacityProblem(contents, command, added);
+    case op.cas:
+      if (!hasExpectedValue(contents, command)) return outcome.mismatch;
+      return command.has(commandFlag.deletes)
+        ? undefined
+        : capacityProblem(contents, command, added);
+    case op.increment:
+      if (sum(contents, command) === undefined) return outcome.notNumber;
+      return capacityProblem(contents, command, added);
+    case op.delete:
+    case op.check:
+      return hasRevision(contents, command) ? undefined : outcome.mismatch;
+    case op.compact:
+      if (command.argument(0) > contents.records.revision) return outcome.future;
+      return command.argument(0) > contents.compacted ? undefined : outcome.compacted;
+    case op.deleteSpan:
+      return undefined;
+    default:
+      return outcome.refused;
+  }
+}
+
+/** Does a command without a problem, as a part of the newest revision. Not `op.deleteSpan`. */
+export function changeKey(contents: Contents, command: BatchReader, time: StoreTime): Outcome {
+  contents.result = undefined;
+  switch (command.op) {
+    case op.set:
+      if (!command.has(commandFlag.hasArguments)) return set(contents, command, 0);
+      return set(
+        contents,
+        command,
+        leaseFor(contents, command.argument(2), time) || command.argument(1),
+      );
+    case op.cas:
+      if (!command.has(commandFlag.deletes)) return set(contents, command, 0);
+      // It expected no key, and there is none.
+      return deleteKey(contents, command) === outcome.ok ? outcome.ok : outcome.done;
+    case op.increment:
+      return increment(contents, command, time);
+    case op.delete:
+      return deleteKey(contents, command);
+    case op.compact:
+      contents.compacted = command.argument(0);
+      return outcome.done;
+    default:
+      return outcome.done;
+  }
+}
+
+/** As `changeKey`, for `op.deleteSpan`. */
+export function* deleteSpan(
+  contents: Contents,
+  command: BatchReader,
+  budget: Budget,
+): Work<Outcome> {
+  const { records } = contents;
+  const stretch = records.stretchOf(command);
+  let count = 0;
+  // A deleted key stays in the order until its history is forgotten.
+  for (let key = records.next(stretch); key !== 0; key = records.next(stretch)) {
+    if (records.newest(key) !== 0) {
+      records.delete(key);
+      count += 1;
+    }
+    if (budget.spend()) yield;
+  }
+  contents.result = numbersAsBytes(count);
+  return count > 0 ? outcome.ok : outcome.absent;
+}
+
+/** A deadline counts as long as a key has it. */
+function hasLease(contents: Contents, leaseId: number): boolean {
+  if (leaseId >= firstDeadlineId) return contents.records.leased.firstOf(leaseId) !== 0;
+  return leaseId === 0 || contents.leases.get(leaseId) !== undefined;
+}
+
+/** Whether a key has the revision that the command requires; 0 for a key without a value. */
+function hasRevision(contents: Contents, command: BatchReader): boolean {
+  const wanted = command.has(commandFlag.hasArguments) ? command.argument(0) : anyRevision;
+  if (wanted === anyRevision) return true;
+  const version = contents.records.newest(contents.keyOf(command));
+  return wanted === (version === 0 ? 0 : revisionOf(contents.records.memory, version));
+}
+
+function hasExpectedValue(contents: Contents, command: BatchReader): boolean {
+  const { records } = contents;
+  const version = records.newest(contents.keyOf(command));
+  if (command.has(commandFlag.expectsAbsent) || version === 0) {
+    return command.has(commandFlag.expectsAbsent) && version === 0;
+  }
+  const start = valueStartOf(version);
+  const end = start + valueBytesOf(records.memory, version);
+  const { bytes, valueEnd, argumentsEnd } = command;
+  const isHash = command.has(commandFlag.expectsHash);
+  const stored = records.memory.bytes;
+  if (!isHash && stored.compare(bytes, valueEnd, argumentsEnd, start, end) === 0) return true;
+  return isExpected(bytesIn({ bytes: stored, start, end }), {
+    bytes: bytesIn({ bytes, start: valueEnd, end: argumentsEnd }),
+    isHash,
+    isOfBalsa: command.has(commandFlag.isOfBalsa),
+  });
+}
+
+/**
+ * A store with all its keys still accepts any value for them. One with all its bytes accepts
+ * those that are not longer.
+ */
+function capacityProblem(
+  contents: Contents,
+  command: BatchReader,
+  added: number,
+): Outcome | undefined {
+  const { records } = contents;
+  const hasBytes = records.byteLength + command.valueEnd - command.keyStart <= stateBytesMax;
+  if (hasBytes && records.size + added < contents.keysMax) return undefined;
+  const version = records.newest(contents.keyOf(command));
+  if (version === 0) return outcome.full;
+  const isLonger = command.valueEnd - command.keyEnd > valueBytesOf(records.memory, version);
+  return isLonger && !hasBytes ? outcome.full : undefined;
+}
+
+function set(contents: Contents, command: BatchReader, leaseId: number): Outcome {
+  const { keyStart, keyEnd, valueEnd } = command;
+  const key = contents.records.findNext(command);
+  contents.records.set(key, command, keyStart, keyEnd, keyEnd, valueEnd, leaseId);
+  return outcome.ok;
+}
+
+/** 0 for no time limit. A log of data format 2 is replayed with the leases that it opened. */
+function leaseFor(contents: Contents, ttlMs: number, { run, nowMs }: StoreTime): number {
+  if (ttlMs === 0) return 0;
+  if (run !== undefined) return leaseOfDeadline(nowMs + ttlMs);
+  return contents.leases.open(nowMs, { ttlMs, owner: '', isOfWrite: true }).leaseId;
+}
+
+function deleteKey(contents: Contents, command: BatchReader): Outcome {
+  const key = contents.keyOf(command);
+  if (contents.records.newest(key) === 0) return outcome.absent;
+  contents.records.delete(key);
+  return outcome.ok;
+}
+
+/** The number after an increment; `undefined` if it would not be a finite number. */
+function sum(contents: Contents, command: BatchReader): number | undefined {
+  const { records } = contents;
+  const by = numberAt(command.bytes, command.keyEnd, command.valueEnd);
+  const version = records.newest(contents.keyOf(command));
+  if (version === 0 || by === undefined) return by;
+  const start = valueStartOf(version);
+  const end = start + valueBytesOf(records.memory, version);
+  const number = numberAt(records.memory.bytes, start, end);
+  return number !== undefined && Number.isFinite(number + by) ? number + by : undefined;
+}
+
+function increment(contents: Contents, command: BatchReader, time: StoreTime): Outcome {
+  const { bytes, keyStart, keyEnd } = command;
+  const number = numberLike(bytes[keyEnd], sum(contents, command) ?? 0);
+  const pair = Buffer.concat([bytes.subarray(keyStart, keyEnd), number]);
+  const source = { bytes: pair, view: new DataView(pair.buffer, pair.byteOffset, pair.length) };
+  const keyBytes = keyEnd - keyStart;
+  const key = contents.keyOf(command);
+  const version = contents.records.newest(key);
+  const leaseId =
+    version === 0
+      ? leaseFor(contents, command.argument(0), time)
+      : contents.records.leaseOf(version);
+  contents.records.set(key, source, 0, keyBytes, keyBytes, pair.length, leaseId);
+  contents.result = number;
+  return outcome.ok;
+}

@@ -1,0 +1,200 @@
+/**
+ * Applies the batches of a log entry. A batch is done once, however often it comes, and each repeat
+ * gets the first answer (dissertation §6.3).
+ *
+ *     batch ──> expiry ──> session: seen before? ──no──> commands ──> answer, kept for repeats
+ *                                      └──yes──> the first answer, or that it is forgotten
+ *
+ * An entry that changes many keys is applied over several turns (`work.ts`).
+ */
+import { RaftError } from '../errors.js';
+import { AnswerWriter } from '../protocol/answer.js';
+import { type ByteRange, copyOf } from '../protocol/bytes.js';
+import { BatchReader, op } from '../protocol/command.js';
+import { type Outcome, outcome } from '../protocol/outcome.js';
+import { beginFormat2Term } from './commands/clock-commands.js';
+import { doCommand } from './commands/dispatch.js';
+import { expire, nextEndMs } from './expiry.js';
+import type { Publisher } from './publisher.js';
+import type { Session } from './sessions/session.js';
+import type { State } from './state.js';
+import type { Work } from './work.js';
+
+/** Where an entry stands in the log. */
+export interface EntryPosition {
+  readonly index: number;
+  readonly term: number;
+}
+
+/** The entry that is being applied, and how far its present batch has come. */
+interface OpenEntry extends EntryPosition {
+  readonly answered: ((answer: Uint8Array) => void) | undefined;
+  commands: number;
+  stage: 'next' | 'open' | 'commands' | 'answer';
+  session: Session | undefined;
+  /** The revision before the batch. */
+  revision: number;
+  answer: Uint8Array | undefined;
+  /** What has to end before the stage goes on. */
+  work: Work | undefined;
+}
+
+export class EntryApplier {
+  readonly #state: State;
+  readonly #publisher: Publisher;
+  readonly #reader = new BatchReader();
+  readonly #answer = new AnswerWriter();
+  /** The newest entry that was applied since the start or the last `reset`. */
+  #lastApplied = 0;
+  /** An entry that has paused. */
+  #paused: OpenEntry | undefined;
+
+  constructor(state: State, publisher: Publisher) {
+    this.#state = state;
+    this.#publisher = publisher;
+  }
+
+  get isBusy(): boolean {
+    return this.#paused !== undefined;
+  }
+
+  /** A snapshot has replaced the state. */
+  reset(): void {
+    this.#paused = undefined;
+    this.#lastApplied = 0;
+  }
+
+  /** See `StateMachine.apply`. */
+  apply(
+    payload: ByteRange,
+    { index, term }: EntryPosition,
+    answered?: (answer: Uint8Array) => void,
+  ): number {
+    if (!(index > this.#lastApplied && Number.isSafeInteger(index))) {
+      const expected = `a log index after ${this.#lastApplied}`;
+      throw new RaftError('RAFT_BROKEN_INVARIANT', `apply expects ${expected}, not ${index}`);
+    }
+    this.#reader.reset(payload);
+    // This reads every command, and so a malformed payload throws before it has an effect.
+    this.#state.contents.records.foresee(this.#reader);
+    this.#lastApplied = index;
+    this.#reader.reset(payload);
+    const entry: OpenEntry = {
+      index,
+      term,
+      answered,
+      commands: 0,
+      stage: 'next',
+      session: undefined,
+      revision: 0,
+      answer: undefined,
+      work: undefined,
+    };
+    if (this.#proceed(entry)) return entry.commands;
+    this.#reader.detach();
+    this.#paused = entry;
+    return 0;
+  }
+
+  /** See `StateMachine.resume`. */
+  resume(): number {
+    const entry = this.#paused;
+    if (entry === undefined || !this.#proceed(entry)) return 0;
+    this.#paused = undefined;
+    return entry.commands;
+  }
+
+  /** False if the entry has to pause. This is no generator, which would slow down single writes. */
+  #proceed(entry: OpenEntry): boolean {
+    for (;;) {
+      if (entry.work !== undefined && !entry.work.next().done) return false;
+      entry.work = undefined;
+      if (entry.stage === 'next') {
+        if (!this.#reader.nextBatch()) break;
+        entry.work = this.#beginBatch(entry);
+      } else if (entry.stage === 'open') {
+        entry.work = this.#openBatch(entry);
+      } else if (entry.stage === 'commands') {
+        entry.work = this.#doNext(entry.index) ?? this.#endBatch(entry);
+      } else {
+        entry.stage = 'next';
+        entry.answered?.(entry.answer as Uint8Array);
+      }
+    }
+    this.#state.sessions.sweep(entry.index, this.#state.time.sessionMs);
+    return true;
+  }
+
+  /** The time of the batch comes first, and ends what is due. */
+  #beginBatch(entry: OpenEntry): Work | undefined {
+    const batch = this.#reader;
+    const state = this.#state;
+    const { time } = state;
+    entry.stage = 'open';
+    entry.commands += batch.count;
+    time.advance(batch.timeMs);
+    const isFormat2Term = entry.term > state.term && time.run === undefined;
+    state.term = entry.term;
+    if (isFormat2Term) return beginFormat2Term(state);
+    return nextEndMs(state.contents) <= time.nowMs ? expire(state) : undefined;
+  }
+
+  /** A batch that its session knows gets its earlier answer, and skips its commands. */
+  #openBatch(entry: OpenEntry): Work | undefined {
+    const batch = this.#reader;
+    const { clientId } = batch;
+    const { sessions, time, contents } = this.#state;
+    entry.session = clientId === 0 ? undefined : sessions.open(clientId, batch, time.sessionMs);
+    entry.answer = clientId === 0 ? undefined : this.#earlierAnswer(entry.session, entry.index);
+    entry.stage = entry.answer === undefined ? 'commands' : 'answer';
+    if (entry.answer !== undefined) return this.#publisher.publish();
+    entry.revision = contents.records.revision;
+    this.#answer.begin();
+    return undefined;
+  }
+
+  #endBatch(entry: OpenEntry): Work | undefined {
+    const batch = this.#reader;
+    const { firstSerial, count } = batch;
+    const { session } = entry;
+    const answer = copyOf(this.#answer.finish(entry.index, entry.revision));
+    // A batch without commands has no serial number.
+    if (session && count > 0) this.#state.sessions.keep(session, firstSerial, answer);
+    if (count === 1 && (batch.op === op.clock || batch.op === op.limit)) entry.commands -= 1;
+    entry.answer = answer;
+    entry.stage = 'answer';
+    return this.#publisher.publish();
+  }
+
+  /** The answer to a batch that must not be applied; `undefined` for a new one. */
+  #earlierAnswer(session: Session | undefined, index: number): Uint8Array | undefined {
+    const batch = this.#reader;
+    if (session === undefined) return this.#refuse(batch, index, outcome.sessionExpired);
+    if (batch.firstSerial >= session.floor) return session.recall(batch.firstSerial);
+    return this.#refuse(batch, index, outcome.answeredLongAgo);
+  }
+
+  /** Does commands up to the end of the batch, or up to work that may pause. Returns that work. */
+  #doNext(index: number): Work | undefined {
+    const batch = this.#reader;
+    const answer = this.#answer;
+    const state = this.#state;
+    while (batch.nextCommand()) {
+      const work = doCommand(state, batch, index, answer);
+      if (work) return work;
+      if (state.budget.spend()) return pause();
+    }
+    return undefined;
+  }
+
+  /** The answer to a batch of which nothing is applied. */
+  #refuse({ count }: BatchReader, index: number, code: Outcome): Uint8Array {
+    this.#answer.begin();
+    for (let left = count; left > 0; left -= 1) this.#answer.push(code);
+    return copyOf(this.#answer.finish(index, this.#state.contents.records.revision));
+  }
+}
+
+function* pause(): Work {
+  yield;
+}

@@ -1,0 +1,58 @@
+/**
+ * Lets readers in other threads see each batch once it is whole, and frees the history that nobody
+ * needs any more.
+ */
+import type { State } from './state.js';
+import type { Work } from './work.js';
+
+/** Changes that are published in the time of one step of work. */
+const publishedPerStep = 16;
+/** Changes that each batch may forget besides as many as it has made. */
+const forgottenMin = 64;
+/** Changes whose forgetting may wait for the end of the turn. */
+const unforgottenMax = 2_048;
+
+export class Publisher {
+  readonly #state: State;
+  /** Changes that the next `tidy` may forget, to keep pace with the writes. */
+  #unforgotten = 0;
+
+  constructor(state: State) {
+    this.#state = state;
+  }
+
+  /** A batch is done, and is about to be answered. Lets readers see it, or returns that work. */
+  publish(): Work | undefined {
+    const { records, compacted } = this.#state.contents;
+    const { unpublished } = records;
+    const { left } = this.#state.budget;
+    if (unpublished > publishedPerStep * Math.max(left, forgottenMin)) return this.#publishSlowly();
+    records.publish();
+    this.#unforgotten += Math.min(unpublished, Math.max(left, 0)) + forgottenMin;
+    // Mostly the answers leave first, and `tidy` follows. A long entry cannot wait for that.
+    const hasBudget = left < Number.POSITIVE_INFINITY;
+    if (hasBudget && this.#unforgotten <= unforgottenMax) return undefined;
+    records.forget(compacted, hasBudget ? this.#unforgotten : left);
+    this.#unforgotten = 0;
+    return undefined;
+  }
+
+  /** See `StateMachine.tidy`. */
+  tidy(): boolean {
+    const { records, compacted } = this.#state.contents;
+    const extra = records.history.hasMore ? Math.max(this.#state.budget.left, 0) : 0;
+    if (this.#unforgotten + extra > 0) records.forget(compacted, this.#unforgotten + extra);
+    this.#unforgotten = 0;
+    return records.history.hasMore;
+  }
+
+  *#publishSlowly(): Work {
+    const { records, compacted } = this.#state.contents;
+    while (records.unpublished > 0) {
+      records.prepublish(Math.min(records.unpublished, publishedPerStep));
+      if (this.#state.budget.spend()) yield;
+    }
+    records.publish();
+    records.forget(compacted, forgottenMin);
+  }
+}

@@ -1,0 +1,65 @@
+/** What can be read of leases and locks. */
+import type { AnswerWriter } from '../../protocol/answer.js';
+import type { BatchReader } from '../../protocol/command.js';
+import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
+import { outcome } from '../../protocol/outcome.js';
+import { type TicketUpdate, writeTicketUpdates } from '../../protocol/ticket.js';
+import type { Contents } from '../contents.js';
+import { isTicket } from '../leases/lease-row.js';
+import type { LeaseTable } from '../leases/lease-table.js';
+import type { StoreTime } from '../store-time.js';
+
+/** Locks in one page of their list, and leases in one piece of theirs. */
+const rowsWanted = 2_000;
+
+/** Answers `op.locks` with a `LockPage` as JSON. */
+export function readLocks(
+  { locks }: LeaseTable,
+  question: BatchReader,
+  answer: AnswerWriter,
+): void {
+  answer.push(
+    outcome.ok,
+    Buffer.from(JSON.stringify(locks.page(question.argument(0), rowsWanted))),
+  );
+}
+
+/** Answers `op.tickets`. */
+export function readTickets(leases: LeaseTable, question: BatchReader, answer: AnswerWriter): void {
+  const owner = question.key();
+  const { tickets, held } = leases.countsOf(owner);
+  if (tickets === question.argument(0) && held === question.argument(1)) {
+    answer.push(outcome.done);
+    return;
+  }
+  const updates: TicketUpdate[] = [];
+  for (let at = 2; question.argument(at) !== 0; at += 1) {
+    const row = leases.byTicket(owner, question.argument(at));
+    if (row !== undefined && isTicket(row)) updates.push(leases.locks.updateOf(row));
+  }
+  answer.push(outcome.ok, writeTicketUpdates(updates));
+}
+
+/**
+ * Pairs of numbers: each lease and each deadline, and the ms until it ends. That of a living thread
+ * has all its time. The store may change between the pieces.
+ */
+export function* timesLeft(
+  { leases, records }: Contents,
+  time: StoreTime,
+): Generator<Float64Array> {
+  const piece: number[] = [];
+  const isFull = (id: number, leftMs: number): boolean => piece.push(id, leftMs) >= 2 * rowsWanted;
+  for (const { leaseId, ttlMs, endsAtMs } of leases.rows) {
+    if (isFull(leaseId, Math.min(ttlMs, endsAtMs - time.nowMs))) {
+      yield Float64Array.from(piece.splice(0));
+    }
+  }
+  const { leased } = records;
+  for (let id = leased.leaseFrom(firstDeadlineId); id < Infinity; id = leased.leaseFrom(id + 1)) {
+    if (isFull(id, Math.floor(deadlineOf(id) - time.nowMs))) {
+      yield Float64Array.from(piece.splice(0));
+    }
+  }
+  yield Float64Array.from(piece);
+}

@@ -1,0 +1,111 @@
+/**
+ * Turns the whole state into the bytes of a snapshot, and back.
+ *
+ *     | header | session … | shard of evicted names … | contents (`contents-snapshot.ts`) |
+ *
+ * `replica/snapshots/checkpoint.ts` decides when one is taken, and gives its pieces to the storage.
+ */
+import {
+  corruptSnapshot,
+  PieceCursor,
+  type SnapshotReader,
+  type StateSnapshot,
+  valuePieces,
+} from '../../protocol/snapshot-format.js';
+import type { ShardSnapshot } from '../sessions/evicted-names.js';
+import type { SessionRow } from '../sessions/session.js';
+import type { State } from '../state.js';
+import { StoreTime, type TimeRow } from '../store-time.js';
+import { contentsReaderOf, contentsSnapshotOf } from './contents-snapshot.js';
+
+/** The version of an image. Earlier ones from 6 on differ only by what they cannot have. */
+const version = 8;
+const versionMin = 6;
+
+/** The beginning of an image. */
+interface Header extends TimeRow {
+  readonly version: number;
+  /** Rows of sessions. */
+  readonly sessions: number;
+  /** Shards of evicted names. Absent in version 6. */
+  readonly shards?: number;
+  readonly lastClientId: number;
+  readonly term: number;
+}
+
+/** See `StateMachine.snapshot`. */
+export function snapshotOf(state: State, bytesMax: number): StateSnapshot {
+  const contents = contentsSnapshotOf(state.contents, state.machines, bytesMax);
+  const { lastClientId, snapshot: rows } = state.sessions;
+  const time = { ...state.time.row, term: state.term };
+  const { snapshot: shards } = state.sessions.evicted;
+  const counts = { sessions: rows.rowCount, shards: shards.length };
+  const header: Header = { version, ...counts, lastClientId, ...time };
+  const before = valuePieces([header], rows, shards);
+  return {
+    next: () => before.next().value ?? contents.next(),
+    close: () => {
+      before.return(undefined);
+      contents.close();
+    },
+  };
+}
+
+/** Fills empty sessions and contents. `done` gets the new state when all of it has arrived. */
+export function snapshotReaderOf(
+  empty: Pick<State, 'sessions' | 'contents' | 'machines'>,
+  done: (restored: Omit<State, 'machines' | 'budget'>) => void,
+): SnapshotReader {
+  const { sessions } = empty;
+  const cursor = new PieceCursor();
+  const contents = contentsReaderOf(empty.contents, empty.machines);
+  let header: Header | undefined;
+  let sessionsLeft = 0;
+  let shardsLeft = 0;
+  const read = (): void => {
+    if (header === undefined) {
+      header = readHeader(cursor);
+      if (header === undefined) return;
+      sessions.lastClientId = header.lastClientId;
+      sessionsLeft = header.sessions;
+      shardsLeft = header.shards ?? 0;
+    }
+    for (; sessionsLeft > 0; sessionsLeft -= 1) {
+      const row = cursor.value() as SessionRow | undefined;
+      if (row === undefined) return;
+      sessions.restore(row);
+    }
+    for (; shardsLeft > 0; shardsLeft -= 1) {
+      const shard = cursor.value() as ShardSnapshot | undefined;
+      if (shard === undefined) return;
+      sessions.evicted.restore(shard);
+    }
+    contents.read(cursor);
+  };
+  return {
+    write: (bytes) => {
+      cursor.add(bytes);
+      read();
+      cursor.settle();
+    },
+    finish: () => {
+      if (header === undefined || sessionsLeft + shardsLeft > 0 || cursor.left > 0) {
+        throw corruptSnapshot(`it ends ${cursor.left} bytes into a part`);
+      }
+      contents.finish();
+      done({ sessions, time: new StoreTime(header), term: header.term, contents: empty.contents });
+    },
+  };
+}
+
+/**
+ * Reads the beginning of an image; `undefined` if it has not arrived yet. Throws
+ * `RAFT_STORAGE_CORRUPT` for what is no image.
+ */
+export function readHeader(cursor: PieceCursor): Header | undefined {
+  const value = cursor.value();
+  if (value === undefined) return undefined;
+  const header = Object(value) as Header;
+  if (header.version >= versionMin && header.version <= version) return header;
+  throw corruptSnapshot(`it has version ${header.version}; ${versionMin} to ${version} are known`);
+}

@@ -1,0 +1,17 @@
+/** What the parts of the state machine work on. A snapshot replaces all that is not readonly. */
+import type { Contents } from './contents.js';
+import type { Machines } from './machine-host.js';
+import type { SessionTable } from './sessions/session.js';
+import type { StoreTime } from './store-time.js';
+import type { Budget } from './work.js';
+
+export interface State {
+  sessions: SessionTable;
+  time: StoreTime;
+  /** The term of the newest batch that was applied. */
+  term: number;
+  contents: Contents;
+  readonly machines: Machines;
+  /** What is left of this turn. It is not replicated. */
+  readonly budget: Budget;
+}
