@@ -9,6 +9,7 @@ import type { Client } from '../../src/client/client.js';
 import { openClient } from '../../src/client/port.js';
 import { bulkBytesOf, serialWindowOf } from '../../src/cluster/node-spec.js';
 import { type ClusterOptions, resolveOptions } from '../../src/cluster/options.js';
+import { createMemberTable } from '../../src/member-table.js';
 
 export interface Baseline extends AsyncDisposable {
   readonly client: Client;
@@ -28,7 +29,7 @@ export async function createBaseline(options: ClusterOptions = {}): Promise<Base
     const solo = await supervisor.start({ id: 'solo', worker: soloWorker, data });
     const client = await openClient({
       guest: supervisor.openPort([solo.actor]),
-      nodes: [{ id: solo.id, actor: solo.actor }],
+      members: createMemberTable([solo]).memory,
       options: {
         requestTimeoutMs,
         outstandingMax,

@@ -1,7 +1,8 @@
 /** What the faults of the network call a client. */
+import type { MemberTable } from '../member-table.js';
 
-/** `c` and the number of its actor, unless one of the `nodes` has this name. */
-export function clientName(actor: number, nodes: readonly { readonly id: string }[]): string {
+/** `c` and the number of its actor, unless a node has this name. */
+export function clientName(actor: number, members: MemberTable): string {
   const short = `c${actor}`;
-  return nodes.some(({ id }) => id === short) ? `client ${actor}` : short;
+  return members.withId(short) === undefined ? short : `client ${actor}`;
 }

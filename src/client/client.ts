@@ -83,7 +83,7 @@ export class Client extends ClientReads {
       hasSessions: true,
     };
     super(core, isHandle ? origin : { clock: origin.clock ?? systemClock, ...limits });
-    this.id = isHandle ? origin.id : clientName(origin.actor.id, origin.nodes);
+    this.id = isHandle ? origin.id : clientName(origin.actor.id, origin.members);
     const { clock } = this.common;
     const tickets = isHandle ? origin.#tickets : new Tickets(core, clock);
     this.#tickets = tickets;

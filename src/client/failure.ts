@@ -2,8 +2,11 @@
  * The errors of failed calls: what was tried, what the nodes said, and what is known about the
  * outcome. At the end: the nodes that have failed for good.
  */
+
 import { type ErrorCode, RaftError, unpackError } from '../errors.js';
+import type { MemberTable } from '../member-table.js';
 import type { NodeId } from '../raft/index.js';
+import { hasQuorum } from '../raft/quorum.js';
 import type { Batch, LastWord } from './batch.js';
 
 type NoSpace = 'disk-full' | 'memory-full';
@@ -198,8 +201,8 @@ const textAt = 8;
 const wordsOfRow = rowBytes / 4;
 const triesMax = 8;
 
-export function allocateFailures(nodes: number): SharedArrayBuffer {
-  return new SharedArrayBuffer(nodes * rowBytes);
+export function allocateFailures(slots: number): SharedArrayBuffer {
+  return new SharedArrayBuffer(slots * rowBytes);
 }
 
 /**
@@ -207,25 +210,24 @@ export function allocateFailures(nodes: number): SharedArrayBuffer {
  * clients in all threads see a failure, and its end, at once.
  *
  *     0            4        8           512
- *     | generation | length | text …    |   one row a node; generation 0: it runs, or will again
+ *     | generation | length | text …    |   one row a slot; generation 0: it runs, or will again
  *
  * Each thread has its own view. Only the thread of the supervisor writes.
  */
 export class FailureBoard {
-  readonly #ids: readonly NodeId[];
+  readonly #members: MemberTable;
   readonly #words: Int32Array;
   readonly #bytes: Buffer;
   #generation = 0;
 
-  /** `ids`: the nodes of the rows, in their order. */
-  constructor(memory: SharedArrayBuffer, ids: readonly NodeId[]) {
-    this.#ids = ids;
+  constructor(memory: SharedArrayBuffer, members: MemberTable) {
+    this.#members = members;
     this.#words = new Int32Array(memory);
     this.#bytes = Buffer.from(memory);
   }
 
   set({ nodeId, code, message }: NodeFailure): void {
-    const row = this.#ids.indexOf(nodeId);
+    const row = this.#members.slotOf(nodeId);
     const text = row * rowBytes + textAt;
     this.clear(nodeId);
     const written = this.#bytes.write(`${code}\n${message}`, text, rowBytes - textAt);
@@ -236,17 +238,27 @@ export class FailureBoard {
 
   /** The node is being started. */
   clear(nodeId: NodeId): void {
-    Atomics.store(this.#words, this.#ids.indexOf(nodeId) * wordsOfRow, 0);
+    Atomics.store(this.#words, this.#members.slotOf(nodeId) * wordsOfRow, 0);
   }
 
   /** All failures, if the remaining nodes can never be a majority again; else nothing. */
   lostMajority(): readonly NodeFailure[] | undefined {
-    let failed = 0;
-    for (let row = 0; row < this.#ids.length; row += 1) {
-      if (Atomics.load(this.#words, row * wordsOfRow) !== 0) failed += 1;
+    // Every batch asks, and nearly always no node has failed.
+    for (const { slot } of this.#members.all)
+      if (this.#hasFailed(slot)) return this.#failuresIfLost();
+    return undefined;
+  }
+
+  #hasFailed(slot: number): boolean {
+    return Atomics.load(this.#words, slot * wordsOfRow) !== 0;
+  }
+
+  #failuresIfLost(): readonly NodeFailure[] | undefined {
+    const members = this.#members;
+    if (hasQuorum(members.configuration, (id) => !this.#hasFailed(members.slotOf(id)))) {
+      return undefined;
     }
-    if (this.#ids.length - failed > this.#ids.length / 2) return undefined;
-    return this.#ids.flatMap((nodeId, row) => this.#read(nodeId, row) ?? []);
+    return members.all.flatMap(({ id, slot }) => this.#read(id, slot) ?? []);
   }
 
   #read(nodeId: NodeId, row: number): NodeFailure | undefined {

@@ -1,16 +1,8 @@
 /**
  * The options of a client and of its calls: documented, defaulted and validated here.
  */
-import type { ActorId } from '../actor/space.js';
 import { type CodecName, codecOption } from '../api/codec.js';
 import { checkOptions, type OptionTable, whole } from '../options.js';
-import type { NodeId } from '../raft/index.js';
-
-/** A node and the actor that plays it. */
-export interface ClientNode {
-  readonly id: NodeId;
-  readonly actor: ActorId;
-}
 
 /** All have defaults; a cluster hands its own limits to its clients. */
 export interface ClientOptions {

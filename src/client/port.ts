@@ -1,17 +1,20 @@
 /** How a thread gets a client of a cluster: by a port, which is plain data. */
+
 import { type GuestPort, openGuest } from '../actor/guest.js';
 import { calendarMs } from '../clock.js';
 import { RaftError } from '../errors.js';
+import { MemberTable } from '../member-table.js';
 import type { Option } from '../options.js';
 import { Client } from './client.js';
 import { FailureBoard } from './failure.js';
-import type { ClientNode, ClientOptions } from './options.js';
+import type { ClientOptions } from './options.js';
 import type { ClientSetup } from './requests.js';
 
 /** Plain data: any thread of the process may open clients with it, as many as it likes. */
 export interface ClientPort extends Pick<ClientSetup, 'stores' | 'machines' | 'run' | 'tickMs'> {
   readonly guest: GuestPort;
-  readonly nodes: readonly ClientNode[];
+  /** The memory of the `MemberTable`. */
+  readonly members: SharedArrayBuffer;
   /** Which nodes are down for good, as `FailureBoard` reads it. Default: none. */
   readonly failures?: SharedArrayBuffer;
   /** Default: see `ClientOptions`. */
@@ -20,16 +23,16 @@ export interface ClientPort extends Pick<ClientSetup, 'stores' | 'machines' | 'r
 
 /** Opens the client of a port in this thread; `connect` says how it ends. */
 export async function openClient(clientPort: ClientPort): Promise<Client> {
-  const { guest: port, nodes, failures, options, machines, run, tickMs } = clientPort;
-  const ids = nodes.map(({ id }) => id);
+  const { guest: port, failures, options, machines, run, tickMs } = clientPort;
+  const members = new MemberTable(clientPort.members);
   let client: Client | undefined;
   const guest = await openGuest(port, (context) => {
     const stores = (context.data ?? clientPort.stores?.slice()) as SharedArrayBuffer[] | undefined;
     const opened = new Client({
       actor: context,
       clock: context.space.clock.forLimits,
-      nodes,
-      ...(failures ? { failures: new FailureBoard(failures, ids) } : {}),
+      members,
+      ...(failures ? { failures: new FailureBoard(failures, members) } : {}),
       options: options ?? {},
       stores,
       machines,
@@ -61,10 +64,9 @@ export async function openClient(clientPort: ClientPort): Promise<Client> {
 export const portOption: Option<ClientPort> = {
   expected: 'what cluster.port() resolves to',
   accept: (port) => {
-    const { guest, nodes, failures, stores = [] } = (port ?? {}) as Partial<ClientPort>;
-    const isKnown = Array.isArray(nodes) && nodes.every((node) => typeof node?.id === 'string');
-    const isRead = [failures ?? [], stores].flat().every(isShared);
-    return Array.isArray(guest?.peers) && isKnown && isRead ? (port as ClientPort) : undefined;
+    const { guest, members, failures, stores = [] } = (port ?? {}) as Partial<ClientPort>;
+    const isRead = isShared(members) && [failures ?? [], stores].flat().every(isShared);
+    return Array.isArray(guest?.peers) && isRead ? (port as ClientPort) : undefined;
   },
 };
 

@@ -8,12 +8,14 @@
  * A batch is settled once, by whichever comes first: the answer to any of its attempts, its
  * deadline, an abort, the end of the client.
  */
+
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import { onAbort } from '../api/call-deadline.js';
 import { type Codec, codecs } from '../api/codec.js';
 import { failureOf, outcomeSaidBy, type Settle } from '../api/write-outcome.js';
 import { type Clock, systemClock, type Timer } from '../clock.js';
 import type { FailedOutcome } from '../errors.js';
+import type { MemberTable } from '../member-table.js';
 import { Prng } from '../prng.js';
 import { AnswerReader } from '../protocol/answer.js';
 import type { ByteRange } from '../protocol/bytes.js';
@@ -37,12 +39,7 @@ import {
   stopped,
   timedOut,
 } from './failure.js';
-import {
-  type ClientNode,
-  type ClientOptions,
-  type ResolvedClientOptions,
-  resolveClientOptions,
-} from './options.js';
+import { type ClientOptions, type ResolvedClientOptions, resolveClientOptions } from './options.js';
 import { Routing } from './routing.js';
 import { type ClientActor, type Keeper, Sender } from './sender.js';
 import { type ClaimSender, settleCall } from './settlement.js';
@@ -50,7 +47,7 @@ import { type ClaimSender, settleCall } from './settlement.js';
 /** What a client is made of. */
 export interface ClientSetup {
   readonly actor: ClientActor;
-  readonly nodes: readonly ClientNode[];
+  readonly members: MemberTable;
   readonly options?: ClientOptions;
   /** Default: the clock of the machine. */
   readonly clock?: Clock;
@@ -136,10 +133,10 @@ export class Requests implements Keeper {
   #timer: Timer | undefined;
   #isClosed = false;
 
-  constructor({ actor, nodes, options, clock = systemClock, failures }: ClientSetup) {
+  constructor({ actor, members, options, clock = systemClock, failures }: ClientSetup) {
     this.limits = resolveClientOptions(options);
     this.clock = clock;
-    this.routing = new Routing(nodes, actor.space, (peer) => actor.link(peer) !== undefined);
+    this.routing = new Routing(members, actor.space, (peer) => actor.link(peer) !== undefined);
     this.#codec = codecs[this.limits.codec];
     this.#actor = actor;
     this.#failures = failures;

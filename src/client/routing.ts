@@ -6,50 +6,50 @@
  * prevents that a client is sent in circles, or waits again and again for a node that cannot be
  * reached.
  */
+
 import type { ActorId, Space } from '../actor/space.js';
+import type { Member, MemberTable } from '../member-table.js';
 import { noActor } from '../protocol/frames.js';
-import type { ClientNode } from './options.js';
 
 /** A node that did not answer gets no requests for this long. Then one batch tries it again. */
 const suspectMs = 1_000;
 
-interface Place extends ClientNode {
-  isSuspect: boolean;
-  probeAtMs: number;
-}
-
-/** Nodes are named by their place in the list of the port; -1 is nobody. */
+/** Nodes are named by their slots in the table of members; -1 is nobody. */
 export class Routing {
   readonly #space: Pick<Space, 'incarnation'>;
   readonly #isLinked: (actor: ActorId) => boolean;
-  readonly #places: readonly Place[];
-  readonly #slots: ReadonlyMap<ActorId, number>;
+  readonly #members: MemberTable;
+  /** For the slot of each node that has not answered: when one batch may try it again. */
+  readonly #probeAtMs: (number | undefined)[] = [];
   #leader = -1;
   #leaderTerm = 0;
   /** The node that is asked while no leader is known: the same one, until it fails. */
   #other = 0;
 
   constructor(
-    nodes: readonly ClientNode[],
+    members: MemberTable,
     space: Pick<Space, 'incarnation'>,
     isLinked: (actor: ActorId) => boolean,
   ) {
     this.#space = space;
     this.#isLinked = isLinked;
-    this.#places = nodes.map((node) => ({ ...node, isSuspect: false, probeAtMs: 0 }));
-    this.#slots = new Map(nodes.map(({ actor }, slot) => [actor, slot]));
+    this.#members = members;
   }
 
   get ids(): readonly string[] {
-    return this.#places.map(({ id }) => id);
+    return this.#members.ids;
+  }
+
+  get slots(): readonly number[] {
+    return this.#members.all.map(({ slot }) => slot);
   }
 
   /** The probable leader, for the next request. */
   get leaderId(): string | undefined {
-    return this.#places[this.#leader]?.id;
+    return this.#members.atSlot(this.#leader)?.id;
   }
 
-  /** The place of the probable leader. */
+  /** The slot of the probable leader. */
   get leaderSlot(): number {
     return this.#leader;
   }
@@ -59,18 +59,18 @@ export class Routing {
     return this.#leaderTerm > 0;
   }
 
-  node(slot: number): ClientNode {
-    const place = this.#places[slot];
-    if (place === undefined) throw new RangeError(`no node stands at place ${slot}`);
-    return place;
+  node(slot: number): Member {
+    const member = this.#members.atSlot(slot);
+    if (member === undefined) throw new RangeError(`no node has slot ${slot}`);
+    return member;
   }
 
   slotOf(actor: ActorId): number {
-    return this.#slots.get(actor) ?? -1;
+    return this.#members.withActor(actor)?.slot ?? -1;
   }
 
   slotOfId(id: string): number {
-    return this.#places.findIndex((place) => place.id === id);
+    return this.#members.slotOf(id);
   }
 
   incarnation(slot: number): number {
@@ -87,22 +87,19 @@ export class Routing {
     if (this.#leader >= 0 && this.isAlive(this.#leader) && this.#mayTry(this.#leader, nowMs)) {
       return this.#leader;
     }
-    const slot = this.#otherWhere((place) => !place.isSuspect);
+    const slot = this.#otherWhere((other) => this.#probeAtMs[other] === undefined);
     return slot >= 0 ? slot : this.#otherWhere(() => true);
   }
 
   /** The node has answered. */
   heard(slot: number): void {
-    const place = this.#places[slot];
-    if (place) place.isSuspect = false;
+    if (this.#probeAtMs[slot] !== undefined) this.#probeAtMs[slot] = undefined;
   }
 
   /** The node did not answer in time, or said that it will not. */
   suspect(slot: number, nowMs: number): void {
-    const place = this.#places[slot];
-    if (place === undefined) return;
-    place.isSuspect = true;
-    place.probeAtMs = nowMs + suspectMs;
+    if (this.#members.atSlot(slot) === undefined) return;
+    this.#probeAtMs[slot] = nowMs + suspectMs;
     this.#leave(slot);
   }
 
@@ -139,20 +136,19 @@ export class Routing {
 
   /** Half open: one batch finds out whether a suspect answers again. The others go elsewhere. */
   #mayTry(slot: number, nowMs: number): boolean {
-    const place = this.#places[slot];
-    if (place === undefined) return false;
-    if (!place.isSuspect) return true;
-    if (nowMs < place.probeAtMs) return false;
-    place.probeAtMs = nowMs + suspectMs;
+    const probeAtMs = this.#probeAtMs[slot];
+    if (probeAtMs === undefined) return true;
+    if (nowMs < probeAtMs) return false;
+    this.#probeAtMs[slot] = nowMs + suspectMs;
     return true;
   }
 
-  #otherWhere(isWanted: (place: Place) => boolean): number {
-    const count = this.#places.length;
+  #otherWhere(isWanted: (slot: number) => boolean): number {
+    const count = this.#members.slotCount;
     for (let step = 0; step < count; step += 1) {
       const slot = (this.#other + step) % count;
-      const place = this.#places[slot];
-      if (place === undefined || !isWanted(place) || !this.isAlive(slot)) continue;
+      if (this.#members.atSlot(slot) === undefined || !isWanted(slot) || !this.isAlive(slot))
+        continue;
       this.#other = slot;
       return slot;
     }
@@ -160,6 +156,6 @@ export class Routing {
   }
 
   #leave(slot: number): void {
-    if (this.#other === slot) this.#other = (slot + 1) % this.#places.length;
+    if (this.#other === slot) this.#other = (slot + 1) % this.#members.slotCount;
   }
 }

@@ -2,18 +2,20 @@
  * The parts of a running cluster and their common life: the supervisor with the threads of the
  * nodes, the names, the network between them, and the events.
  */
+
 import type { Host } from '../actor/host.js';
 import { Supervisor } from '../actor/supervisor/supervisor.js';
 import type { SupervisorEvent } from '../actor/supervisor/supervisor-event.js';
 import type { CodecName } from '../api/codec.js';
 import { calendarOffset } from '../client/calendar.js';
-import { allocateFailures, FailureBoard } from '../client/failure.js';
+import { FailureBoard } from '../client/failure.js';
 import type { ClientPort } from '../client/port.js';
 import { type Clock, calendarMs, systemClock } from '../clock.js';
 import { type ErrorRecord, RaftError, unpackError } from '../errors.js';
 import { EventHub } from '../events.js';
 import { atExit } from '../exit.js';
 import type { NodeId } from '../raft/index.js';
+import { hasQuorum } from '../raft/quorum.js';
 import { failoverCandidate } from '../replica/failover.js';
 import { prepareInputLogs } from '../replica/input-log/input-log-file.js';
 import type { LeadershipNotice } from '../replica/node/node.js';
@@ -27,10 +29,10 @@ import { NodeDirectories } from './directories/node-directories.js';
 import { withStoredCodec } from './directories/stored-codec.js';
 import { type ClusterEvent, eventKinds } from './event.js';
 import { NetworkFaults } from './faults/network-faults.js';
+import { ClusterMembers } from './members.js';
 import { inheritanceOf } from './node-preloads.js';
 import { bulkBytesOf, hostsOf, isNew, serialWindowOf, specOf, threadOf } from './node-spec.js';
 import type { ResolvedOptions } from './options.js';
-import { Roster } from './roster.js';
 
 /** Ids of threads: nodes, the supervisor, and as many clients as may be open at once. */
 const actorsMax = 1024;
@@ -48,7 +50,7 @@ interface StorageFailure {
 export class Assembly implements AsyncDisposable {
   readonly options: ResolvedOptions;
   readonly supervisor: Supervisor;
-  readonly roster: Roster;
+  readonly members: ClusterMembers;
   readonly networkFaults: NetworkFaults;
   readonly events: EventHub<ClusterEvent> = new EventHub(eventKinds);
   readonly startedMs: number = systemClock.nowMs();
@@ -62,7 +64,6 @@ export class Assembly implements AsyncDisposable {
   /** How disks were told to fail. It ends when the node starts again. */
   readonly diskFaults: Map<NodeId, DiskFaults> = new Map();
   /** Failures, in shared memory, so that clients see them at once. */
-  readonly #failureMemory: SharedArrayBuffer;
   readonly #board: FailureBoard;
   #data: NodeDirectories | undefined;
   #hosts: readonly Host[] = [];
@@ -72,8 +73,6 @@ export class Assembly implements AsyncDisposable {
   /** `leaderId` is asked when a fault says "the leader". */
   constructor(options: ResolvedOptions, leaderId: () => NodeId | undefined) {
     this.options = withStoredCodec(options);
-    this.#failureMemory = allocateFailures(options.nodes.length);
-    this.#board = new FailureBoard(this.#failureMemory, options.nodes);
     this.supervisor = new Supervisor({
       strategy: 'one-for-one',
       intensity: options.restart.intensity,
@@ -83,10 +82,11 @@ export class Assembly implements AsyncDisposable {
       linkOptions: { bulkBytes: bulkBytesOf(options) },
     });
     if (options.threads === 0) this.supervisor.space.clock.followFakeTime();
-    this.roster = new Roster(options, () => this.supervisor.allocateActor());
+    this.members = new ClusterMembers(options, () => this.supervisor.allocateActor());
+    this.#board = new FailureBoard(this.members.failures, this.members.table);
     this.networkFaults = new NetworkFaults({
       supervisor: this.supervisor,
-      roster: this.roster,
+      members: this.members,
       clock: systemClock,
       options,
       leaderId,
@@ -94,7 +94,7 @@ export class Assembly implements AsyncDisposable {
       onHealed: (name) => this.emit({ kind: 'fault-healed', name, at: systemClock.nowMs() }),
     });
     // Not in the port: a program may keep that after the close.
-    this.supervisor.guestData = this.roster.nodes.map(({ storeMemory }) => storeMemory);
+    this.supervisor.guestData = this.members.storeMemories;
     this.supervisor.onGuest = (actor) => {
       this.networkFaults.addClient(actor);
       const watch = this.supervisor.monitor(actor, () => {
@@ -143,7 +143,7 @@ export class Assembly implements AsyncDisposable {
    * If no majority can serve, rejects with the error of a node's storage or state machine.
    */
   async start(): Promise<void> {
-    const { nodes } = this.roster;
+    const { nodes } = this.members;
     const { dataDir, recordTo, restoreFrom, machines } = this.options;
     if (dataDir !== undefined) this.#prepareDisk(dataDir);
     if (restoreFrom !== undefined) {
@@ -159,7 +159,7 @@ export class Assembly implements AsyncDisposable {
     this.#hosts = hostsOf(this.options, worker, this.supervisor);
     const calendarOffsetMs = calendarOffset(calendarMs, this.supervisor.space.clock);
     const world = {
-      roster: this.roster,
+      members: this.members,
       data: this.#data,
       hosts: this.#hosts,
       worker,
@@ -216,23 +216,23 @@ export class Assembly implements AsyncDisposable {
     }
     const starts = await Promise.allSettled(ids.map((id) => this.supervisor.restart(id)));
     for (const start of starts) if (start.status === 'rejected') throw start.reason;
-    const [refusal] = await this.#refusalsOf(ids);
+    const [refusal] = (await this.#refusalsOf(ids)).values();
     if (refusal !== undefined) throw refusal;
   }
 
   /** Throws unless a majority of the nodes can serve. */
   async #assertServed(): Promise<void> {
-    const { nodes } = this.roster;
-    const refusals = await this.#refusalsOf(nodes.map(({ id }) => id));
-    const [first] = refusals;
-    if (first !== undefined && nodes.length - refusals.length <= nodes.length / 2) throw first;
+    const { ids, configuration } = this.members.table;
+    const refusals = await this.#refusalsOf(ids);
+    const [first] = refusals.values();
+    if (!hasQuorum(configuration, (id) => !refusals.has(id))) throw first;
   }
 
   /**
    * Asks nodes whether their storage and their state machine let them serve. Resolves to the errors
    * of those that cannot.
    */
-  async #refusalsOf(ids: readonly NodeId[]): Promise<Error[]> {
+  async #refusalsOf(ids: readonly NodeId[]): Promise<Map<NodeId, Error>> {
     const refusals = await Promise.all(
       ids.map(async (nodeId) => {
         const child = this.supervisor.child(nodeId);
@@ -244,10 +244,10 @@ export class Assembly implements AsyncDisposable {
         const failure = this.failures.get(nodeId);
         // Wait until the node is down, so that a caller who gets this error finds it down.
         if (failure !== undefined) await this.supervisor.crash(nodeId, { restart: false });
-        return failure?.error;
+        return failure === undefined ? [] : [[nodeId, failure.error] as const];
       }),
     );
-    return refusals.filter((error) => error !== undefined);
+    return new Map(refusals.flat());
   }
 
   /**
@@ -257,8 +257,8 @@ export class Assembly implements AsyncDisposable {
    * follows.
    */
   #callElection(endedTerm: number): void {
-    const { supervisor, roster, failures } = this;
-    const living = roster.nodes.filter(({ id, actor }) => {
+    const { supervisor, members, failures } = this;
+    const living = members.nodes.filter(({ id, actor }) => {
       const isReady = supervisor.child(id).state === 'ready' && !failures.has(id);
       return isReady && !supervisor.space.isPaused(actor);
     });
@@ -317,12 +317,11 @@ export class Assembly implements AsyncDisposable {
 
   openPort(): ClientPort {
     this.assertOpen();
-    const { nodes } = this.roster;
-    const guest = this.supervisor.openPort(nodes.map(({ actor }) => actor));
+    const { table, failures } = this.members;
     return {
-      guest,
-      nodes: nodes.map(({ id, actor }) => ({ id, actor })),
-      failures: this.#failureMemory,
+      guest: this.supervisor.openPort(table.actors),
+      members: table.memory,
+      failures,
       machines: Object.keys(this.options.machines),
       run: this.options.newClusterId,
       tickMs: this.options.tickMs,
@@ -356,7 +355,7 @@ export class Assembly implements AsyncDisposable {
     for (const host of this.#hosts) await host.close();
     this.#exit?.[Symbol.dispose]();
     await this.#data?.close();
-    this.roster.release();
+    this.members.release();
     this.emit({ kind: 'closed', at: systemClock.nowMs() });
     this.events.close(stopped());
   }
@@ -375,7 +374,7 @@ export class Assembly implements AsyncDisposable {
       this.emit({ kind: 'node-started', nodeId, incarnation: event.incarnation, at });
     } else if (event.kind === 'down') {
       this.#leading.delete(nodeId);
-      const { role, currentTerm: term } = this.roster.node(nodeId).gauges();
+      const { role, currentTerm: term } = this.members.node(nodeId).gauges();
       if (role === 'leader' && !this.closing.aborted) this.#callElection(term);
       this.emit({ kind: 'node-down', nodeId, reason: event.reason, at });
     } else if (event.kind === 'gave-up') {

@@ -131,7 +131,7 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
   }
 
   get nodes(): readonly NodeId[] {
-    return this.options.nodes;
+    return this.#assembly.members.table.ids;
   }
 
   /** The running leader of the newest term; `undefined` while there is none. */

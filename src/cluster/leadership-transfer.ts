@@ -18,7 +18,7 @@ export async function transferLeadership(
   to: NodeId,
   options: WaitOptions,
 ): Promise<void> {
-  assembly.roster.node(to);
+  assembly.members.node(to);
   const limit = checkOptions(waitOptions, options);
   const { signal } = limit;
   const { clock } = assembly;

@@ -11,9 +11,9 @@ import type { NodeRecord } from '../replica/node/node.js';
 import { loadNode, scriptPath } from '../replica/node/node-script.js';
 import type { NodeStorage } from '../replica/node/node-storage.js';
 import type { NodeDirectories } from './directories/node-directories.js';
+import type { ClusterMembers, MemberNode } from './members.js';
 import type { ResolvedOptions } from './options.js';
 import { threadLimits } from './reservation.js';
-import type { Roster, RosterNode } from './roster.js';
 
 /** The thread of a node. It is CommonJS, because the loader of modules takes long to start. */
 const threadFile = 'workers/replica-start.cjs';
@@ -74,7 +74,7 @@ export function serialWindowOf({ outstandingMax }: ResolvedOptions): number {
 
 /** What all nodes share. */
 interface World {
-  readonly roster: Roster;
+  readonly members: ClusterMembers;
   readonly data: NodeDirectories | undefined;
   readonly hosts: readonly Host[];
   /** What their threads run. */
@@ -84,21 +84,21 @@ interface World {
 }
 
 export function specOf(
-  node: RosterNode,
-  { roster, data, hosts, worker, calendarOffsetMs = 0 }: World,
+  node: MemberNode,
+  { members, data, hosts, worker, calendarOffsetMs = 0 }: World,
   options: ResolvedOptions,
 ): ChildSpec {
-  const host = hosts[roster.nodes.indexOf(node) % hosts.length];
+  const host = hosts[node.slot % hosts.length];
   const { recordTo, newClusterId } = options;
   const record: Omit<NodeRecord, 'storage' | 'startedAtMs'> = {
     self: { id: node.id, actor: node.actor },
-    members: roster.nodes.map(({ id, actor }) => ({ id, actor })),
+    members: members.table.memory,
     gauges: node.gaugeMemory,
-    shortages: roster.shortages,
+    shortages: members.shortages,
     seed: options.seed,
     isOneProcess: true,
     isShared: host !== undefined,
-    isFirst: isNew(options) && node === roster.nodes[0],
+    isFirst: isNew(options) && node.slot === 0,
     machines: options.machines,
     memory: node.storeMemory,
     run: newClusterId,
@@ -142,7 +142,7 @@ export function specOf(
 }
 
 function storageOf(
-  { id, memory }: RosterNode,
+  { id, memory }: MemberNode,
   data: NodeDirectories | undefined,
   options: ResolvedOptions,
 ): NodeStorage {

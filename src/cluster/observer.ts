@@ -30,7 +30,7 @@ export class Observer {
   }
 
   status(): ClusterStatus {
-    const nodes = this.#assembly.roster.nodes.map((node): NodeStatus => {
+    const nodes = this.#assembly.members.nodes.map((node): NodeStatus => {
       const { incarnation, state } = this.#assembly.supervisor.child(node.id);
       const failure = this.#assembly.failures.get(node.id);
       const diskFaults = this.#assembly.diskFaults.get(node.id);
@@ -53,9 +53,9 @@ export class Observer {
   }
 
   traffic(): LinkTraffic[] {
-    const { roster, supervisor } = this.#assembly;
-    return roster.nodes.flatMap((source) =>
-      roster.nodes.flatMap((destination) => {
+    const { members, supervisor } = this.#assembly;
+    return members.nodes.flatMap((source) =>
+      members.nodes.flatMap((destination) => {
         const memory = supervisor.linkMemory(source.actor, destination.actor);
         const link = { source: source.id, destination: destination.id };
         return memory === undefined ? [] : { ...link, messages: memory.counters.sent };
@@ -66,7 +66,7 @@ export class Observer {
   async metrics(): Promise<ClusterMetrics> {
     this.#assembly.assertOpen();
     const { links } = this.#assembly.supervisor.counters();
-    const nodes = this.#assembly.roster.nodes.map(async (node) => {
+    const nodes = this.#assembly.members.nodes.map(async (node) => {
       const child = this.#assembly.supervisor.child(node.id);
       const counters = await child.counters({ timeoutMs: 200 }).catch(() => undefined);
       const own = links.filter(({ source }) => source === node.actor);
@@ -141,7 +141,7 @@ export class Observer {
   ): Promise<unknown> {
     const { timeoutMs, signal } = checkOptions(waitOptions, options);
     this.#assembly.assertOpen();
-    this.#assembly.roster.node(node);
+    this.#assembly.members.node(node);
     const limit = { timeoutMs, ...(signal && { signal }) };
     return await this.#assembly.supervisor.child(node).call(method, args, limit);
   }

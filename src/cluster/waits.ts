@@ -41,7 +41,7 @@ export const appliedOptions: OptionTable<
 
 const logIndex = whole({ min: 0 });
 
-type WaitAssembly = Pick<Assembly, 'clock' | 'closing' | 'roster'>;
+type WaitAssembly = Pick<Assembly, 'clock' | 'closing' | 'members'>;
 type WaitObserver = Pick<Observer, 'status' | 'inspect'>;
 
 export class Waits {
@@ -55,7 +55,7 @@ export class Waits {
 
   async waitForLeader(options: LeaderOptions = {}): Promise<NodeId> {
     const { afterTerm, among, ...limit } = checkOptions(leaderOptions, options);
-    for (const id of among ?? []) this.#assembly.roster.node(id);
+    for (const id of among ?? []) this.#assembly.members.node(id);
     return await this.until('a leader', limit, () => {
       const { leaderId, nodes } = this.#observer.status();
       const leader = nodes.find(({ id }) => id === leaderId);
@@ -71,7 +71,7 @@ export class Waits {
   ): Promise<void> {
     checkOption(logIndex, 'index', index);
     const { nodes: ids, ...limit } = checkOptions(appliedOptions, options);
-    for (const id of ids ?? []) this.#assembly.roster.node(id);
+    for (const id of ids ?? []) this.#assembly.members.node(id);
     await this.until(`index ${index} to be applied`, limit, () => {
       const { nodes } = this.#observer.status();
       const wanted = ids ? nodes.filter(({ id }) => ids.includes(id)) : running(nodes);

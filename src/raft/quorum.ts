@@ -37,6 +37,14 @@ export function hasQuorum(configuration: Configuration, has: (id: NodeId) => boo
   return quorumValue(configuration, (id) => (has(id) ? 1 : 0)) === 1;
 }
 
+/**
+ * The same for sets in which each node is a bit. `outgoing` is 0 unless the configuration is joint.
+ * Every `get` asks this, so it allocates nothing.
+ */
+export function hasQuorumOfBits(voters: number, outgoing: number, present: number): boolean {
+  return hasMajority(voters, present) && (outgoing === 0 || hasMajority(outgoing, present));
+}
+
 /** Where an election stands. `votes` holds one answer per node; who is missing has not answered. */
 export function voteResult(
   configuration: Configuration,
@@ -44,6 +52,16 @@ export function voteResult(
 ): VoteResult {
   if (hasQuorum(configuration, (id) => votes.get(id) === true)) return 'won';
   return hasQuorum(configuration, (id) => votes.get(id) !== false) ? 'pending' : 'lost';
+}
+
+function hasMajority(voters: number, present: number): boolean {
+  return countBits(voters & present) >= majorityOf(countBits(voters));
+}
+
+function countBits(bits: number): number {
+  let count = 0;
+  for (let left = bits; left !== 0; left &= left - 1) count += 1;
+  return count;
 }
 
 function majorityValue(voters: readonly NodeId[], reachedBy: (id: NodeId) => number): number {

@@ -1,7 +1,9 @@
 /**
  * Raft: one node's core behind one door. `index.ts` tells the contract.
  */
+
 import { assert } from './assert.js';
+import type { Configuration } from './configuration.js';
 import { confirmDurable, isReadyDue, takeReady } from './leadership-transfer.js';
 import { compactThrough, indexLeaving, lastIndex, lastTerm, termAt } from './log.js';
 import type { Message, NodeId } from './message.js';
@@ -217,6 +219,11 @@ export class Raft {
    */
   get transfer(): SnapshotPosition | undefined {
     return oldestTransfer(this.#state);
+  }
+
+  /** The voters and learners that this node counts with. */
+  get configuration(): Configuration {
+    return this.#state.configuration;
   }
 
   /** The peers that a leader has heard lately. None if this node does not lead. */

@@ -12,6 +12,7 @@ import { BatchWriter } from '../protocol/batch-writer.js';
 import { type ByteRange, copyOf, viewOf } from '../protocol/bytes.js';
 import { BatchReader, batchField, batchHeaderBytes, op, roundUp } from '../protocol/command.js';
 import type { RefusalReason } from '../protocol/frames.js';
+import { hasQuorum } from '../raft/quorum.js';
 import { storeBytesDefault } from '../store/capacity.js';
 import { mayAdd } from '../store/commands/quota.js';
 import type { ReplicaOptions } from './replica.js';
@@ -103,13 +104,13 @@ export class Admission {
    * as without one that is down. But every node that runs must apply what is committed.
    */
   #lack(): Shortage {
-    const { raft, self, members } = this.#options;
+    const { raft, self } = this.#options;
     const ids = [self.id, ...raft.heardPeers];
     const lacks = ids.map((id) => this.#room.shortageOf(id));
     const [own = shortage.none] = lacks;
     if (lacks.includes(shortage.memory)) return shortage.memory;
     const able = ids.filter((_, at) => lacks[at] === shortage.none);
-    if (able.length > members.length / 2) {
+    if (hasQuorum(raft.configuration, (id) => able.includes(id))) {
       if (own === shortage.disk) this.#handOver(able);
       return own === shortage.none ? own : shortage.relief;
     }

@@ -2,20 +2,21 @@
  * Boot: makes a running replica from what the storage of a node holds. It is the same on a thread,
  * in the simulator and in tests.
  */
+
 import type { ActorId } from '../actor/space.js';
+import type { Member, MemberTable } from '../member-table.js';
 import { Prng } from '../prng.js';
 import { Raft, type RaftOptions } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
 import { StateMachine, type StoreOptions, type StoreParts } from '../store/state-machine.js';
 import type { Exchange } from './channel.js';
-import { type Member, Replica, type ReplicaLimits, type ReplicaOptions } from './replica.js';
+import { Replica, type ReplicaLimits, type ReplicaOptions } from './replica.js';
 import { restoreSnapshot } from './snapshots/snapshot-reader.js';
 import type { UsageOptions } from './usage-monitor.js';
 
 /** What stays the same in all lives of a node. Structured-cloneable. */
 export interface ReplicaRecord {
   readonly self: Member;
-  readonly members: readonly Member[];
   readonly seed: number | string;
   readonly raft: Omit<RaftOptions, 'id' | 'configuration' | 'drawElectionTicks'>;
   readonly store: StoreOptions;
@@ -40,6 +41,7 @@ export interface Incarnation extends Pick<ReplicaOptions, 'onLeadership' | 'onDu
   readonly incarnation: number;
   /** Reads that clock. If it is given, the life begins when the state has been restored. */
   readonly nowMs?: () => number;
+  readonly members: MemberTable;
   readonly storage: Storage;
   readonly exchange: Exchange;
   /** Actors that are connected already, with their lives; nodes among them are left out. */
@@ -60,8 +62,8 @@ export interface BootedReplica {
 
 /** Restores the state machine and the core from storage, and joins them. */
 export function bootReplica(record: ReplicaRecord, life: Incarnation): BootedReplica {
-  const { self, members, limits } = record;
-  const { storage, exchange, onLeadership, onDurable } = life;
+  const { self, limits } = record;
+  const { members, storage, exchange, onLeadership, onDurable } = life;
   const { machines, memory } = life;
   const machine = new StateMachine(record.store, { memory, ...(machines && { machines }) });
   if (storage.log.snapshotIndex > 0) restoreSnapshot(storage, machine);
@@ -83,15 +85,15 @@ export function bootReplica(record: ReplicaRecord, life: Incarnation): BootedRep
   });
   for (const [actor, incarnation] of life.clients) {
     replica.attachClient(actor, incarnation);
-    const isClient = members.every((member) => member.actor !== actor);
+    const isClient = members.withActor(actor) === undefined;
     if (isClient && life.incarnation > 1) replica.watches.askForHolds(actor);
   }
   return { raft, machine, replica, startedAtMs };
 }
 
 function createCore(
-  { self, members, raft, seed, isOneProcess = false }: ReplicaRecord,
-  { storage, incarnation }: Incarnation,
+  { self, raft, seed, isOneProcess = false }: ReplicaRecord,
+  { members, storage, incarnation }: Incarnation,
 ): Raft {
   // Every incarnation draws anew, or a node that restarts would repeat its timeouts (§5.2).
   const prng = new Prng(seed).fork(`election ${self.id} ${incarnation}`);
@@ -101,7 +103,7 @@ function createCore(
   return new Raft({
     ...raft,
     id: self.id,
-    configuration: { voters: members.map(({ id }) => id) },
+    configuration: members.configuration,
     hardState: log.hardState,
     log: {
       snapshotIndex: log.snapshotIndex,

@@ -5,6 +5,7 @@
  * Written by one thread under a sequence word (odd while a write is under way), read by any:
  * a reader that saw the word move reads again, so it never sees half of an update.
  */
+import type { MemberTable } from '../member-table.js';
 import type { NodeId, Role } from '../raft/index.js';
 
 const roles: readonly Role[] = ['follower', 'pre-candidate', 'candidate', 'leader'];
@@ -59,13 +60,13 @@ export function allocateGauges(): SharedArrayBuffer {
   return new SharedArrayBuffer(sequenceBytes + (fields.length + 3) * f64);
 }
 
-/** Both ends of one replica's gauges. `members` fixes the numbers of the nodes. */
+/** Both ends of one replica's gauges. */
 export class GaugeBoard {
   readonly #sequence: Int32Array;
   readonly #values: Float64Array;
-  readonly #members: readonly NodeId[];
+  readonly #members: MemberTable;
 
-  constructor(memory: SharedArrayBuffer, members: readonly NodeId[]) {
+  constructor(memory: SharedArrayBuffer, members: MemberTable) {
     this.#sequence = new Int32Array(memory, 0, 1);
     this.#values = new Float64Array(memory, sequenceBytes);
     this.#members = members;
@@ -122,12 +123,12 @@ export class GaugeBoard {
     };
   }
 
-  /** Members count from 1. So memory that nobody has written to names nobody. */
+  /** The slot plus 1. So memory that nobody has written to names nobody. */
   #numberOf(member: NodeId | undefined): number {
-    return member === undefined ? 0 : this.#members.indexOf(member) + 1;
+    return member === undefined ? 0 : this.#members.slotOf(member) + 1;
   }
 
   #memberAt(at: number): NodeId | undefined {
-    return this.#members[(this.#values[at] ?? 0) - 1];
+    return this.#members.atSlot((this.#values[at] ?? 0) - 1)?.id;
   }
 }

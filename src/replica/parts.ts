@@ -1,17 +1,11 @@
 /** What a replica is made of, and its limits. */
-import type { ActorId } from '../actor/space.js';
-import type { NodeId, Raft, Ready } from '../raft/index.js';
+import type { Member, MemberTable } from '../member-table.js';
+import type { Raft, Ready } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
 import type { StateMachine } from '../store/state-machine.js';
 import type { Exchange } from './channel.js';
 import type { LeaseExpiryOptions } from './leases/lease-expiry.js';
 import type { UsageOptions } from './usage-monitor.js';
-
-/** A node of the configuration and the actor that plays it. */
-export interface Member {
-  readonly id: NodeId;
-  readonly actor: ActorId;
-}
 
 export interface ReplicaLimits {
   /** The largest payload of an entry, in bytes: what one drain may gather. */
@@ -39,7 +33,7 @@ export interface ReplicaParts {
 
 export interface ReplicaOptions extends ReplicaParts {
   readonly self: Member;
-  readonly members: readonly Member[];
+  readonly members: MemberTable;
   readonly exchange: Exchange;
   readonly room?: UsageOptions;
   readonly clock: Omit<LeaseExpiryOptions, 'machine'>;

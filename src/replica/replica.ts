@@ -11,9 +11,11 @@
  * Nothing here awaits. Between two calls every promise to a client stands in exactly one of four
  * places: `Proposals`, `Forwards`, `Reads` or `Replies`.
  */
+
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ActorId } from '../actor/space.js';
 import { RaftError } from '../errors.js';
+import type { MemberTable } from '../member-table.js';
 import { clientFrame, leaderHintBytes, noActor } from '../protocol/frames.js';
 import type { NodeId, OutboundMessage, Raft, Ready, TickOptions } from '../raft/index.js';
 import { isResponse } from '../raft/message.js';
@@ -26,7 +28,7 @@ import { Forwards } from './forwards.js';
 import type { Gauges } from './gauges.js';
 import { LeaseExpiry } from './leases/lease-expiry.js';
 import { LockNotifier } from './leases/lock-notifier.js';
-import type { Member, ReplicaLimits, ReplicaOptions, ReplicaParts } from './parts.js';
+import type { ReplicaLimits, ReplicaOptions, ReplicaParts } from './parts.js';
 import { Proposals } from './proposals.js';
 import { Proposer } from './proposer.js';
 import { Reads } from './reads.js';
@@ -41,14 +43,13 @@ import { decodeMessage, encodeMessage, type MessageSource } from './wire.js';
 /** Bytes of one part of a snapshot, or the longest entry if that is less. */
 const snapshotPartBytes = 2 ** 20;
 
-export type { Member, ReplicaLimits, ReplicaOptions, ReplicaParts };
+export type { ReplicaLimits, ReplicaOptions, ReplicaParts };
 
 export class Replica {
   readonly #options: ReplicaOptions;
   readonly #raft: Raft;
   readonly #storage: Storage;
-  readonly #idsByActor: ReadonlyMap<ActorId, NodeId>;
-  readonly #actorsById: ReadonlyMap<NodeId, ActorId>;
+  readonly #members: MemberTable;
   readonly #clients = new Set<ActorId>();
 
   readonly #proposals: Proposals;
@@ -95,19 +96,18 @@ export class Replica {
     this.#options = options;
     this.#raft = raft;
     this.#storage = storage;
-    this.#idsByActor = new Map(members.map(({ id, actor }) => [actor, id]));
-    this.#actorsById = new Map(members.map(({ id, actor }) => [id, actor]));
+    this.#members = members;
     this.#proposals = new Proposals(limits.entryBytesMax);
     this.#replies = new Replies(
       exchange,
-      (actor) => !this.#idsByActor.has(actor),
+      (actor) => members.withActor(actor) === undefined,
       () => this.#leaderActor,
     );
     const { forwardsMax } = limits;
     this.#forwards = new Forwards({ exchange, replies: this.#replies, forwardsMax });
     this.#reads = new Reads(options, this.#replies);
     this.watches = new Watches(options, this.#replies);
-    this.#wakes = new Wakes(exchange, members.length);
+    this.#wakes = new Wakes(options);
     this.#checkpoint = new Checkpoint(options);
     this.#room = new UsageMonitor(options, this.#checkpoint);
     this.#applier = new Applier(options, this.#checkpoint, this.#proposals, this.#replies);
@@ -144,14 +144,14 @@ export class Replica {
       this.#raft.elapse(lateTicks - this.#lateTicks);
       this.#lateTicks = lateTicks;
     }
-    const from = this.#idsByActor.get(frame.source);
+    const from = this.#members.withActor(frame.source)?.id;
     if (from !== undefined) this.#receiveFromNode(frame, from);
     else this.#receiveFromClient(frame);
   };
 
   /** The links of a client are up: it is told who leads. `incarnation` is that of its actor. */
   attachClient(actor: ActorId, incarnation: number): void {
-    if (this.#idsByActor.has(actor)) return;
+    if (this.#members.withActor(actor) !== undefined) return;
     this.#clients.add(actor);
     this.#leases.clientCame(actor, incarnation);
     this.#hint(actor);
@@ -308,6 +308,7 @@ export class Replica {
     this.#hasCaughtUp ||= this.#storage.log.termAt(this.#applier.lastApplied) === currentTerm;
     if (!this.#hasCaughtUp || (this.#leases.isBehind && !this.#proposer.wasRefused)) return;
     this.#isReadable = true;
+    this.#options.machine.configuration = this.#members.bySlots(this.#raft.configuration);
     this.#options.machine.readableTerm = currentTerm;
   }
 
@@ -419,7 +420,7 @@ export class Replica {
 
   #send(messages: readonly OutboundMessage[]): void {
     for (const message of messages) {
-      const actor = this.#actorsById.get(message.to);
+      const actor = this.#members.withId(message.to)?.actor;
       const channel = actor === undefined ? undefined : this.#options.exchange.channel(actor);
       if (channel && actor !== undefined) channel.isQuiet = this.#wakes.mayWait(message, actor);
       const isSent = channel && encodeMessage(channel, message, this.#source);
@@ -465,6 +466,6 @@ export class Replica {
 
   get #leaderActor(): ActorId | undefined {
     const { leaderId } = this.#raft;
-    return leaderId === undefined ? undefined : this.#actorsById.get(leaderId);
+    return leaderId === undefined ? undefined : this.#members.withId(leaderId)?.actor;
   }
 }

@@ -29,7 +29,7 @@ export interface UsageNotice extends UsageWarning {
 }
 
 export interface UsageOptions {
-  /** One word for each member, with its `Shortage`. Absent: a node knows only its own. */
+  /** One word for each slot, with its `Shortage`. Absent: a node knows only its own. */
   readonly shortages?: SharedArrayBuffer | undefined;
   readonly onWarning?: ((notice: UsageNotice) => void) | undefined;
 }
@@ -66,13 +66,13 @@ export class UsageMonitor {
     this.#options = options;
     this.#checkpoint = checkpoint;
     this.storeBytesMax = limits.storeBytesMax ?? storeBytesDefault;
-    this.#shortages = new Int32Array(shortages ?? new ArrayBuffer(4 * members.length));
-    this.#place = members.findIndex(({ id }) => id === self.id);
+    this.#shortages = new Int32Array(shortages ?? new ArrayBuffer(4 * members.slotCount));
+    this.#place = members.slotOf(self.id);
     this.look();
   }
 
   shortageOf(nodeId: NodeId): Shortage {
-    const place = this.#options.members.findIndex(({ id }) => id === nodeId);
+    const place = this.#options.members.slotOf(nodeId);
     return Atomics.load(this.#shortages, place) as Shortage;
   }
 
@@ -84,7 +84,8 @@ export class UsageMonitor {
   /** Whether no node lacks anything. */
   get isAmple(): boolean {
     const shortages = this.#shortages;
-    for (let at = 0; at < shortages.length; at += 1) {
+    const { slotCount } = this.#options.members;
+    for (let at = 0; at < slotCount; at += 1) {
       if (Atomics.load(shortages, at) !== shortage.none) return false;
     }
     return true;

@@ -3,25 +3,35 @@
  * is enough. So between two ticks a small message wakes only the followers that answer first. The
  * others find it at the next tick.
  */
+
 import type { ActorId } from '../actor/space.js';
-import type { EntryHeader, OutboundMessage } from '../raft/index.js';
+import type { Member, MemberTable } from '../member-table.js';
+import type { EntryHeader, OutboundMessage, Raft } from '../raft/index.js';
+import { hasQuorum } from '../raft/quorum.js';
 import type { Exchange } from './channel.js';
 
 /** Bytes of entries. Whoever writes more does not wait for single answers. */
 const smallBytes = 2048;
 
+interface WakeParts {
+  readonly exchange: Pick<Exchange, 'wake'>;
+  readonly raft: Pick<Raft, 'configuration'>;
+  readonly members: MemberTable;
+  readonly self: Member;
+}
+
 export class Wakes {
   readonly #wake: Exchange['wake'];
-  /** Answers that make a majority, together with the leader. */
-  readonly #needed: number;
+  readonly #parts: WakeParts;
   /** The followers that answer first. */
   #quick: readonly ActorId[] = [];
+  /** Whether they make a majority, together with the leader. */
+  #areEnough = false;
   readonly #unwoken = new Set<ActorId>();
 
-  /** `nodes`: how many there are. */
-  constructor({ wake }: Exchange, nodes: number) {
-    this.#wake = wake;
-    this.#needed = nodes >> 1;
+  constructor(parts: WakeParts) {
+    this.#wake = parts.exchange.wake;
+    this.#parts = parts;
   }
 
   /** Whether somebody has a message and sleeps. */
@@ -30,13 +40,13 @@ export class Wakes {
   }
 
   answered(actor: ActorId): void {
-    if (this.#quick.length === this.#needed || this.#quick.includes(actor)) return;
-    this.#quick = [...this.#quick, actor];
+    if (this.#areEnough || this.#quick.includes(actor)) return;
+    this.#setQuick([...this.#quick, actor]);
   }
 
   /** Whether a follower may find this message later. */
   mayWait(message: OutboundMessage, actor: ActorId): boolean {
-    if (this.#wake === undefined || this.#quick.length < this.#needed) return false;
+    if (this.#wake === undefined || !this.#areEnough) return false;
     if (this.#quick.includes(actor) || !isSmall(message)) return false;
     this.#unwoken.add(actor);
     return true;
@@ -44,9 +54,16 @@ export class Wakes {
 
   /** A tick has passed. `isLate`: a majority has not answered yet, so others may be quicker. */
   wakeAll(isLate: boolean): void {
-    if (isLate) this.#quick = [];
+    if (isLate) this.#setQuick([]);
     for (const actor of this.#unwoken) this.#wake?.(actor);
     this.#unwoken.clear();
+  }
+
+  #setQuick(quick: readonly ActorId[]): void {
+    const { raft, members, self } = this.#parts;
+    const ids = [self.id, ...quick.map((actor) => members.withActor(actor)?.id)];
+    this.#quick = quick;
+    this.#areEnough = hasQuorum(raft.configuration, (id) => ids.includes(id));
   }
 }
 

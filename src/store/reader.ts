@@ -10,6 +10,8 @@
  *   may have read its newer state.
  * - Does the leader still speak for the cluster? Each node publishes its term before it votes. If a
  *   majority still has the leader's term, no other leader can have been elected before the copy.
+ *   This is a majority of the configuration that the leader publishes beside its term. The nodes
+ *   that a reader began with may be a minority of it.
  *
  * Until then nothing that was read counts, not even a length.
  *
@@ -27,6 +29,8 @@ import {
 } from './keys/version.js';
 import { type Address, MemoryView } from './memory/memory.js';
 import {
+  isQuorumOf,
+  memberBitsOf,
   newestRevision,
   oldestWordOf,
   promiseWordOf,
@@ -63,7 +67,7 @@ export class StoreReader {
 
   readonly #clock: { nowMs(): number } | undefined;
 
-  /** `memories` are those of all nodes that vote, and `clock` is the one that they share. */
+  /** `memories` are those of the members, by slot, and `clock` is the one that they share. */
   constructor(memories: readonly SharedArrayBuffer[], clock?: { nowMs(): number }) {
     this.#clock = clock;
     this.#nodes = memories.map((memory) => new MemoryView(memory));
@@ -154,9 +158,15 @@ export class StoreReader {
 
   #isLeader(node: MemoryView, term: number): boolean {
     if (term === 0 || termWordOf(node) !== term) return false;
-    let count = 0;
-    for (const { words } of this.#nodes) if (promiseWordOf({ words }) === term) count += 1;
-    return count > this.#nodes.length / 2;
+    let bit = 1;
+    let promised = 0;
+    for (const member of this.#nodes) {
+      if (promiseWordOf(member) === term) promised |= bit;
+      bit <<= 1;
+    }
+    // A member whose memory this reader lacks may be ahead of the leader.
+    const knowsAll = (memberBitsOf(node) & ~(bit - 1)) === 0;
+    return knowsAll && isQuorumOf(node, promised);
   }
 }
 

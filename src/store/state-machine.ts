@@ -10,6 +10,7 @@
  * leaders have written into the batches. It keeps no reference to the memory that it is given,
  * because that is shared and used again. Readers see each batch whole or not at all.
  */
+import type { SlotConfiguration } from '../member-table.js';
 import { checkOption, whole } from '../options.js';
 import type { ByteRange } from '../protocol/bytes.js';
 import type { SnapshotReader, StateSnapshot } from '../protocol/snapshot-format.js';
@@ -26,7 +27,12 @@ import { valueBytesOf, valueStartOf } from './keys/version.js';
 import type { LeaseTable } from './leases/lease-table.js';
 import type { Machines } from './machine-host.js';
 import { Pages, reserveStoreMemory } from './memory/memory.js';
-import { publishPromise, publishShift, publishTerm } from './memory/published.js';
+import {
+  publishConfiguration,
+  publishPromise,
+  publishShift,
+  publishTerm,
+} from './memory/published.js';
 import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
 import { Queries } from './queries/query.js';
@@ -227,6 +233,11 @@ export class StateMachine {
   set readableTerm(term: number | undefined) {
     publishShift(this.#memory, this.time.shiftMs);
     publishTerm(this.#memory, term);
+  }
+
+  /** Whose majority readers count while this node leads. Set it before `readableTerm`. */
+  set configuration(configuration: SlotConfiguration) {
+    publishConfiguration(this.#memory, configuration);
   }
 
   /** The newest term in which this node votes. Set it before anybody can hear of the vote. */

@@ -1,5 +1,6 @@
 import test from 'ava';
 import { allocateFailures, FailureBoard } from '../../src/client/failure.js';
+import { createMemberTable } from '../../src/member-table.js';
 import { reactions, ready, writes } from './conversation.js';
 import type { FakeCluster } from './fake-cluster.js';
 import { causeCode, messageOf, watch } from './watch.js';
@@ -16,9 +17,10 @@ function fail(cluster: FakeCluster, ...ids: readonly string[]): void {
 
 test('a board tells who is down for good, once that is too many to be a majority', (t) => {
   const ids = ['n1', 'n2', 'n3', 'n4'];
+  const members = createMemberTable(ids.map((id, at) => ({ id, actor: at + 1 })));
   const memory = allocateFailures(ids.length);
-  const written = new FailureBoard(memory, ids);
-  const read = new FailureBoard(memory, ids);
+  const written = new FailureBoard(memory, members);
+  const read = new FailureBoard(memory, members);
 
   written.set({ nodeId: 'n4', code: 'RAFT_STORAGE_LOST', message: 'gone' });
   t.is(read.lostMajority(), undefined);

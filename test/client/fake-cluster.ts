@@ -4,6 +4,7 @@
  * A frame goes through the real links and the real mailbox of a node; what becomes of it there is
  * up to the test, which may refuse, lose or copy it, answer twice or never, and kill the node.
  */
+
 import {
   allocateLink,
   type Lane,
@@ -15,8 +16,9 @@ import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { type ActorId, allocateSpace, Space, supervisorId } from '../../src/actor/space.js';
 import { Client } from '../../src/client/client.js';
 import { allocateFailures, FailureBoard } from '../../src/client/failure.js';
-import type { ClientNode, ClientOptions } from '../../src/client/options.js';
+import type { ClientOptions } from '../../src/client/options.js';
 import type { ClientActor } from '../../src/client/sender.js';
+import { createMemberTable, type Member } from '../../src/member-table.js';
 import { viewOf } from '../../src/protocol/bytes.js';
 import { batchField } from '../../src/protocol/command.js';
 import {
@@ -112,11 +114,12 @@ export class FakeCluster implements AsyncDisposable {
       mailbox,
       link: (peer) => writers.get(peer),
     };
-    this.failures = new FailureBoard(allocateFailures(ids.length), ids);
+    const members = createMemberTable(this.nodes);
+    this.failures = new FailureBoard(allocateFailures(ids.length), members);
     this.fragmentBytesMax = options.fragmentBytesMax ?? 2 ** 15;
     this.client = new Client({
       actor,
-      nodes: this.nodes.map(({ id, actor }): ClientNode => ({ id, actor })),
+      members,
       options: options.client ?? {},
       clock: this.clock,
       failures: this.failures,
@@ -208,7 +211,7 @@ export class FakeNode {
   #unsent: { lane: Lane; kind: number; body: Uint8Array; requestId: number }[] = [];
   #incarnation = 0;
 
-  constructor({ id, actor }: ClientNode, surroundings: NodeSurroundings) {
+  constructor({ id, actor }: Member, surroundings: NodeSurroundings) {
     this.id = id;
     this.actor = actor;
     this.#around = surroundings;

@@ -1,18 +1,19 @@
 import test from 'ava';
 import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
 import { allocateSpace, Space } from '../../src/actor/space.js';
+import type { ClusterMembers, MemberNode } from '../../src/cluster/members.js';
 import { bulkBytesOf, specOf } from '../../src/cluster/node-spec.js';
 import { resolveOptions } from '../../src/cluster/options.js';
-import type { Roster, RosterNode } from '../../src/cluster/roster.js';
+import { createMemberTable } from '../../src/member-table.js';
 import type { NodeRecord } from '../../src/replica/node/node.js';
 import { encodeMessage } from '../../src/replica/wire.js';
 
 for (const entryBytesMax of [4096, 5000, 2 ** 15, 2 ** 20, 2 ** 24]) {
   test(`the largest append fits into the ring, with entries of ${entryBytesMax}`, (t) => {
     const options = resolveOptions({ entryBytesMax, logBytesMax: 16 * entryBytesMax });
-    const node = { id: 'n1', actor: 1, memory: {} } as RosterNode;
-    const roster = { nodes: [node] } as unknown as Roster;
-    const world = { roster, data: undefined, hosts: [], worker: new URL('data:,') };
+    const node = { id: 'n1', actor: 1, slot: 0, memory: {} } as MemberNode;
+    const members = { table: createMemberTable([node]) } as unknown as ClusterMembers;
+    const world = { members, data: undefined, hosts: [], worker: new URL('data:,') };
     const { raft } = (specOf(node, world, options).data as () => NodeRecord)();
     const space = new Space(allocateSpace(4));
     space.setIncarnation(2, 1);

@@ -67,7 +67,7 @@ export const store: readonly Exhibit[] = [
     edits: [
       {
         file: 'store/reader.js',
-        find: 'return count > this.#nodes.length / 2;',
+        find: 'return knowsAll && isQuorumOf(node, promised);',
         replace: 'return true;',
       },
       {

@@ -2,9 +2,11 @@
  * Replicas in one thread under manual time: real links, mailboxes, storage, core and map, but no
  * thread and no clock, so that every conversation can be played step by step.
  */
+
 import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
 import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { type ActorId, allocateSpace, Space } from '../../src/actor/space.js';
+import { createMemberTable, type Member, type MemberTable } from '../../src/member-table.js';
 import { AnswerReader } from '../../src/protocol/answer.js';
 import { BatchWriter } from '../../src/protocol/batch-writer.js';
 import { op } from '../../src/protocol/command.js';
@@ -20,7 +22,7 @@ import { outcome } from '../../src/protocol/outcome.js';
 import { decodeValue, type Value } from '../../src/protocol/value.js';
 import type { Raft, Ready } from '../../src/raft/index.js';
 import { bootReplica } from '../../src/replica/boot.js';
-import type { Member, Replica } from '../../src/replica/replica.js';
+import type { Replica } from '../../src/replica/replica.js';
 import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
 import { reserveStoreMemory } from '../../src/store/memory/memory.js';
 import type { StateMachine } from '../../src/store/state-machine.js';
@@ -63,6 +65,7 @@ export const clientActor = 100;
 
 export class Fleet {
   readonly space: Space = new Space(allocateSpace(128));
+  readonly members: MemberTable;
   readonly nodes: FleetNode[];
   readonly answers: Map<number, Answer> = new Map();
   readonly hints: ActorId[] = [];
@@ -92,6 +95,7 @@ export class Fleet {
       id: `n${at + 1}`,
       actor: at + 1,
     }));
+    this.members = createMemberTable(members);
     for (const { actor } of members) this.space.setIncarnation(actor, 1);
     this.space.setIncarnation(clientActor, 1);
     this.#clientMailbox = new Mailbox(this.space, clientActor);
@@ -282,7 +286,6 @@ export class Fleet {
     const { entryBytesMax } = this.#options;
     const record = {
       self: { id: node.id, actor: node.actor },
-      members: this.nodes.map(({ id, actor }) => ({ id, actor })),
       seed: this.#options.seed,
       raft: {
         electionTicksMin: 10,
@@ -304,6 +307,7 @@ export class Fleet {
       },
     };
     const booted = bootReplica(record, {
+      members: this.members,
       incarnation: this.space.incarnation(node.actor),
       storage: openMemoryStorage(node.memory),
       memory: reserveStoreMemory(this.#options.memoryBytes),

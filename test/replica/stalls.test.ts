@@ -7,7 +7,7 @@ import { Fleet, type FleetNode } from './fleet.js';
 const stallMs = 30;
 
 /** Runs two turns of a node. The first one stalls before it reads its mail. */
-function stall({ space, nodes: members }: Fleet, self: FleetNode): void {
+function stall({ space, members }: Fleet, self: FleetNode): void {
   const { mailbox, replica } = self;
   let nowMs = 0;
   const clock = { nowMs: () => nowMs };

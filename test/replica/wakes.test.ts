@@ -1,4 +1,5 @@
 import test from 'ava';
+import { createMemberTable } from '../../src/member-table.js';
 import type { OutboundMessage } from '../../src/raft/index.js';
 import { Wakes } from '../../src/replica/wakes.js';
 
@@ -14,7 +15,11 @@ function wakesOf(nodes: number): { readonly wakes: Wakes; readonly woken: number
     unhold: () => {},
     wake: (actor: number) => void woken.push(actor),
   };
-  return { wakes: new Wakes(exchange, nodes), woken };
+  const self = { id: 'n1', actor: 1 };
+  const all = Array.from({ length: nodes }, (_, at) => ({ id: `n${at + 1}`, actor: at + 1 }));
+  const members = createMemberTable(all);
+  const raft = { configuration: members.configuration };
+  return { wakes: new Wakes({ exchange, raft, members, self }), woken };
 }
 
 test('a small message wakes the followers that make a majority, and the next tick the others', (t) => {

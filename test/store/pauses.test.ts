@@ -61,6 +61,7 @@ for (const [name, [args, end]] of Object.entries(ends)) {
     const memory = reserveStoreMemory();
     const machine = new StateMachine({}, { memory });
     machine.promisedTerm = 1;
+    machine.configuration = { voters: [0] };
     machine.readableTerm = 1;
     apply(machine, 1, { commands: [clock('first'), lease, ...keys.map((k) => set(k, 1, args))] });
     const reader = new StoreReader([memory]);

@@ -1,11 +1,17 @@
 /** Reads without messages: of the memory of a leader, while it changes. */
+
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
+import type { SlotConfiguration } from '../../src/member-table.js';
 import { viewOf } from '../../src/protocol/bytes.js';
 import { decodeValue } from '../../src/protocol/value.js';
 import { reserveStoreMemory } from '../../src/store/memory/memory.js';
-import { publishPromise, publishTerm } from '../../src/store/memory/published.js';
+import {
+  publishConfiguration,
+  publishPromise,
+  publishTerm,
+} from '../../src/store/memory/published.js';
 import { isAbsent, isUnreadable, StoreReader } from '../../src/store/reader.js';
 import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, type Command, del, payloadOf, set } from '../protocol/batches.js';
@@ -18,16 +24,20 @@ interface Node {
   machine: StateMachine;
 }
 
+/** A node that has voted in term 1. */
+function createNode(): Node {
+  const memory = reserveStoreMemory();
+  const machine = new StateMachine({}, { memory });
+  machine.promisedTerm = 1;
+  machine.configuration = { voters: [0, 1, 2] };
+  return { memory, machine };
+}
+
 /** Three nodes, of which the first one leads term 1. */
 function threeNodes(): [leader: Node, other: Node, third: Node] {
-  const [leader, other, third] = [0, 1, 2].map(() => {
-    const memory = reserveStoreMemory();
-    const machine = new StateMachine({}, { memory });
-    machine.promisedTerm = 1;
-    return { memory, machine };
-  }) as [Node, Node, Node];
+  const leader = createNode();
   leader.machine.readableTerm = 1;
-  return [leader, other, third];
+  return [leader, createNode(), createNode()];
 }
 
 const memoriesOf = (nodes: readonly Node[]): SharedArrayBuffer[] =>
@@ -113,6 +123,56 @@ test('a leader is read as long as a majority has promised its term to nobody els
   t.is(read(reader, 'k'), 'unreadable');
 });
 
+test('a reader that began with three nodes does not take two of five for a majority', (t) => {
+  const nodes = threeNodes();
+  const [leader, , third] = nodes;
+  const reader = new StoreReader(memoriesOf(nodes));
+  apply(leader.machine, 1, { commands: [set('k', 'old')] });
+  t.is(read(reader, 'k'), 'old');
+
+  leader.machine.configuration = { voters: [0, 1, 2, 3, 4] };
+  // With the two new nodes, this one may have elected another leader.
+  third.machine.promisedTerm = 2;
+
+  t.is(read(reader, 'k'), 'unreadable');
+});
+
+test('a reader counts the voters of the leader: both lists of them, and no learner (§6)', (t) => {
+  const cases: [SlotConfiguration, votedAgain: number[], string][] = [
+    [{ voters: [0, 1, 2, 3, 4] }, [1, 2], 'old'],
+    [{ voters: [0, 1, 2, 3, 4] }, [2, 3, 4], 'unreadable'],
+    [{ voters: [0, 1, 2], learners: [3, 4] }, [1, 2], 'unreadable'],
+    [{ voters: [0, 1, 2], learners: [3, 4] }, [2, 3, 4], 'old'],
+    [{ voters: [0, 3, 4], outgoing: [0, 1, 2] }, [1, 3], 'old'],
+    [{ voters: [0, 3, 4], outgoing: [0, 1, 2] }, [1, 2], 'unreadable'],
+    [{ voters: [0, 3, 4], outgoing: [0, 1, 2] }, [3, 4], 'unreadable'],
+  ];
+  for (const [configuration, votedAgain, expected] of cases) {
+    const [leader, ...others] = threeNodes();
+    const nodes = [leader, ...others, createNode(), createNode()];
+    const reader = new StoreReader(memoriesOf(nodes));
+    apply(leader.machine, 1, { commands: [set('k', 'old')] });
+
+    leader.machine.configuration = configuration;
+    for (const slot of votedAgain) (nodes[slot] as Node).machine.promisedTerm = 2;
+
+    t.is(read(reader, 'k'), expected, JSON.stringify({ configuration, votedAgain }));
+  }
+});
+
+test('a leader is not read while it has a member that the reader cannot see', (t) => {
+  for (const slot of [3, 15, 16, 32, -1]) {
+    const nodes = threeNodes();
+    const [{ machine }] = nodes;
+    const reader = new StoreReader(memoriesOf(nodes));
+    apply(machine, 1, { commands: [set('k', 'old')] });
+
+    machine.configuration = { voters: [0, 1, 2], learners: [slot] };
+
+    t.is(read(reader, 'k'), 'unreadable', `slot ${slot}`);
+  }
+});
+
 test('a leader is not read while another node is ahead: somebody may have read there', (t) => {
   const nodes = threeNodes();
   const [leader, other] = nodes;
@@ -137,6 +197,7 @@ test('terms and revisions near 2^31 and 2^32 are read like any other (pitfall 44
     const { memory, records } = texts;
     records.revision = start;
     records.history.oldest = start;
+    publishConfiguration(memory, { voters: [0] });
     const reader = new StoreReader([memory.shared]);
     for (let later = 1; later < 6; later += 1) {
       texts.set('k', `<${later}>`);

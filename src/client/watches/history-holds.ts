@@ -59,13 +59,12 @@ export class Holds {
   #keptFrom = none;
   #serial = 0;
   /** The life of each node that surely has `#body`. */
-  readonly #told: number[];
+  readonly #told: number[] = [];
   #timer: { readonly timer: Timer; readonly delayMs: number } | undefined;
   #isClosed = false;
 
   constructor(parts: HoldParts) {
     this.#parts = parts;
-    this.#told = parts.routing.ids.map(() => 0);
   }
 
   /** Scans and transactions that hold history. */
@@ -153,8 +152,8 @@ export class Holds {
     if (this.#isClosed) return;
     this.#serial += 1;
     this.#body.writeDoubleLE(this.#serial, 0);
-    for (const [slot, life] of this.#told.entries()) {
-      if (!routing.isAlive(slot) || life === routing.incarnation(slot)) continue;
+    for (const slot of routing.slots) {
+      if (!routing.isAlive(slot) || this.#told[slot] === routing.incarnation(slot)) continue;
       const link = actor.link(routing.node(slot).actor);
       const isSent = link?.send('control', clientFrame.hold, this.#body, 0);
       if (isSent && link?.isDetoured === false) this.#told[slot] = link.destinationIncarnation;

@@ -140,7 +140,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
       if (this.#pin !== undefined) this.#failAll();
     }
     if (this.#watches.size === 0) return;
-    const slots = this.#pin === undefined ? routing.ids.keys() : [this.#pin];
+    const slots = this.#pin === undefined ? routing.slots : [this.#pin];
     for (const slot of slots) if (!this.#links.has(slot) && routing.isAlive(slot)) this.#open(slot);
     this.#choose();
     if (this.#serving === undefined) this.#failAll();

@@ -27,8 +27,8 @@ import type { NodeId } from '../../raft/index.js';
 import { type MessageRecord, recordOf } from '../../replica/records/message-record.js';
 import { frameOfRecord } from '../../replica/records/record-frame.js';
 import { decodeMessage, frameName } from '../../replica/wire.js';
+import type { ClusterMembers } from '../members.js';
 import type { ResolvedOptions } from '../options.js';
-import type { Roster } from '../roster.js';
 import {
   checkCut,
   checkLinkScope,
@@ -94,7 +94,7 @@ export const messageOptions: OptionTable<InjectedMessage> = {
 
 export interface NetworkFaultsOptions {
   readonly supervisor: Supervisor;
-  readonly roster: Roster;
+  readonly members: ClusterMembers;
   readonly clock: Clock;
   readonly options: ResolvedOptions;
   /** The current leader, for selectors that are resolved when the fault happens. */
@@ -112,23 +112,23 @@ export class NetworkFaults implements Disposable {
   readonly #slowMotion: SlowMotion;
 
   constructor(options: NetworkFaultsOptions) {
-    const { supervisor, roster, clock } = options;
+    const { supervisor, members, clock } = options;
     const { seed } = options.options;
     this.#options = options;
     this.#prng = new Prng(seed).fork('selectors');
     this.#router = new Router({
-      nodes: roster.nodes.map(({ id }) => id),
+      nodes: members.table.ids,
       seed,
       clock,
       ports: {
         linkTo: (actor) => supervisor.linkTo(actor),
         linkMemory: (from, to) => supervisor.linkMemory(from, to),
       },
-      endOf: (actor) => roster.endOf(actor),
-      actors: () => roster.ends(),
+      endOf: (actor) => members.endOf(actor),
+      actors: () => members.ends(),
       kindOf: frameName,
       contentOf: (frame) =>
-        decodeMessage(frame, roster.endOf(frame.source), roster.endOf(frame.destination)),
+        decodeMessage(frame, members.endOf(frame.source), members.endOf(frame.destination)),
     });
     this.#slowMotion = new SlowMotion(
       this.#router.network,
@@ -147,11 +147,11 @@ export class NetworkFaults implements Disposable {
   }
 
   addClient(actor: number): void {
-    this.#router.network.addEnd(this.#options.roster.addClient(actor), 'clients');
+    this.#router.network.addEnd(this.#options.members.addClient(actor), 'clients');
   }
 
   removeClient(actor: number): void {
-    const name = this.#options.roster.removeClient(actor);
+    const name = this.#options.members.removeClient(actor);
     if (name !== undefined) this.#router.network.removeEnd(name);
   }
 
@@ -170,7 +170,7 @@ export class NetworkFaults implements Disposable {
   partition(shape: PartitionShape, options: PartitionOptions = {}, standardName?: string): Fault {
     const { mode } = checkOptions(partitionOptions, options, 'partition');
     const links = this.#linksCutBy(shape);
-    checkCut(shape, links, this.#options.roster.nodes.length);
+    checkCut(shape, links, this.#options.members.nodes.length);
     const name = options.name ?? standardName ?? `partition ${shape.kind}`;
     const installed = this.#router.network.partition(links, { mode, name });
     return this.#install(name, installed, { kind: 'partition', links, mode });
@@ -219,16 +219,16 @@ export class NetworkFaults implements Disposable {
 
   /** The messages that are held back between nodes, oldest first. */
   held(): HeldMessage[] {
-    const { roster } = this.#options;
+    const { members } = this.#options;
     const frames = this.#router
       .held()
-      .filter(({ source, destination }) => roster.isNode(source) && roster.isNode(destination));
+      .filter(({ source, destination }) => members.isNode(source) && members.isNode(destination));
     return frames.map((frame) => this.#messageOf(frame));
   }
 
   #show(frame: Frame, arrivesAt: number | undefined): void {
-    const { roster, clock } = this.#options;
-    if (!roster.isNode(frame.source) || !roster.isNode(frame.destination)) return;
+    const { members, clock } = this.#options;
+    if (!members.isNode(frame.source) || !members.isNode(frame.destination)) return;
     const byteLength = frame.end - frame.start;
     const details = { kind: frameName(frame.kind), byteLength, at: clock.nowMs(), arrivesAt };
     const message = this.#messageOf(frame, details);
@@ -236,11 +236,11 @@ export class NetworkFaults implements Disposable {
   }
 
   #messageOf<Details>(frame: Frame, details?: Details): HeldMessage & Details {
-    const { roster } = this.#options;
+    const { members } = this.#options;
     return {
       ...(details as Details),
-      source: roster.endOf(frame.source),
-      destination: roster.endOf(frame.destination),
+      source: members.endOf(frame.source),
+      destination: members.endOf(frame.destination),
       get record(): MessageRecord {
         return recordOf(frame) ?? { type: `kind ${frame.kind}`, fields: {} };
       },
@@ -256,8 +256,8 @@ export class NetworkFaults implements Disposable {
    */
   inject(message: InjectedMessage): boolean {
     const { source, destination, ...record } = checkOptions(messageOptions, message, 'message');
-    const { roster, supervisor } = this.#options;
-    const [from, to] = [roster.node(source).actor, roster.node(destination).actor];
+    const { members, supervisor } = this.#options;
+    const [from, to] = [members.node(source).actor, members.node(destination).actor];
     const bare = frameOfRecord(record);
     const destinationIncarnation = supervisor.space.incarnation(to);
     const link = supervisor.linkTo(to);
@@ -291,18 +291,18 @@ export class NetworkFaults implements Disposable {
   }
 
   get #context(): { nodes: readonly NodeId[]; leaderId: NodeId | undefined; prng: Prng } {
-    const { roster, leaderId } = this.#options;
+    const { members, leaderId } = this.#options;
     return {
-      nodes: roster.nodes.map(({ id }) => id),
+      nodes: members.table.ids,
       leaderId: leaderId(),
       prng: this.#prng,
     };
   }
 
   get #ends(): Participants {
-    const { roster } = this.#options;
-    const nodes = new Set(roster.nodes.map(({ id }) => id));
-    return { nodes, clients: new Set([...roster.ends().keys()].filter((id) => !nodes.has(id))) };
+    const { members } = this.#options;
+    const nodes = new Set(members.table.ids);
+    return { nodes, clients: new Set([...members.ends().keys()].filter((id) => !nodes.has(id))) };
   }
 
   /** A client can be isolated, too. All other shapes are made of nodes. */

@@ -3,6 +3,7 @@
 import type { ActorId } from '../../actor/space.js';
 import { Client } from '../../client/client.js';
 import type { Clock } from '../../clock.js';
+import type { MemberTable } from '../../member-table.js';
 import type { Prng } from '../../prng.js';
 import { Inbox, type SimFrame } from './inbox.js';
 import type { SimNode } from './node.js';
@@ -13,6 +14,7 @@ const wakeMsMax = 0.1;
 
 /** What a client needs of the world in which it runs. */
 export interface ClientWorld extends Surroundings {
+  readonly members: MemberTable;
   readonly nodes: readonly SimNode[];
   stir(): void;
 }
@@ -82,7 +84,7 @@ export class SimClient {
         mailbox: this.#inbox,
         link: (peer: ActorId) => wiring.wire(this.actor, peer),
       },
-      nodes: world.ends.nodes,
+      members: world.members,
       // Every other client reads with messages only.
       stores: this.actor % 2 === 0 ? world.nodes.map(({ memory }) => memory) : undefined,
       run: world.host.run,

@@ -2,8 +2,10 @@
  * A node of the simulator. It does under virtual time what `replica/node/node.ts` does on a thread.
  * Anything may happen between two of its turns.
  */
+
 import type { ActorId, Space } from '../../actor/space.js';
 import type { Timer } from '../../clock.js';
+import type { MemberTable } from '../../member-table.js';
 import type { Prng } from '../../prng.js';
 import { type BootedReplica, bootReplica, type ReplicaRecord } from '../../replica/boot.js';
 import { isStorageFailure } from '../../replica/node/node-storage.js';
@@ -24,6 +26,7 @@ const wakeMsMax = 0.1;
 
 /** What a node tells the world in which it runs. */
 export interface NodeWorld extends Surroundings {
+  readonly members: MemberTable;
   readonly shortages: SharedArrayBuffer;
   turned(node: SimNode): void;
   refused(node: SimNode, error: unknown): void;
@@ -59,7 +62,7 @@ export class SimNode {
   /** `clockRate` says how fast its clock runs, 1 being right. */
   constructor(world: NodeWorld, self: End, disk: Disk, clockRate: number) {
     this.#world = world;
-    this.#record = { ...recordOf(self, world.ends.nodes, world.setup), shortages: world.shortages };
+    this.#record = { ...recordOf(self, world.setup), shortages: world.shortages };
     this.#prng = world.prng.fork(self.id).fork('wake');
     this.id = self.id;
     this.actor = self.actor;
@@ -95,7 +98,7 @@ export class SimNode {
   }
 
   start(): void {
-    const { wiring, ends, host } = this.#world;
+    const { wiring, ends, host, members } = this.#world;
     if (this.#booted !== undefined || !host.isRunning) return;
     this.isRefused = false;
     this.incarnation += 1;
@@ -107,6 +110,7 @@ export class SimNode {
       const { run, calendarOffsetMs } = host;
       const record = { ...this.#record, startedAtMs: this.clock.nowMs(), run, calendarOffsetMs };
       const booted = bootReplica(record, {
+        members,
         incarnation,
         storage,
         memory: this.memory,
@@ -127,6 +131,7 @@ export class SimNode {
       this.#booted = booted;
       this.#time = new Timekeeper({
         ...this.#record,
+        members,
         replica: booted.replica,
         clock: this.clock,
         tickMs: this.#world.setup.options.tickMs,

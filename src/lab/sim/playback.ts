@@ -9,6 +9,7 @@
 import type { Lane } from '../../actor/mailbox/link.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
+import { createMemberTable } from '../../member-table.js';
 import { type BootedReplica, bootReplica } from '../../replica/boot.js';
 import type { Channel, Exchange } from '../../replica/channel.js';
 import {
@@ -153,6 +154,7 @@ class Player {
       unhold: () => {},
     };
     this.#booted = bootReplica(record, {
+      members: createMemberTable(record.members),
       incarnation,
       storage: this.#storage,
       exchange,

@@ -137,12 +137,10 @@ const snapshotBytesMin = 2 ** 16;
 /** What a node is started with. */
 export function recordOf(
   self: End,
-  nodes: readonly End[],
   { options, seed }: Pick<Scenario, 'options' | 'seed'>,
 ): ReplicaRecord {
   return {
     self,
-    members: nodes,
     seed,
     raft: {
       heartbeatTicks: options.heartbeatTicks,

@@ -5,6 +5,7 @@
  * It does one thing at a time and lets promises settle after each that may have settled one; no
  * other work of the thread can come in between.
  */
+import { createMemberTable, type MemberTable } from '../../member-table.js';
 import { Prng } from '../../prng.js';
 import { failoverCandidate } from '../../replica/failover.js';
 import { Invariants } from './checks/invariants.js';
@@ -69,6 +70,7 @@ export class World implements NodeWorld, ClientWorld {
   readonly setup: WorldOptions;
   /** Here each node tells the others which space it lacks. */
   readonly shortages: SharedArrayBuffer;
+  readonly members: MemberTable;
   readonly ends: { readonly nodes: readonly End[]; readonly clients: readonly End[] };
   #deliveries = 0;
   #violation: Violation | undefined;
@@ -91,6 +93,7 @@ export class World implements NodeWorld, ClientWorld {
       actor: firstClientActor + position,
     }));
     this.ends = { nodes, clients };
+    this.members = createMemberTable(nodes);
     this.wiring = this.#connect();
     this.nodes = nodes.map((self, position) => {
       return new SimNode(

@@ -12,9 +12,11 @@
  * What the node draws follows from its seed, so it is not in the input log. input-log-file.ts has
  * the lines.
  */
+
 import type { Lane } from '../../actor/mailbox/link.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
+import type { Member } from '../../member-table.js';
 import type { Entry, HardState, NodeId } from '../../raft/index.js';
 import { loadSnapshot, type Storage, saveSnapshot } from '../../storage/storage.js';
 import type { BootedReplica, ReplicaRecord } from '../boot.js';
@@ -57,7 +59,7 @@ export type InputRecord =
       /** Names the run of the cluster: input logs of two runs do not fit together. */
       readonly run: string;
       readonly atMs: number;
-      readonly record: ReplicaRecord;
+      readonly record: ReplicaRecord & { readonly members: readonly Member[] };
       readonly incarnation: number;
       readonly clients: readonly (readonly [actor: ActorId, incarnation: number])[];
       readonly sizes: StorageLimits;

@@ -11,6 +11,7 @@ import { actorRef } from '../../actor/messages/message.js';
 import { supervisorId } from '../../actor/space.js';
 import { nextTurn, systemClock } from '../../clock.js';
 import { type ErrorRecord, isRaftError, RaftError } from '../../errors.js';
+import { MemberTable } from '../../member-table.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import type { Raft, Ready } from '../../raft/index.js';
 import type { MachineNames } from '../../storage/directory/identity.js';
@@ -46,6 +47,8 @@ import { TurnMeter, type TurnReport } from './turn-meter.js';
 
 /** What a node is started with. Structured-cloneable. */
 export interface NodeRecord extends ReplicaRecord, StorageRecord {
+  /** The memory of the `MemberTable`. */
+  readonly members: SharedArrayBuffer;
   readonly gauges: SharedArrayBuffer;
   /** The cluster is new, and this node is the one that campaigns at once. */
   readonly isFirst?: boolean;
@@ -159,7 +162,8 @@ class Node implements Behavior {
   #refused: RefusedNode | undefined;
 
   constructor(context: ActorContext<NodeRecord>, machines: Machines) {
-    const { self, members, gauges, tickMs } = context.data;
+    const { self, gauges, tickMs } = context.data;
+    const members = new MemberTable(context.data.members);
     this.#context = context;
     this.#names = Object.fromEntries(Array.from(machines, ([at, { name }]) => [at, name ?? '']));
     const opened = openNodeStorage(context.data, this.#names, (work) => {
@@ -168,11 +172,8 @@ class Node implements Behavior {
     });
     this.#opened = opened;
     this.#inputLog = openInputLog(context);
-    this.#booted = this.#boot(opened.storage, machines);
-    this.#board = new GaugeBoard(
-      gauges,
-      members.map(({ id }) => id),
-    );
+    this.#booted = this.#boot(opened.storage, members, machines);
+    this.#board = new GaugeBoard(gauges, members);
     // Until now the gauges show the previous life, which may have led.
     this.#board.write(this.#booted.replica.gauges);
     const { replica, startedAtMs: sinceMs } = this.#booted;
@@ -360,7 +361,7 @@ class Node implements Behavior {
     this.#refused = new RefusedNode(this.#context, packRefusal(error));
   }
 
-  #boot(storage: Storage, machines: Machines): BootedReplica {
+  #boot(storage: Storage, members: MemberTable, machines: Machines): BootedReplica {
     const { data, incarnation, mailbox, space } = this.#context;
     const clients = Array.from(
       this.#context.peers(),
@@ -376,6 +377,7 @@ class Node implements Behavior {
       wake: (to) => this.#context.space.ring(to),
     };
     const booted = bootReplica(data, {
+      members,
       incarnation,
       nowMs: () => space.clock.nowMs(),
       storage,
@@ -388,9 +390,10 @@ class Node implements Behavior {
       memory: data.memory,
     });
     if (image === undefined) return booted;
-    const { self, members, seed, raft, store, limits, tickMs, calendarOffsetMs = 0 } = data;
-    const common = { self, members, seed, raft, store, limits };
-    const record: ReplicaRecord = {
+    const { self, seed, raft, store, limits, tickMs, calendarOffsetMs = 0 } = data;
+    const nodes = members.all.map(({ id, actor }) => ({ id, actor }));
+    const common = { self, members: nodes, seed, raft, store, limits };
+    const record = {
       ...common,
       tickMs,
       calendarOffsetMs,

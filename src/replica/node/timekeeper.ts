@@ -4,9 +4,11 @@
  * It is the same on a thread and in the simulator. So is the decision to rest: a node sleeps
  * without a deadline if its core wants none and nobody waits (`raft/quiescence.ts`).
  */
-import type { ActorId, Space } from '../../actor/space.js';
+
+import type { Space } from '../../actor/space.js';
 import type { Clock } from '../../clock.js';
-import type { Member, Replica } from '../replica.js';
+import type { Member, MemberTable } from '../../member-table.js';
+import type { Replica } from '../replica.js';
 
 export interface TimekeeperOptions {
   readonly replica: Replica;
@@ -17,8 +19,7 @@ export interface TimekeeperOptions {
   readonly sinceMs?: number;
   readonly space: Space;
   readonly self: Member;
-  /** All nodes, this one included. */
-  readonly members: readonly Member[];
+  readonly members: MemberTable;
 }
 
 /** What a turn knew about time: see `Replica.tick`. */
@@ -32,13 +33,11 @@ export interface TurnTime {
 export class Timekeeper {
   readonly #options: TimekeeperOptions;
   readonly #ticks: TickCounter;
-  readonly #actors: readonly ActorId[];
 
   constructor(options: TimekeeperOptions) {
-    const { clock, tickMs, members } = options;
+    const { clock, tickMs } = options;
     this.#options = options;
     this.#ticks = new TickCounter(tickMs, options.sinceMs ?? clock.nowMs());
-    this.#actors = members.map(({ actor }) => actor);
   }
 
   /**
@@ -46,9 +45,9 @@ export class Timekeeper {
    * prevents a timeout in the same turn. `drain` must pass `lateTicks` with each frame.
    */
   turn(drain: () => unknown): TurnTime {
-    const { replica, clock, space, self } = this.#options;
+    const { replica, clock, space, self, members } = this.#options;
     const ticks = this.#ticks.take(clock.nowMs());
-    const isAwaited = ticks > 0 && space.isAwaited(self.actor, this.#actors);
+    const isAwaited = ticks > 0 && space.isAwaited(self.actor, members.actors);
     if (ticks > 0) replica.tick(ticks, { isAwaited });
     drain();
     return { ticks, isAwaited, hasMore: replica.flush() };
@@ -64,10 +63,10 @@ export class Timekeeper {
    * the node can be woken, because somebody may begin to wait at once.
    */
   dueMs(): number {
-    const { replica, space, self } = this.#options;
+    const { replica, space, self, members } = this.#options;
     const { dueTicks } = replica;
     if (dueTicks < Number.POSITIVE_INFINITY) return this.#ticks.dueMs(dueTicks);
-    return space.mayQuiesce(self.actor, this.#actors) ? dueTicks : this.#ticks.dueMs(1);
+    return space.mayQuiesce(self.actor, members.actors) ? dueTicks : this.#ticks.dueMs(1);
   }
 }
 

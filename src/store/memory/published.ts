@@ -7,12 +7,17 @@
  *     word 3   the term in which this node leads and may be read; 0: it may not
  *     word 6   the newest term in which this node may have voted
  *     word 7   nothing: an exchange there separates the writes before it from those after it
+ *     word 8   the voters of this leader, a bit for each slot; the outgoing ones in the upper half
+ *     word 9   all its members, also the learners
  *     f64 at 16 bytes: the newest revision of all lives of the node, whole
  *     f64 at 64 bytes: the time of the store minus the clock of the nodes
  *
  * Words have the last 32 bits of a number. Two of them are compared by their distance, which is
  * small. An exchange, unlike a store, also keeps later writes from being seen earlier.
  */
+
+import type { SlotConfiguration } from '../../member-table.js';
+import { hasQuorumOfBits } from '../../raft/quorum.js';
 import type { ChangeNumber, History } from '../keys/history.js';
 import type { Address, MemoryView } from './memory.js';
 
@@ -22,8 +27,15 @@ const oldestWord = 2;
 const termWord = 3;
 const promiseWord = 6;
 const fenceWord = 7;
+const votersWord = 8;
+const membersWord = 9;
 const revisionFloat = 2;
 const shiftFloat = 8;
+
+/**
+ * The slots that a leader can publish. Both lists of voters are one word, so they change at once.
+ */
+export const slotsMax = 16;
 
 export function publishTable({ words }: MemoryView, root: Address): void {
   Atomics.exchange(words, tableWord, root);
@@ -67,6 +79,35 @@ export function publishTerm({ words }: MemoryView, term: number | undefined): vo
   Atomics.exchange(words, termWord, term === undefined ? 0 : wordOfTerm(term));
 }
 
+/**
+ * Call this before the term is published, and before the leader acts on another configuration. A
+ * configuration with a slot that has no bit is published as nobody, so readers send a message.
+ */
+export function publishConfiguration(
+  { words }: MemoryView,
+  { voters, outgoing = [], learners = [] }: SlotConfiguration,
+): void {
+  const members = [...voters, ...outgoing, ...learners];
+  const fits = members.every((slot) => slot >= 0 && slot < slotsMax);
+  Atomics.exchange(words, membersWord, fits ? bitsOf(members) : 0);
+  Atomics.exchange(words, votersWord, fits ? bitsOf(voters) | (bitsOf(outgoing) << slotsMax) : 0);
+}
+
+function bitsOf(slots: readonly number[]): number {
+  return slots.reduce((bits, slot) => bits | (1 << slot), 0);
+}
+
+/** Whether these slots, a bit for each, are a quorum in the configuration of this leader. */
+export function isQuorumOf({ words }: MemoryView, slots: number): boolean {
+  const both = words[votersWord] ?? 0;
+  return hasQuorumOfBits(both & ((1 << slotsMax) - 1), both >>> slotsMax, slots);
+}
+
+/** The slots of the members of this leader, a bit for each. */
+export function memberBitsOf({ words }: MemoryView): number {
+  return words[membersWord] ?? 0;
+}
+
 /** Call this before anybody can hear of a vote in this term. A promise is never taken back. */
 export function publishPromise({ words }: MemoryView, term: number): void {
   const before = Atomics.load(words, promiseWord);
@@ -95,7 +136,7 @@ export function oldestWordOf({ words }: MemoryView): number {
   return Atomics.load(words, oldestWord);
 }
 
-export function promiseWordOf({ words }: Pick<MemoryView, 'words'>): number {
+export function promiseWordOf({ words }: MemoryView): number {
   return Atomics.load(words, promiseWord);
 }
 

@@ -10,14 +10,16 @@
  * Before that ack nothing else is sent: a broker freezes when it does not know the sender of a
  * message. Nothing here knows of sockets or of the machine's time.
  */
+
 import type { ActorId } from '../../../actor/space.js';
 import { type Clock, calendarMs, type Timer } from '../../../clock.js';
 import { isRaftError } from '../../../errors.js';
+import { createMemberTable, type Member, type MemberTable } from '../../../member-table.js';
 import type { Leadership } from '../../../raft/index.js';
 import { bootReplica } from '../../../replica/boot.js';
 import { TickCounter } from '../../../replica/node/timekeeper.js';
 import type { RecordFields } from '../../../replica/records/message-record.js';
-import type { Member, Replica } from '../../../replica/replica.js';
+import type { Replica } from '../../../replica/replica.js';
 import type { Storage } from '../../../storage/index.js';
 import { FrameChannel, type SentFrame } from './frame-channel.js';
 import { NodeClient } from './node-client.js';
@@ -60,7 +62,7 @@ export const entryBytesMax: number = 2 ** 20;
 export class BrokerNode implements Disposable {
   readonly #options: BrokerNodeOptions;
   readonly #self: Member;
-  readonly #members: readonly Member[];
+  readonly #members: MemberTable;
   readonly #clientActor: ActorId;
   readonly #link: PeerLink;
   /** What the replica writes to: its peers and its client. */
@@ -77,7 +79,7 @@ export class BrokerNode implements Disposable {
     const { name, peers, clock, incarnation, hasSpace } = options;
     this.#options = options;
     const names = [...new Set([name, ...peers])].sort();
-    this.#members = names.map((id, at) => ({ id, actor: at + 1 }));
+    this.#members = createMemberTable(names.map((id, at) => ({ id, actor: at + 1 })));
     this.#self = { id: name, actor: names.indexOf(name) + 1 };
     this.#clientActor = names.length + 1;
     this.#link = new PeerLink({ self: this.#self, members: this.#members, incarnation });
@@ -156,7 +158,7 @@ export class BrokerNode implements Disposable {
   #begin(): void {
     if (this.#replica !== undefined) return;
     this.#announcing?.[Symbol.dispose]();
-    this.#options.log(`begins, with ${this.#members.length - 1} peers`);
+    this.#options.log(`begins, with ${this.#members.all.length - 1} peers`);
     this.#ticks.take(this.#options.clock.nowMs());
     this.#replica = this.#boot();
     for (const answer of this.#early) this.#options.send(answer);
@@ -182,7 +184,6 @@ export class BrokerNode implements Disposable {
     const { storage, seed, incarnation } = this.#options;
     const record = {
       self: this.#self,
-      members: this.#members,
       seed,
       raft: raftOptions,
       store: {},
@@ -192,6 +193,7 @@ export class BrokerNode implements Disposable {
       run: `${incarnation}`,
     };
     const { replica } = bootReplica(record, {
+      members: this.#members,
       incarnation,
       storage,
       exchange: { channel: (to) => this.#channels.get(to), hold: () => {}, unhold: () => {} },

@@ -2,14 +2,16 @@
  * The client of the store that answers the gets and sets of the broker. It asks one node only, in
  * the same process: so the answer comes from the node that the broker asked.
  */
+
 import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../../actor/space.js';
 import { Client } from '../../../client/client.js';
 import type { ClientLink } from '../../../client/sender.js';
 import type { Clock } from '../../../clock.js';
 import { isRaftError } from '../../../errors.js';
+import { createMemberTable, type Member } from '../../../member-table.js';
 import type { RecordFields, RecordValue } from '../../../replica/records/message-record.js';
-import type { Member, Replica } from '../../../replica/replica.js';
+import type { Replica } from '../../../replica/replica.js';
 
 export interface NodeClientOptions {
   readonly actor: ActorId;
@@ -58,7 +60,8 @@ export class NodeClient {
         mailbox: { drain: (handler) => this.#drain(handler), release: () => {} },
         link: () => link,
       },
-      nodes: [node],
+      // This client can reach no node but its own.
+      members: createMemberTable([node]),
       options: { requestTimeoutMs },
       clock,
       whenTickEnds: (send) =>

@@ -7,15 +7,16 @@
  * frame: it also holds what the fields leave out, such as the session of a client. A message
  * without a frame was written by hand, and its fields count.
  */
+
 import { envelopeBytes, readEnvelope, writeEnvelope } from '../../../actor/mailbox/envelope.js';
+import type { Member, MemberTable } from '../../../member-table.js';
 import { type RecordFields, recordOf } from '../../../replica/records/message-record.js';
 import { frameOfRecord } from '../../../replica/records/record-frame.js';
-import type { Member } from '../../../replica/replica.js';
 import type { SentFrame } from './frame-channel.js';
 
 export interface PeerLinkOptions {
   readonly self: Member;
-  readonly members: readonly Member[];
+  readonly members: MemberTable;
   /** The incarnation of this node. */
   readonly incarnation: number;
 }
@@ -30,7 +31,7 @@ export class PeerLink {
   /** What to send for a frame; `undefined` for one that is not for a peer. */
   messageOf(frame: SentFrame): RecordFields | undefined {
     const { self, members } = this.#options;
-    const destination = members.find(({ actor }) => actor === frame.destination)?.id;
+    const destination = members.withActor(frame.destination)?.id;
     const record = recordOf(frame);
     if (destination === undefined || record === undefined) return undefined;
     const { type, fields } = record;
@@ -43,8 +44,8 @@ export class PeerLink {
    */
   frameOf({ type, source, frame, ...fields }: RecordFields): SentFrame | undefined {
     const { self, members, incarnation } = this.#options;
-    const sender = members.find(({ id }) => id === source);
-    if (sender === undefined || sender === self) return undefined;
+    const sender = typeof source === 'string' ? members.withId(source) : undefined;
+    if (sender === undefined || sender.id === self.id) return undefined;
     const bytes = Buffer.from(String(frame ?? ''), 'base64');
     if (bytes.length >= envelopeBytes) {
       const envelope = readEnvelope(bytes);

@@ -1,20 +1,22 @@
 /**
  * The members of a cluster: its nodes, with everything that outlives their threads, and its
- * clients.
+ * clients. This is the owner of the table of members, which all threads read (`member-table.ts`).
  */
 
 import { clientName } from '../client/client-name.js';
+import { allocateFailures } from '../client/failure.js';
+import { createMemberTable, type MemberRow, type MemberTable } from '../member-table.js';
 import { unknownNode } from '../options.js';
 import type { NodeId } from '../raft/index.js';
 import { allocateGauges, GaugeBoard, type Gauges } from '../replica/gauges.js';
-import type { Member } from '../replica/replica.js';
 import { createMemory, type MemoryStorageBuffers } from '../storage/index.js';
 import { reserveStoreMemory } from '../store/memory/memory.js';
+import { slotsMax } from '../store/memory/published.js';
 import type { ResolvedOptions } from './options.js';
 import { reservationOf } from './reservation.js';
 
 /** One node: its name, its actor, and the shared memory that all its incarnations use. */
-export interface RosterNode extends Member {
+export interface MemberNode extends MemberRow {
   /** Absent where the node keeps its data on disk. */
   memory: MemoryStorageBuffers | undefined;
   readonly gaugeMemory: SharedArrayBuffer;
@@ -25,33 +27,41 @@ export interface RosterNode extends Member {
 }
 
 /** The names of actors: nodes have their own names, clients have `c` and a number. */
-export class Roster {
-  readonly nodes: readonly RosterNode[];
-  /** Where each node tells the others that it is short of room. */
-  readonly shortages: SharedArrayBuffer;
-  readonly #byId: ReadonlyMap<NodeId, RosterNode>;
-  readonly #byActor: ReadonlyMap<number, RosterNode>;
+export class ClusterMembers {
+  readonly table: MemberTable;
+  /** Where each node tells the others that it is short of space: a word for each slot. */
+  readonly shortages: SharedArrayBuffer = new SharedArrayBuffer(4 * slotsMax);
+  /** Which nodes are down for good, as `FailureBoard` reads it: a row for each slot. */
+  readonly failures: SharedArrayBuffer = allocateFailures(slotsMax);
+  readonly #bySlot: readonly MemberNode[];
   readonly #clients = new Map<number, string>();
 
   constructor(options: ResolvedOptions, allocateActor: () => number) {
-    const members = options.nodes.map((id) => ({ id, actor: allocateActor() }));
-    this.nodes = members.map((member) => createNode(member, options));
-    this.shortages = new SharedArrayBuffer(4 * members.length);
-    this.#byId = new Map(this.nodes.map((node) => [node.id, node]));
-    this.#byActor = new Map(this.nodes.map((node) => [node.actor, node]));
+    this.table = createMemberTable(options.nodes.map((id) => ({ id, actor: allocateActor() })));
+    this.#bySlot = this.table.all.map((member) => createNode(member, this.table, options));
+  }
+
+  /** Voters and learners, in the order of the table. */
+  get nodes(): readonly MemberNode[] {
+    return this.table.all.map(({ id }) => this.node(id));
+  }
+
+  /** The memory of the store of each slot, for `StoreReader`. */
+  get storeMemories(): SharedArrayBuffer[] {
+    return this.#bySlot.map(({ storeMemory }) => storeMemory);
   }
 
   /** Throws `RAFT_UNKNOWN_NODE`. */
-  node(id: NodeId): RosterNode {
-    const node = this.#byId.get(id);
+  node(id: NodeId): MemberNode {
+    const node = this.#bySlot[this.table.slotOf(id)];
     if (node !== undefined) return node;
-    throw unknownNode(id, this.#byId.keys());
+    throw unknownNode(id, this.table.ids);
   }
 
   /** Lets go of logs, snapshots and keys, once no node runs. The gauges stay. */
   release(): void {
     let usedBytes = 0;
-    for (const node of this.nodes) {
+    for (const node of this.#bySlot) {
       const { log, snapshots = [] } = node.memory ?? {};
       const memories = [node.storeMemory, log, ...snapshots];
       for (const memory of memories) usedBytes += memory?.byteLength ?? 0;
@@ -62,7 +72,7 @@ export class Roster {
   }
 
   addClient(actor: number): string {
-    const name = clientName(actor, this.nodes);
+    const name = clientName(actor, this.table);
     this.#clients.set(actor, name);
     return name;
   }
@@ -75,7 +85,7 @@ export class Roster {
 
   /** The name of an actor, for the network's rules. */
   endOf(actor: number): string {
-    return this.#byActor.get(actor)?.id ?? this.#clients.get(actor) ?? `actor ${actor}`;
+    return this.table.withActor(actor)?.id ?? this.#clients.get(actor) ?? `actor ${actor}`;
   }
 
   /** Every name and its actor. */
@@ -86,7 +96,7 @@ export class Roster {
   }
 
   isNode(actor: number): boolean {
-    return this.#byActor.has(actor);
+    return this.table.withActor(actor) !== undefined;
   }
 }
 
@@ -105,11 +115,11 @@ function promptCollection(): void {
   }
 }
 
-function createNode(member: Member, options: ResolvedOptions): RosterNode {
-  const { logBytesMax, entryBytesMax, nodes, dataDir } = options;
+function createNode(member: MemberRow, table: MemberTable, options: ResolvedOptions): MemberNode {
+  const { logBytesMax, entryBytesMax, dataDir } = options;
   const { memoryBytes, snapshotBytes: snapshotBytesMax } = reservationOf(options);
   const gaugeMemory = allocateGauges();
-  const board = new GaugeBoard(gaugeMemory, nodes);
+  const board = new GaugeBoard(gaugeMemory, table);
   let last = board.read() as Gauges;
   return {
     ...member,
