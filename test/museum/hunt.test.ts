@@ -1,0 +1,71 @@
+/** The simulator finds the bugs of the museum when they are brought back. */
+import test from 'ava';
+import { Piscina } from 'piscina';
+import { readScore } from '../../src/cli/report/museum-score.js';
+import { soak, times } from '../soak.js';
+import { differencesOf } from './differences.js';
+import { exhibits } from './exhibits.js';
+import { hunt, runPinned } from './hunt.js';
+
+/** Found by one of the first seeds. The soak looks for all of these, `npm run museum` for all. */
+const early = [
+  'vote-before-disk',
+  'one-node-too-few',
+  'truncate-always',
+  'acknowledged-before-disk',
+  'leader-counts-unstored',
+  'no-noop',
+];
+const pinned = exhibits.filter(({ scenario }) => scenario !== undefined);
+const seedsMax = 32;
+
+const pool = new Piscina({
+  minThreads: 1,
+  maxThreads: 1,
+  resourceLimits: { maxOldGenerationSizeMb: 1024 },
+});
+test.after.always(() => pool.destroy());
+
+test.serial('the check of the score notices a seed that no longer catches its bug', async (t) => {
+  const exhibit = exhibits.find(({ id }) => id === 'one-node-too-few');
+  const recorded = readScore().bugs.find(({ id }) => id === exhibit?.id);
+  if (exhibit === undefined) return t.fail('there is no such exhibit');
+  // A thread keeps the modules that it has loaded, so the copy needs a name of its own.
+  const without = { ...exhibit, id: `${exhibit.id}-without`, edits: [] };
+
+  t.deepEqual(await differencesOf(pool, exhibit, recorded), []);
+  t.deepEqual(await differencesOf(pool, without, recorded), [
+    `seed ${recorded?.swarm?.seed} breaks nothing; expected '${recorded?.swarm?.invariant}'`,
+  ]);
+});
+
+for (const id of early) {
+  soak(`the swarm finds ${id} within ${seedsMax} seeds`, async (t) => {
+    const exhibit = exhibits.find((one) => one.id === id);
+    t.truthy(exhibit);
+    if (exhibit === undefined) return;
+
+    const { seed, invariant } = await hunt(pool, exhibit, seedsMax);
+
+    t.log(`seed ${seed}: ${invariant}`);
+    t.true(seed !== undefined);
+  });
+}
+
+for (const exhibit of pinned) {
+  const register = exhibit === pinned[0] ? test.serial : soak;
+  register(`the scenario of ${exhibit.id} breaks something, and nothing without it`, async (t) => {
+    const broken = await runPinned(pool, exhibit);
+    const without = { ...exhibit, id: `${exhibit.id}-without`, edits: [] };
+
+    t.log(broken?.invariant);
+    t.not(broken?.invariant, undefined);
+    t.deepEqual(await runPinned(pool, without), { invariant: undefined });
+  });
+}
+
+soak('without a bug the same seeds break nothing', async (t) => {
+  const none = { id: 'no-bug', title: '', seen: '', edits: [] };
+
+  t.is((await hunt(pool, none, times(2, 32))).seed, undefined);
+});
