@@ -11,9 +11,10 @@ import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import { type ErrorRecord, unpackError } from '../../src/errors.js';
 import { ManualClock } from '../client/manual-clock.js';
 import { soak } from '../soak.js';
+import { until } from '../until.js';
 import type { GuestOrder } from './fixtures/guest-thread.js';
 import { obligingRef } from './fixtures/obliging-protocol.js';
-import { deathOf, until, obligingWorker as worker } from './fixtures/waits.js';
+import { deathOf, obligingWorker as worker } from './fixtures/waits.js';
 
 class GuestThread {
   readonly worker: Worker;

@@ -202,7 +202,6 @@ test('the generations of a detour may wrap', (t) => {
     writer.memory.resetRoute();
     const generation = writer.memory.countRouted();
     writer.memory.settleRouted(generation);
-    if (writer.memory.routedInFlight !== 0) t.fail(`death ${death}`);
+    t.is(writer.memory.routedInFlight, 0, `death ${death}`);
   }
-  t.pass();
 });

@@ -3,8 +3,8 @@ import { Loop, type Resident } from '../../src/actor/loop.js';
 import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { Space } from '../../src/actor/space.js';
 import { systemClock } from '../../src/clock.js';
+import { until } from '../until.js';
 import { livingSpace, type Pair, pair, received } from './fixtures/one-thread.js';
-import { until } from './fixtures/waits.js';
 
 /** Any parts of a resident but its mailbox. The rest has defaults. */
 type Part = Partial<Omit<Resident, 'mailbox'>>;
@@ -189,9 +189,11 @@ test('an actor gets a turn when it is due, and a timer that is early is set agai
 test('after a turn that a timer caused, the doorbell still works', async (t) => {
   const { space, writer, mailbox } = pair();
   let dueMs = systemClock.nowMs() + 1;
+  let frames = 0;
   const { turns, turn } = counted(() => {
     if (turns() === 2) dueMs = Number.POSITIVE_INFINITY;
-    return received(mailbox).length < 0;
+    frames += received(mailbox).length;
+    return false;
   });
   using _lodging = enter({ space, mailbox }, { turn, dueMs: () => dueMs });
   await until(() => turns() === 2);
@@ -199,7 +201,7 @@ test('after a turn that a timer caused, the doorbell still works', async (t) => 
   writer.send('bulk', 1, Buffer.alloc(0));
 
   await until(() => turns() === 3);
-  t.pass();
+  t.is(frames, 1);
 });
 
 test('an actor that has left takes no further turn', async (t) => {

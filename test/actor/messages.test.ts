@@ -3,8 +3,9 @@ import test from 'ava';
 import type { Child } from '../../src/actor/supervisor/child.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import { RaftError } from '../../src/errors.js';
+import { until } from '../until.js';
 import { obligingRef } from './fixtures/obliging-protocol.js';
-import { deathOf, eventOf, until, obligingWorker as worker } from './fixtures/waits.js';
+import { deathOf, eventOf, obligingWorker as worker } from './fixtures/waits.js';
 
 async function one(
   options?: ConstructorParameters<typeof Supervisor>[0],

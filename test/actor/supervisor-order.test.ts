@@ -4,8 +4,9 @@ import type { ChildSpec } from '../../src/actor/supervisor/child.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
 import { soak } from '../soak.js';
+import { until } from '../until.js';
 import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.js';
-import { deathOf, eventOf, recorded, until, obligingWorker as worker } from './fixtures/waits.js';
+import { deathOf, eventOf, recorded, obligingWorker as worker } from './fixtures/waits.js';
 
 function supervise(options: SupervisorOptions = {}): Supervisor {
   return new Supervisor({ backoff: { initialMs: 0 }, ...options });

@@ -5,8 +5,9 @@ import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
 import { type Clock, systemClock } from '../../src/clock.js';
 import type { ErrorRecord, RaftError } from '../../src/errors.js';
+import { until } from '../until.js';
 import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.js';
-import { deathOf, eventOf, recorded, until, obligingWorker as worker } from './fixtures/waits.js';
+import { deathOf, eventOf, recorded, obligingWorker as worker } from './fixtures/waits.js';
 
 function supervise(options: SupervisorOptions = {}): Supervisor {
   return new Supervisor({ backoff: { initialMs: 0 }, ...options });

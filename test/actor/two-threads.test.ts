@@ -5,8 +5,9 @@ import { envelopeBytes } from '../../src/actor/mailbox/envelope.js';
 import type { Lane } from '../../src/actor/mailbox/link.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import { soak } from '../soak.js';
+import { until } from '../until.js';
 import { pingKind } from './fixtures/kinds.js';
-import { eventOf, until, floodingWorker as worker } from './fixtures/waits.js';
+import { eventOf, floodingWorker as worker } from './fixtures/waits.js';
 
 test.serial(
   'a flood through a small ring arrives whole and in order, both ways at once',

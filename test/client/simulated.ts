@@ -7,7 +7,8 @@ import type { StoreOptions } from '../../src/store/state-machine.js';
 export const kibi: number = 2 ** 10;
 export const mebi: number = 2 ** 20;
 
-const usual: ScenarioOptions = {
+/** Three healthy nodes with ample space. */
+export const usualOptions: ScenarioOptions = {
   tickMs: 5,
   heartbeatTicks: 4,
   electionTicksMin: 20,
@@ -33,7 +34,7 @@ type Others = Partial<ScenarioOptions> & { readonly seed?: number };
 
 export class Simulated extends SimulatedCluster implements Disposable {
   constructor(store: StoreOptions = {}, { seed = 1, ...others }: Others = {}) {
-    const options = { ...usual, ...others, store };
+    const options = { ...usualOptions, ...others, store };
     super({ seed, nodes: ['n1', 'n2', 'n3'], clients: 2, options });
     for (const node of this.nodes) node.start();
   }

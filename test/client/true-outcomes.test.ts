@@ -9,7 +9,10 @@ import { type Watched, watch } from './watch.js';
 async function ended<T>(cluster: FakeCluster, call: Promise<T>): Promise<Watched<T>> {
   const watched = watch(call);
   await cluster.settle();
-  while (watched.state === 'pending') await cluster.advance(50);
+  for (let passedMs = 0; watched.state === 'pending'; passedMs += 50) {
+    if (passedMs > 600_000) throw new Error('the call has not ended');
+    await cluster.advance(50);
+  }
   return watched;
 }
 

@@ -226,15 +226,20 @@ test.serial('links go back to express once all faults are healed', async (t) => 
   await cluster.set('k', 2);
   await cluster.waitForConverged();
 
-  const submitted = async (): Promise<number | undefined> =>
-    (await cluster.metrics()).network['submitted'];
+  const submitted = async (): Promise<number> => {
+    return (await cluster.metrics()).network['submitted'] ?? Number.NaN;
+  };
+  t.true((await submitted()) > 0, 'frames have taken the detour');
+
   // What is on its detour has to settle first: a round of writes comes that has none.
-  for (let before: number | undefined; before !== (await submitted()); ) {
-    before = await submitted();
+  let detours = Number.NaN;
+  for (let round = 0; round < 200 && detours !== 0; round += 1) {
+    const before = await submitted();
     for (let at = 0; at < 50; at += 1) await cluster.set('k', at);
+    detours = (await submitted()) - before;
   }
 
-  t.pass();
+  t.is(detours, 0);
 });
 
 test.serial('every shape of partition heals into one digest', async (t) => {

@@ -3,6 +3,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import test from 'ava';
 import { createCluster } from '../../src/index.js';
+import { until } from '../until.js';
 
 test('a lock that was released while no node could hear it is free soon afterwards', async (t) => {
   await using cluster = await createCluster({ requestTimeoutMs: 300 });
@@ -84,10 +85,10 @@ for (const verb of ['lock', 'lease'] as const) {
 
     const error = await t.throwsAsync<Error>(call as Promise<unknown>, { code: 'RAFT_TIMEOUT' });
     t.like(error, { details: { outcome: 'rejected' } });
-    while ((await cluster.leases(leader)).size === 0);
+    await until(async () => (await cluster.leases(leader)).size > 0);
     lost.release();
 
-    while ((await cluster.leases(leader)).size > 0);
+    await until(async () => (await cluster.leases(leader)).size === 0);
     t.deepEqual(await cluster.locks(), []);
   });
 }

@@ -4,6 +4,7 @@ import { EtcdMembers, etcdVersion } from '../../benchmarks/harness/etcd/etcd-mem
 import type { EtcdStore } from '../../src/etcd/store.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 import { sized, soak } from '../soak.js';
+import { until } from '../until.js';
 
 /** Without it, these tests are skipped. */
 export const isEtcdInstalled: boolean = (await etcdVersion()) !== undefined;
@@ -85,5 +86,7 @@ export async function leasesOf(members: EtcdMembers): Promise<string[]> {
 
 /** Resolves when so many wait for a lock that somebody holds. */
 export async function waitersAre(store: EtcdStore, name: string, count: number): Promise<void> {
-  while ((await store.locks()).find((lock) => lock.name === name)?.waiters !== count);
+  await until(
+    async () => (await store.locks()).find((lock) => lock.name === name)?.waiters === count,
+  );
 }

@@ -2,6 +2,7 @@
 import type { ExecutionContext } from 'ava';
 import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
 import { codeOf, inShort, until } from '../store/suite/stage.js';
+import { until as eventually } from '../until.js';
 import { etcdOfFile, leasesOf, quickEtcd, urlOf, withEtcd } from './members.js';
 import { Relay } from './relay.js';
 
@@ -17,7 +18,7 @@ async function open(t: ExecutionContext, url?: string): Promise<EtcdStore> {
 
 /** Resolves when etcd has no other leases than these. They end beside the calls. */
 async function leasesAre(expected: readonly (string | undefined)[]): Promise<void> {
-  while ((await leasesOf(await etcd())).some((id) => !expected.includes(id)));
+  await eventually(async () => (await leasesOf(await etcd())).every((id) => expected.includes(id)));
 }
 
 withEtcd('an increment gives its time to a key that it creates, and to no other', async (t) => {

@@ -94,6 +94,7 @@ test('right after a restart with commit 10 of 11 nothing is skipped (etcd …Aft
 });
 
 test('pitfall 11: figure 8 with lossy links commits no entry that is replaced later', (t) => {
+  let proposalsCommitted = 0;
   for (let seed = 0; seed < 20; seed += 1) {
     const net = new TestNetwork({ ...basic, size: 5, seed });
     for (let round = 0; round < 40; round += 1) {
@@ -107,8 +108,12 @@ test('pitfall 11: figure 8 with lossy links commits no entry that is replaced la
       const down = [...net.nodes.values()].filter((node) => !node.isRunning);
       if (down.length > 2) net.prng.pick(down).restart();
     }
+    const entries = [...net.invariants.committed.values()];
+    proposalsCommitted += entries.filter(({ text }) => text.includes(`${seed}/`)).length;
   }
-  t.pass('the invariants saw every commit');
+
+  // The invariants have checked each of these commits.
+  t.true(proposalsCommitted > 50, `${proposalsCommitted} proposals were committed`);
 });
 
 test('pitfall 14: a follower commits the last verified entry, not its own last one', (t) => {

@@ -36,15 +36,17 @@ test('leader lost, back, quorum lost, quorum back (MIT raft TestReElection3A)', 
 
 test('nine rounds of three random isolations of seven (MIT raft TestManyElections3A)', (t) => {
   const net = new TestNetwork({ size: 7, seed: 3 });
-  leaderOf(net);
+  const leaders = new Set([leaderOf(net)]);
   for (let round = 0; round < 9; round += 1) {
     const away = Array.from({ length: 3 }, () => `n${net.prng.int(1, 7)}`);
     net.isolate(...away);
     net.until(() => net.leader !== undefined && !away.includes(net.leader.id), 100);
     net.heal();
-    leaderOf(net);
+    leaders.add(leaderOf(net));
   }
-  t.pass('the invariants saw one leader a term');
+
+  // The invariants have seen one leader a term.
+  t.true(leaders.size > 1, 'a leader was isolated and replaced');
 });
 
 for (const preVoteOn of [true, false]) {

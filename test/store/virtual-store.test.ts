@@ -3,33 +3,14 @@ import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
 import { Client } from '../../src/client/client.js';
 import { SimulatedCluster } from '../../src/lab/sim/cluster.js';
+import { usualOptions } from '../client/simulated.js';
 import { testStore } from './suite.js';
 
 const cluster = new SimulatedCluster({
   seed: 1,
   nodes: ['n1', 'n2', 'n3'],
   clients: 1,
-  options: {
-    tickMs: 5,
-    heartbeatTicks: 4,
-    electionTicksMin: 20,
-    electionTicksMax: 40,
-    preVote: true,
-    checkQuorum: true,
-    leaseDriftTicks: 2,
-    entryBytesMax: 2 ** 20,
-    logBytesMax: 2 ** 26,
-    checkpointBytes: 2 ** 20,
-    inflightEntriesMax: 64,
-    sessionsMax: 1_000,
-    serialWindowMax: 8_192,
-    forwardsMax: 1_000,
-    requestTimeoutMs: 5_000,
-    controlBytes: 2 ** 16,
-    bulkBytes: 2 ** 22,
-    answerBytes: 2 ** 22,
-    latencyMs: { minMs: 0.02, maxMs: 0.1 },
-  },
+  options: { ...usualOptions, requestTimeoutMs: 5_000 },
 });
 
 let isOver = false;

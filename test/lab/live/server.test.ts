@@ -1,6 +1,7 @@
 import test, { type ExecutionContext } from 'ava';
 import type { Viewer } from '../../../src/lab/live/broadcaster.js';
 import { PageServer, type ServerParts } from '../../../src/lab/live/server.js';
+import { until } from '../../until.js';
 import { type Asked, ask, begin, pathOf } from './request.js';
 
 const html =
@@ -103,8 +104,10 @@ test('a browser runs only the script of the page, and does not pass the address 
 
 test('a reader who is too slow is sent away, and its recording ends', async (t) => {
   let viewer: Viewer | undefined;
-  let end: () => void = () => {};
-  const ended = new Promise<void>((resolve) => (end = resolve));
+  let ends = 0;
+  const end = (): void => {
+    ends += 1;
+  };
   const show = (given: Viewer): Disposable => {
     viewer = given;
     return { [Symbol.dispose]: end };
@@ -114,14 +117,15 @@ test('a reader who is too slow is sent away, and its recording ends', async (t) 
 
   const response = await begin(pathOf(url, '/film'));
   response.on('error', () => {});
+  t.is(ends, 0);
   for (let sent = 0; sent < 100; sent += 1) {
     viewer?.([
       { at: 0, kind: 'message', from: 'n1', to: 'n2', type: 'X', text: long, until: null },
     ]);
   }
-  await ended;
+  await until(() => ends > 0);
 
-  t.pass();
+  t.is(ends, 1);
 });
 
 test('a port that is in use is named', async (t) => {

@@ -1,11 +1,14 @@
 /** Locks: one holder at a time, in a fair order, apart from the keys, and nothing left behind. */
 import { once } from 'node:events';
 import type { Lock, Store } from '../../../src/api/store.js';
+import { until } from '../../until.js';
 import { all, codeOf, type Fact, inShort } from './stage.js';
 
 /** Resolves when so many wait for a lock. Each question takes a round trip. */
 async function haveQueued(store: Store, name: string, count: number): Promise<void> {
-  while ((await store.locks()).find((lock) => lock.name === name)?.waiters !== count);
+  await until(
+    async () => (await store.locks()).find((lock) => lock.name === name)?.waiters === count,
+  );
 }
 
 /** Asks for a lock that is held, and resolves once the request has its place in the order. */
