@@ -9,7 +9,7 @@ import { RaftError } from '../errors.js';
 import { batchField, batchHeaderBytes, commandFlag, op, roundUp } from '../protocol/command.js';
 import type { Machine } from '../protocol/custom-machine.js';
 import type { Entry } from '../raft/index.js';
-import type { Format1Log } from '../storage/directory/identity.js';
+import type { Format1Log } from '../storage/descriptions.js';
 import type { NodeContents } from '../storage/node-contents.js';
 import { batchesOf, type Format1Batch, format1Flag, format1Op } from './format-1-batch.js';
 import { type Format1Effect, type Format1Limits, Format1Replay } from './format-1-replay.js';

@@ -5,7 +5,7 @@
  *     format 2   `checksum`, and `machines`
  *     both       the release of format 1 has opened a directory of format 2, and added `machine`
  */
-import type { Identity, MachineNames } from '../storage/directory/identity.js';
+import type { Identity, MachineNames } from '../storage/descriptions.js';
 
 type Members = Readonly<Record<string, unknown>>;
 

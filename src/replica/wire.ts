@@ -11,12 +11,12 @@
  * Appends and their acknowledgements are written and read by hand. They are most of the traffic of
  * a write, and a loop over the fields takes three times as long.
  */
+
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import { bytesIn, copyBytes, viewOf } from '../protocol/bytes.js';
 import { clientFrame } from '../protocol/frames.js';
 import {
   type Entry,
-  type EntryKind,
   type FieldType,
   type Message,
   type MessageKind,
@@ -24,6 +24,7 @@ import {
   type NodeId,
   type OutboundMessage,
 } from '../raft/message.js';
+import { entryKinds } from '../storage/format.js';
 import type { StoredLog } from '../storage/storage.js';
 import type { Channel } from './channel.js';
 
@@ -61,7 +62,6 @@ export function frameName(code: number): string {
   return kinds[code - 1] ?? clientKinds.get(code) ?? `kind-${code}`;
 }
 
-const entryKinds: readonly EntryKind[] = ['command', 'noop', 'configuration'];
 const f64 = 8;
 const appendHeaderBytes = 6 * f64;
 const entryHeaderBytes = 2 * f64;

@@ -7,7 +7,7 @@
  */
 import { join } from 'node:path';
 import { readIdentity } from './directory/identity.js';
-import type { FileStorageOptions } from './file-storage.js';
+import type { FileStorageOptions } from './file-storage-options.js';
 import type { FileSystem } from './file-system/file-system.js';
 import { dataFormat } from './format.js';
 import { recoverState } from './recovery.js';

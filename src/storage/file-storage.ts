@@ -15,6 +15,7 @@ import { RaftError } from '../errors.js';
 import type { Entry, EntryHeader, HardState } from '../raft/index.js';
 import { identityPath } from './directory/identity.js';
 import { DiskSpace } from './disk-space.js';
+import type { FileStorageOptions } from './file-storage-options.js';
 import { type FileSystem, holding, nodeFileSystem } from './file-system/file-system.js';
 import { createMemory, footprint } from './memory/layout.js';
 import { openMemoryStorage } from './memory/memory-storage.js';
@@ -37,47 +38,6 @@ import {
 import { lost, storageFailure, withRepair } from './storage-error.js';
 import { Wal } from './wal/wal.js';
 import { corrupt, isOutOfRoom, segmentPath } from './wal/wal-segment.js';
-
-/**
- * When `sync` waits for the disk.
- *
- * `always`: each time; a loss of power loses no acknowledged write. `interval`: when `intervalMs`
- * have passed since the last time. `none`: never; the operating system decides. With these two, a
- * loss of power may lose acknowledged writes. The end of the process alone never loses any, and
- * term and vote always wait for the disk.
- */
-export type SyncPolicy = 'always' | 'interval' | 'none';
-
-export interface FileStorageOptions {
-  /** The directory of the files; made if it is missing. Only one storage may use it at a time. */
-  readonly directory: string;
-  /**
-   * Marks the files as those of this directory, a whole number below 2^32. A log with another mark
-   * is refused with `RAFT_STORAGE_CORRUPT`: it holds the votes of another node.
-   */
-  readonly directoryId: number;
-  /** Refuse a directory without a log, with `RAFT_STORAGE_LOST`. Default: begin an empty one. */
-  readonly mustExist?: boolean;
-  /** Default `always`. */
-  readonly syncPolicy?: SyncPolicy;
-  /** Ms between two waits under `interval`. Default 100. */
-  readonly intervalMs?: number;
-  /** The time for `interval`, in ms from any point. Default: it stands still. */
-  readonly nowMs?: () => number;
-  /** Bytes of a segment's file; more, if an entry would not fit. Default: from 2 to 16 MiB. */
-  readonly segmentBytes?: number;
-  /** Nodes that keep their data on this disk, this one included. Default 1. */
-  readonly nodesOnDisk?: number;
-  /** As `MemoryStorageOptions` has them. */
-  readonly logBytesMax?: number;
-  readonly entriesMax?: number;
-  readonly entryBytesMax?: number;
-  readonly snapshotBytesMax?: number;
-  /** Default: the disks of this machine. */
-  readonly fileSystem?: FileSystem;
-  /** For a file system that works later: calls `done` when everything so far is done. */
-  readonly whenDone?: (done: (error?: unknown) => void) => void;
-}
 
 const mebi = 2 ** 20;
 /**

@@ -1,5 +1,7 @@
 /** The version of what balsa stores. `docs/formats.md` describes each one. */
+
 import { RaftError } from '../errors.js';
+import type { EntryKind } from '../raft/index.js';
 
 /** Every identity, segment, snapshot and export that is written says this number. */
 export const dataFormat = 3;
@@ -26,3 +28,6 @@ export function refuseNewer(file: string, version: number): void {
     { details: { file, version } },
   );
 }
+
+/** On disks, in memory and in frames, a kind is its position here. Append only. */
+export const entryKinds: readonly EntryKind[] = ['command', 'noop', 'configuration'];

@@ -1,7 +1,8 @@
 /** The entry of this folder: storage that survives a crash. `storage.ts` tells the contract. */
 
 export { rebuildDirectory } from './directory/rebuild.js';
-export { type FileStorageOptions, openFileStorage, type SyncPolicy } from './file-storage.js';
+export { openFileStorage } from './file-storage.js';
+export type { FileStorageOptions, SyncPolicy } from './file-storage-options.js';
 export { createMemory, type MemoryStorageBuffers } from './memory/layout.js';
 export { openMemoryStorage } from './memory/memory-storage.js';
 export {

@@ -3,7 +3,8 @@
  * rebuild and an import read it from one place and write it to another.
  */
 import type { Entry } from '../raft/index.js';
-import { directoryIdOf, type Identity } from './directory/identity.js';
+import type { Identity } from './descriptions.js';
+import { directoryIdOf } from './directory/identity.js';
 import type { FileSystem } from './file-system/file-system.js';
 import { dataFormat } from './format.js';
 import { RowReader, recoverState } from './recovery.js';

@@ -2,12 +2,9 @@ import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:
 import { join } from 'node:path';
 import test from 'ava';
 import { createCluster } from '../../src/index.js';
+import type { Identity } from '../../src/storage/descriptions.js';
 import { lockDirectory } from '../../src/storage/directory/directory-lock.js';
-import {
-  type Identity,
-  readIdentity,
-  writeIdentity,
-} from '../../src/storage/directory/identity.js';
+import { readIdentity, writeIdentity } from '../../src/storage/directory/identity.js';
 import { nodeFileSystem } from '../../src/storage/file-system/file-system.js';
 import { damageLog, directoryOf } from '../directory.js';
 import { soak } from '../soak.js';

@@ -8,11 +8,8 @@ import { NodeDirectories } from '../../src/cluster/directories/node-directories.
 import type { RaftError } from '../../src/errors.js';
 import { SimulatedDisk, type Survival } from '../../src/lab/sim/disk/simulated-disk.js';
 import { Prng } from '../../src/prng.js';
-import {
-  type Identity,
-  readIdentity,
-  writeIdentity,
-} from '../../src/storage/directory/identity.js';
+import type { Identity } from '../../src/storage/descriptions.js';
+import { readIdentity, writeIdentity } from '../../src/storage/directory/identity.js';
 import { rebuildFrom } from '../../src/storage/directory/rebuild.js';
 import { restoreDirectories } from '../../src/storage/directory/restore.js';
 import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';

@@ -9,7 +9,8 @@ import { NodeDirectories } from '../../src/cluster/directories/node-directories.
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { readableSnapshot } from '../../src/legacy/format-2-snapshot.js';
 import { Prng } from '../../src/prng.js';
-import { type Identity, readIdentity } from '../../src/storage/directory/identity.js';
+import type { Identity } from '../../src/storage/descriptions.js';
+import { readIdentity } from '../../src/storage/directory/identity.js';
 import type { FileSystem } from '../../src/storage/file-system/file-system.js';
 import { verifyLog } from '../../src/storage/index.js';
 import { type NodeContents, readContents } from '../../src/storage/node-contents.js';

@@ -3,10 +3,9 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { isRaftError } from '../../src/errors.js';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
+import type { Identity, MachineNames } from '../../src/storage/descriptions.js';
 import {
   claimDirectory,
-  type Identity,
-  type MachineNames,
   readIdentity,
   writeIdentity,
 } from '../../src/storage/directory/identity.js';

@@ -3,13 +3,9 @@ import { isRaftError, RaftError } from '../../errors.js';
 import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
 import { invalidOption } from '../../options.js';
 import { corruptSnapshot, PieceCursor } from '../../protocol/snapshot-format.js';
+import type { Identity } from '../../storage/descriptions.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
-import {
-  checkCodec,
-  checkMachines,
-  type Identity,
-  leadingNodes,
-} from '../../storage/directory/identity.js';
+import { checkCodec, checkMachines, leadingNodes } from '../../storage/directory/identity.js';
 import { refuseNewerFiles } from '../../storage/directory/newer-files.js';
 import {
   assertNew,

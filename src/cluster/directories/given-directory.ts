@@ -1,7 +1,8 @@
 /** The directory that is given for a node, before it is known whether the node may use it. */
 import { RaftError } from '../../errors.js';
 import type { NodeId } from '../../raft/index.js';
-import { type Identity, readIdentity } from '../../storage/directory/identity.js';
+import type { Identity } from '../../storage/descriptions.js';
+import { readIdentity } from '../../storage/directory/identity.js';
 import { commit, finish, stagedIdentity } from '../../storage/directory/replacement.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { repairOf, storageFailure, withRepair } from '../../storage/storage-error.js';

@@ -7,16 +7,15 @@
 import { isRaftError, RaftError } from '../../errors.js';
 import type { NodeId } from '../../raft/index.js';
 import { minorityOf } from '../../raft/quorum.js';
+import type { Identity, StoredCodec } from '../../storage/descriptions.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { Footprint } from '../../storage/directory/footprint.js';
 import {
   checkCodec,
   checkMachines,
   directoryIdOf,
-  type Identity,
   leadingNodes,
   readIdentity,
-  type StoredCodec,
   writeIdentity,
 } from '../../storage/directory/identity.js';
 import { refuseNewerFiles } from '../../storage/directory/newer-files.js';

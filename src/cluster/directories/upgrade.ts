@@ -14,7 +14,8 @@
 import { type ConversionOptions, convertFormat1 } from '../../legacy/format-1-log.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { majorityOf } from '../../raft/quorum.js';
-import { checkMachines, type Identity, writeIdentity } from '../../storage/directory/identity.js';
+import type { Identity } from '../../storage/descriptions.js';
+import { checkMachines, writeIdentity } from '../../storage/directory/identity.js';
 import {
   commit,
   discardStaged,

@@ -2,7 +2,8 @@
 
 import { systemClock } from '../../clock.js';
 import { type ErrorRecord, isRaftError, unpackError } from '../../errors.js';
-import { claimDirectory, type MachineNames } from '../../storage/directory/identity.js';
+import type { MachineNames } from '../../storage/descriptions.js';
+import { claimDirectory } from '../../storage/directory/identity.js';
 import { draftNames, makeRoomToOpen } from '../../storage/disk-space.js';
 import { FaultyFileSystem } from '../../storage/file-system/faulty.js';
 import { nodeFileSystem } from '../../storage/file-system/file-system.js';

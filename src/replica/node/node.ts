@@ -14,7 +14,7 @@ import { type ErrorRecord, isRaftError, RaftError } from '../../errors.js';
 import { MemberTable } from '../../member-table.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import type { Raft, Ready } from '../../raft/index.js';
-import type { MachineNames } from '../../storage/directory/identity.js';
+import type { MachineNames } from '../../storage/descriptions.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import { nodeFileSystem } from '../../storage/file-system/file-system.js';
 import { QueuedFileSystem, readAhead } from '../../storage/file-system/queued-file-system.js';

@@ -1,7 +1,8 @@
 /** An order for a backup: a node writes a snapshot to a file. */
 import { RaftError } from '../../errors.js';
+import type { BackupDescription } from '../../storage/descriptions.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
-import { type BackupDescription, BackupWriter } from '../../storage/snapshot/backup-file.js';
+import { BackupWriter } from '../../storage/snapshot/backup-file.js';
 import type { FilePaths } from '../../storage/snapshot/piece-file.js';
 import type { SnapshotName } from '../../storage/storage.js';
 import { storageFailure } from '../../storage/storage-error.js';

@@ -6,8 +6,9 @@
  */
 import { existsSync, readdirSync, rmdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import type { Identity } from '../descriptions.js';
 import { nodeFileSystem } from '../file-system/file-system.js';
-import { type Identity, identityPath, readIdentity, writeIdentity } from './identity.js';
+import { identityPath, readIdentity, writeIdentity } from './identity.js';
 
 const nodeFile = /\.(?:wal|snapshot|snapshot-part)$/;
 

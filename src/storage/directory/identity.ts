@@ -14,43 +14,11 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { RaftError } from '../../errors.js';
 import { oldIdentityOf } from '../../legacy/identity.js';
+import type { Identity, MachineNames, StoredCodec } from '../descriptions.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import { dataFormat, mayBeFlipped, refuseNewer } from '../format.js';
 import { attempt } from '../storage-error.js';
 import { corrupt } from '../wal/wal-segment.js';
-
-export interface Identity {
-  /** The format of the file that was read. It is always written in the present one. */
-  readonly format: number;
-  readonly clusterId: string;
-  readonly nodeId: string;
-  /** All nodes of the cluster, in their order. */
-  readonly nodes: readonly string[];
-  readonly state: 'founding' | 'restoring' | 'replacing' | 'founded';
-  /** The custom state machines beside the store. Absent until the node has run. */
-  readonly machines?: MachineNames;
-  /** The codec of the values. Absent: it is not known. */
-  readonly codec?: StoredCodec | undefined;
-  /** The id that the cluster had before its files were replaced. */
-  readonly formerClusterId?: string;
-  /** Present while the log has commands of data format 1. No node may run on it. */
-  readonly format1Log?: Format1Log;
-}
-
-export interface Format1Log {
-  /** Otherwise its commands are for the custom machine. */
-  readonly isStore: boolean;
-  /** Whether it has commands of format 2 as well. */
-  readonly isMixed: boolean;
-}
-
-export type StoredCodec = 'balsa' | 'json' | 'bytes';
-
-/**
- * The custom state machines of a cluster, by their place in it. Each says its own name, or is
- * empty.
- */
-export type MachineNames = Readonly<Record<string, string>>;
 
 /** The 32 bits that mark all files of one node of one cluster. */
 export function directoryIdOf(clusterId: string, nodeId: string): number {

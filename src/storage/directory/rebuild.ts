@@ -13,18 +13,13 @@
 import { join } from 'node:path';
 import { isRaftError } from '../../errors.js';
 import { invalidOption } from '../../options.js';
-import type { FileStorageOptions } from '../file-storage.js';
+import type { Identity } from '../descriptions.js';
+import type { FileStorageOptions } from '../file-storage-options.js';
 import { type FileSystem, nodeFileSystem } from '../file-system/file-system.js';
 import { mostUpToDate, type NodeContents, readContents, writeContents } from '../node-contents.js';
 import { attempt, withRepair } from '../storage-error.js';
 import { lockDirectories } from './directory-lock.js';
-import {
-  directoryIdOf,
-  type Identity,
-  isFounded,
-  readIdentity,
-  writeIdentity,
-} from './identity.js';
+import { directoryIdOf, isFounded, readIdentity, writeIdentity } from './identity.js';
 import { refuseNewerFiles } from './newer-files.js';
 import { finishedFiles } from './replacement.js';
 

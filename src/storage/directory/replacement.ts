@@ -12,10 +12,11 @@
  */
 import { join } from 'node:path';
 import { isRaftError } from '../../errors.js';
+import type { Identity } from '../descriptions.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import { type NodeContents, writeContents } from '../node-contents.js';
 import { segmentPath } from '../wal/wal-segment.js';
-import { directoryIdOf, type Identity, readIdentity, writeIdentity } from './identity.js';
+import { directoryIdOf, readIdentity, writeIdentity } from './identity.js';
 
 const suffix = '.staged';
 const identityName = 'identity.json';

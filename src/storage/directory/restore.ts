@@ -12,13 +12,15 @@
  */
 import { join } from 'node:path';
 import { RaftError } from '../../errors.js';
-import { type FileStorageOptions, openFileStorage } from '../file-storage.js';
+import type { Identity } from '../descriptions.js';
+import { openFileStorage } from '../file-storage.js';
+import type { FileStorageOptions } from '../file-storage-options.js';
 import { type FileSystem, nodeFileSystem } from '../file-system/file-system.js';
 import { dataFormat } from '../format.js';
 import type { BackupState } from '../snapshot/backup-file.js';
 import type { Storage } from '../storage.js';
 import { storageFailure } from '../storage-error.js';
-import { directoryIdOf, type Identity, readIdentity, writeIdentity } from './identity.js';
+import { directoryIdOf, readIdentity, writeIdentity } from './identity.js';
 import { refuseNewerFiles } from './newer-files.js';
 
 export interface NewCluster {

@@ -2,7 +2,8 @@
  * The index of the log: one row for each entry, in a ring, so that an entry is found by its number.
  */
 
-import type { EntryHeader, EntryKind } from '../../raft/index.js';
+import type { EntryHeader } from '../../raft/index.js';
+import { entryKinds } from '../format.js';
 import { rowCells } from './layout.js';
 import type { SharedMemory } from './shared-memory.js';
 
@@ -11,11 +12,8 @@ export interface Row extends EntryHeader {
   readonly start: number;
 }
 
-/** The number that stands for a kind. It shares a cell with the length, so four are the limit. */
-const kindNumbers: Readonly<Record<EntryKind, number>> = { command: 0, noop: 1, configuration: 2 };
+/** The number of a kind shares a cell with the length, so four are the limit. */
 const kindsMax = 4;
-
-const kinds = Object.keys(kindNumbers) as EntryKind[];
 
 /** The rows of the held entries. A row outside the current bounds has no meaning. */
 export class IndexTable {
@@ -37,7 +35,7 @@ export class IndexTable {
       term: rows[at + 1] ?? 0,
       start: rows[at + 2] ?? 0,
       byteLength: Math.floor(lengthAndKind / kindsMax),
-      kind: kinds[lengthAndKind % kindsMax] ?? 'command',
+      kind: entryKinds[lengthAndKind % kindsMax] ?? 'command',
     };
   }
 
@@ -52,7 +50,7 @@ export class IndexTable {
     this.#memory.write(rows, at, index);
     this.#memory.write(rows, at + 1, term);
     this.#memory.write(rows, at + 2, start);
-    this.#memory.write(rows, at + 3, byteLength * kindsMax + kindNumbers[kind]);
+    this.#memory.write(rows, at + 3, byteLength * kindsMax + entryKinds.indexOf(kind));
   }
 
   /** A remainder, not a bit mask, because indexes exceed 2^32. */

@@ -7,12 +7,8 @@ import { dirname, join } from 'node:path';
 import { RaftError } from '../../errors.js';
 import { descriptionOfAnyFormat } from '../../legacy/export-description.js';
 import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
-import {
-  directoryIdOf,
-  type Identity,
-  type MachineNames,
-  type StoredCodec,
-} from '../directory/identity.js';
+import type { BackupDescription, Identity } from '../descriptions.js';
+import { directoryIdOf } from '../directory/identity.js';
 import { markedName, removeLeftovers } from '../directory/process-mark.js';
 import { type FileSystem, nodeFileSystem, readOnlyFileSystem } from '../file-system/file-system.js';
 import { dataFormat } from '../format.js';
@@ -21,13 +17,6 @@ import { attempt, storageFailure } from '../storage-error.js';
 import { corrupt } from '../wal/wal-segment.js';
 import { type FilePaths, type FoundHead, PieceReader, PieceWriter } from './piece-file.js';
 import { listSnapshots, SnapshotFileReader } from './snapshot-files.js';
-
-/** The description in a backup. */
-export interface BackupDescription {
-  readonly machines: MachineNames;
-  /** The codec of the values. Absent: it is not known. */
-  readonly codec?: StoredCodec | undefined;
-}
 
 /** The state in a backup of any format, as a node reads it. */
 export interface BackupState {

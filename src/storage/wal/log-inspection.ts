@@ -1,7 +1,8 @@
 /** Reads a node's directory for people: every record of its log, and a summary. */
 
 import type { HardState } from '../../raft/index.js';
-import { directoryIdOf, type Identity, readIdentity } from '../directory/identity.js';
+import type { Identity } from '../descriptions.js';
+import { directoryIdOf, readIdentity } from '../directory/identity.js';
 import { refuseNewerFiles } from '../directory/newer-files.js';
 import { finishedFiles } from '../directory/replacement.js';
 import { type FileSystem, readOnlyFileSystem } from '../file-system/file-system.js';

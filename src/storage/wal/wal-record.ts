@@ -15,8 +15,10 @@
  * corruption. If no record claims it, the place was being written when the power failed, and so was
  * everything after it: a torn tail, which nobody was told to be durable.
  */
+
 import { crc32 } from 'node:zlib';
-import type { Entry, EntryHeader, EntryKind, HardState } from '../../raft/index.js';
+import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
+import { entryKinds } from '../format.js';
 
 export const recordHeaderBytes = 24;
 
@@ -225,8 +227,6 @@ const f64 = 8;
 const boundsBytes = 6 * f64;
 /** Index, term, kind with a reserved half; the payload follows. */
 const entryHeadBytes = 3 * f64;
-/** The number that stands for a kind on disks never changes. */
-const entryKinds: readonly EntryKind[] = ['command', 'noop', 'configuration'];
 
 function numbers(...values: readonly number[]): Buffer {
   const bytes = Buffer.allocUnsafe(f64 * values.length);

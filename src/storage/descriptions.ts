@@ -1,0 +1,42 @@
+/** The JSON that describes a directory and a backup. The readers in `legacy/` produce it, too. */
+
+/** See `directory/identity.ts`. */
+export interface Identity {
+  /** The format of the file that was read. It is always written in the present one. */
+  readonly format: number;
+  readonly clusterId: string;
+  readonly nodeId: string;
+  /** All nodes of the cluster, in their order. */
+  readonly nodes: readonly string[];
+  readonly state: 'founding' | 'restoring' | 'replacing' | 'founded';
+  /** The custom state machines beside the store. Absent until the node has run. */
+  readonly machines?: MachineNames;
+  /** The codec of the values. Absent: it is not known. */
+  readonly codec?: StoredCodec | undefined;
+  /** The id that the cluster had before its files were replaced. */
+  readonly formerClusterId?: string;
+  /** Present while the log has commands of data format 1. No node may run on it. */
+  readonly format1Log?: Format1Log;
+}
+
+export interface Format1Log {
+  /** Otherwise its commands are for the custom machine. */
+  readonly isStore: boolean;
+  /** Whether it has commands of format 2 as well. */
+  readonly isMixed: boolean;
+}
+
+export type StoredCodec = 'balsa' | 'json' | 'bytes';
+
+/**
+ * The custom state machines of a cluster, by their place in it. Each says its own name, or is
+ * empty.
+ */
+export type MachineNames = Readonly<Record<string, string>>;
+
+/** The description in a backup. */
+export interface BackupDescription {
+  readonly machines: MachineNames;
+  /** The codec of the values. Absent: it is not known. */
+  readonly codec?: StoredCodec | undefined;
+}
