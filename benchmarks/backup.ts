@@ -43,6 +43,7 @@ export const backup: Benchmark = benchmark({
   },
   examples: { '1,000,000 keys': '' },
   tiny: '--keys 1000 --rounds 1',
+  readsBack: true,
   run: async ({ nodes: size, keys, valueBytes, rounds, dataDir }, context) => {
     using directory = new ScratchDirectory(dataDir);
     using subject = new Subject({}, context);

@@ -40,6 +40,7 @@ export const catchUp: Benchmark = benchmark({
   },
   examples: { 'in memory': '', 'on disk': '--data-dir' },
   tiny: '--writes 1000 --keys 100 --rate 1000 --seconds 0.1',
+  readsBack: true,
   run: async ({ nodes: size, writes, seconds, rate, ...data }, context) => {
     const { keys, valueBytes } = data;
     using subject = new Subject(data, context);

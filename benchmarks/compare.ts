@@ -35,16 +35,21 @@ export const compare: Benchmark = benchmark({
   question: 'How fast is balsa beside a Map, SQLite, lmdb, redis and etcd?',
   method:
     'Writes and reads values of 100 bytes from one thread: one call after the other, and many ' +
-    'at once. Shows the medians. Uses better-sqlite3 (or node:sqlite), lmdb, ioredis and etcd3 ' +
+    'at once. Shows the median of five rounds. The stores do different work for a set, so read ' +
+    'each figure with its guarantee. To sync is to wait until the disk has the data. SQLite runs ' +
+    'with a write-ahead log and `synchronous = NORMAL`; one transaction for all sets would be ' +
+    'much faster. redis is reached through a Unix socket. lmdb and etcd have their defaults. ' +
+    'Uses better-sqlite3 (or node:sqlite), lmdb, ioredis and etcd3 ' +
     'if they are installed in the working directory, and the programs redis-server and etcd. ' +
     `etcd gets at most ${etcdCallsMax} calls at once, because it refuses writes if too many wait.`,
   options,
-  examples: { '10,000 calls': '' },
+  examples: { '10,000 calls at once': '' },
   tiny: '--calls 10',
   run,
   rows: ({ stores }) => stores,
   columns: [
     { head: 'store', of: ({ name }) => name },
+    { head: 'guarantee for a set', of: ({ guarantee }) => guarantee },
     { head: 'one set', show: micros, of: ({ set }) => set?.micros },
     { head: 'one get', show: micros, of: ({ get }) => get?.micros },
     { head: 'all sets at once', show: ms, of: ({ set }) => set?.atOnceMs },
@@ -80,7 +85,20 @@ function load(name: string): Foreign | undefined {
 /** Opens a peer in an empty directory, or resolves to `undefined` if it is not installed. */
 type Open = (directory: string, signal: AbortSignal) => Promise<Peer | undefined>;
 
-const peers: Readonly<Record<string, Open>> = {
+/** What is true of a set when it has returned, with the settings of `peers`. */
+const guarantees = {
+  'balsa, 3 nodes in memory': 'on a majority; ends with the process',
+  'balsa, 3 nodes on disk': 'synced by a majority',
+  Map: 'one copy; ends with the process',
+  SQLite: 'each set committed alone; not synced',
+  lmdb: 'committed in batches; no sync promised',
+  redis: 'in another process; saves nothing',
+  'etcd, 3 members': 'synced by a majority',
+} as const;
+
+type Name = keyof typeof guarantees;
+
+const peers: Readonly<Record<Name, Open>> = {
   'balsa, 3 nodes in memory': () => createCluster(),
   'balsa, 3 nodes on disk': (dataDir) => createCluster({ dataDir }),
   Map: async () => Object.assign(new Map<string, Buffer>(), { close: () => {} }),
@@ -88,7 +106,9 @@ const peers: Readonly<Record<string, Open>> = {
     const sqlite = load('better-sqlite3') ?? load('node:sqlite');
     if (sqlite === undefined) return undefined;
     const database = new (sqlite.DatabaseSync ?? sqlite)(join(directory, 'db'));
-    database.exec('PRAGMA journal_mode = WAL; CREATE TABLE pairs (key PRIMARY KEY, value)');
+    // The two packages differ in their default for `synchronous`.
+    database.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL');
+    database.exec('CREATE TABLE pairs (key PRIMARY KEY, value)');
     const put = database.prepare('INSERT OR REPLACE INTO pairs VALUES (?, ?)');
     const find = database.prepare('SELECT value FROM pairs WHERE key = ?');
     const set = (key: string, value: Buffer): unknown => put.run(key, value);
@@ -140,7 +160,7 @@ function atMost(count: number): (call: () => unknown) => unknown {
 }
 
 async function run({ calls }: ValuesOf<typeof options>, { signal, tell }: Context) {
-  const stores: { name: string; set?: Times; get?: Times }[] = [];
+  const stores: { name: string; guarantee?: string; set?: Times; get?: Times }[] = [];
   for (const [name, open] of Object.entries(peers)) {
     tell(stores.length / Object.keys(peers).length, name);
     using directory = new ScratchDirectory();
@@ -153,7 +173,7 @@ async function run({ calls }: ValuesOf<typeof options>, { signal, tell }: Contex
       const value = Buffer.alloc(100, 'v');
       const set = await measure(calls, signal, (key) => peer.set(key, value));
       const get = await measure(calls, signal, (key) => peer.get(key));
-      stores.push({ name, set, get });
+      stores.push({ name, guarantee: guarantees[name as Name], set, get });
     } catch (error) {
       signal.throwIfAborted();
       stores.push({ name: `${name} (failed: ${String(error).split('\n')[0]})` });

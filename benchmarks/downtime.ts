@@ -59,6 +59,7 @@ export const downtime: Benchmark = benchmark({
   },
   examples: { '3 nodes on disk': '' },
   tiny: '--trials 1',
+  readsBack: true,
   run: async ({ nodes: size, trials, rate, dataDir }, { seed, signal, tell }: Context) => {
     using directory = new ScratchDirectory(dataDir);
     await using cluster = await createCluster({ size, seed, dataDir: directory.path });

@@ -68,6 +68,7 @@ export const etcd: Benchmark = benchmark({
   options,
   examples: { 'durable sets': '' },
   tiny: '--seconds 0.1 --keys 100 --outstanding 16',
+  readsBack: true,
   run,
   rows: ({ cases }: Comparison) =>
     cases.flatMap(({ outstanding, balsa, etcd: theirs, h2load: _, ...ratios }) => [

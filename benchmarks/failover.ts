@@ -26,6 +26,7 @@ export const failover: Benchmark = benchmark({
   },
   examples: { '3 nodes': '', '5 nodes': '--nodes 5', '3 nodes on disk': '--data-dir' },
   tiny: '--kills 1',
+  readsBack: true,
   run: async ({ nodes: size, kills, rate, ...data }, context) => {
     using subject = new Subject(data, context);
     await using cluster = await subject.open({ size });
@@ -55,7 +56,6 @@ export const failover: Benchmark = benchmark({
   columns: [
     { head: 'kills', of: ({ spread }) => spread.count },
     { head: 'writes again after', show: ms, hasRange: true, of: ({ spread }) => spread.median },
-    { head: 'target', of: () => '15 ms' },
     { head: 'timeouts', digits: 2, of: ({ electionTimeouts }) => electionTimeouts },
     { head: 'p99', show: ms, of: ({ spread }) => spread.p99 },
     { head: 'max', show: ms, of: ({ spread }) => spread.max },

@@ -1,6 +1,6 @@
 /** How much CPU an idle cluster uses. */
 
-import { percent } from '../src/format/figures.js';
+import { mebibytes, percent } from '../src/format/figures.js';
 import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
@@ -17,7 +17,7 @@ export const idle: Benchmark = benchmark({
   question: 'How much CPU does an idle cluster use?',
   method:
     'Writes one key, waits two seconds, and measures the CPU time of the whole process from then ' +
-    'on, as a share of one core.',
+    'on, as a share of one core. `memory` is the resident memory of the whole process at the end.',
   options: { nodes: settings.nodes, seconds, ...settings.durability },
   examples: { '3 nodes in memory': '' },
   tiny: '--seconds 0.1',
@@ -30,10 +30,10 @@ export const idle: Benchmark = benchmark({
     const elapsed = stopwatch();
     await pause(1_000 * seconds, signal);
     const { ms, cpuMs } = elapsed();
-    return { cores: cpuMs / ms, ...(disk && { disk }) };
+    return { cores: cpuMs / ms, rssBytes: process.memoryUsage.rss(), ...(disk && { disk }) };
   },
   columns: [
     { head: 'CPU', show: (cores) => percent(cores), hasRange: true, of: ({ cores }) => cores },
-    { head: 'target', of: () => '0.5 %' },
+    { head: 'memory', show: mebibytes, of: ({ rssBytes }) => rssBytes },
   ],
 });

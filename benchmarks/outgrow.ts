@@ -5,7 +5,7 @@ import { loadGrpc } from '../src/etcd/connection/grpc.js';
 import { methods } from '../src/etcd/protobuf/messages.js';
 import { encode } from '../src/etcd/protobuf/wire.js';
 import { openEtcdStore } from '../src/etcd/store.js';
-import { count, fixed, micros } from '../src/format/figures.js';
+import { count, micros } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import {
   countLatency,
@@ -37,9 +37,9 @@ interface Figure {
   readonly client: string;
   readonly perSecond: number;
   readonly latencyMicros?: LatencyMicros;
-  /** Beside the bare client. */
-  readonly ratio?: string;
-  readonly target?: string;
+  /** The speed and the median latency, divided by those of the bare client. */
+  readonly speedRatio?: number;
+  readonly p50Ratio?: number;
 }
 
 export const outgrow: Benchmark = benchmark({
@@ -47,7 +47,8 @@ export const outgrow: Benchmark = benchmark({
   question: 'What does the store cost on a real etcd, beside a bare client?',
   method:
     'Three members of etcd on this machine. A bare client of `@grpc/grpc-js` and the store write ' +
-    'one key in turn. With `exactlyOnce` each write has a mark. Then a watch gets many changes, ' +
+    'one key in turn. With `exactlyOnce` each write has an idempotency key. The ratios divide ' +
+    'a figure of the store by that of the bare client. Then a watch gets many changes, ' +
     'and the run fails if one is missing or out of order. Skipped if etcd is not installed.',
   options,
   examples: { 'with the data of etcd in memory': '--data-dir /dev/shm' },
@@ -60,8 +61,8 @@ export const outgrow: Benchmark = benchmark({
     { head: 'a second', of: ({ perSecond }) => perSecond, hasRange: true },
     { head: 'p50', show: micros, of: ({ latencyMicros }) => latencyMicros?.p50 },
     { head: 'p99', show: micros, of: ({ latencyMicros }) => latencyMicros?.p99 },
-    { head: 'beside bare', of: ({ ratio }) => ratio },
-    { head: 'target', of: ({ target }) => target },
+    { head: 'speed ratio', digits: 2, of: ({ speedRatio }) => speedRatio },
+    { head: 'p50 ratio', digits: 2, of: ({ p50Ratio }) => p50Ratio },
   ],
 });
 
@@ -91,7 +92,7 @@ async function measure(members: EtcdMembers, load: Load, context: Context): Prom
   const { port } = await members.leader();
   const bare = new grpc.Client(`127.0.0.1:${port}`, grpc.credentials.createInsecure());
   await using store = await openEtcdStore(url, { codec: 'bytes' });
-  await using marked = await openEtcdStore(url, { codec: 'bytes', exactlyOnce: true });
+  await using exactlyOnce = await openEtcdStore(url, { codec: 'bytes', exactlyOnce: true });
   const [path] = methods.put;
   const asIs = (bytes: Buffer): Buffer => bytes;
   const puts: Readonly<Record<string, Put>> = {
@@ -104,7 +105,7 @@ async function measure(members: EtcdMembers, load: Load, context: Context): Prom
         });
       }),
     store: () => store.set('key', value),
-    'store, exactlyOnce': () => marked.set('key', value),
+    'store, exactlyOnce': () => exactlyOnce.set('key', value),
   };
   try {
     const figures = [
@@ -142,20 +143,16 @@ async function compare(
     tell(outstanding === 1 ? part : 0.45 + part, `${outstanding} sets at a time`);
     for (const score of scores) await window(score, outstanding, seconds / rounds, signal);
   }
-  const isSingle = outstanding === 1;
   const figures = scores.map(({ client, latencies, speeds }) => {
     const perSecond = spreadOf(speeds).median;
     return { client, perSecond, latencyMicros: summarizeLatencies(latencies) };
   });
-  const what = isSingle ? 'one set at a time' : `${outstanding} sets at a time`;
+  const what = outstanding === 1 ? 'one set at a time' : `${outstanding} sets at a time`;
   const [bare] = figures;
   return figures.map((figure) => {
     if (bare === undefined || figure === bare) return { what, ...figure };
-    const time = fixed(figure.latencyMicros.p50 / bare.latencyMicros.p50, 2);
-    const speed = fixed(figure.perSecond / bare.perSecond, 2);
-    const ratio = isSingle ? `${time} of the time` : `${speed} of the speed`;
-    if (figure.client !== 'store') return { what, ...figure, ratio };
-    return { what, ...figure, ratio, target: isSingle ? 'at most 1.2' : 'at least 0.9' };
+    const p50Ratio = figure.latencyMicros.p50 / bare.latencyMicros.p50;
+    return { what, ...figure, speedRatio: figure.perSecond / bare.perSecond, p50Ratio };
   });
 }
 
@@ -217,6 +214,5 @@ async function watch(store: Store, events: number, signal: AbortSignal): Promise
     what: `a watch of ${all} changes`,
     client: 'store',
     perSecond,
-    ratio: 'complete, in order',
   };
 }

@@ -7,29 +7,26 @@ import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 import { measureRoundTrip } from './mailbox.js';
 
-/** Threads of the nodes, and how long one `set` may take. */
-const cases: readonly { readonly threads: number; readonly target: string }[] = [
-  { threads: 3, target: '2.2 round trips' },
-  { threads: 1, target: '1.5 round trips' },
-  { threads: 0, target: '22 µs' },
-];
+/** Threads that the three nodes share. With 0 they run on the thread of the program. */
+const threadCounts = [3, 1, 0];
 
 export const single: Benchmark = benchmark({
   name: 'single',
   question: 'How long does a single write take, compared with a message to another thread?',
   method:
     'Sends a message to another thread and back, again and again: the round trip. Then writes ' +
-    'one key again and again to three nodes in memory.',
+    'one key again and again to three nodes in memory, one write after the other. `threads` is ' +
+    'the number of threads that the nodes share; with 0 they run on the thread of the program.',
   options: { seconds: { ...settings.seconds, default: 2 } },
   examples: { '3 nodes in memory': '' },
   tiny: '--seconds 0.1',
   run: async ({ seconds }, context) => {
     const singles = [];
-    for (const [at, one] of cases.entries()) {
-      context.tell(at / cases.length, `threads: ${one.threads}`);
+    for (const [at, threads] of threadCounts.entries()) {
+      context.tell(at / threadCounts.length, `threads: ${threads}`);
       using subject = new Subject({}, context);
       const { p50: roundTripMicros } = await measureRoundTrip(seconds / 2, subject.signal);
-      await using cluster = await subject.open({ threads: one.threads });
+      await using cluster = await subject.open({ threads });
       const latencies = emptyLatencies();
       const beganMs = systemClock.nowMs();
       for (let nowMs = beganMs; nowMs < beganMs + 2_000 * seconds; ) {
@@ -42,7 +39,7 @@ export const single: Benchmark = benchmark({
       }
       const latencyMicros = summarizeLatencies([latencies]);
       const roundTrips = latencyMicros.p50 / roundTripMicros;
-      singles.push({ ...one, latencyMicros, roundTripMicros, roundTrips });
+      singles.push({ threads, latencyMicros, roundTripMicros, roundTrips });
     }
     return { singles };
   },
@@ -53,6 +50,5 @@ export const single: Benchmark = benchmark({
     { head: 'p99', show: micros, of: ({ latencyMicros }) => latencyMicros.p99 },
     { head: 'round trip', show: micros, of: ({ roundTripMicros }) => roundTripMicros },
     { head: 'set / round trip', digits: 2, hasRange: true, of: ({ roundTrips }) => roundTrips },
-    { head: 'target', of: ({ target }) => target },
   ],
 });

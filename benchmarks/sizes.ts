@@ -36,6 +36,7 @@ export const sizes: Benchmark = benchmark({
   },
   examples: { '1,024 sets at a time': '' },
   tiny: '--sizes 1,2 --seconds 0.1 --keys 100',
+  readsBack: true,
   run: async ({ sizes: counts, ...load }, context) => {
     const plain = { rate: undefined, clients: 1, baseline: false };
     const inMemory = { dataDir: undefined, syncPolicy: undefined };

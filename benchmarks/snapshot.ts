@@ -47,6 +47,7 @@ export const snapshot: Benchmark = benchmark({
   options,
   examples: { 'in memory': '', 'on disk': '--data-dir' },
   tiny: '--keys 10 --value-bytes 100000 --rate 300 --seconds 1',
+  readsBack: true,
   run,
   rows: ({
     saving,

@@ -14,19 +14,18 @@ interface Case {
   readonly what: string;
   /** A module that prints how many ms it took. */
   readonly program: string;
-  readonly targetMs?: number;
 }
 
 const importBalsa = `await import(${JSON.stringify(builtFile('src/index.js').href)})`;
 
 const cases: readonly Case[] = [
-  { what: "import 'balsa'", program: timed(importBalsa), targetMs: 50 },
-  { what: '3 nodes, threads: 0', program: firstWrites(1, { threads: 0 }), targetMs: 10 },
-  { what: '1 node', program: firstWrites(1, { size: 1 }), targetMs: 40 },
+  { what: "import 'balsa'", program: timed(importBalsa) },
+  { what: '3 nodes, threads: 0', program: firstWrites(1, { threads: 0 }) },
+  { what: '1 node', program: firstWrites(1, { size: 1 }) },
   { what: '1 bare thread', program: bareThreads(1) },
-  { what: '3 nodes', program: firstWrites(1, {}), targetMs: 80 },
+  { what: '3 nodes', program: firstWrites(1, {}) },
   { what: '3 bare threads', program: bareThreads(3) },
-  { what: '10 clusters at once', program: firstWrites(10, {}), targetMs: 600 },
+  { what: '10 clusters at once', program: firstWrites(10, {}) },
   { what: '30 bare threads', program: bareThreads(30) },
 ];
 
@@ -37,7 +36,7 @@ export const start: Benchmark = benchmark({
     'Starts a fresh process, which imports balsa, creates clusters in memory and writes one key ' +
     'to each. The time is from the call of `createCluster` until all writes are acknowledged. ' +
     'A bare thread loads nothing and sends one message: no node can start faster. ' +
-    'Nodes use the bytecode of the build or of `balsa compile`, if it fits this Node.js.',
+    'Shows the median of the rounds. Bytecode of `balsa compile` shortens the start of a node.',
   options: { rounds: setting('how often each', whole({ min: 1, max: 1_000, default: 9 })) },
   examples: { 'in a fresh process': '' },
   tiny: '--rounds 1',
@@ -58,7 +57,6 @@ export const start: Benchmark = benchmark({
   columns: [
     { head: 'what', of: ({ what }) => what },
     { head: 'time', show: ms, hasRange: true, of: ({ spread }) => spread.median },
-    { head: 'target', show: ms, of: ({ targetMs }) => targetMs },
   ],
 });
 

@@ -98,6 +98,7 @@ export const throughput: Benchmark = benchmark({
     'never synced': '--data-dir --no-baseline --sync-policy none',
   },
   tiny: '--seconds 0.1 --keys 100',
+  readsBack: true,
   run: measureThroughput,
   columns: [
     { head: 'operations/s', hasRange: true, of: ({ opsPerSecond }) => opsPerSecond },

@@ -5,7 +5,7 @@ import { builtFile } from '../src/built-file.js';
 import { systemClock } from '../src/clock.js';
 import type { Cluster } from '../src/cluster/cluster.js';
 import { isRaftError } from '../src/errors.js';
-import { count, fixed, micros, ms } from '../src/format/figures.js';
+import { count, micros } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { clientsOn, openLoadPool } from '../src/lab/load/clients.js';
 import { writeKeys } from '../src/lab/load/load.js';
@@ -19,8 +19,11 @@ import { measureRoundTrip } from './mailbox.js';
 /** One line of the table. */
 interface Figure {
   readonly what: string;
-  readonly figure: string;
-  readonly target: string;
+  /** A time. */
+  readonly micros?: number;
+  /** The same time, divided by that of a message to another thread and back. */
+  readonly roundTrips?: number;
+  readonly bytes?: number;
 }
 
 const readKeys = 10_000;
@@ -38,7 +41,8 @@ export const verbs: Benchmark = benchmark({
     `Three nodes in memory. Reads are made one at a time, of ${count(readKeys)} keys. The range ` +
     'is a tenth of all keys. A watch is measured from the call of `set` in another thread until ' +
     `${watchers} watchers have the change, one change at a time, and compared with a message ` +
-    'there and back. The memory is that of one node, without the bytes of keys and values.',
+    'there and back. Times are medians, except for the longest turn. The memory is that of one ' +
+    'node, without the bytes of keys and values.',
   options: {
     seconds: { ...settings.seconds, default: 2 },
     keys: setting(
@@ -62,8 +66,9 @@ export const verbs: Benchmark = benchmark({
   rows: ({ figures }) => figures,
   columns: [
     { head: 'what', of: ({ what }) => what },
-    { head: 'measured', of: ({ figure }) => figure },
-    { head: 'target', of: ({ target }) => target },
+    { head: 'time', show: micros, of: (figure) => figure.micros },
+    { head: 'round trips', digits: 1, of: ({ roundTrips }) => roundTrips },
+    { head: 'bytes', of: ({ bytes }) => bytes },
   ],
 });
 
@@ -79,13 +84,11 @@ async function reads(cluster: Cluster, { seconds, context }: Size): Promise<Figu
   const both = async (beside: string): Promise<Figure[]> => [
     {
       what: `peek${beside}`,
-      figure: micros(await timeOf(seconds / 4, (key) => peekOrGet(cluster, key))),
-      target: '1 µs',
+      micros: await timeOf(seconds / 4, (key) => peekOrGet(cluster, key)),
     },
     {
       what: `await get${beside}`,
-      figure: micros(await timeOf(seconds / 4, (key) => cluster.get(key))),
-      target: '2 µs',
+      micros: await timeOf(seconds / 4, (key) => cluster.get(key)),
     },
   ];
   // The first time warms the compiler up.
@@ -158,7 +161,7 @@ async function transactions(cluster: Cluster, { seconds, context }: Size): Promi
   const what = `${transfers} transfers at once between two keys`;
   // The first half only warms up the compiler.
   const { median } = spreadOf(times.slice(times.length >> 1));
-  return [{ what, figure: ms(median), target: '50 ms' }];
+  return [{ what, micros: 1_000 * median }];
 }
 
 async function ranges(cluster: Cluster, { keys, context }: Size): Promise<Figure[]> {
@@ -189,9 +192,9 @@ async function ranges(cluster: Cluster, { keys, context }: Size): Promise<Figure
   );
   const range = `entries of ${count(total / 10)} keys out of ${count(total)}`;
   return [
-    { what: range, figure: ms(spreadOf(times).median), target: '300 ms' },
-    { what: 'longest turn of a node meanwhile', figure: ms(longest), target: '10 ms' },
-    { what: 'memory for each small key', figure: `${fixed(perKey, 0)} bytes`, target: '200 bytes' },
+    { what: range, micros: 1_000 * spreadOf(times).median },
+    { what: 'longest turn of a node meanwhile', micros: 1_000 * longest },
+    { what: 'memory for each small key', bytes: perKey },
   ];
 }
 
@@ -243,9 +246,8 @@ async function watches(cluster: Cluster, { seconds, context }: Size): Promise<Fi
       times.push(await change());
     }
     const { median } = spreadOf(times);
-    const trips = `${fixed(median / roundTripMicros, 1)} round trips`;
     const what = `until ${watchers} watchers have a change`;
-    return [{ what, figure: `${micros(median)}, ${trips}`, target: '3 round trips' }];
+    return [{ what, micros: median, roundTrips: median / roundTripMicros }];
   } finally {
     await thread.terminate();
   }

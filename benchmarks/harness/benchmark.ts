@@ -55,7 +55,10 @@ export interface Result {
 
 export interface Column<Row> {
   readonly head: string;
-  /** The cell stays empty for `undefined`, and so does the column if all are. */
+  /**
+   * A figure is a number, never a text. The cell stays empty for `undefined`, and so does the
+   * column if all are.
+   */
   of(row: Row): number | string | undefined;
   /** A number as text. Default: with so many digits behind the point, or none. */
   readonly show?: (value: number) => string;
@@ -85,6 +88,8 @@ interface Definition<Values, R extends Result, Row> {
   readonly tiny: string;
   /** The limit for keys times the length of a value. Each node holds it all. Default: 256 MiB. */
   readonly dataBytesMax?: number;
+  /** Whether a run reads its writes back and compares all nodes. Its result has `verified` then. */
+  readonly readsBack?: true;
   readonly run: (options: Values, context: Context) => Promise<R>;
   /** Default: the result is the only row. */
   readonly rows?: (result: R) => readonly Row[];
@@ -138,15 +143,21 @@ export function benchmark<Values, R extends Result, Row = R>({
   };
 }
 
-/** One cell, from the same row of each run: their median, if they are numbers. */
+/** One cell, from the same row of each run: the median of numbers, or the most frequent text. */
 function cellOf<Row>(
   { of, digits = 0, show = (value) => fixed(value, digits), hasRange }: Column<Row>,
   same: readonly Row[],
 ): string {
   const values = same.map(of).filter((value) => value !== undefined);
   const numbers = values.filter((value) => typeof value === 'number');
-  if (numbers.length === 0) return [...new Set(values)].join(', ');
+  if (numbers.length === 0) return String(mostFrequent(values) ?? '');
   const { min, median, max } = spreadOf(numbers);
   const isRanged = hasRange === true && numbers.length > 1;
   return isRanged ? `${show(median)} (${show(min)}–${show(max)})` : show(median);
+}
+
+/** Of equally frequent values, the first. */
+function mostFrequent<Value>(values: readonly Value[]): Value | undefined {
+  const countOf = (value: Value): number => values.filter((other) => other === value).length;
+  return values.toSorted((one, other) => countOf(other) - countOf(one))[0];
 }

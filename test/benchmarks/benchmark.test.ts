@@ -41,6 +41,12 @@ test('the rows of several runs are joined: medians, and the range where that is 
   ]);
 });
 
+test('of texts that differ between runs, a cell has the most frequent one', (t) => {
+  const runs = ['log', 'snapshot', 'snapshot'].map((name) => ({ places: [{ name, tookMs: 1 }] }));
+
+  t.is(record.table(runs).rows[0]?.[0], 'snapshot');
+});
+
 test('a benchmark has a name of its own, an example, and options that its commands name', (t) => {
   t.is(new Set(benchmarks.map(({ name }) => name)).size, benchmarks.length);
   for (const { name, examples } of benchmarks) t.true(Object.keys(examples).length > 0, name);

@@ -131,6 +131,8 @@ for (const benchmark of benchmarks) {
       t.deepEqual(missing(['seed', ...names].join(' '), report.config), []);
       const { rows } = benchmark.table([report]);
       t.true(rows.length > 0);
+      // The head of docs/benchmarks.md relies on `readsBack`.
+      t.is(ended.stdout.includes('"verified":'), benchmark.readsBack === true);
       t.notRegex(rows.flat().join(' '), /NaN|undefined|Infinity|∞/);
     }
     t.deepEqual(readdirSync(directory), []);

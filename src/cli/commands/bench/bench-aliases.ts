@@ -1,6 +1,7 @@
-/** Deprecated fields of `balsa bench --json`. Each repeats a field that has another name. */
+/** Deprecated fields of `balsa bench --json`, which programs for earlier releases may read. */
 import type { Result } from '../../../../benchmarks/harness/benchmark.js';
 import { warmupOf } from '../../../../benchmarks/harness/settings.js';
+import { fixed, micros, ms } from '../../../format/figures.js';
 
 type Config = Readonly<Record<string, unknown>>;
 
@@ -18,6 +19,52 @@ export function withAliases(name: string, config: Config, result: Result): Resul
     seed: config['seed'],
     ...(disk && { fileSystem: disk.fileSystem }),
     ...result,
+    ...rowAliases[name]?.(result),
     ...(failover && { verified: failover }),
   };
+}
+
+/** The fields of rows that aliases are made of. */
+interface Row {
+  readonly what: string;
+  readonly micros?: number;
+  readonly roundTrips?: number;
+  readonly bytes?: number;
+  readonly speedRatio?: number;
+  readonly p50Ratio?: number;
+}
+
+/** Adds to each row of a list what `aliasesOf` gives. */
+function inRows(list: string, aliasesOf: (row: Row, at: number) => object) {
+  return (result: Result): object => ({
+    [list]: (result[list] as readonly Row[]).map((row, at) => ({ ...row, ...aliasesOf(row, at) })),
+  });
+}
+
+/** The constants in `target` and `targetMs`, by row. No table shows them. */
+const targets = {
+  single: ['2.2 round trips', '1.5 round trips', '22 µs'],
+  start: [50, 10, 40, undefined, 80, undefined, 600],
+  verbs: ['1 µs', '2 µs', '1 µs', '2 µs', '50 ms', '300 ms', '10 ms', '200 bytes', '3 round trips'],
+  outgrow: [undefined, 'at most 1.2', undefined, undefined, 'at least 0.9'],
+} as const;
+
+const rowAliases: Readonly<Record<string, (result: Result) => object>> = {
+  single: inRows('singles', (_, at) => ({ target: targets.single[at] })),
+  start: inRows('starts', (_, at) => ({ targetMs: targets.start[at] })),
+  verbs: inRows('figures', (row, at) => ({ figure: figureText(row), target: targets.verbs[at] })),
+  outgrow: inRows('figures', (row, at) => ({ ratio: ratioText(row), target: targets.outgrow[at] })),
+};
+
+function figureText({ what, micros: time = 0, roundTrips, bytes }: Row): string {
+  if (bytes !== undefined) return `${fixed(bytes, 0)} bytes`;
+  if (roundTrips !== undefined) return `${micros(time)}, ${fixed(roundTrips, 1)} round trips`;
+  return /^(peek|await get)/.test(what) ? micros(time) : ms(time / 1_000);
+}
+
+function ratioText({ what, speedRatio, p50Ratio }: Row): string | undefined {
+  if (what.startsWith('a watch')) return 'complete, in order';
+  if (speedRatio === undefined || p50Ratio === undefined) return undefined;
+  const isSingle = what.startsWith('one set');
+  return isSingle ? `${fixed(p50Ratio, 2)} of the time` : `${fixed(speedRatio, 2)} of the speed`;
 }
