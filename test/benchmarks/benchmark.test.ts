@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import test from 'ava';
 import { benchmarks } from '../../benchmarks/catalogue.js';
 import { benchmark, type Result } from '../../benchmarks/harness/benchmark.js';
-import { withFigures } from '../../benchmarks/harness/report.js';
+import { withFigures, withSection } from '../../benchmarks/harness/page.js';
 import { ms } from '../../src/format/figures.js';
 import { withoutEmpty } from '../../src/format/table.js';
 
@@ -52,12 +52,38 @@ test('a benchmark has a name of its own, an example, and options that its comman
   for (const { name, examples } of benchmarks) t.true(Object.keys(examples).length > 0, name);
 });
 
-test('the README has the table of one benchmark between its marks', async (t) => {
+test('the README has the table of one example between its marks', async (t) => {
   const [before, after] = ['a\n<!-- figures -->\n', '<!-- end of figures -->\nb\n'];
-  const page = '# Benchmarks\n\n## How?\n\n| no |\n\n## How long?\n\nSo.\n\n| x |\n| 1 |\n\nEnd.';
+  const example = { label: '9 calls', command: 'balsa bench x', runs: [runOf(10)] };
 
-  t.is(withFigures(`${before}old\n${after}`, page, record), `${before}\n| x |\n| 1 |\n\n${after}`);
-  t.is(withFigures('a', page, record), 'a');
+  const written = withFigures(`${before}old\n${after}`, record, example);
+
+  const table = '| place | took | twice |\n| --- | ---: | ---: |\n| place 0 | 10 ms | 20.0 |';
+  t.true(written.startsWith(`${before}\n${table}\n\n\`balsa bench x\`, with 9 calls, on `));
+  t.true(written.endsWith(`.\n\n${after}`));
+  t.is(withFigures('a', record, example), 'a');
   const readme = await readFile(new URL('../../../README.md', import.meta.url), 'utf8');
-  t.not(withFigures(readme, page, record), readme);
+  t.not(withFigures(readme, record, example), readme);
+});
+
+/** A section of this benchmark, as an earlier report left it. */
+function section(name: string, origin: string): string {
+  return `## ${benchmarks.find((one) => one.name === name)?.question}\n\n| 1 |\n\n${origin}`;
+}
+
+test('a section replaces the one with its title, and the others stay in their order', (t) => {
+  const [single, idle] = [section('single', 'Measured at a.'), section('idle', 'Measured at b.')];
+  const renewed = section('single', 'Measured at c.');
+
+  const page = withSection(withSection('', idle), single);
+
+  t.true(page.endsWith(`\n\n${single}\n\n${idle}\n`));
+  t.is(withSection(page, renewed), page.replace(single, renewed));
+});
+
+test('a section goes if it names no commit, or if no benchmark asks its question', (t) => {
+  const idle = section('idle', 'Measured at b.');
+  const page = `# Benchmarks\n\n${section('single', '')}\n\n## Why?\n\nMeasured at a.\n`;
+
+  t.is(withSection(page, idle), withSection('', idle));
 });

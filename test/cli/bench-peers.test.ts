@@ -76,7 +76,7 @@ test.serial('balsa bench report says that etcd was not measured, and why', async
     page,
     /\n## How fast is balsa on disk, compared with etcd\?\n\n[^\n]+\n\nNot measured: etcd is not/,
   );
-  t.regex(page, /\n- Commit: nothing was measured\n/);
+  t.notRegex(page, /Measured at/);
 });
 
 test.serial('an etcd that cannot be run is told from one that is not there', async (t) => {

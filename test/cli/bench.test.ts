@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { benchmarks, commandOf } from '../../benchmarks/catalogue.js';
@@ -148,9 +148,7 @@ soak('balsa bench report has a section with the command of each example', async 
   t.deepEqual(ended, { exitCode: 0, stdout: `${file} is written\n`, stderr: '' });
   const page = readFileSync(file, 'utf8');
   t.regex(page, /^# Benchmarks\n/);
-  t.regex(page, /\n- Machine: .+, \d+ cores, \d+ GiB, /);
-  t.regex(page, /\n- Node\.js: v\d+/);
-  t.regex(page, /\n- Commit: \S+/);
+  t.regex(page, /\nMeasured at commit \S+ in 1 run: .+, \d+ cores?, \d+ GiB, .+, Node\.js v\d+/);
   t.regex(page, /\n## How many terms does it take to have a leader again\?\n/);
   t.regex(page, /\n\| {2}\| failed \| .* \| command \|\n/);
   const command = 'balsa bench reelection --fault crash --nodes 4 --failed 1 --trials 1';
@@ -159,6 +157,22 @@ soak('balsa bench report has a section with the command of each example', async 
   const plot = readFileSync(join(directory, 'plots', 'reelection.svg'), 'utf8');
   t.regex(plot, /^<svg .*; 1 run of balsa bench reelection<\/text>\n<\/svg>\n$/s);
   t.notRegex(page + plot, /NaN|undefined/);
+});
+
+test.serial('balsa bench report renews the named section, and keeps the others', async (t) => {
+  const file = join(directoryOf(t), 'benchmarks.md');
+  const [sync, idle] = ['sync', 'idle'].map((name) => {
+    const question = benchmarks.find((one) => one.name === name)?.question;
+    return `## ${question}\n\nMeasured at commit abc in 7 runs.\n`;
+  });
+  writeFileSync(file, `# Benchmarks\n\n${idle}\n${sync}`);
+
+  const ended = await bench('report', 'sync', '--runs', '1', '--tiny', '--out', file);
+
+  t.is(ended.exitCode, 0);
+  const page = readFileSync(file, 'utf8');
+  t.true(page.includes(`\n${idle}\n`));
+  t.deepEqual(page.match(/ in \d runs?/g), [' in 7 runs', ' in 1 run']);
 });
 
 test.serial('balsa bench report finds out first that its file cannot be written', async (t) => {

@@ -40,6 +40,20 @@ for (const [what, change] of Object.entries(changes)) {
   });
 }
 
+test('BALSA_NO_BYTECODE leaves good bytecode unused', async (t) => {
+  const script = join(directoryOf(t), 'script.js');
+  writeFileSync(script, '1 + 2');
+  const program = `const nodeScript = await import(${quoted('src/replica/node/node-script.js')});
+    nodeScript.writeBytecode(process.argv[1]);
+    console.log(String(nodeScript.openScript(process.argv[1]).cachedDataRejected));`;
+  const rejectedWith = async (BALSA_NO_BYTECODE: string): Promise<string> => {
+    const args = ['--input-type=module', '-e', program, script];
+    return (await run(process.execPath, args, { env: { BALSA_NO_BYTECODE } })).stdout;
+  };
+
+  t.deepEqual([await rejectedWith(''), await rejectedWith('1')], ['false\n', 'undefined\n']);
+});
+
 for (const flag of ['--import=node:os', '--no-opt']) {
   test(`a node starts in a program that is a text and has ${flag}`, async (t) => {
     const program = `const { createCluster } = await import(${quoted('src/index.js')});

@@ -205,7 +205,7 @@ export const packageTable: PackageTable = {
     'build/reference/',
     'src/cli/pages/browser.ts',
     'src/cli/report/pdf.ts',
-    'src/lab/measure/machine.ts',
+    'src/lab/measure/',
     'benchmarks/',
     'test/',
   ],

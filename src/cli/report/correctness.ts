@@ -2,11 +2,11 @@
 import { createReadStream } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { runBalsa } from '../../../benchmarks/harness/report.js';
 import { count, counted } from '../../format/figures.js';
 import { markup } from '../../format/markup.js';
 import { readHistory } from '../../lab/check/history.js';
 import type { NemesisName } from '../../lab/faults/fault-plan.js';
+import { runBalsa } from '../../lab/measure/balsa-process.js';
 import { ScratchDirectory } from '../../lab/measure/scratch-directory.js';
 import { exitCode } from '../command.js';
 import { storyOf } from '../verdict.js';

@@ -31,7 +31,7 @@ export function describeMachine(): MachineDescription {
 const root = fileURLToPath(builtFile('../'));
 
 /**
- * The commit that is measured, with a `+` behind it if files differ from it; `undefined` outside
+ * The commit that is measured, with a `+` behind it if code differs from it; `undefined` outside
  * of a clone.
  */
 export async function describeCommit(): Promise<string | undefined> {
@@ -40,7 +40,9 @@ export async function describeCommit(): Promise<string | undefined> {
     // An installed package may lie inside somebody else's repository.
     if ((await realpath(top)) !== (await realpath(root))) return undefined;
     const commit = await git('rev-parse', '--short=12', 'HEAD');
-    const changes = await git('status', '--porcelain', '--untracked-files=no');
+    // A report changes the docs while it runs.
+    const code = ['.', ':!docs', ':!*.md'];
+    const changes = await git('status', '--porcelain', '--untracked-files=no', '--', ...code);
     return changes === '' ? commit : `${commit}+`;
   } catch {
     return undefined;

@@ -75,6 +75,7 @@ export function writeBytecode(filename: string = scriptPath()): string {
 
 /** V8 compares only the length of the script, and damaged bytecode can crash the process. */
 function readBytecode(filename: string, source: Buffer): Buffer | undefined {
+  if (process.env['BALSA_NO_BYTECODE']) return undefined;
   try {
     const file = readFileSync(bytecodePath(filename));
     const bytecode = file.subarray(checksumBytes);

@@ -1,12 +1,14 @@
-/** `balsa bench report`: measures everything and writes docs/benchmarks.md. */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+/** `balsa bench report`: measures benchmarks, and renews their sections of docs/benchmarks.md. */
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { compare } from '../../../../benchmarks/compare.js';
 import {
-  type MeasuredPage,
-  measureReport,
+  plotFolder,
+  sectionOf,
   withFigures,
-} from '../../../../benchmarks/harness/report.js';
+  withSection,
+} from '../../../../benchmarks/harness/page.js';
+import { type Measured, measureSections } from '../../../../benchmarks/harness/report.js';
 import { defaultSections, sections } from '../../../../benchmarks/harness/sections.js';
 import { decimal, flag, invalidValue, optional, text, whole } from '../../../options.js';
 import { setting, type ValuesOf } from '../../../setting.js';
@@ -40,7 +42,9 @@ export const reportCommand: CommandMaker = define({
   description:
     'Runs the examples of the other benchmarks several times, each in its own process. Writes ' +
     'a page with the medians, the machine, the commit and the commands, and its plots to the ' +
-    'folder plots beside it. One run of all benchmarks takes about a quarter of an hour.',
+    'folder plots beside it. Each section is written as soon as it is measured, and the other ' +
+    'sections of the page stay. Bytecode of balsa compile is not used. One run of all ' +
+    'benchmarks takes about a quarter of an hour.',
   words: { '[names...]': `what to measure: ${[...sections.keys()].join(', ')} (default: all)` },
   options: settings,
   examples: `
@@ -52,8 +56,6 @@ Examples:
 });
 
 const readme = 'README.md';
-/** Beside the page. */
-const plotFolder = 'plots';
 
 async function run(
   { out, ...options }: ValuesOf<typeof settings>,
@@ -66,26 +68,39 @@ async function run(
   if (stranger !== undefined) throw invalidValue('names', stranger, `some of ${known.join(', ')}`);
   // Found out now: at the end it would cost the whole measurement.
   await tryFile('--out', out);
-  let page: MeasuredPage;
+  // A pipe cannot be read back, and gets the page only once.
+  const found = statSync(out, { throwIfNoEntry: false });
+  const isPipe = found !== undefined && !found.isFile();
+  let page = found?.isFile() ? readFileSync(out, 'utf8') : '';
   {
     using progress = createProgress(stderr);
-    page = await measureReport({
+    const measuring = measureSections({
       ...options,
       benchmarks: [...sections].flatMap(([name, one]) => (wanted.includes(name) ? one : [])),
       signal,
-      plotFolder,
       onRun: (done, command) => progress.update(done, command),
     });
+    for await (const [benchmark, measured] of measuring) {
+      const section = sectionOf(benchmark, measured);
+      await writePlots(join(dirname(out), plotFolder), section.plots);
+      page = withSection(page, section.text);
+      if (!isPipe) await writeOutput('--out', out, page);
+      if (benchmark === compare && out === settings.out.default) renewReadme(measured);
+    }
   }
-  const folder = join(dirname(out), plotFolder);
-  for (const [name, svg] of Object.entries(page.plots)) {
+  if (isPipe) await writeOutput('--out', out, page);
+  stdout.write(`${out} is written\n`);
+  return exitCode.ok;
+}
+
+async function writePlots(folder: string, plots: Readonly<Record<string, string>>): Promise<void> {
+  for (const [name, svg] of Object.entries(plots)) {
     await tryFolder('the folder for the plots', folder);
     await writeOutput('a plot', join(folder, name), svg);
   }
-  await writeOutput('--out', out, page.text);
-  if (out === settings.out.default && existsSync(readme)) {
-    writeFileSync(readme, withFigures(readFileSync(readme, 'utf8'), page.text, compare));
-  }
-  stdout.write(`${out} is written\n`);
-  return exitCode.ok;
+}
+
+function renewReadme([example]: readonly Measured[]): void {
+  if (example === undefined || !existsSync(readme)) return;
+  writeFileSync(readme, withFigures(readFileSync(readme, 'utf8'), compare, example));
 }
