@@ -51,9 +51,9 @@ const headerBytes = 40;
 export function batchesOf(payload: Buffer): Format1Batch[] | undefined {
   const batches: Format1Batch[] = [];
   for (let at = 0; at < payload.length; ) {
-    const room = payload.length - at;
-    const byteLength = room < headerBytes ? 0 : payload.readUInt32LE(at);
-    if (byteLength < headerBytes || byteLength > room) return undefined;
+    const bytesLeft = payload.length - at;
+    const byteLength = bytesLeft < headerBytes ? 0 : payload.readUInt32LE(at);
+    if (byteLength < headerBytes || byteLength > bytesLeft) return undefined;
     const bytes = payload.subarray(at, at + byteLength);
     batches.push({
       bytes,

@@ -58,10 +58,10 @@ export function* convertFormat1(
       let changes: Change[] = [];
       for (const effect of replay.apply(batch)) {
         if (effect.kind !== 'import') changes.push(effect);
-        else if (options.isStore || (yield* isAccepted(effect.image, options))) {
+        else if (options.isStore || (yield* isAccepted(effect.state, options))) {
           // The commands after the import stay in its entry.
           const { index, term } = entries.at(-1) ?? snapshot?.name ?? { index: 0, term: 0 };
-          snapshot = { name: { index, term }, ...convertedSnapshot(effect.image) };
+          snapshot = { name: { index, term }, ...convertedSnapshot(effect.state) };
           [entries, payload, changes] = [[], [], []];
         }
       }
@@ -115,11 +115,11 @@ function misread(replay: Format1Replay, batch: Format1Batch): void {
 
 /** An import that the machine refused had no effect. Only the machine can tell. */
 function* isAccepted(
-  image: SnapshotSource,
+  state: SnapshotSource,
   options: ConversionOptions,
 ): Generator<unknown, boolean> {
   const pieces: Buffer[] = [];
-  for (const part of readFormat1Snapshot(image)) {
+  for (const part of readFormat1Snapshot(state)) {
     if (part.kind === 'machine') pieces.push(Buffer.from(part.bytes));
   }
   const machine = (yield options.loadMachine()) as Machine;
@@ -133,10 +133,10 @@ function* isAccepted(
 
 /** A batch without a session and without a time. It is not longer than the one it stands for. */
 function batchOf(changes: readonly Change[]): Buffer {
-  const room = changes.reduce((sum, { command: { key, value } }) => {
+  const bytesMax = changes.reduce((sum, { command: { key, value } }) => {
     return sum + roundUp(8 + key.length + value.length, 4);
   }, batchHeaderBytes);
-  const bytes = Buffer.alloc(roundUp(room, 8));
+  const bytes = Buffer.alloc(roundUp(bytesMax, 8));
   let at = batchHeaderBytes;
   for (const { kind, command } of changes) {
     const { flags, key, value } = command;

@@ -32,7 +32,7 @@ export interface ReplayOptions extends Format1Limits {
 /** A change of the state. An import into a custom machine counts if the machine accepts it. */
 export type Format1Effect =
   | { readonly kind: 'set' | 'delete' | 'command'; readonly command: Format1Command }
-  | { readonly kind: 'import'; readonly image: SnapshotSource };
+  | { readonly kind: 'import'; readonly state: SnapshotSource };
 
 interface Staged {
   readonly importId: number;
@@ -51,7 +51,7 @@ export class Format1Replay {
   #values = new Map<string, Buffer>();
   #staged: Staged | undefined;
 
-  /** Throws `RAFT_STORAGE_CORRUPT` if the snapshot is no image. */
+  /** Throws `RAFT_STORAGE_CORRUPT` if the snapshot cannot be read. */
   constructor(options: ReplayOptions, snapshot: SnapshotSource | undefined) {
     this.#options = options;
     for (const part of snapshot ? readFormat1Snapshot(snapshot) : []) {
@@ -154,10 +154,10 @@ export class Format1Replay {
     if (staged?.importId !== importId || staged.byteLength !== byteLength) return undefined;
     this.#staged = undefined;
     const whole = Buffer.concat(staged.pieces);
-    const image = { parts: () => [whole] };
+    const state = { parts: () => [whole] };
     const values = new Map<string, Buffer>();
     try {
-      for (const part of readFormat1Snapshot(image)) {
+      for (const part of readFormat1Snapshot(state)) {
         if (part.kind === 'header' && part.isStore !== this.#options.isStore) return undefined;
         if (part.kind === 'record') this.#keep(values, part.key, part.value);
       }
@@ -167,7 +167,7 @@ export class Format1Replay {
       throw error;
     }
     this.#values = values;
-    return { kind: 'import', image };
+    return { kind: 'import', state };
   }
 }
 

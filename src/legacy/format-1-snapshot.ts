@@ -1,5 +1,5 @@
 /**
- * Reads the state image of data format 1, which has either keys or one custom machine. Little
+ * Reads the snapshot of data format 1, which has either keys or one custom machine. Little
  * endian.
  *
  *     store     | header | record … | session … | staged |
@@ -9,7 +9,7 @@
  *     record    | key bytes u32 | value bytes u32 | key, padded to 4 | value, padded to 4 |
  *     session   | clientId f64 | floor f64 | highest f64 | an outcome f64 for floor … highest |
  *     results   | bytes u32, all ones for none | value |   for floor … highest
- *     staged    | importId f64 | bytes f64 | the beginning of an image that is being imported |
+ *     staged    | importId f64 | bytes f64 | the beginning of a snapshot that is being imported |
  *
  * A store counts its keys and its sessions, a machine its sessions.
  */
@@ -40,7 +40,7 @@ const versions: Readonly<Record<string, number>> = { blsa: 3, blsm: 2 };
 const noResult = 0xffff_ffff;
 const storedUndefined = Buffer.from([0x05, 0xd4, 0x00, 0x00]);
 
-/** Later images begin with the length of a short header, which is never one of these letters. */
+/** Later snapshots begin with the length of a short header, which is never one of these letters. */
 export function isFormat1Snapshot(source: SnapshotSource): boolean {
   const [first = new Uint8Array()] = source.parts();
   return Object.hasOwn(versions, Buffer.from(first.subarray(0, 4)).toString('latin1'));
@@ -51,7 +51,7 @@ export function isUndefined(value: Buffer): boolean {
   return value.length === storedUndefined.length && value.equals(storedUndefined);
 }
 
-/** Reads a whole image. Throws `RAFT_STORAGE_CORRUPT` for what is none. */
+/** Reads a whole snapshot. Throws `RAFT_STORAGE_CORRUPT` for what is none. */
 export function* readFormat1Snapshot(source: SnapshotSource): Generator<Format1Part, void> {
   const input = new Input(source);
   const magic = input.take(4).toString('latin1');

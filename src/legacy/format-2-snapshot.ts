@@ -1,5 +1,5 @@
 /**
- * Turns a state image of data format 1 into one of format 2, which all later formats read.
+ * Turns a snapshot of data format 1 into one of format 2, which all later formats read.
  *
  * Format 1 has no revisions, so all keys get the same one, as if one write had set them. Its
  * sessions are left out: they have no names, and their clients ended with their process.
@@ -14,12 +14,12 @@ import {
   type SnapshotSource,
 } from './format-1-snapshot.js';
 
-/** The version in the header of an image of format 2. */
+/** The version in the header of a snapshot of format 2. */
 const version = 6;
 /** The revision of the first write to an empty store. */
 const revision = 2;
 
-/** An image of any format as one that a node can read. */
+/** A snapshot of any format as one that a node can read. */
 export function readableSnapshot(source: SnapshotSource): SnapshotSource {
   return isFormat1Snapshot(source) ? convertedSnapshot(source) : source;
 }
@@ -55,7 +55,7 @@ class Entries {
   /** One character for each byte, so the texts have the order of the bytes. */
   readonly #keys: string[] = [];
   /** For each key: its chunk, and where its entry starts and ends there. */
-  readonly #places: number[] = [];
+  readonly #positions: number[] = [];
   readonly #chunks: PieceBuffer[] = [new PieceBuffer()];
 
   add(key: Buffer, value: Buffer): void {
@@ -66,18 +66,18 @@ class Entries {
     const start = chunk.at;
     add(chunk, key, value, { createRevision: revision, version: 1 });
     this.#keys.push(key.toString('latin1'));
-    this.#places.push(this.#chunks.length - 1, start, chunk.at);
+    this.#positions.push(this.#chunks.length - 1, start, chunk.at);
   }
 
   *inOrder(): Generator<Uint8Array, void> {
     const keys = this.#keys;
-    const places = this.#places;
+    const positions = this.#positions;
     const order = Array.from(keys.keys()).sort((a, b) =>
       (keys[a] ?? '') < (keys[b] ?? '') ? -1 : 1,
     );
     const piece = new PieceBuffer();
     for (const number of order) {
-      const [chunk = 0, start = 0, end = 0] = places.slice(3 * number, 3 * number + 3);
+      const [chunk = 0, start = 0, end = 0] = positions.slice(3 * number, 3 * number + 3);
       piece.reserve(end - start);
       piece.at += this.#chunks[chunk]?.bytes.copy(piece.bytes, piece.at, start, end) ?? 0;
       if (piece.at >= pieceBytes) yield piece.take();

@@ -3,7 +3,7 @@
  *
  * They are in version 15 of the wire format of V8's serializer, as Node.js 20 to 26 write it. V8
  * itself cannot be asked: Node.js 20 writes the cause of an error before its stack, and later ones
- * refuse that order. A typed array or DataView is a host object: its place in `viewNames`, its
+ * refuse that order. A typed array or DataView is a host object: its position in `viewNames`, its
  * length in bytes, and its bytes.
  */
 import { type ByteReader, checkLevel, unknownMark } from '../protocol/encoding/byte-reader.js';
@@ -195,9 +195,9 @@ class V8Reader {
         return resizableBufferOf(source.varint(), source.copy(length));
       }
       case '\\': {
-        const place = source.varint();
-        if (place > lastViewPlace) throw unknownMark(place);
-        return viewAt(place, source.copy(source.varint()));
+        const position = source.varint();
+        if (position > lastViewPosition) throw unknownMark(position);
+        return viewAt(position, source.copy(source.varint()));
       }
       default:
         throw unknownMark(tag.charCodeAt(0));
@@ -206,4 +206,4 @@ class V8Reader {
 }
 
 /** These values have no Float16Array, so every version of Node.js can read all of them. */
-const lastViewPlace = 11;
+const lastViewPosition = 11;

@@ -192,8 +192,8 @@ export class AnswerReader {
   }
 
   /** A number of the value, which is a row of them. */
-  number(place = 0): number {
-    return this.#view.getFloat64(this.valueStart + 8 * place, true);
+  number(position = 0): number {
+    return this.#view.getFloat64(this.valueStart + 8 * position, true);
   }
 }
 

@@ -221,8 +221,8 @@ export class BatchWriter {
   #writeNumbers(numbers: readonly number[], at: number): number {
     const end = at + 8 * numbers.length;
     if (at < 0 || end > this.#end) return -1;
-    for (const [place, number] of numbers.entries()) {
-      this.#view.setFloat64(at + 8 * place, number, true);
+    for (const [position, number] of numbers.entries()) {
+      this.#view.setFloat64(at + 8 * position, number, true);
     }
     return end;
   }

@@ -226,11 +226,15 @@ export class BatchReader {
     const start = this.batchEnd;
     if (start === this.#end) return false;
     const view = this.view;
-    const room = this.#end - start;
-    if (room < batchHeaderBytes) throw malformed(`${room} bytes after the last batch`);
+    const bytesLeft = this.#end - start;
+    if (bytesLeft < batchHeaderBytes) throw malformed(`${bytesLeft} bytes after the last batch`);
     const byteLength = view.getUint32(start + batchField.byteLength, true);
-    if (byteLength < batchHeaderBytes || byteLength > room || byteLength % batchAlignment !== 0) {
-      throw malformed(`a batch of ${byteLength} bytes where ${room} are left`);
+    if (
+      byteLength < batchHeaderBytes ||
+      byteLength > bytesLeft ||
+      byteLength % batchAlignment !== 0
+    ) {
+      throw malformed(`a batch of ${byteLength} bytes where ${bytesLeft} are left`);
     }
     this.batchEnd = start + byteLength;
     this.count = view.getUint32(start + batchField.count, true);

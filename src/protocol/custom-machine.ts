@@ -56,9 +56,9 @@ export interface Machine {
   snapshot(): Uint8Array | Iterable<Uint8Array>;
   /**
    * Replaces the state by that of a snapshot: when a node starts, and when it was away for so long
-   * that the leader sends it a whole snapshot. `image` has all bytes in one piece.
+   * that the leader sends it a whole snapshot. `snapshot` has all bytes in one piece.
    */
-  restore(image: Uint8Array): void;
+  restore(snapshot: Uint8Array): void;
 }
 
 /** What a machine may know besides the command. It is the same on every node. */

@@ -36,21 +36,21 @@ export interface SnapshotReader {
  */
 export const pieceBytes: number = 2 ** 18;
 
-/** Bytes of a piece with values: few images have more than a handful of them. */
+/** Bytes of a piece with values: few snapshots have more than a handful of them. */
 const valuesBytes = 2 ** 13;
 const lengthBytes = 4;
 
-/** All bytes of an image. */
-export function bytesOf(image: StateSnapshot): Uint8Array {
+/** All bytes of a snapshot. */
+export function bytesOf(snapshot: StateSnapshot): Uint8Array {
   const pieces: Uint8Array[] = [];
-  for (let piece = image.next(); piece !== undefined; piece = image.next()) {
+  for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) {
     pieces.push(new Uint8Array(piece));
   }
   return Buffer.concat(pieces);
 }
 
 /**
- * Values as pieces of an image, each with its length (u32) before it, and padded to 4 bytes.
+ * Values as pieces of a snapshot, each with its length (u32) before it, and padded to 4 bytes.
  * `PieceCursor.value` reads them.
  */
 export function* valuePieces(
@@ -147,7 +147,7 @@ export class PieceCursor {
     return this.bytes.length - this.at;
   }
 
-  /** The next value of an image; `undefined` if a part of it has not arrived yet. */
+  /** The next value of a snapshot; `undefined` if a part of it has not arrived yet. */
   value(): Value {
     if (this.left < lengthBytes) return undefined;
     const start = this.at + lengthBytes;

@@ -19,9 +19,9 @@ export interface TicketUpdate {
 
 const updateBytes = 24;
 
-export function writeTicketUpdates(news: readonly TicketUpdate[]): Buffer {
-  const bytes = Buffer.allocUnsafe(updateBytes * news.length);
-  for (const [at, { ticket, token, state }] of news.entries()) {
+export function writeTicketUpdates(updates: readonly TicketUpdate[]): Buffer {
+  const bytes = Buffer.allocUnsafe(updateBytes * updates.length);
+  for (const [at, { ticket, token, state }] of updates.entries()) {
     bytes.writeDoubleLE(ticket, updateBytes * at);
     bytes.writeDoubleLE(token, updateBytes * at + 8);
     bytes.writeDoubleLE(state, updateBytes * at + 16);

@@ -81,12 +81,12 @@ export function encodeValue(
 ): number {
   if (typeof value === 'string') return at < end ? encodeString(value, target, at, end) : -1;
   if (isUint8Array(value)) {
-    const valueEnd = place(attached(value), target, at + 1, end);
+    const valueEnd = copyInto(attached(value), target, at + 1, end);
     if (valueEnd >= 0) target[at] = tagBytes;
     return valueEnd;
   }
   const encoded = EncodedValue.bytesOf(value);
-  if (encoded) return place(encoded, target, at, end);
+  if (encoded) return copyInto(encoded, target, at, end);
   const { bytes, at: length } = formOf(value);
   if (at + length > end) return -1;
   copyBytes({ bytes, start: 0, end: length }, target, at);
@@ -206,9 +206,9 @@ const pooledMax = 1024;
 function bytesOf(bytes: Buffer, start: number, end: number): Uint8Array {
   const length = end - start;
   if (length <= inHeapMax || length > pooledMax) return copyOf({ bytes, start, end });
-  const place = Buffer.allocUnsafe(length);
-  bytes.copy(place, 0, start, end);
-  return new Uint8Array(place.buffer, place.byteOffset, length);
+  const own = Buffer.allocUnsafe(length);
+  bytes.copy(own, 0, start, end);
+  return new Uint8Array(own.buffer, own.byteOffset, length);
 }
 
 function encodeString(text: string, target: Buffer, at: number, end: number): number {
@@ -225,7 +225,7 @@ function encodeString(text: string, target: Buffer, at: number, end: number): nu
   return writeUtf16(text, target, at + 1, end);
 }
 
-function place(bytes: Uint8Array, target: Buffer, at: number, end: number): number {
+function copyInto(bytes: Uint8Array, target: Buffer, at: number, end: number): number {
   if (at + bytes.length > end) return -1;
   target.set(bytes, at);
   return at + bytes.length;

@@ -64,12 +64,12 @@ export class Admission {
     this.#chooseLimit();
     const lack = this.#room.isAmple ? shortage.none : this.#lack();
     const wanted = unstoredBytes + byteLength;
-    if (lack === shortage.none && this.#checkpoint.hasRoomFor(wanted + creditBytes, 'add')) {
+    if (lack === shortage.none && this.#checkpoint.hasSpaceFor(wanted + creditBytes, 'add')) {
       // A full store must notice at once that leases or locks have ended.
       this.#creditBytes = this.#room.usedRatio < 0.9 ? creditBytes : 0;
       return batch;
     }
-    if (lack === shortage.none && this.#checkpoint.hasRoomFor(wanted, 'add')) return batch;
+    if (lack === shortage.none && this.#checkpoint.hasSpaceFor(wanted, 'add')) return batch;
     return this.#sift(batch, lack, unstoredBytes);
   }
 
@@ -148,8 +148,9 @@ export class Admission {
     if (adding > 0 && (!isFull || isAtomic || adding === reader.count)) return refusal;
     reader.rewind();
     const sifted = adding === 0 ? batch : withoutAdditions(reader);
-    const hasRoom = isLastResort || this.#checkpoint.hasRoomFor(unstoredBytes + sifted.end, 'free');
-    return hasRoom ? sifted : refusal;
+    const hasSpace =
+      isLastResort || this.#checkpoint.hasSpaceFor(unstoredBytes + sifted.end, 'free');
+    return hasSpace ? sifted : refusal;
   }
 }
 

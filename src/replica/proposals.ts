@@ -56,7 +56,7 @@ export class Proposals {
     return this.#used;
   }
 
-  hasRoom(byteLength: number): boolean {
+  hasSpace(byteLength: number): boolean {
     return this.#used + byteLength <= this.#payload.length;
   }
 

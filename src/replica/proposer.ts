@@ -62,7 +62,7 @@ export class Proposer {
   #add(batch: ByteRange, origin: Origin): void {
     const { proposals, replies, keeper, raft } = this.#parts;
     if (!this.#hasClock) this.#addClock();
-    const refusal = this.#makeRoom(batch.end - batch.start);
+    const refusal = this.#makeSpace(batch.end - batch.start);
     if (refusal !== undefined && !this.#hasClock) this.#refuse([origin], refusal);
     else if (!proposals.add(batch, origin, keeper.timeMs(raft.ticks))) {
       replies.refuse(origin, 'malformed');
@@ -80,7 +80,7 @@ export class Proposer {
     const { proposals, checkpoint, raft } = this.#parts;
     if (proposals.isEmpty) return undefined;
     const { payload, origins, unstoredBytes } = proposals.takePayload();
-    if (!checkpoint.hasRoomFor(unstoredBytes, 'propose')) return this.#refuse(origins, 'log-full');
+    if (!checkpoint.hasSpaceFor(unstoredBytes, 'propose')) return this.#refuse(origins, 'log-full');
     const result = raft.propose(payload);
     if (!result.accepted) {
       const { reason } = result;
@@ -95,14 +95,14 @@ export class Proposer {
   #addClock(): void {
     const { proposals, keeper, raft } = this.#parts;
     const batch = keeper.clockBatch(raft.ticks);
-    this.#makeRoom(batch.end - batch.start);
+    this.#makeSpace(batch.end - batch.start);
     this.#hasClock = proposals.add(batch, nobody, 0);
     this.#parts.admission.forgetLimit();
   }
 
-  #makeRoom(byteLength: number): RefusalReason | undefined {
+  #makeSpace(byteLength: number): RefusalReason | undefined {
     const { proposals, pump } = this.#parts;
-    if (proposals.hasRoom(byteLength)) return proposals.isFull ? this.propose() : undefined;
+    if (proposals.hasSpace(byteLength)) return proposals.isFull ? this.propose() : undefined;
     const refusal = this.propose();
     pump();
     proposals.release();

@@ -347,7 +347,7 @@ export class Replica {
     // What cannot be stored is not heard: the leader probes again later, when there is room.
     if (
       message.kind === 'append-entries' &&
-      !this.#checkpoint.hasRoomFor(frame.end - frame.start, 'store')
+      !this.#checkpoint.hasSpaceFor(frame.end - frame.start, 'store')
     ) {
       return;
     }

@@ -130,12 +130,12 @@ export class UsageMonitor {
     const { snapshotBytes, savedBytes } = this.#checkpoint;
     disk.isScarce = disk.isExhausted || disk.freeBytes < snapshotBytes + diskComfortBytes;
     const { replacedBytes } = disk;
-    const roomBytes = savedBytes + disk.freeBytes;
-    const isOut = roomBytes <= snapshotBytes + diskMarginBytes || disk.isExhausted;
+    const spaceBytes = savedBytes + disk.freeBytes;
+    const isOut = spaceBytes <= snapshotBytes + diskMarginBytes || disk.isExhausted;
     if (isOut || !disk.reserveLog(disk.reserveBytes)) return 1;
     // What the files hold beyond the state will be freed.
     const needed = Math.min(replacedBytes, snapshotBytes) + snapshotBytes + diskMarginBytes;
-    return needed / (replacedBytes + roomBytes);
+    return needed / (replacedBytes + spaceBytes);
   }
 
   #diskShortage(ratio: number): Shortage {

@@ -29,7 +29,7 @@ export interface Format1Log {
 export type StoredCodec = 'balsa' | 'json' | 'bytes';
 
 /**
- * The custom state machines of a cluster, by their place in it. Each says its own name, or is
+ * The custom state machines of a cluster, by their slot in it. Each says its own name, or is
  * empty.
  */
 export type MachineNames = Readonly<Record<string, string>>;

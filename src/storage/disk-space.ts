@@ -15,8 +15,8 @@ import { listSnapshots, partName, snapshotPath } from './snapshot/snapshot-files
 import type { DiskUsage } from './storage.js';
 import { attempt } from './storage-error.js';
 import { type SegmentRequest, type SpareOptions, segmentBytesMin } from './wal/spare-segment.js';
-import { voteRoomBytes, type Wal } from './wal/wal.js';
-import { isOutOfRoom, preparedName } from './wal/wal-segment.js';
+import { voteSpaceBytes, type Wal } from './wal/wal.js';
+import { isOutOfSpace, preparedName } from './wal/wal-segment.js';
 
 const ballastName = 'ballast';
 /** The files that no start reads. */
@@ -64,11 +64,11 @@ export class DiskSpace implements DiskUsage {
     this.#hasBallast = fs.exists(this.#ballastPath);
     const { entryBytesMax = mebi, segmentBytes: fixed } = options;
     // Any entry fits, together with the head of its segment.
-    const entryRoom = 2 ** Math.ceil(Math.log2(entryBytesMax + 512));
+    const entrySpace = 2 ** Math.ceil(Math.log2(entryBytesMax + 512));
     this.segments = {
-      segmentBytes: fixed === undefined ? segmentBytes.first : Math.max(fixed, entryRoom),
+      segmentBytes: fixed === undefined ? segmentBytes.first : Math.max(fixed, entrySpace),
       onRefusal: () => this.noteRefusal(),
-      ...(fixed === undefined && { lengthOfNext: (wish) => this.#lengthOfNext(wish) }),
+      ...(fixed === undefined && { lengthOfNext: (request) => this.#lengthOfNext(request) }),
     };
     this.reserveBytes = Math.min(reserveBytesMax, this.segments.segmentBytes / 8);
   }
@@ -110,21 +110,22 @@ export class DiskSpace implements DiskUsage {
 
   reserveLog(byteLength: number): boolean {
     return this.#owner.useLog((wal) => {
-      if (byteLength <= wal.roomBytes) return true;
+      if (byteLength <= wal.spaceBytes) return true;
       // A spare segment that is too short goes only if a longer one has room.
       const missing = byteLength + 1_024 - wal.spare.byteLength;
-      const hasNoRoom = wal.spare.byteLength > 0 && missing > 0 && this.#ask() < 2 * missing + mebi;
-      return !hasNoRoom && wal.reserve(byteLength);
+      const hasNoSpace =
+        wal.spare.byteLength > 0 && missing > 0 && this.#ask() < 2 * missing + mebi;
+      return !hasNoSpace && wal.reserve(byteLength);
     });
   }
 
-  makeRoom(byteLength: number): boolean {
+  makeSpace(byteLength: number): boolean {
     const missing = byteLength - this.#ask();
     if (missing <= 0 && !this.isExhausted) return true;
-    return this.#owner.useLog(({ spare, roomBytes }) => {
+    return this.#owner.useLog(({ spare, spaceBytes }) => {
       // The record of the snapshot, and a vote, must still fit into the log.
       const ofSpare =
-        roomBytes >= Math.min(voteRoomBytes, this.reserveBytes) ? spare.byteLength : 0;
+        spaceBytes >= Math.min(voteSpaceBytes, this.reserveBytes) ? spare.byteLength : 0;
       const ofBallast = this.#hasBallast ? ballastBytes : 0;
       if (missing >= ofSpare + ofBallast) return false;
       if (this.#hasBallast) this.#fs.remove(this.#ballastPath);
@@ -164,7 +165,7 @@ export class DiskSpace implements DiskUsage {
     // A segment for one long entry must stay, or it would be made again and again.
     const entryBytes = (this.#options.entryBytesMax ?? mebi) + 2 * this.reserveBytes;
     const bytesMax = Math.max(segmentBytes.first, entryBytes);
-    return this.#owner.useLog((wal) => wal.shorten({ bytesMax, roomBytes: this.reserveBytes }));
+    return this.#owner.useLog((wal) => wal.shorten({ bytesMax, spaceBytes: this.reserveBytes }));
   }
 
   get #ballastPath(): string {
@@ -179,7 +180,7 @@ export class DiskSpace implements DiskUsage {
       file.write(Buffer.alloc(ballastBytes), 0);
       this.#hasBallast = true;
     } catch (error) {
-      if (!isOutOfRoom(error)) throw error;
+      if (!isOutOfSpace(error)) throw error;
       if (this.#fs.exists(this.#ballastPath)) this.#fs.remove(this.#ballastPath);
       this.noteRefusal();
     }
@@ -203,17 +204,17 @@ export class DiskSpace implements DiskUsage {
  * new identity, and may have filled its log to the end. Throws `RAFT_STORAGE_FAILED`, and
  * `RAFT_STORAGE_CORRUPT`.
  */
-export function makeRoomToOpen(fs: FileSystem, { directory }: FileStorageOptions): void {
-  const hasRoom = (): boolean => (fs.freeBytes?.(directory) ?? mebi) >= mebi;
+export function makeSpaceToOpen(fs: FileSystem, { directory }: FileStorageOptions): void {
+  const hasSpace = (): boolean => (fs.freeBytes?.(directory) ?? mebi) >= mebi;
   const remove = (path: string): unknown => fs.exists(path) && fs.remove(path);
   attempt('opening it', directory, () => {
     for (const name of fs.exists(directory) ? fs.list(directory) : []) {
       const isEarlyDraft = draftNames.some((draft) => name.startsWith(`${draft}~`));
       if (name === partName || isEarlyDraft) remove(join(directory, name));
     }
-    if (hasRoom() || readIdentity(fs, directory)?.format === dataFormat) return;
+    if (hasSpace() || readIdentity(fs, directory)?.format === dataFormat) return;
     remove(join(directory, preparedName));
-    if (hasRoom() || listSnapshots(fs, directory).length < 2) return;
+    if (hasSpace() || listSnapshots(fs, directory).length < 2) return;
     const sound = recoverState(fs, directory)?.snapshot.index ?? 0;
     for (const name of listSnapshots(fs, directory)) {
       if (name.index < sound) remove(snapshotPath(directory, name));

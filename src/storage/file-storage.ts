@@ -37,19 +37,19 @@ import {
 } from './storage.js';
 import { lost, storageFailure, withRepair } from './storage-error.js';
 import { Wal } from './wal/wal.js';
-import { corrupt, isOutOfRoom, segmentPath } from './wal/wal-segment.js';
+import { corrupt, isOutOfSpace, segmentPath } from './wal/wal-segment.js';
 
 const mebi = 2 ** 20;
 /**
  * A storage that works looks this often whether its files are still there. It is shorter than any
- * election timeout, so the first write after a rest always looks.
+ * election timeout, so the first write after quiescence always looks.
  */
 const lookEveryMs = 10;
 /** What a storage was doing when its disk failed. */
 const writingLog = 'writing to its log';
 const writingSnapshot = 'writing a snapshot';
 
-const sinkWithoutRoom: SnapshotSink = {
+const sinkWithoutSpace: SnapshotSink = {
   isAbandoned: false,
   write: () => 'full',
   finish: () => 'full',
@@ -81,7 +81,9 @@ class FileStorage implements Storage {
    * The log on disk is kept after this index, in case the newest snapshot turns out to be damaged.
    */
   #fallbackIndex = 0;
-  /** Whether there may be files that are no longer needed; at first those of an earlier life. */
+  /**
+   * Whether there may be files that are no longer needed; at first those of an earlier incarnation.
+   */
   #hasGarbage = true;
   /** Whether term or vote wait for the disk. They must reach it under every policy. */
   #mustSync = false;
@@ -170,7 +172,7 @@ class FileStorage implements Storage {
     this.#save(() => {
       this.#writer = new SnapshotFileWriter(this.#fs, this.#options, name);
     });
-    return this.#writer === undefined ? sinkWithoutRoom : this.#sinkOf(this.#writer, name);
+    return this.#writer === undefined ? sinkWithoutSpace : this.#sinkOf(this.#writer, name);
   }
 
   #sinkOf(writer: SnapshotFileWriter, name: SnapshotName): SnapshotSink {
@@ -205,7 +207,7 @@ class FileStorage implements Storage {
         action();
         return 'ok';
       } catch (error) {
-        if (!isOutOfRoom(error)) throw error;
+        if (!isOutOfSpace(error)) throw error;
         this.#writer?.abandon();
         this.disk.noteRefusal();
         return 'full';
@@ -263,8 +265,8 @@ class FileStorage implements Storage {
       const isInterval = this.#options.syncPolicy === 'interval';
       if (this.disk.maintain()) this.#hasGarbage = true;
       const hasNoFallback = this.#fallbackIndex === this.log.snapshotIndex;
-      const needsRoom = this.#hasGarbage && hasNoFallback && this.log.snapshotIndex > 0;
-      if (needsRoom || (isInterval && this.#isSyncDue())) this.#syncNow();
+      const needsSpace = this.#hasGarbage && hasNoFallback && this.log.snapshotIndex > 0;
+      if (needsSpace || (isInterval && this.#isSyncDue())) this.#syncNow();
       return this.#wal.maintain() || (isInterval && !this.#wal.isDurable);
     });
   }

@@ -39,15 +39,15 @@ export function readContents(fs: FileSystem, directory: string, identity: Identi
   // The release of format 1 misreads later commands, so its snapshot of them is the last resort.
   const prefersLog = identity.format1Log?.isMixed === true && wal.rows[0]?.index === 1;
   const name = prefersLog ? { index: 0, term: 0 } : state.snapshot;
-  const home = { directory, directoryId: directoryIdOf(identity.clusterId, identity.nodeId) };
-  if (wal.directoryId !== home.directoryId) {
+  const location = { directory, directoryId: directoryIdOf(identity.clusterId, identity.nodeId) };
+  if (wal.directoryId !== location.directoryId) {
     const path = segmentPath(directory, wal.segments[0]?.sequence ?? 1);
     throw corrupt(path, 16, 'this log belongs to another directory');
   }
   const rows = wal.rows.filter(({ index }) => index > name.index);
   const { index, term } = rows.at(-1) ?? name;
   function* parts(): Generator<Uint8Array> {
-    using reader = new SnapshotFileReader(fs, home, name);
+    using reader = new SnapshotFileReader(fs, location, name);
     yield* reader.parts();
   }
   return {
@@ -92,11 +92,11 @@ const stepBytes = 2 ** 20;
 /** Writes a log into a directory without one. The node has not voted in its term. */
 export function* writeContents(
   fs: FileSystem,
-  { version = dataFormat, segmentBytes = 2 ** 24, ...home }: ContentsTarget,
+  { version = dataFormat, segmentBytes = 2 ** 24, ...location }: ContentsTarget,
   { currentTerm, snapshot, entries }: NodeContents,
 ): Generator<void> {
   if (snapshot !== undefined) {
-    using writer = new SnapshotFileWriter(fs, home, snapshot.name, version);
+    using writer = new SnapshotFileWriter(fs, location, snapshot.name, version);
     for (const bytes of snapshot.parts()) {
       writer.write(bytes);
       yield;
@@ -105,7 +105,7 @@ export function* writeContents(
   }
   let fitting = segmentBytes;
   for (const { payload } of entries()) while (payload.length + 512 > fitting) fitting *= 2;
-  const { directory, directoryId } = home;
+  const { directory, directoryId } = location;
   using wal = Wal.create({ fs, directory, segmentBytes: fitting, version }, directoryId);
   wal.saveHardState({ currentTerm });
   if (snapshot !== undefined) {

@@ -92,11 +92,11 @@ function reachesFrom({ rows, bounds }: RecoveredWal, { index }: SnapshotName): b
   return first <= index + 1 && index <= bounds.lastIndex;
 }
 
-function verifySnapshot(fs: FileSystem, home: SnapshotDirectory, name: SnapshotName): number {
+function verifySnapshot(fs: FileSystem, location: SnapshotDirectory, name: SnapshotName): number {
   if (name.index === 0) return 0;
-  const path = snapshotPath(home.directory, name);
+  const path = snapshotPath(location.directory, name);
   if (!fs.exists(path)) throw corrupt(path, 0, 'this snapshot is gone');
-  using reader = new SnapshotFileReader(fs, home, name);
+  using reader = new SnapshotFileReader(fs, location, name);
   reader.verify();
   return reader.byteLength;
 }

@@ -68,7 +68,7 @@ export interface DiskUsage {
   /** Whether the log can take so many bytes even if somebody else fills the disk now. */
   reserveLog(byteLength: number): boolean;
   /** Whether a snapshot of this length fits. The storage gives up spare files if that helps. */
-  makeRoom(byteLength: number): boolean;
+  makeSpace(byteLength: number): boolean;
 }
 
 /** Which snapshot: the last entry that it covers, and its term. */

@@ -23,7 +23,7 @@ export function snapshotBytesFor(
   { sessionBytes = sessionBytesMax }: { readonly sessionBytes?: number } = {},
 ): number {
   const paddingBytes = Math.min(storeBytesMax, keyPaddingBytes * keysMax);
-  // The snapshot of a full store has 1 MiB of changes at most (`image.ts`).
+  // The snapshot of a full store has 1 MiB of changes at most (`snapshot/contents-snapshot.ts`).
   const changesBytes = Math.min(2 * mebi, storeBytesMax);
   return storeBytesMax + paddingBytes + sessionBytes + changesBytes;
 }

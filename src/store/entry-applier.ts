@@ -76,7 +76,7 @@ export class EntryApplier {
     }
     this.#reader.reset(payload);
     // This reads every command, and so a malformed payload throws before it has an effect.
-    this.#state.contents.records.foresee(this.#reader);
+    this.#state.contents.records.prefetch(this.#reader);
     this.#lastApplied = index;
     this.#reader.reset(payload);
     const entry: OpenEntry = {

@@ -96,7 +96,7 @@ export class MachineHost {
   }
 
   /** Reads what `contents` wrote. */
-  intake(): MachineReader {
+  snapshotReader(): MachineReader {
     const pieces: Uint8Array[] = [];
     return {
       read: (cursor) => {
@@ -124,10 +124,10 @@ export class MachineHost {
   }
 
   /** Throws `RAFT_MACHINE_FAILED`. */
-  restore(image: Uint8Array): void {
+  restore(snapshot: Uint8Array): void {
     try {
-      this.#machine.restore(image);
-      this.measuredBytes = image.length;
+      this.#machine.restore(snapshot);
+      this.measuredBytes = snapshot.length;
     } catch (cause) {
       throw machineFailed('restore', cause);
     }
@@ -161,8 +161,8 @@ export class MachineHost {
     let byteLength = 0;
     this.unmeasuredBytes = 0;
     try {
-      const image: unknown = this.#machine.snapshot();
-      const pieces = image instanceof Uint8Array ? [image] : (image as Iterable<unknown>);
+      const snapshot: unknown = this.#machine.snapshot();
+      const pieces = snapshot instanceof Uint8Array ? [snapshot] : (snapshot as Iterable<unknown>);
       for (piece of pieces) {
         if (!(piece instanceof Uint8Array)) throw new TypeError(`it gave a ${typeof piece}`);
         byteLength += piece.length;

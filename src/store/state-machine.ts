@@ -48,7 +48,7 @@ export interface StoreOptions extends SessionLimits, Partial<HistoryLimits> {
   readonly keysMax?: number;
 }
 
-/** What belongs to one life of a node. */
+/** What belongs to one incarnation of a node. */
 export interface StoreParts {
   /** Shared with readers in other threads. Default: new memory. */
   readonly memory?: SharedArrayBuffer | undefined;
@@ -79,7 +79,7 @@ export class StateMachine {
     this.#limits = options;
     this.keysMax = checkOption(keysOption, 'keysMax', options.keysMax);
     this.#memory = new Pages(memory ?? reserveStoreMemory());
-    // Readers may still look at what an earlier life of the node has left.
+    // Readers may still look at what an earlier incarnation of the node has left.
     publishTerm(this.#memory, undefined);
     const contents = this.#newContents();
     contents.records.history.limits = historyLimitsOf(options);

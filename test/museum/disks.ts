@@ -179,7 +179,7 @@ export const disks: readonly Exhibit[] = [
     edits: [
       {
         file: 'storage/snapshot/piece-file.js',
-        find: 'this.#fs.syncDirectory(dirname(this.#place.path));',
+        find: 'this.#fs.syncDirectory(dirname(this.#paths.path));',
         replace: '',
       },
     ],

@@ -146,9 +146,9 @@ export const everyday: readonly Exhibit[] = [
     edits: [
       {
         file: 'store/commands/key-commands.js',
-        find: 'const stretch = records.stretchOf(command);',
+        find: 'const range = records.rangeOf(command);',
         replace:
-          'const stretch = records.stretchOf(command); ' +
+          'const range = records.rangeOf(command); ' +
           'contents.leases.end(contents.leases.locks.holderOf(command.key()));',
       },
     ],

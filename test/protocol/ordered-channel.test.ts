@@ -42,14 +42,14 @@ test('a busy channel goes on if a frame is lost, and the request for its repeat 
 });
 
 test('messages arrive once and in order, whatever happens to their frames', (t) => {
-  const fates = fc.array(fc.constantFrom('lose', 'copy', 'reverse', 'pass'), { size: 'medium' });
-  const property = fc.property(fc.array(fc.string({ minLength: 1 })), fates, (texts, all) => {
+  const effects = fc.array(fc.constantFrom('lose', 'copy', 'reverse', 'pass'), { size: 'medium' });
+  const property = fc.property(fc.array(fc.string({ minLength: 1 })), effects, (texts, all) => {
     const [node, client] = [end(), end()];
     const carry = (frames: Buffer[]): Buffer[] => {
-      const fate = all.pop();
-      if (fate === 'lose') return frames.slice(1);
-      if (fate === 'copy') return [...frames, ...frames];
-      return fate === 'reverse' ? frames.reverse() : frames;
+      const effect = all.pop();
+      if (effect === 'lose') return frames.slice(1);
+      if (effect === 'copy') return [...frames, ...frames];
+      return effect === 'reverse' ? frames.reverse() : frames;
     };
     for (let round = 0, left = all.length + 3; round < texts.length + left; round += 1) {
       const text = texts[round];

@@ -44,8 +44,8 @@ class Rows implements Machine {
     }
   }
 
-  restore(image: Uint8Array): void {
-    this.rows = Buffer.from(image).toString().split('\n').slice(0, -1);
+  restore(snapshot: Uint8Array): void {
+    this.rows = Buffer.from(snapshot).toString().split('\n').slice(0, -1);
   }
 }
 
@@ -100,20 +100,20 @@ function isSnapshotOfItsMoment(before: Step[], after: Step[]): void {
   for (const step of before) make(step);
   const expected = Buffer.from(snapshotOf(machine));
 
-  const image = machine.snapshot();
+  const snapshot = machine.snapshot();
   const pieces: Buffer[] = [];
   for (const step of after) {
     make(step);
-    const piece = step.takesPiece ? image.next() : undefined;
+    const piece = step.takesPiece ? snapshot.next() : undefined;
     if (piece) pieces.push(Buffer.from(piece));
   }
-  for (let piece = image.next(); piece; piece = image.next()) pieces.push(Buffer.from(piece));
+  for (let piece = snapshot.next(); piece; piece = snapshot.next()) pieces.push(Buffer.from(piece));
 
   assert(Buffer.concat(pieces).equals(expected));
   const copy = storeWith(new Rows());
-  const intake = copy.restore();
-  for (const piece of pieces) intake.write(piece);
-  intake.finish();
+  const reader = copy.restore();
+  for (const piece of pieces) reader.write(piece);
+  reader.finish();
   assert.deepEqual(Buffer.from(snapshotOf(copy)), expected);
 }
 
@@ -147,15 +147,15 @@ test('a digest in the middle of a snapshot leaves the snapshot as it is', (t) =>
   writeAll(1);
   const expected = Buffer.from(snapshotOf(machine));
 
-  const image = machine.snapshot();
+  const snapshot = machine.snapshot();
   const pieces: Buffer[] = [];
   for (let serial = 2; serial < 5; serial += 1) {
-    pieces.push(Buffer.from(image.next() ?? []));
+    pieces.push(Buffer.from(snapshot.next() ?? []));
     if (serial === 3) writeAll(serial);
     machine.digest();
     if (serial !== 3) writeAll(serial);
   }
-  for (let piece = image.next(); piece; piece = image.next()) pieces.push(Buffer.from(piece));
+  for (let piece = snapshot.next(); piece; piece = snapshot.next()) pieces.push(Buffer.from(piece));
 
   t.true(pieces.length > 3, 'the sessions are in more than one piece');
   t.true(Buffer.concat(pieces).equals(expected));
@@ -177,29 +177,29 @@ test('several snapshots are taken at the same time, each of its own moment', (t)
   t.deepEqual(copy.entries(), new Map([['a', 'y']]));
 });
 
-test('an image is taken in as it comes, in pieces of any length', (t) => {
+test('a snapshot is taken in as it comes, in pieces of any length', (t) => {
   const machine = new StateMachine(limits);
   apply(machine, 1, { commands: [register, register] });
   for (let key = 0; key < 20; key += 1) {
     const commands = [set(`key${key}`, 'v'.repeat(key))];
     apply(machine, key + 2, { clientId: 1, firstSerial: key + 1, commands });
   }
-  const image = snapshotOf(machine);
+  const snapshot = snapshotOf(machine);
 
   for (let length = 1; length < 70; length += 1) {
     const copy = new StateMachine(limits);
-    const intake = copy.restore();
+    const reader = copy.restore();
     const piece = new Uint8Array(length);
-    for (let at = 0; at < image.length; at += length) {
+    for (let at = 0; at < snapshot.length; at += length) {
       // The same memory for each of them, as a mailbox has it.
-      const part = image.subarray(at, at + length);
+      const part = snapshot.subarray(at, at + length);
       piece.set(part);
-      intake.write(piece.subarray(0, part.length));
+      reader.write(piece.subarray(0, part.length));
       piece.fill(0xff);
     }
     t.is(copy.size, 0, 'nothing counts before the end');
-    intake.finish();
-    assert.deepEqual(snapshotOf(copy), image);
+    reader.finish();
+    assert.deepEqual(snapshotOf(copy), snapshot);
   }
 });
 
@@ -208,14 +208,14 @@ test('a snapshot that is given up lets go of the machine, and of its iterator', 
   const machine = storeWith(rows);
   apply(machine, 1, { commands: [{ kind: 'command', key: 'rows', value: 'a' }] });
 
-  const image = machine.snapshot();
+  const snapshot = machine.snapshot();
   t.is(rows.open, 1, 'its first piece is taken at once');
-  image.next();
-  image.close();
-  image.close();
+  snapshot.next();
+  snapshot.close();
+  snapshot.close();
 
   t.is(rows.open, 0);
-  t.is(image.next(), undefined);
+  t.is(snapshot.next(), undefined);
 });
 
 test('a machine whose pieces are no bytes, or whose iterator throws, is named as what failed', (t) => {

@@ -6,8 +6,8 @@ export function snapshotOf(machine: StateMachine): Uint8Array {
   return bytesOf(machine.snapshot());
 }
 
-export function restore(machine: StateMachine, image: Uint8Array): void {
-  const intake = machine.restore();
-  intake.write(image);
-  intake.finish();
+export function restore(machine: StateMachine, snapshot: Uint8Array): void {
+  const reader = machine.restore();
+  reader.write(snapshot);
+  reader.finish();
 }

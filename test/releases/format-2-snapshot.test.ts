@@ -27,22 +27,22 @@ function imageOf(records: ReadonlyMap<string, string>): Buffer {
   ]);
 }
 
-function restored(image: Buffer): StateMachine {
+function restored(snapshot: Buffer): StateMachine {
   function* parts(): Generator<Buffer> {
-    for (let at = 0; at < image.length; at += 9_973) yield image.subarray(at, at + 9_973);
+    for (let at = 0; at < snapshot.length; at += 9_973) yield snapshot.subarray(at, at + 9_973);
   }
   const machine = new StateMachine();
-  const intake = machine.restore();
-  for (const bytes of convertedSnapshot({ parts }).parts()) intake.write(bytes);
-  intake.finish();
+  const reader = machine.restore();
+  for (const bytes of convertedSnapshot({ parts }).parts()) reader.write(bytes);
+  reader.finish();
   return machine;
 }
 
 test('a large state is converted whole, with its keys in the order of a snapshot', (t) => {
-  const image = imageOf(entries);
-  const converted = Buffer.concat([...convertedSnapshot({ parts: () => [image] }).parts()]);
+  const snapshot = imageOf(entries);
+  const converted = Buffer.concat([...convertedSnapshot({ parts: () => [snapshot] }).parts()]);
 
-  const machine = restored(image);
+  const machine = restored(snapshot);
 
   const found = machine.entries();
   t.true([...entries].every(([key, value]) => found.get(key) === value));

@@ -194,7 +194,7 @@ soak(
     const reader = new BackupReader(diskWith('015d181-closed'), '/export.balsa');
     const backup = {
       name: reader.name,
-      words: reader.words,
+      description: reader.description,
       byteLength: 0,
       ...readableSnapshot(reader),
     };

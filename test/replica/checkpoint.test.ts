@@ -169,7 +169,7 @@ test('the frames of one turn share the room that is left in the log', (t) => {
   const storage = openMemoryStorage(createMemory({ logBytesMax: 16 * entryBytesMax }));
   const checkpoint = new Checkpoint({ raft, storage, machine: new StateMachine(), limits });
   const accepted = (): number =>
-    Array.from({ length: 20 }).filter(() => checkpoint.hasRoomFor(entryBytesMax, 'store')).length;
+    Array.from({ length: 20 }).filter(() => checkpoint.hasSpaceFor(entryBytesMax, 'store')).length;
 
   t.is(accepted(), 13, 'three entries are the reserve');
   t.is(accepted(), 0);

@@ -7,7 +7,7 @@ import type { FileSystem } from '../../src/storage/file-system/file-system.js';
 import { BackupReader } from '../../src/storage/snapshot/backup-file.js';
 
 const options = { path: '/out/backup', partPath: '/out/backup.part', minIndex: 1 };
-const words = { machines: {} };
+const description = { machines: {} };
 
 function diskWithDirectory(): SimulatedDisk {
   const disk = new SimulatedDisk();
@@ -27,7 +27,7 @@ function read(fs: FileSystem): Buffer {
 
 test('a snapshot that came to nothing is begun anew, and only the later one is in the file', async (t) => {
   const disk = diskWithDirectory();
-  const order = new ExportJob(disk, words, options);
+  const order = new ExportJob(disk, description, options);
 
   order.begin({ index: 5, term: 1 });
   write(order, 1);
@@ -42,12 +42,12 @@ test('a snapshot that came to nothing is begun anew, and only the later one is i
 
 test('a full disk leaves nothing behind, and what was there before', async (t) => {
   const disk = diskWithDirectory();
-  const before = new ExportJob(disk, words, options);
+  const before = new ExportJob(disk, description, options);
   before.begin({ index: 1, term: 1 });
   write(before, 7, 1);
   before.finish({ index: 1, term: 1 });
   const faulty = new FaultyFileSystem(disk, () => {});
-  const order = new ExportJob(faulty, words, options);
+  const order = new ExportJob(faulty, description, options);
 
   order.begin({ index: 5, term: 1 });
   write(order, 1);
@@ -64,7 +64,7 @@ test('a full disk leaves nothing behind, and what was there before', async (t) =
 
 test('an order that is cancelled leaves nothing behind, and ends once', async (t) => {
   const disk = diskWithDirectory();
-  const order = new ExportJob(disk, words, options);
+  const order = new ExportJob(disk, description, options);
   order.begin({ index: 5, term: 1 });
   write(order, 1);
 

@@ -44,7 +44,7 @@ export function testConformance(name: string, create: CreatePlace): void {
   testSnapshots(fact);
   testSnapshotParts(fact);
   testOldSnapshots(fact);
-  testLife(fact);
+  testIncarnations(fact);
   testLimits(name, create);
   testAgainstModel(name, create);
 }
@@ -366,7 +366,7 @@ function testOldSnapshots(fact: Fact): void {
   });
 }
 
-function testLife(fact: Fact): void {
+function testIncarnations(fact: Fact): void {
   fact('sync calls back, once', (t, place) => {
     const storage = place.open();
     storage.append([makeEntry(1, 1)]);

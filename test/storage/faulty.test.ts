@@ -188,7 +188,7 @@ function assertIsOver(storage: Storage, failure: unknown): void {
   storage.close();
 }
 
-test('a sync that failed is not believed by the next life: the data is written again', (t) => {
+test('a sync that failed is not believed by the next incarnation: the data is written again', (t) => {
   const disk = new SimulatedDisk();
   const fileSystem = faultyOver(disk, {});
   const storage = openFileStorage({ ...options, fileSystem });

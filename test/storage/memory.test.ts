@@ -1,6 +1,6 @@
 import test from 'ava';
 import { createMemory, openMemoryStorage, type StoredPayload } from '../../src/storage/index.js';
-import { boundsPlace } from '../../src/storage/memory/layout.js';
+import { boundsLocation } from '../../src/storage/memory/layout.js';
 import { saveSnapshot } from '../../src/storage/storage.js';
 import { testConformance } from './conformance.js';
 import { makeEntry } from './model.js';
@@ -130,7 +130,7 @@ test('buffers that no storage wrote are refused', (t) => {
   ] as const) {
     const damaged = create();
     const cells = new Float64Array(damaged.control);
-    for (const at of [boundsPlace.at, boundsPlace.at + boundsPlace.length]) {
+    for (const at of [boundsLocation.at, boundsLocation.at + boundsLocation.length]) {
       cells.set([firstIndex, lastIndex, 0, snapshotIndex], at);
     }
     const title = `${firstIndex} to ${lastIndex}, ${snapshotIndex}`;

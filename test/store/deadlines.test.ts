@@ -43,9 +43,9 @@ sized('a key ends exactly at its deadline, whatever leaders, runs and snapshots 
       const batch = { commands: [commands[kind] ?? []].flat(), timeMs: kind === 'run' ? 0 : nowMs };
       applyEach(machine, { index: at + 2, term }, batch);
       if (kind === 'snapshot') {
-        const [image, digest] = [snapshotOf(machine), machine.digest()];
+        const [snapshot, digest] = [snapshotOf(machine), machine.digest()];
         machine = new StateMachine();
-        restore(machine, image);
+        restore(machine, snapshot);
         t.is(machine.digest(), digest);
       }
       t.deepEqual([...machine.entries().keys()], [...ends.keys()].sort());

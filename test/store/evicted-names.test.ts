@@ -93,10 +93,10 @@ test('a snapshot has the evicted names of its moment', (t) => {
   for (let order = 0; order < 3_000; order += 1) shop.write(`order ${order}`);
   const digest = shop.machine.digest();
 
-  const image = shop.machine.snapshot();
+  const snapshot = shop.machine.snapshot();
   for (let order = 0; order < 3_000; order += 1) shop.write(`order ${order}`, 2);
   const heir = new Shop();
-  restore(heir.machine, bytesOf(image));
+  restore(heir.machine, bytesOf(snapshot));
 
   t.is(heir.machine.digest(), digest);
   t.is(heir.write('order 7'), 'answered-long-ago');

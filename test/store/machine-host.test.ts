@@ -36,8 +36,8 @@ class Journal implements Machine {
     return Buffer.from(JSON.stringify(this.commands));
   }
 
-  restore(image: Uint8Array): void {
-    this.commands = JSON.parse(Buffer.from(image).toString());
+  restore(snapshot: Uint8Array): void {
+    this.commands = JSON.parse(Buffer.from(snapshot).toString());
   }
 }
 
@@ -239,18 +239,18 @@ test('the digest tells states, sessions and results apart', (t) => {
 test('a snapshot that is cut anywhere, or is of other machines, changes no machine', (t) => {
   const machine = withClient();
   apply(machine, 2, by(1, 'a', 'b'), { commands: [set('k', 1)] });
-  const image = snapshotOf(machine);
+  const snapshot = snapshotOf(machine);
   const journal = new Journal();
   const copy = storeWith({ '': journal });
 
-  for (let length = 0; length < image.length; length += 1) {
-    t.throws(() => restore(copy, image.subarray(0, length)), { code: 'RAFT_STORAGE_CORRUPT' });
+  for (let length = 0; length < snapshot.length; length += 1) {
+    t.throws(() => restore(copy, snapshot.subarray(0, length)), { code: 'RAFT_STORAGE_CORRUPT' });
   }
-  const damaged = Uint8Array.from(image, (byte, at) => (at === 4 ? 9 : byte));
+  const damaged = Uint8Array.from(snapshot, (byte, at) => (at === 4 ? 9 : byte));
   for (const bad of [damaged, snapshotOf(storeWith({ x: journal }))]) {
     t.throws(() => restore(copy, bad), { code: 'RAFT_STORAGE_CORRUPT' });
   }
-  t.throws(() => restore(storeWith({}), image), { code: 'RAFT_STORAGE_CORRUPT' });
+  t.throws(() => restore(storeWith({}), snapshot), { code: 'RAFT_STORAGE_CORRUPT' });
 
   t.deepEqual(journal.commands, []);
 });
@@ -266,7 +266,7 @@ test('a machine that came later begins without a state, whatever the order of th
 });
 
 test('a machine that cannot restore, or gives no bytes, is named as what failed', (t) => {
-  const image = snapshotOf(withClient());
+  const snapshot = snapshotOf(withClient());
   const bad: Machine = {
     apply: () => undefined,
     query: () => undefined,
@@ -277,7 +277,7 @@ test('a machine that cannot restore, or gives no bytes, is named as what failed'
   };
 
   const code = 'RAFT_MACHINE_FAILED';
-  t.throws(() => restore(storeWith({ '': bad }), image), { code, message: /restore.*too old/ });
+  t.throws(() => restore(storeWith({ '': bad }), snapshot), { code, message: /restore.*too old/ });
   t.throws(() => snapshotOf(storeWith({ '': bad })), { code, message: /snapshot.*string/ });
 });
 

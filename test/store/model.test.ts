@@ -85,13 +85,13 @@ function readsAsModel(machine: StateMachine, model: StoreModel, question: Questi
   const expected = problem ?? [value === undefined ? 'absent' : 'ok', value];
   assert.deepEqual([one?.outcome, one?.result], expected);
 
-  const news = changesAfter(machine, revision, question);
+  const updates = changesAfter(machine, revision, question);
   const isOld = Math.max(1, revision) < model.oldest;
   const changes = model.changes.filter((row) => {
     return row.revision > revision && keysIn(new Map([[row.key, row]]), question).length > 0;
   });
-  if (isOld) assert.equal(news.missed, model.oldest);
-  else assert.deepEqual(news, { changes, missed: undefined });
+  if (isOld) assert.equal(updates.missed, model.oldest);
+  else assert.deepEqual(updates, { changes, missed: undefined });
 }
 
 test('every revision since the last compaction can be read: keys, pages and changes', (t) => {
@@ -114,14 +114,14 @@ test('replicas agree at every index, whoever answers and whoever restored (pitfa
     const silent = new StateMachine(limits);
     let restarting = new StateMachine(limits);
     /** Each is read to its end when the log is over. */
-    const images: [StateSnapshot, Uint8Array][] = [];
+    const snapshots: [StateSnapshot, Uint8Array][] = [];
     const model = new StoreModel(limits);
     play(log, model, (batches, at) => {
       if (when[at.index]) {
-        const image = snapshotOf(restarting);
+        const snapshot = snapshotOf(restarting);
         restarting = new StateMachine(limits);
-        restore(restarting, image);
-        images.push([answering.snapshot(), image]);
+        restore(restarting, snapshot);
+        snapshots.push([answering.snapshot(), snapshot]);
       }
       const payload = payloadOf(batches);
       for (const machine of [silent, restarting]) machine.apply(payload, at);
@@ -132,7 +132,7 @@ test('replicas agree at every index, whoever answers and whoever restored (pitfa
       assert.deepEqual(snapshotOf(restarting), snapshotOf(answering));
     });
     for (const each of asked) readsAsModel(restarting, model, each);
-    for (const [image, expected] of images) assert.deepEqual(bytesOf(image), expected);
+    for (const [snapshot, expected] of snapshots) assert.deepEqual(bytesOf(snapshot), expected);
   });
 
   t.notThrows(() => fc.assert(property, { numRuns: times(15, 1_500), includeErrorInReport: true }));

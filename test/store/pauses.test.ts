@@ -121,8 +121,8 @@ soak('a session with many answers is saved in short pieces, and comes back whole
     commands: [set('k', at)],
   }));
   const answers = apply(machine, 2, ...writes);
-  const image = machine.snapshot();
-  for (let piece = image.next(); piece; piece = image.next()) {
+  const snapshot = machine.snapshot();
+  for (let piece = snapshot.next(); piece; piece = snapshot.next()) {
     if (Buffer.from(piece).includes('import')) t.true(piece.length < 2 ** 15);
   }
 

@@ -16,7 +16,7 @@ import { isAbsent, isUnreadable, StoreReader } from '../../src/store/reader.js';
 import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, type Command, del, payloadOf, set } from '../protocol/batches.js';
 import { times } from '../soak.js';
-import { type ReadsData, restingKeys, valueFor } from './fixtures/reads.js';
+import { type ReadsData, stableKeys, valueFor } from './fixtures/reads.js';
 import { TextRecords } from './text-records.js';
 
 interface Node {
@@ -219,7 +219,7 @@ test('a promise outlives its node, and is never taken back', (t) => {
   const reader = new StoreReader(memoriesOf(nodes));
   for (const node of [other, third]) {
     node.machine.promisedTerm = 2;
-    // The next life has read an older term from its disk.
+    // The next incarnation has read an older term from its disk.
     node.machine = new StateMachine({}, { memory: node.memory });
     node.machine.promisedTerm = 1;
   }
@@ -268,8 +268,8 @@ test('readers see no torn value and nothing old, whatever is written meanwhile',
     set('ann', valueFor(number)),
     set('bob', valueFor(number)),
   ];
-  const resting = restingKeys.map((key) => set(key, key));
-  apply(machine, 1, { commands: together(1) }, { commands: resting });
+  const stable = stableKeys.map((key) => set(key, key));
+  apply(machine, 1, { commands: together(1) }, { commands: stable });
   const reads = times(30_000, 1_000_000);
   const workerData: ReadsData = { memories: memoriesOf(nodes), progress, reads };
   const thread = new Worker(new URL('fixtures/reads.js', import.meta.url), { workerData });

@@ -90,11 +90,11 @@ test('the next client gets the next id after a restore, and the oldest goes firs
 });
 
 test('a machine goes on from the snapshot that it restored, even from an older one', (t) => {
-  const image = snapshotOf(populated());
+  const snapshot = snapshotOf(populated());
   const machine = populated();
   apply(machine, 90, { commands: [set('late', 1)] });
 
-  restore(machine, image);
+  restore(machine, snapshot);
 
   t.is(machine.entries().get('late'), undefined);
   t.deepEqual(outcomes(machine, 4, { commands: [set('c', 2)] }), ['ok']);
@@ -166,9 +166,9 @@ test('keys that come and go between the pieces of a snapshot are not in it twice
   apply(machine, 2, { commands: [compact] });
   const expected = snapshotOf(machine);
 
-  const image = machine.snapshot();
+  const snapshot = machine.snapshot();
   const pieces: Uint8Array[] = [];
-  for (let piece = image.next(); piece; piece = image.next()) {
+  for (let piece = snapshot.next(); piece; piece = snapshot.next()) {
     pieces.push(Uint8Array.from(piece));
     const before = keys.map((key) => set(`${pieces.length} ${key}`, 'before all others'));
     const gone = del(keys[20 * pieces.length] ?? '');
@@ -224,15 +224,15 @@ soak('100,000 clients with one write each cost less than 200 bytes a client', (t
 });
 
 test('a snapshot that is cut, too long or of another kind changes nothing', (t) => {
-  const image = snapshotOf(populated());
+  const snapshot = snapshotOf(populated());
   const machine = populated();
   const before = machine.digest();
-  const versioned = Buffer.from(image);
+  const versioned = Buffer.from(snapshot);
   versioned[versioned.indexOf('version') + 'version'.length] = 5;
 
-  const bad = [versioned, Buffer.concat([image, Buffer.alloc(1)])];
-  for (let length = 0; length < image.length; length++)
-    bad.push(Buffer.from(image.subarray(0, length)));
+  const bad = [versioned, Buffer.concat([snapshot, Buffer.alloc(1)])];
+  for (let length = 0; length < snapshot.length; length++)
+    bad.push(Buffer.from(snapshot.subarray(0, length)));
   for (const bytes of bad) {
     t.true(
       isRaftError(
@@ -247,13 +247,13 @@ test('a snapshot that is cut, too long or of another kind changes nothing', (t) 
 
 test('a snapshot is bytes of its own, whatever is done to the machine or to them', (t) => {
   const machine = populated();
-  const image = snapshotOf(machine);
+  const snapshot = snapshotOf(machine);
   const copy = new StateMachine();
-  restore(copy, image);
+  restore(copy, snapshot);
   const before = copy.digest();
 
   apply(machine, 9, { commands: [set('c', 'later')] });
-  image.fill(0);
+  snapshot.fill(0);
 
   t.is(copy.digest(), before);
   t.is(copy.entries().get('c'), 'x');

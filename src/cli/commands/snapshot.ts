@@ -112,17 +112,23 @@ async function replaceIn(dataDir: string, file: string, known: KnownDirectory): 
   using backup = await openBackup(file);
   const { nodes, machines = {}, codec } = known.identity;
   // The programs of this cluster must be able to open it afterwards.
-  checkCodec(backup.words.codec, codec, file);
+  checkCodec(backup.description.codec, codec, file);
   const own = Object.entries(machines).map(([place, name]) => {
-    return [place, name || (backup.words.machines[place] ?? '')];
+    return [place, name || (backup.description.machines[place] ?? '')];
   });
-  checkMachines(backup.words.machines, Object.fromEntries(own), file);
-  const places = Object.keys(backup.words.machines).map((place) => [place, machines[place] ?? '']);
+  checkMachines(backup.description.machines, Object.fromEntries(own), file);
+  const places = Object.keys(backup.description.machines).map((place) => [
+    place,
+    machines[place] ?? '',
+  ]);
   checkMachines(machines, Object.fromEntries(places), dataDir);
   const { dataDir: directories = {}, newClusterId: clusterId } = resolveOptions({ dataDir, nodes });
   using _locks = await lockDirectories(Object.values(directories));
-  const words = { machines: Object.fromEntries(own), codec: backup.words.codec ?? codec };
-  await inTurns((fs) => replaceFrom(fs, { ...backup, words }, { clusterId, directories }));
+  const description = {
+    machines: Object.fromEntries(own),
+    codec: backup.description.codec ?? codec,
+  };
+  await inTurns((fs) => replaceFrom(fs, { ...backup, description }, { clusterId, directories }));
   return `${dataDir} has the state of ${file}: ${backup.byteLength} bytes, ${nodes.length} nodes`;
 }
 

@@ -26,7 +26,7 @@ export async function importSnapshot(
     const { cause } = error as Error;
     throw isRaftError(cause, 'RAFT_STORAGE_FAILED') ? cause : error;
   });
-  const { machines, codec } = backup.words;
+  const { machines, codec } = backup.description;
   checkCodec(codec, cluster.codec, path);
   // Both have the same places. Only the nodes know the names of their machines.
   const own = Object.keys(cluster.machines).map((place) => [place, machines[place] ?? '']);

@@ -28,7 +28,7 @@ import { inTurns } from '../directories/in-turns.js';
 import { replaceNodes } from '../directories/upgrade.js';
 import type { ResolvedOptions } from '../options.js';
 
-/** The header of an image is not longer than this. */
+/** The header of a snapshot is not longer than this. */
 const headerBytesMax = 1024;
 
 /**
@@ -41,17 +41,20 @@ export async function restoreCluster(
 ): Promise<void> {
   const { dataDir, newClusterId, storeBytesMax, machines, statedCodec } = options;
   using backup = await openBackup(restoreFrom);
-  checkCodec(backup.words.codec, statedCodec, restoreFrom);
+  checkCodec(backup.description.codec, statedCodec, restoreFrom);
   // Only the nodes load the machines and know their own names.
-  const own = Object.keys(machines).map((place) => [place, backup.words.machines[place] ?? '']);
-  checkMachines(backup.words.machines, Object.fromEntries(own), restoreFrom);
+  const own = Object.keys(machines).map((place) => [
+    place,
+    backup.description.machines[place] ?? '',
+  ]);
+  checkMachines(backup.description.machines, Object.fromEntries(own), restoreFrom);
   // An export is longer than its store. If it is a little too large, the store opens full.
   const sessionBytes = Math.ceil(storeBytesMax / 4);
   if (backup.byteLength > snapshotBytesFor(storeBytesMax, { sessionBytes })) {
     const expected = `at least ${backup.byteLength}, the bytes of the state to restore`;
     throw invalidOption('storeBytesMax', `is ${storeBytesMax}`, expected);
   }
-  const state = { ...backup, words: { ...backup.words, codec: statedCodec } };
+  const state = { ...backup, description: { ...backup.description, codec: statedCodec } };
   if (dataDir) await foundFrom(state, { clusterId: newClusterId, directories: dataDir });
   else await inTurns(() => fillStorages(backup, memories.map(openMemoryStorage)));
 }
@@ -74,7 +77,7 @@ export async function foundFrom(backup: BackupState, cluster: NewCluster): Promi
  */
 export function* replaceFrom(
   fs: FileSystem,
-  { name, words, parts }: BackupState,
+  { name, description, parts }: BackupState,
   { clusterId, directories, segmentBytes }: NewCluster & { readonly segmentBytes?: number },
 ): Generator<void> {
   refuseNewerFiles(fs, Object.values(directories));
@@ -87,7 +90,7 @@ export function* replaceFrom(
     format: dataFormat,
     clusterId,
     nodes: Object.keys(directories),
-    ...words,
+    ...description,
     ...(known && { formerClusterId: known.identity.clusterId }),
   };
   const replacements = nodes.map(({ nodeId, directory, identity: former }) => {
@@ -111,18 +114,24 @@ export async function openBackup(
   const reader = openFile(file, option);
   const close = (): void => reader[Symbol.dispose]();
   try {
-    const image = readableSnapshot(reader);
+    const snapshot = readableSnapshot(reader);
     let byteLength = 0;
     await inTurns(function* () {
-      for (const bytes of image.parts()) {
+      for (const bytes of snapshot.parts()) {
         if (byteLength === 0) checkBeginning(bytes);
         byteLength += bytes.length;
         yield;
       }
     });
     if (byteLength === 0) throw corruptSnapshot('it has no beginning');
-    const { name, words } = reader;
-    return { name, words, byteLength, parts: () => image.parts(), [Symbol.dispose]: close };
+    const { name, description } = reader;
+    return {
+      name,
+      description,
+      byteLength,
+      parts: () => snapshot.parts(),
+      [Symbol.dispose]: close,
+    };
   } catch (error) {
     close();
     throw error;

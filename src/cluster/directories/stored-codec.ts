@@ -23,7 +23,7 @@ function storedCodecOf({ dataDir = {}, restoreFrom }: ResolvedOptions): CodecNam
   if (restoreFrom !== undefined) {
     return orNothing(() => {
       using backup = new BackupReader(readOnlyFileSystem, restoreFrom);
-      return backup.words.codec;
+      return backup.description.codec;
     });
   }
   const nodes = Object.values(dataDir).flatMap((directory) => {

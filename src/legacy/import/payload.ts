@@ -12,7 +12,7 @@ import { StateMachine } from '../../store/state-machine.js';
 
 /** An export whose checksums are right. */
 export interface ExportedState {
-  /** The names of its custom machines, by their place. */
+  /** The names of its custom machines, by their slot. */
   readonly machines: Readonly<Record<string, string>>;
   readonly parts: Iterable<Uint8Array>;
 }
@@ -37,18 +37,21 @@ const headerBytesMax = 128;
 /** Other work on this thread goes on meanwhile. `check` throws to end it. */
 export async function payloadOf(state: ExportedState, check: () => void): Promise<ImportPayload> {
   const commands: Command[] = [];
-  const hosts = Object.entries(state.machines).map(([place, name]) => {
-    const key = Buffer.from(JSON.stringify([place, name]));
-    return [place, keeper((value) => commands.push({ code: op.command, key, value }))] as const;
+  const hosts = Object.entries(state.machines).map(([slot, name]) => {
+    const key = Buffer.from(JSON.stringify([slot, name]));
+    return [
+      slot,
+      capturingHost((value) => commands.push({ code: op.command, key, value })),
+    ] as const;
   });
   const store = new StateMachine({}, { machines: new Map(hosts) });
-  const intake = store.restore();
+  const reader = store.restore();
   for (const part of state.parts) {
-    intake.write(part);
+    reader.write(part);
     await nextTurn();
     check();
   }
-  intake.finish();
+  reader.finish();
   const batches = [...batchesOf(commands)];
   for (const batch of batchesOf(setsOf(store))) {
     batches.push(batch);
@@ -59,7 +62,7 @@ export async function payloadOf(state: ExportedState, check: () => void): Promis
 }
 
 /** Stands in for a custom machine, whose module only the nodes load. */
-function keeper(restore: (state: Uint8Array) => void): MachineHost {
+function capturingHost(restore: (state: Uint8Array) => void): MachineHost {
   const nothing = (): undefined => undefined;
   return new MachineHost({ apply: nothing, query: nothing, snapshot: () => [], restore });
 }

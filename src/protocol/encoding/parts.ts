@@ -51,8 +51,8 @@ export function errorOf(name: string | undefined): Error {
 }
 
 /** `bytes` fill their buffer, and belong to the view from now on. */
-export function viewAt(place: number, bytes: Uint8Array): ArrayBufferView {
-  return new (classOf<new (buffer: unknown) => ArrayBufferView>(viewNames[place]))(bytes.buffer);
+export function viewAt(position: number, bytes: Uint8Array): ArrayBufferView {
+  return new (classOf<new (buffer: unknown) => ArrayBufferView>(viewNames[position]))(bytes.buffer);
 }
 
 export function resizableBufferOf(maxByteLength: number, bytes: Uint8Array): ArrayBuffer {

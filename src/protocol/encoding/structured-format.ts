@@ -41,7 +41,7 @@ export const mark = {
   regExp: 17,
   /** The primitive in it. */
   boxed: 18,
-  /** A place in `errorNames`, the message, the stack, and 1 with the cause or 0 without. */
+  /** A position in `errorNames`, the message, the stack, and 1 with the cause or 0 without. */
   error: 19,
   /** The name as a string, and then as an error from the message on. */
   domException: 20,
@@ -49,7 +49,7 @@ export const mark = {
   buffer: 21,
   /** `maxByteLength`, and then as a buffer. */
   resizableBuffer: 22,
-  /** A place in `viewNames`, the length in bytes, and the bytes that the view shows. */
+  /** A position in `viewNames`, the length in bytes, and the bytes that the view shows. */
   view: 23,
 } as const;
 

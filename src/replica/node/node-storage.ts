@@ -4,7 +4,7 @@ import { systemClock } from '../../clock.js';
 import { type ErrorRecord, isRaftError, unpackError } from '../../errors.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import { claimDirectory } from '../../storage/directory/identity.js';
-import { draftNames, makeRoomToOpen } from '../../storage/disk-space.js';
+import { draftNames, makeSpaceToOpen } from '../../storage/disk-space.js';
 import { FaultyFileSystem } from '../../storage/file-system/faulty.js';
 import { nodeFileSystem } from '../../storage/file-system/file-system.js';
 import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.js';
@@ -54,7 +54,7 @@ export function openNodeStorage(
       const queue = isShared ? new QueuedFileSystem(draftNames) : undefined;
       const stall = queue ? (ms: number) => queue.stall(ms, systemClock.setTimer) : block;
       const disk = new FaultyFileSystem(queue ?? nodeFileSystem, stall);
-      makeRoomToOpen(disk, options);
+      makeSpaceToOpen(disk, options);
       claimDirectory(disk, options.directory, machines);
       const opened = openFileStorage({
         ...options,

@@ -90,7 +90,7 @@ export class Checkpoint {
   }
 
   /** Whether the log can take `byteLength` more and still has the reserve for this purpose. */
-  hasRoomFor(byteLength: number, purpose: keyof typeof reserves): boolean {
+  hasSpaceFor(byteLength: number, purpose: keyof typeof reserves): boolean {
     const { storage, limits } = this.#parts;
     const { logBytes, logBytesMax, entries, entriesMax } = storage.usage;
     const reserve = reserves[purpose];
@@ -289,7 +289,7 @@ export class Checkpoint {
 
   #fitsOnDisk(): boolean {
     const { disk } = this.#parts.storage;
-    return disk?.isScarce !== true || (!disk.isFreeing && disk.makeRoom(this.snapshotBytes));
+    return disk?.isScarce !== true || (!disk.isFreeing && disk.makeSpace(this.snapshotBytes));
   }
 
   /** Whether a snapshot has room, and is shorter than the files that it replaces. */

@@ -32,15 +32,15 @@ export class ExportJob {
   readonly options: ExportJobOptions;
   readonly done: Promise<ExportedSnapshot>;
   readonly #fs: FileSystem;
-  readonly #words: BackupDescription;
+  readonly #description: BackupDescription;
   #writer: BackupWriter | undefined;
   #isSettled = false;
   #resolve: (result: ExportedSnapshot) => void = () => {};
   #reject: (reason: Error) => void = () => {};
 
-  constructor(fs: FileSystem, words: BackupDescription, options: ExportJobOptions) {
+  constructor(fs: FileSystem, description: BackupDescription, options: ExportJobOptions) {
     this.#fs = fs;
-    this.#words = words;
+    this.#description = description;
     this.options = options;
     this.done = new Promise((resolve, reject) => {
       this.#resolve = resolve;
@@ -52,7 +52,7 @@ export class ExportJob {
   begin(name: SnapshotName): void {
     this.#attempt(() => {
       this.#writer?.abandon();
-      this.#writer = new BackupWriter(this.#fs, this.options, name, this.#words);
+      this.#writer = new BackupWriter(this.#fs, this.options, name, this.#description);
     });
   }
 

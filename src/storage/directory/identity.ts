@@ -93,10 +93,10 @@ export function claimDirectory(fs: FileSystem, directory: string, machines: Mach
 
 /** Throws `RAFT_WRONG_MACHINE` unless `own` can continue what the `written` machines have done. */
 export function checkMachines(written: MachineNames = {}, own: MachineNames, where: string): void {
-  for (const [place, name] of Object.entries(written)) {
-    const found = own[place];
+  for (const [slot, name] of Object.entries(written)) {
+    const found = own[slot];
     if (found === name || (name === '' && found !== undefined)) continue;
-    const which = place === '' ? 'a stateMachine' : `the state machine '${place}'`;
+    const which = slot === '' ? 'a stateMachine' : `the state machine '${slot}'`;
     const expected = name === '' ? which : `${which} with the name '${name}'`;
     const has = found === undefined ? 'has none' : `has '${found}'`;
     throw new RaftError(

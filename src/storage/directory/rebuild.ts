@@ -96,14 +96,14 @@ function rebuild(
   const currentTerm = Math.max(...opened.map(({ contents }) => contents.currentTerm)) + 1;
   const setAside = setFilesAside(fs, directory);
   const identity: Identity = { ...source.identity, nodeId, state: 'founded' };
-  const place = {
+  const target = {
     directory,
     directoryId: directoryIdOf(identity.clusterId, nodeId),
     segmentBytes,
     ...(identity.format1Log && { version: 1 }),
   };
   // Without an identity no node uses the directory, so an interrupted copy is never served.
-  for (const _ of writeContents(fs, place, { ...source.contents, currentTerm }));
+  for (const _ of writeContents(fs, target, { ...source.contents, currentTerm }));
   writeIdentity(fs, directory, identity);
   const lastIndex = source.contents.last.index;
   return { nodeId, source: source.directory, currentTerm, lastIndex, setAside };

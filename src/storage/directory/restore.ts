@@ -58,7 +58,7 @@ function* found(
   options: Partial<FileStorageOptions> & { readonly fileSystem: FileSystem },
 ): Generator<void> {
   const { fileSystem: fs } = options;
-  const { machines, codec } = backup.words;
+  const { machines, codec } = backup.description;
   const nodes = Object.keys(directories);
   const storages: Storage[] = [];
   let isFounded = false;
@@ -77,9 +77,9 @@ function* found(
       removeFiles(fs, directory);
       say('restoring', nodeId, directory);
       yield;
-      const place = { directory, directoryId: directoryIdOf(clusterId, nodeId) };
+      const target = { directory, directoryId: directoryIdOf(clusterId, nodeId) };
       const limits = { logBytesMax: 2 ** 22, ...options, snapshotBytesMax: backup.byteLength };
-      storages.push(openFileStorage({ ...place, ...limits }));
+      storages.push(openFileStorage({ ...target, ...limits }));
     }
     yield* fillStorages(backup, storages);
     for (const storage of storages) storage.close();

@@ -29,7 +29,7 @@ export interface DiskFaults {
 }
 
 /** The distance between two places on a disk, in bytes. */
-const placeBytes = 512;
+const sectorBytes = 512;
 
 /** A file system whose faults can be changed while files are open. */
 export class FaultyFileSystem implements FileSystem {
@@ -189,8 +189,8 @@ export class FaultyFileSystem implements FileSystem {
 
   /** Another place in the file, if there is one. */
   #elsewhere(file: OpenFile, bytes: Uint8Array, at: number): number {
-    const places = Math.floor((file.size() - bytes.byteLength) / placeBytes);
-    return places < 1 ? at : this.#prng.int(0, places) * placeBytes;
+    const sectors = Math.floor((file.size() - bytes.byteLength) / sectorBytes);
+    return sectors < 1 ? at : this.#prng.int(0, sectors) * sectorBytes;
   }
 
   #mayStall(): void {

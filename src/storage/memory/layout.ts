@@ -62,7 +62,7 @@ export const nodeIdLengthMax = 64;
 export const rowCells = 4;
 
 /** The place of a record in `control`. */
-export interface SwitchedPlace {
+export interface SwitchedLocation {
   /** The sequence word that switches its slots, in 32-bit words. */
   readonly word: number;
   /** Slot 0, in cells of 8 bytes; slot 1 follows it. */
@@ -72,15 +72,19 @@ export interface SwitchedPlace {
 }
 
 /** Term, length of the vote, the vote. The first 8 cells belong to the sequence words. */
-export const hardStatePlace: SwitchedPlace = { word: 0, at: 8, length: 2 + nodeIdLengthMax };
+export const hardStateLocation: SwitchedLocation = { word: 0, at: 8, length: 2 + nodeIdLengthMax };
 
 /** The members of `Bounds`. */
-export const boundsPlace: SwitchedPlace = { word: 1, at: 8 + 2 * hardStatePlace.length, length: 7 };
+export const boundsLocation: SwitchedLocation = {
+  word: 1,
+  at: 8 + 2 * hardStateLocation.length,
+  length: 7,
+};
 
 const cellBytes = 8;
 /** The first size of a log and of a snapshot. */
 const firstBytes = 2 ** 16;
-const controlBytes = (boundsPlace.at + 2 * boundsPlace.length) * cellBytes;
+const controlBytes = (boundsLocation.at + 2 * boundsLocation.length) * cellBytes;
 
 /**
  * Allocates the storage of one node: an empty log, term 0, no vote.

@@ -307,8 +307,8 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
   #assertAppendable(entries: readonly Entry[], keptIndex: number): void {
     if (!(keptIndex >= this.snapshotIndex && keptIndex <= this.lastIndex)) {
       // Above: a gap. Below: a snapshot covers only committed entries, which are never removed.
-      const room = `${this.snapshotIndex + 1} to ${this.lastIndex + 1}`;
-      throw broken(`an append at ${keptIndex + 1}; expected ${room}`);
+      const expected = `${this.snapshotIndex + 1} to ${this.lastIndex + 1}`;
+      throw broken(`an append at ${keptIndex + 1}; expected ${expected}`);
     }
     let index = keptIndex;
     let term = this.termAt(keptIndex) ?? 0;

@@ -13,17 +13,17 @@
 import { RaftError } from '../../errors.js';
 import type { HardState } from '../../raft/index.js';
 import {
-  boundsPlace,
-  hardStatePlace,
+  boundsLocation,
+  hardStateLocation,
   nodeIdLengthMax,
   type SnapshotSlot,
-  type SwitchedPlace,
+  type SwitchedLocation,
 } from './layout.js';
 import type { SharedMemory } from './shared-memory.js';
 
 /** How a record stands in its cells. */
 interface Form<T> {
-  readonly place: SwitchedPlace;
+  readonly location: SwitchedLocation;
   encode(record: T): readonly number[];
   /** Untouched memory is all zeros. */
   decode(cells: readonly number[]): T;
@@ -38,8 +38,8 @@ export class SwitchedRecord<T> {
   constructor(memory: SharedMemory, form: Form<T>) {
     this.#memory = memory;
     this.#form = form;
-    const at = this.#slotAt(memory.published(form.place.word));
-    this.#current = form.decode([...memory.cells.subarray(at, at + form.place.length)]);
+    const at = this.#slotAt(memory.published(form.location.word));
+    this.#current = form.decode([...memory.cells.subarray(at, at + form.location.length)]);
   }
 
   get current(): T {
@@ -48,7 +48,7 @@ export class SwitchedRecord<T> {
 
   /** Replaces the record, completely or not at all. */
   save(next: T): void {
-    const { word } = this.#form.place;
+    const { word } = this.#form.location;
     // The word wraps at 32 bits. Only its parity counts, and this keeps alternating.
     const sequence = (this.#memory.published(word) + 1) | 0;
     let at = this.#slotAt(sequence);
@@ -60,14 +60,14 @@ export class SwitchedRecord<T> {
   }
 
   #slotAt(sequence: number): number {
-    const { at, length } = this.#form.place;
+    const { at, length } = this.#form.location;
     return at + (sequence & 1) * length;
   }
 }
 
 /** Term and vote: the term, the length of the vote (0: none), one UTF-16 code unit each. */
 export const hardStateForm: Form<HardState> = {
-  place: hardStatePlace,
+  location: hardStateLocation,
   encode: ({ currentTerm, votedFor = '' }) => {
     const units = Array.from({ length: votedFor.length }, (_, at) => votedFor.charCodeAt(at));
     return [currentTerm, votedFor.length, ...units];
@@ -118,7 +118,7 @@ export interface Bounds {
 }
 
 export const boundsForm: Form<Bounds> = {
-  place: boundsPlace,
+  location: boundsLocation,
   encode: (bounds) => [
     bounds.firstIndex,
     bounds.lastIndex,

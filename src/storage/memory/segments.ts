@@ -57,14 +57,14 @@ export class Segments {
    */
   fits(payloads: readonly { readonly byteLength: number }[], kept: KeptTail | undefined): boolean {
     let used = kept === undefined ? 0 : this.#countUpTo(kept.index);
-    let room = kept === undefined ? 0 : this.#limitOf(used) - kept.end;
+    let bytesLeft = kept === undefined ? 0 : this.#limitOf(used) - kept.end;
     for (const { byteLength } of payloads) {
       const size = footprint(byteLength);
-      if (size > room) {
+      if (size > bytesLeft) {
         used++;
-        room = this.#segmentBytes;
+        bytesLeft = this.#segmentBytes;
       }
-      room -= size;
+      bytesLeft -= size;
     }
     return used <= this.#isUsed.length;
   }

@@ -22,7 +22,7 @@ import { listSnapshots, SnapshotFileReader } from './snapshot-files.js';
 export interface BackupState {
   /** The last entry that it contains. */
   readonly name: SnapshotName;
-  readonly words: BackupDescription;
+  readonly description: BackupDescription;
   /** Bytes of all parts. */
   readonly byteLength: number;
   /** Each part is valid until the next one. It may be called several times. */
@@ -41,14 +41,14 @@ export function pathsOfBackup(path: string): FilePaths {
 export class BackupWriter extends PieceWriter {
   constructor(
     fs: FileSystem,
-    place: FilePaths,
+    paths: FilePaths,
     name: SnapshotName,
-    backupWords: BackupDescription,
+    description: BackupDescription,
   ) {
-    const text = JSON.stringify(backupWords);
-    const words = Buffer.alloc(Math.ceil(Buffer.byteLength(text) / 8) * 8, ' ');
-    words.write(text);
-    super(fs, place, { magic, version: dataFormat, name, words });
+    const text = JSON.stringify(description);
+    const metadata = Buffer.alloc(Math.ceil(Buffer.byteLength(text) / 8) * 8, ' ');
+    metadata.write(text);
+    super(fs, paths, { magic, version: dataFormat, name, metadata });
   }
 }
 
@@ -58,11 +58,11 @@ export class BackupWriter extends PieceWriter {
  * `RAFT_STORAGE_FAILED` if it cannot be read.
  */
 export class BackupReader extends PieceReader {
-  readonly words: BackupDescription;
+  readonly description: BackupDescription;
 
   constructor(fs: FileSystem, path: string) {
     super(fs, path, { magic, require: requireBackup });
-    this.words = descriptionOfAnyFormat(JSON.parse(this.head.words.toString()));
+    this.description = descriptionOfAnyFormat(JSON.parse(this.head.metadata.toString()));
   }
 }
 
@@ -107,7 +107,7 @@ interface Found extends KnownDirectory {
  */
 export function exportStoredSnapshot(
   nodes: readonly KnownDirectory[],
-  place: FilePaths,
+  paths: FilePaths,
 ): SnapshotName & { readonly byteLength: number } {
   const found = nodes
     .flatMap((node) => {
@@ -118,7 +118,7 @@ export function exportStoredSnapshot(
   let damage: unknown;
   for (const each of found) {
     try {
-      return { ...each.name, byteLength: copy(each, place) };
+      return { ...each.name, byteLength: copy(each, paths) };
     } catch (error) {
       if (!(error instanceof RaftError) || error.code !== 'RAFT_STORAGE_CORRUPT') throw error;
       damage ??= error;
@@ -133,12 +133,12 @@ export function exportStoredSnapshot(
   );
 }
 
-function copy({ directory, identity, name }: Found, place: FilePaths): number {
+function copy({ directory, identity, name }: Found, paths: FilePaths): number {
   let writer: BackupWriter | undefined;
   try {
     const directoryId = directoryIdOf(identity.clusterId, identity.nodeId);
     using reader = new SnapshotFileReader(readOnlyFileSystem, { directory, directoryId }, name);
-    writer = new BackupWriter(nodeFileSystem, place, name, {
+    writer = new BackupWriter(nodeFileSystem, paths, name, {
       machines: identity.machines ?? {},
       codec: identity.codec,
     });
@@ -147,6 +147,6 @@ function copy({ directory, identity, name }: Found, place: FilePaths): number {
     return writer.byteLength;
   } catch (error) {
     writer?.abandon();
-    throw storageFailure(error, 'exporting a snapshot', place.path);
+    throw storageFailure(error, 'exporting a snapshot', paths.path);
   }
 }

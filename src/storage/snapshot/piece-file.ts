@@ -1,13 +1,13 @@
 /**
- * A snapshot in a file: a header, words of its writer, and the bytes in pieces of 1 MiB. A CRC-32
- * follows each piece, so each part can be read and checked by itself. Little endian.
+ * A snapshot in a file: a header, metadata of its writer, and the bytes in pieces of 1 MiB. A
+ * CRC-32 follows each piece, so each part can be read and checked by itself. Little endian.
  *
  *     0       8         12              16      24     32           40    44  48
- *     | magic | version | bytes of words | index | term | byteLength | crc | 0 | words | pieces
+ *     | magic | version | metadata bytes | index | term | byteLength | crc | 0 | metadata | pieces
  *
  *     pieces   | piece | crc u32 | 0 u32 | piece | crc | 0 | …
  *
- * The CRC-32 of the header covers the fields before it, and the words.
+ * The CRC-32 of the header covers the fields before it, and the metadata.
  */
 
 import { dirname } from 'node:path';
@@ -20,7 +20,7 @@ import { corrupt } from '../wal/wal-segment.js';
 const headerBytes = 48;
 const crcAt = 40;
 /** A header that claims more bytes is damaged. */
-const wordsBytesMax = 65_536;
+const metadataBytesMax = 65_536;
 const crcBytes = 8;
 
 /** Bytes of one piece. */
@@ -34,7 +34,7 @@ interface PieceFileHead {
   readonly magic: string;
   readonly version: number;
   readonly name: SnapshotName;
-  readonly words: Buffer;
+  readonly metadata: Buffer;
 }
 
 /** The place of a file, and its name until it is complete. */
@@ -46,7 +46,7 @@ export interface FilePaths {
 /** Writes a file from beginning to end, and its header last. */
 export class PieceWriter implements Disposable {
   readonly #fs: FileSystem;
-  readonly #place: FilePaths;
+  readonly #paths: FilePaths;
   readonly #head: PieceFileHead;
   readonly #file: OpenFile;
   readonly #piece = Buffer.allocUnsafeSlow(pieceBytes + crcBytes);
@@ -55,12 +55,12 @@ export class PieceWriter implements Disposable {
   #byteLength = 0;
   #isAbandoned = false;
 
-  constructor(fs: FileSystem, place: FilePaths, head: PieceFileHead) {
+  constructor(fs: FileSystem, paths: FilePaths, head: PieceFileHead) {
     this.#fs = fs;
-    this.#place = place;
+    this.#paths = paths;
     this.#head = head;
-    this.#file = fs.open(place.partPath, 'create');
-    this.#at = headerBytes + head.words.length;
+    this.#file = fs.open(paths.partPath, 'create');
+    this.#at = headerBytes + head.metadata.length;
   }
 
   /** Bytes written so far. */
@@ -94,9 +94,9 @@ export class PieceWriter implements Disposable {
     this.#writeHead();
     this.#file.sync();
     this[Symbol.dispose]();
-    this.#fs.rename(this.#place.partPath, this.#place.path);
+    this.#fs.rename(this.#paths.partPath, this.#paths.path);
     this.#isAbandoned = true;
-    this.#fs.syncDirectory(dirname(this.#place.path));
+    this.#fs.syncDirectory(dirname(this.#paths.path));
   }
 
   /** Gives up and leaves nothing behind. May be repeated; does nothing after `finish`. */
@@ -104,7 +104,7 @@ export class PieceWriter implements Disposable {
     if (this.#isAbandoned) return;
     this.#isAbandoned = true;
     this[Symbol.dispose]();
-    if (this.#fs.exists(this.#place.partPath)) this.#fs.remove(this.#place.partPath);
+    if (this.#fs.exists(this.#paths.partPath)) this.#fs.remove(this.#paths.partPath);
   }
 
   [Symbol.dispose](): void {
@@ -112,17 +112,17 @@ export class PieceWriter implements Disposable {
   }
 
   #writeHead(): void {
-    const { magic, version, name, words } = this.#head;
+    const { magic, version, name, metadata } = this.#head;
     const header = Buffer.alloc(headerBytes);
     header.write(magic, 0, 'latin1');
     header.writeUInt32LE(version, 8);
-    header.writeUInt32LE(words.length, 12);
+    header.writeUInt32LE(metadata.length, 12);
     header.writeDoubleLE(name.index, 16);
     header.writeDoubleLE(name.term, 24);
     header.writeDoubleLE(this.#byteLength, 32);
-    header.writeUInt32LE(checksum(header, words), crcAt);
+    header.writeUInt32LE(checksum(header, metadata), crcAt);
     this.#file.write(header, 0);
-    this.#file.write(words, headerBytes);
+    this.#file.write(metadata, headerBytes);
   }
 
   #flush(): void {
@@ -149,15 +149,15 @@ function readHead(file: OpenFile, magic: string): FoundHead | undefined {
   const header = Buffer.alloc(headerBytes);
   const found = file.read(header, 0);
   if (found < 12 || header.toString('latin1', 0, magic.length) !== magic) return undefined;
-  const words = Buffer.alloc(Math.min(header.readUInt32LE(12), wordsBytesMax));
-  if (words.length > 0) file.read(words, headerBytes);
+  const metadata = Buffer.alloc(Math.min(header.readUInt32LE(12), metadataBytesMax));
+  if (metadata.length > 0) file.read(metadata, headerBytes);
   return {
     magic,
     version: header.readUInt32LE(8),
     name: { index: header.readDoubleLE(16), term: header.readDoubleLE(24) },
-    words,
+    metadata,
     byteLength: header.readDoubleLE(32),
-    isSound: found === headerBytes && header.readUInt32LE(crcAt) === checksum(header, words),
+    isSound: found === headerBytes && header.readUInt32LE(crcAt) === checksum(header, metadata),
   };
 }
 
@@ -234,7 +234,7 @@ export class PieceReader implements Disposable {
   #piece(number: number): Buffer {
     const target = this.#buffer;
     const byteLength = Math.min(pieceBytes, this.byteLength - number * pieceBytes);
-    const at = headerBytes + this.head.words.length + number * (pieceBytes + crcBytes);
+    const at = headerBytes + this.head.metadata.length + number * (pieceBytes + crcBytes);
     const found = attempt(reading, this.#file.path, () => {
       return this.#file.read(target.subarray(0, byteLength + crcBytes), at);
     });
@@ -246,6 +246,6 @@ export class PieceReader implements Disposable {
   }
 }
 
-function checksum(header: Buffer, words: Buffer): number {
-  return crc32(words, crc32(header.subarray(0, crcAt)));
+function checksum(header: Buffer, metadata: Buffer): number {
+  return crc32(metadata, crc32(header.subarray(0, crcAt)));
 }

@@ -1,6 +1,6 @@
 /**
  * Snapshots as files (`piece-file.ts`): written under another name, made durable, then renamed. The
- * newest two are kept. Their words are the number of their directory, and four zero bytes.
+ * newest two are kept. Their metadata is the number of their directory, and four zero bytes.
  */
 import { join } from 'node:path';
 import type { FileSystem } from '../file-system/file-system.js';
@@ -38,27 +38,27 @@ export function snapshotPath(directory: string, { index, term }: SnapshotName): 
 export class SnapshotFileWriter extends PieceWriter {
   constructor(
     fs: FileSystem,
-    home: SnapshotDirectory,
+    location: SnapshotDirectory,
     name: SnapshotName,
     version: number = dataFormat,
   ) {
-    const { directory } = home;
+    const { directory } = location;
     const partPath = join(directory, partName);
-    const head = { magic, version, name, words: wordsOf(home) };
+    const head = { magic, version, name, metadata: metadataOf(location) };
     super(fs, { path: snapshotPath(directory, name), partPath }, head);
   }
 }
 
 /** Throws `RAFT_STORAGE_CORRUPT` unless the file is this snapshot of this directory. */
 export class SnapshotFileReader extends PieceReader {
-  constructor(fs: FileSystem, home: SnapshotDirectory, name: SnapshotName) {
+  constructor(fs: FileSystem, location: SnapshotDirectory, name: SnapshotName) {
     const require = (head: FoundHead | undefined, path: string): FoundHead => {
       if (!head?.isSound) throw corrupt(path, 0, 'the file does not begin as a snapshot');
       refuseNewer(path, head.version);
       if (!isKnownVersion(head.version)) {
         throw corrupt(path, 8, `it has version ${head.version}, which no release writes`);
       }
-      if (!head.words.equals(wordsOf(home))) {
+      if (!head.metadata.equals(metadataOf(location))) {
         throw corrupt(path, 0, 'this snapshot belongs to another directory');
       }
       if (head.name.index !== name.index || head.name.term !== name.term) {
@@ -66,20 +66,20 @@ export class SnapshotFileReader extends PieceReader {
       }
       return head;
     };
-    super(fs, snapshotPath(home.directory, name), { magic, require });
+    super(fs, snapshotPath(location.directory, name), { magic, require });
   }
 }
 
-function wordsOf({ directoryId }: SnapshotDirectory): Buffer {
-  const words = Buffer.alloc(8);
-  words.writeUInt32LE(directoryId, 0);
-  return words;
+function metadataOf({ directoryId }: SnapshotDirectory): Buffer {
+  const metadata = Buffer.alloc(8);
+  metadata.writeUInt32LE(directoryId, 0);
+  return metadata;
 }
 
 /** Reads the snapshot files of one node. */
 export class SnapshotFiles implements StoredSnapshots, Disposable {
   readonly #fs: FileSystem;
-  readonly #home: SnapshotDirectory;
+  readonly #location: SnapshotDirectory;
   /** Uses the disk. Any error there ends the storage. */
   readonly #attempt: <T>(action: () => T) => T;
   /** The snapshot that was read last. It stays readable when its file is removed. */
@@ -87,9 +87,9 @@ export class SnapshotFiles implements StoredSnapshots, Disposable {
   /** A snapshot that stays open while others are read. */
   #kept: SnapshotFileReader | undefined;
 
-  constructor(fs: FileSystem, home: SnapshotDirectory, attempt: <T>(action: () => T) => T) {
+  constructor(fs: FileSystem, location: SnapshotDirectory, attempt: <T>(action: () => T) => T) {
     this.#fs = fs;
-    this.#home = home;
+    this.#location = location;
     this.#attempt = attempt;
   }
 
@@ -128,8 +128,8 @@ export class SnapshotFiles implements StoredSnapshots, Disposable {
     if (isReaderOf(this.#kept, name)) return this.#kept;
     if (isReaderOf(this.#last, name)) return this.#last;
     this.release();
-    if (!this.#fs.exists(snapshotPath(this.#home.directory, name))) return undefined;
-    this.#last = new SnapshotFileReader(this.#fs, this.#home, name);
+    if (!this.#fs.exists(snapshotPath(this.#location.directory, name))) return undefined;
+    this.#last = new SnapshotFileReader(this.#fs, this.#location, name);
     return this.#last;
   }
 }

@@ -115,9 +115,14 @@ function inspectOnce(
   directory: string,
   visit: (line: LogLine) => void,
 ): LogSummary | undefined {
-  const wal = recoverWal(fs, directory, (place, bytes, segment) => {
-    const { type, offset } = place;
-    visit({ segment, offset, type: typeNames.get(type) ?? 'mark', fields: fieldsOf(place, bytes) });
+  const wal = recoverWal(fs, directory, (position, bytes, segment) => {
+    const { type, offset } = position;
+    visit({
+      segment,
+      offset,
+      type: typeNames.get(type) ?? 'mark',
+      fields: fieldsOf(position, bytes),
+    });
   });
   const identity = readIdentity(fs, directory);
   if (wal === undefined) {
@@ -171,16 +176,16 @@ function verifyOnce(fs: FileSystem, directory: string): LogSummary | undefined {
 }
 
 /** Checks all of them: a start uses the newest, or an older one if that is damaged. */
-function verifySnapshots(fs: FileSystem, home: SnapshotDirectory): void {
-  for (const name of listSnapshots(fs, home.directory)) {
-    using reader = new SnapshotFileReader(fs, home, name);
+function verifySnapshots(fs: FileSystem, location: SnapshotDirectory): void {
+  for (const name of listSnapshots(fs, location.directory)) {
+    using reader = new SnapshotFileReader(fs, location, name);
     reader.verify();
   }
 }
 
-function fieldsOf(place: RecordPosition, bytes: Buffer): Record<string, unknown> {
-  const { bodyStart, bodyEnd } = place;
-  switch (place.type) {
+function fieldsOf(position: RecordPosition, bytes: Buffer): Record<string, unknown> {
+  const { bodyStart, bodyEnd } = position;
+  switch (position.type) {
     case recordType.head:
       return { ...readHead(bytes, bodyStart, bodyEnd) };
     case recordType.hardState:
@@ -188,10 +193,10 @@ function fieldsOf(place: RecordPosition, bytes: Buffer): Record<string, unknown>
     case recordType.bounds:
       return { ...readBounds(bytes, bodyStart) };
     case recordType.entry: {
-      const { index, term, kind, byteLength } = readEntryRow(place, bytes, 0);
+      const { index, term, kind, byteLength } = readEntryRow(position, bytes, 0);
       return { index, term, kind, byteLength };
     }
     default:
-      return { durableOffset: place.durableOffset };
+      return { durableOffset: position.durableOffset };
   }
 }

@@ -7,7 +7,7 @@
 import { join } from 'node:path';
 import type { OpenFile } from '../file-system/file-system.js';
 import type { SegmentName } from './wal-record.js';
-import { isOutOfRoom, preparedName, SegmentMaker, type SegmentOptions } from './wal-segment.js';
+import { isOutOfSpace, preparedName, SegmentMaker, type SegmentOptions } from './wal-segment.js';
 
 /** Which segment is wanted. */
 export interface SegmentRequest {
@@ -19,7 +19,7 @@ export interface SegmentRequest {
 
 export interface SpareOptions extends SegmentOptions {
   /** Chooses the length of a segment, `bytesMin` or more. Default: all have `segmentBytes`. */
-  readonly lengthOfNext?: (wish: SegmentRequest) => number;
+  readonly lengthOfNext?: (request: SegmentRequest) => number;
   /** Called when the disk had no room for it. */
   readonly onRefusal?: () => void;
 }
@@ -45,7 +45,7 @@ export class SpareSegment implements Disposable {
     return this.#maker?.segmentBytes ?? 0;
   }
 
-  /** Takes over the file of an earlier life. Else somebody could take its room first. */
+  /** Takes over the file of an earlier incarnation. Else somebody could take its room first. */
   inherit(name: SegmentName): void {
     const { fs, directory, lengthOfNext } = this.#options;
     const path = join(directory, preparedName);
@@ -57,25 +57,25 @@ export class SpareSegment implements Disposable {
   }
 
   /** Makes a part of it. True when it is ready. */
-  step(wish: SegmentRequest): boolean {
-    if (this.#callsToWait === 0) return this.#attempt(() => this.#makerFor(wish).step());
+  step(request: SegmentRequest): boolean {
+    if (this.#callsToWait === 0) return this.#attempt(() => this.#makerFor(request).step());
     this.#callsToWait -= 1;
     return false;
   }
 
   /** Makes all of it. False if the disk has no room. */
-  complete(wish: SegmentRequest): boolean {
+  complete(request: SegmentRequest): boolean {
     if (this.#callsToWait > 0) return false;
     return this.#attempt(() => {
-      const maker = this.#makerFor(wish);
+      const maker = this.#makerFor(request);
       while (!maker.step());
       return true;
     });
   }
 
   /** Makes all of it, and gives it its name. Throws if the disk has no room. */
-  take(wish: SegmentRequest): { readonly file: OpenFile; readonly byteLength: number } {
-    const maker = this.#makerFor(wish);
+  take(request: SegmentRequest): { readonly file: OpenFile; readonly byteLength: number } {
+    const maker = this.#makerFor(request);
     const file = maker.finish();
     this.#maker = undefined;
     return { file, byteLength: maker.segmentBytes };
@@ -86,7 +86,10 @@ export class SpareSegment implements Disposable {
     this.#callsToWait = 0;
   }
 
-  /** Frees its room, and makes no other one for a while. An earlier life may have left the file. */
+  /**
+   * Frees its room, and makes no other one for a while. An earlier incarnation may have left the
+   * file.
+   */
   giveUp(): void {
     this.discard();
     this.#callsToWait = callsBetweenTries;
@@ -105,13 +108,13 @@ export class SpareSegment implements Disposable {
     this.#maker?.[Symbol.dispose]();
   }
 
-  #makerFor(wish: SegmentRequest): SegmentMaker {
+  #makerFor(request: SegmentRequest): SegmentMaker {
     const { lengthOfNext } = this.#options;
     // The room of the old file counts when the length is chosen.
-    if (lengthOfNext && this.byteLength < Math.max(1, wish.bytesMin)) this.discard();
+    if (lengthOfNext && this.byteLength < Math.max(1, request.bytesMin)) this.discard();
     if (this.#maker !== undefined) return this.#maker;
-    const segmentBytes = lengthOfNext?.(wish) ?? this.#options.segmentBytes;
-    this.#maker = new SegmentMaker({ ...this.#options, segmentBytes }, wish.name);
+    const segmentBytes = lengthOfNext?.(request) ?? this.#options.segmentBytes;
+    this.#maker = new SegmentMaker({ ...this.#options, segmentBytes }, request.name);
     return this.#maker;
   }
 
@@ -119,7 +122,7 @@ export class SpareSegment implements Disposable {
     try {
       return action();
     } catch (error) {
-      if (!isOutOfRoom(error)) throw error;
+      if (!isOutOfSpace(error)) throw error;
       this.giveUp();
       this.#options.onRefusal?.();
       return false;

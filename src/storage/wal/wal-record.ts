@@ -134,16 +134,16 @@ export function scanRecords(
   bytes: Buffer,
   offset: number,
   segment: SegmentName,
-  visit: (place: RecordPosition) => void,
+  visit: (position: RecordPosition) => void,
 ): SegmentEnd {
   let end = offset;
   let durableOffset = 0;
   for (;;) {
-    const place = readRecord(bytes, end, segment);
-    if (place === undefined) break;
-    visit(place);
-    end = place.end;
-    durableOffset = Math.max(durableOffset, place.durableOffset);
+    const position = readRecord(bytes, end, segment);
+    if (position === undefined) break;
+    visit(position);
+    end = position.end;
+    durableOffset = Math.max(durableOffset, position.durableOffset);
   }
   const zeroFrom = zerosBegin(bytes, end);
   if (zeroFrom === end) return { offset: end, kind: 'clean', zeroFrom, durableOffset };
@@ -157,9 +157,9 @@ export function scanRecords(
  */
 function hasClaimBeyond(bytes: Buffer, damage: number, end: number, segment: SegmentName): boolean {
   for (let at = damage; at < end; at += 8) {
-    const place = readAnyRecord(bytes, at, segment);
-    if (place === undefined) continue;
-    if (place.durableOffset > damage || bytes.readUInt32LE(at + 12) !== at) return true;
+    const position = readAnyRecord(bytes, at, segment);
+    if (position === undefined) continue;
+    if (position.durableOffset > damage || bytes.readUInt32LE(at + 12) !== at) return true;
   }
   return false;
 }
@@ -281,8 +281,12 @@ export function entryHead({ index, term, kind }: Entry): Buffer {
   return bytes;
 }
 
-export function readEntryRow(place: RecordPosition, bytes: Buffer, sequence: number): RecoveredRow {
-  const { bodyStart, bodyEnd } = place;
+export function readEntryRow(
+  position: RecordPosition,
+  bytes: Buffer,
+  sequence: number,
+): RecoveredRow {
+  const { bodyStart, bodyEnd } = position;
   return {
     index: bytes.readDoubleLE(bodyStart),
     term: bytes.readDoubleLE(bodyStart + f64),

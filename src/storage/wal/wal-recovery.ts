@@ -50,7 +50,7 @@ export interface RecoveredWal extends LogState {
 }
 
 /** Called for each record of the log, in order. */
-export type RecordVisitor = (place: RecordPosition, bytes: Buffer, sequence: number) => void;
+export type RecordVisitor = (position: RecordPosition, bytes: Buffer, sequence: number) => void;
 
 /** Reads a log; `undefined` if the directory has none. Throws `RAFT_STORAGE_CORRUPT`. */
 export function recoverWal(
@@ -100,11 +100,11 @@ class Recovery {
     this.#previousEnd = this.#rolledAt ?? this.#active?.end.offset ?? 0;
     this.#rolledAt = undefined;
     let count = 0;
-    const end = scanRecords(bytes, segmentHeaderBytes, name, (place) => {
+    const end = scanRecords(bytes, segmentHeaderBytes, name, (position) => {
       count += 1;
-      if (count === 1) this.#begin(place, bytes, path);
-      this.#visit?.(place, bytes, sequence);
-      this.#take(place, bytes, known, path);
+      if (count === 1) this.#begin(position, bytes, path);
+      this.#visit?.(position, bytes, sequence);
+      this.#take(position, bytes, known, path);
     });
     if (end.kind === 'corrupt') {
       throw corrupt(path, end.offset, 'a record that had been durable is damaged');
@@ -132,11 +132,15 @@ class Recovery {
   }
 
   /** The first record of a segment also says how much of the previous one must be undamaged. */
-  #begin(place: RecordPosition, bytes: Buffer, path: string): void {
-    if (place.type !== recordType.head) {
-      throw corrupt(path, place.offset, 'the segment does not begin with its head');
+  #begin(position: RecordPosition, bytes: Buffer, path: string): void {
+    if (position.type !== recordType.head) {
+      throw corrupt(path, position.offset, 'the segment does not begin with its head');
     }
-    const { previousEnd, hardState, bounds } = readHead(bytes, place.bodyStart, place.bodyEnd);
+    const { previousEnd, hardState, bounds } = readHead(
+      bytes,
+      position.bodyStart,
+      position.bodyEnd,
+    );
     const previous = this.#active;
     if (previous === undefined) {
       // Older segments are gone, together with the entries that this head counts.
@@ -159,19 +163,19 @@ class Recovery {
     );
   }
 
-  #take(place: RecordPosition, bytes: Buffer, known: KnownSegment, path: string): void {
-    switch (place.type) {
+  #take(position: RecordPosition, bytes: Buffer, known: KnownSegment, path: string): void {
+    switch (position.type) {
       case recordType.hardState:
-        this.#hardState = readHardState(bytes, place.bodyStart, place.bodyEnd);
+        this.#hardState = readHardState(bytes, position.bodyStart, position.bodyEnd);
         return;
       case recordType.bounds:
-        this.#takeBounds(readBounds(bytes, place.bodyStart));
+        this.#takeBounds(readBounds(bytes, position.bodyStart));
         return;
       case recordType.entry:
-        this.#takeEntry(place, bytes, known, path);
+        this.#takeEntry(position, bytes, known, path);
         return;
       case recordType.roll:
-        this.#rolledAt = place.offset;
+        this.#rolledAt = position.offset;
         return;
       default:
     }
@@ -185,13 +189,13 @@ class Recovery {
     this.#bounds = bounds;
   }
 
-  #takeEntry(place: RecordPosition, bytes: Buffer, known: KnownSegment, path: string): void {
-    const row = readEntryRow(place, bytes, known.sequence);
+  #takeEntry(position: RecordPosition, bytes: Buffer, known: KnownSegment, path: string): void {
+    const row = readEntryRow(position, bytes, known.sequence);
     const { index } = row;
     if (index > this.#bounds.lastIndex + 1 || index <= this.#bounds.snapshotIndex) {
       const { snapshotIndex, lastIndex } = this.#bounds;
-      const room = `${snapshotIndex + 1} to ${lastIndex + 1}`;
-      throw corrupt(path, place.offset, `entry ${index} in the place of ${room}`);
+      const expected = `${snapshotIndex + 1} to ${lastIndex + 1}`;
+      throw corrupt(path, position.offset, `entry ${index} in the position of ${expected}`);
     }
     const first = this.#rows[0]?.index ?? index;
     if (index < first) this.#rows = [];

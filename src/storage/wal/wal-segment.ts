@@ -94,7 +94,7 @@ export function corrupt(file: string, offset: number, found: string): RaftError 
 /**
  * Whether the operating system refused for lack of room, on the disk or in the quota of the user.
  */
-export function isOutOfRoom(error: unknown): boolean {
+export function isOutOfSpace(error: unknown): boolean {
   const { code } = error as NodeJS.ErrnoException;
   return code === 'ENOSPC' || code === 'EDQUOT';
 }
@@ -120,7 +120,9 @@ export class SegmentMaker implements Disposable {
   #made = 0;
   #isWhole = false;
 
-  /** `existing` writes over the file that an earlier life has left, and so keeps its room. */
+  /**
+   * `existing` writes over the file that an earlier incarnation has left, and so keeps its room.
+   */
   constructor(
     { fs, directory, segmentBytes, version }: SegmentOptions,
     name: SegmentName,

@@ -39,7 +39,7 @@ const reserveBytes = 2 * recordBytes(0);
 /** A segment needs less than this beside its records: header, head and reserve. */
 const beginningBytes = 512;
 /** Room for the votes and bounds of some dozen starts. */
-export const voteRoomBytes: number = 2 ** 14;
+export const voteSpaceBytes: number = 2 ** 14;
 
 export class Wal implements Disposable {
   readonly spare: SpareSegment;
@@ -110,7 +110,7 @@ export class Wal implements Disposable {
       wal.sync();
       file.sync();
       fs.syncDirectory(directory);
-      wal.spare.inherit(wal.#wish(0).name);
+      wal.spare.inherit(wal.#request(0).name);
       return wal;
     });
   }
@@ -161,7 +161,7 @@ export class Wal implements Disposable {
   maintain(): boolean {
     const isFilling = this.#writtenTo + this.#staged > this.#segmentBytes / 4;
     const keepsSpare = this.#options.lengthOfNext !== undefined && this.#name.sequence > 1;
-    const hasMore = (isFilling || keepsSpare) && !this.spare.step(this.#wish(0));
+    const hasMore = (isFilling || keepsSpare) && !this.spare.step(this.#request(0));
     if (!this.#isMarked && this.isDurable) {
       this.#place(recordType.mark);
       this.write();
@@ -170,7 +170,7 @@ export class Wal implements Disposable {
   }
 
   /** Bytes of records that the newest segment can still take. */
-  get roomBytes(): number {
+  get spaceBytes(): number {
     return this.#segmentBytes - reserveBytes - this.#writtenTo - this.#staged;
   }
 
@@ -181,25 +181,25 @@ export class Wal implements Disposable {
 
   /** Whether records of so many bytes have their place in files that exist. It may make one. */
   reserve(byteLength: number): boolean {
-    if (byteLength <= this.roomBytes) return true;
-    const wish = this.#wish(byteLength);
+    if (byteLength <= this.spaceBytes) return true;
+    const request = this.#request(byteLength);
     // A spare segment that is too short is replaced. That may fail, and a vote must still fit.
-    const isShort = this.spare.byteLength > 0 && this.spare.byteLength < wish.bytesMin;
-    const isAtEnd = this.roomBytes < voteRoomBytes && this.#options.lengthOfNext !== undefined;
-    if (!isShort || !isAtEnd) return this.spare.complete(wish);
-    if (!this.spare.complete(this.#wish(0))) return false;
+    const isShort = this.spare.byteLength > 0 && this.spare.byteLength < request.bytesMin;
+    const isAtEnd = this.spaceBytes < voteSpaceBytes && this.#options.lengthOfNext !== undefined;
+    if (!isShort || !isAtEnd) return this.spare.complete(request);
+    if (!this.spare.complete(this.#request(0))) return false;
     this.#roll(0);
-    return this.spare.complete(this.#wish(byteLength));
+    return this.spare.complete(this.#request(byteLength));
   }
 
   /**
    * Leaves a segment that is longer than `bytesMax`, so that it can be removed after a snapshot.
-   * The next one must have room for `roomBytes`. Returns whether it did.
+   * The next one must have room for `spaceBytes`. Returns whether it did.
    */
-  shorten({ bytesMax, roomBytes }: { bytesMax: number; roomBytes: number }): boolean {
-    if (this.spare.byteLength > bytesMax && this.roomBytes >= roomBytes) this.spare.discard();
+  shorten({ bytesMax, spaceBytes }: { bytesMax: number; spaceBytes: number }): boolean {
+    if (this.spare.byteLength > bytesMax && this.spaceBytes >= spaceBytes) this.spare.discard();
     if (this.#segmentBytes <= bytesMax || this.spare.byteLength > bytesMax) return false;
-    if (!this.spare.complete(this.#wish(roomBytes))) return false;
+    if (!this.spare.complete(this.#request(spaceBytes))) return false;
     this.#roll(0);
     return true;
   }
@@ -246,7 +246,7 @@ export class Wal implements Disposable {
   }
 
   /** The next segment, if it has to take a record of `recordBytes`. */
-  #wish(recordBytes: number): SegmentRequest {
+  #request(recordBytes: number): SegmentRequest {
     const name = { ...this.#name, sequence: this.#name.sequence + 1 };
     const bytesMin = recordBytes === 0 ? 0 : recordBytes + beginningBytes;
     return { name, bytesBefore: this.#segmentBytes, bytesMin };
@@ -259,7 +259,7 @@ export class Wal implements Disposable {
   #roll(recordBytes: number): void {
     this.#options.beforeRoll?.();
     this.sync();
-    const { file: next, byteLength } = this.spare.take(this.#wish(recordBytes));
+    const { file: next, byteLength } = this.spare.take(this.#request(recordBytes));
     const end = this.#writtenTo;
     holding(next, () => {
       this.#place(recordType.roll);
@@ -281,14 +281,14 @@ export class Wal implements Disposable {
   /** Adds a record whose body has these parts, to the next segment if this one is full. */
   #record(type: number, ...body: readonly Uint8Array[]): void {
     const size = recordBytes(lengthOf(body));
-    if (size > this.roomBytes) this.#roll(size);
+    if (size > this.spaceBytes) this.#roll(size);
     this.#place(type, ...body);
   }
 
   #place(type: number, ...body: readonly Uint8Array[]): void {
     const bodyBytes = lengthOf(body);
     const size = recordBytes(bodyBytes);
-    if (this.#staged + size > this.#staging.length) this.#makeRoom(size);
+    if (this.#staged + size > this.#staging.length) this.#makeSpace(size);
     let at = this.#staged + recordHeaderBytes;
     for (const part of body) {
       this.#staging.set(part, at);
@@ -301,7 +301,7 @@ export class Wal implements Disposable {
     this.#isMarked = type === recordType.mark;
   }
 
-  #makeRoom(size: number): void {
+  #makeSpace(size: number): void {
     this.write();
     if (size <= this.#staging.length) return;
     this.#staging = Buffer.allocUnsafeSlow(Math.max(size, stagingBytes));

@@ -103,10 +103,10 @@ export function* deleteSpan(
   budget: Budget,
 ): Work<Outcome> {
   const { records } = contents;
-  const stretch = records.stretchOf(command);
+  const range = records.rangeOf(command);
   let count = 0;
   // A deleted key stays in the order until its history is forgotten.
-  for (let key = records.next(stretch); key !== 0; key = records.next(stretch)) {
+  for (let key = records.next(range); key !== 0; key = records.next(range)) {
     if (records.newest(key) !== 0) {
       records.delete(key);
       count += 1;

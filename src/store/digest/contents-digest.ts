@@ -25,8 +25,8 @@ export function* digestContents(contents: Contents, machines: Machines): Work<st
   let bytes = 0;
   history.pin(sum, revision);
   try {
-    let stretch = records.all;
-    for (let key = records.next(stretch); key !== 0; key = records.next(stretch)) {
+    let range = records.all;
+    for (let key = records.next(range); key !== 0; key = records.next(range)) {
       const version = records.at(key, revision);
       if (version !== 0) {
         addEntry(buffer, records, key, version);
@@ -41,7 +41,7 @@ export function* digestContents(contents: Contents, machines: Machines): Work<st
       const after = Buffer.concat([records.textOf(key), Buffer.alloc(1)]);
       yield;
       // Keys may have come and gone meanwhile.
-      stretch = records.from(after);
+      range = records.from(after);
     }
   } finally {
     history.unpin(sum);

@@ -139,9 +139,9 @@ export class History {
     valueBytes: number,
     countedBytes: number = valueBytes,
   ): void {
-    const place = this.end - this.#base;
-    const { numbers, words } = this.#blocks[place >>> blockBits] ?? this.#addBlock();
-    const row = rowNumbers * (place & (blockRows - 1));
+    const position = this.end - this.#base;
+    const { numbers, words } = this.#blocks[position >>> blockBits] ?? this.#addBlock();
+    const row = rowNumbers * (position & (blockRows - 1));
     numbers[row + field.revision] = revision;
     numbers[row + field.offset] = this.#total;
     words[2 * row + column.key] = key;
@@ -247,11 +247,11 @@ export class History {
   #pass(end: ChangeNumber, pinned: number): ChangeNumber {
     const base = this.#base;
     const last = (end - base) | 0;
-    let place = (this.first - base) | 0;
+    let position = (this.first - base) | 0;
     let newest = 0;
-    for (; place < last; place += 1) {
-      const { numbers } = this.#blocks[place >>> blockBits] as Block;
-      const row = rowNumbers * (place & (blockRows - 1));
+    for (; position < last; position += 1) {
+      const { numbers } = this.#blocks[position >>> blockBits] as Block;
+      const row = rowNumbers * (position & (blockRows - 1));
       const revision = numbers[row + field.revision] ?? 0;
       if (revision !== newest) {
         if (revision > pinned || !this.#isDueAt(revision, numbers[row + field.offset] ?? 0)) break;
@@ -259,7 +259,7 @@ export class History {
       }
     }
     this.oldest = Math.max(this.oldest, newest);
-    return base + place;
+    return base + position;
   }
 
   /** Invariant: if a change is due, so are all before it. */
@@ -294,15 +294,15 @@ export class History {
   }
 
   #number(change: ChangeNumber, at: number): number {
-    const place = change - this.#base;
-    const row = rowNumbers * (place & (blockRows - 1));
-    return this.#blocks[place >>> blockBits]?.numbers[row + at] ?? 0;
+    const position = change - this.#base;
+    const row = rowNumbers * (position & (blockRows - 1));
+    return this.#blocks[position >>> blockBits]?.numbers[row + at] ?? 0;
   }
 
   #word(change: ChangeNumber, at: number): number {
-    const place = change - this.#base;
-    const row = rowNumbers * (place & (blockRows - 1));
-    return this.#blocks[place >>> blockBits]?.words[2 * row + at] ?? 0;
+    const position = change - this.#base;
+    const row = rowNumbers * (position & (blockRows - 1));
+    return this.#blocks[position >>> blockBits]?.words[2 * row + at] ?? 0;
   }
 
   #addBlock(): Block {

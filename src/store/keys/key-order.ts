@@ -14,8 +14,8 @@ interface Block {
   count: number;
 }
 
-/** A place between two keys. It is good until a key is added or removed. */
-export interface Place {
+/** A position between two keys. It is good until a key is added or removed. */
+export interface KeyPosition {
   block: number;
   at: number;
 }
@@ -29,13 +29,15 @@ export class KeyOrder {
     this.#compare = compare;
   }
 
-  /** The place before the first key that is not less than this one. */
-  seek(key: Address): Place {
+  /** The position before the first key that is not less than this one. */
+  seek(key: Address): KeyPosition {
     return this.seekBy((other) => this.#compare(other, key) < 0);
   }
 
-  /** The place before the first key for which `isLess` is false. It is true for all before that. */
-  seekBy(isLess: (key: Address) => boolean): Place {
+  /**
+   * The position before the first key for which `isLess` is false. It is true for all before that.
+   */
+  seekBy(isLess: (key: Address) => boolean): KeyPosition {
     const blocks = this.#blocks;
     let block = 0;
     for (let high = blocks.length; block < high; ) {
@@ -54,47 +56,47 @@ export class KeyOrder {
     return { block, at };
   }
 
-  /** The place before the first key. */
-  get start(): Place {
+  /** The position before the first key. */
+  get start(): KeyPosition {
     return { block: 0, at: 0 };
   }
 
-  /** The place after the last key. */
-  get end(): Place {
+  /** The position after the last key. */
+  get end(): KeyPosition {
     return { block: this.#blocks.length, at: 0 };
   }
 
-  /** Returns the key after a place and moves the place behind it; 0 at the end. */
-  next(place: Place): Address {
-    const block = this.#blocks[place.block];
+  /** Returns the key after a position and moves the position behind it; 0 at the end. */
+  next(position: KeyPosition): Address {
+    const block = this.#blocks[position.block];
     if (block === undefined) return 0;
-    const key = block.keys[place.at] ?? 0;
-    place.at += 1;
-    if (place.at < block.count) return key;
-    place.block += 1;
-    place.at = 0;
+    const key = block.keys[position.at] ?? 0;
+    position.at += 1;
+    if (position.at < block.count) return key;
+    position.block += 1;
+    position.at = 0;
     return key;
   }
 
-  /** Returns the key before a place and moves the place before it; 0 at the beginning. */
-  previous(place: Place): Address {
-    if (place.at === 0) {
-      if (place.block === 0) return 0;
-      place.block -= 1;
-      place.at = this.#blocks[place.block]?.count ?? 0;
+  /** Returns the key before a position and moves the position before it; 0 at the beginning. */
+  previous(position: KeyPosition): Address {
+    if (position.at === 0) {
+      if (position.block === 0) return 0;
+      position.block -= 1;
+      position.at = this.#blocks[position.block]?.count ?? 0;
     }
-    place.at -= 1;
-    return this.#blocks[place.block]?.keys[place.at] ?? 0;
+    position.at -= 1;
+    return this.#blocks[position.block]?.keys[position.at] ?? 0;
   }
 
   /** Adds a key that is not there. */
   add(key: Address): void {
-    const place = this.seek(key);
+    const position = this.seek(key);
     // A key after all others goes into the last block: keys often come in their order.
-    const isLast = place.block === this.#blocks.length && place.block > 0;
-    const index = isLast ? place.block - 1 : place.block;
+    const isLast = position.block === this.#blocks.length && position.block > 0;
+    const index = isLast ? position.block - 1 : position.block;
     let block = this.#blocks[index];
-    let at = isLast ? (block?.count ?? 0) : place.at;
+    let at = isLast ? (block?.count ?? 0) : position.at;
     if (block === undefined || (block.count === blockMax && at === blockMax)) {
       block = emptyBlock();
       this.#blocks.push(block);
@@ -137,7 +139,7 @@ export class KeyOrder {
   }
 }
 
-export function isBefore(a: Place, b: Place): boolean {
+export function isBefore(a: KeyPosition, b: KeyPosition): boolean {
   return a.block < b.block || (a.block === b.block && a.at < b.at);
 }
 

@@ -57,7 +57,7 @@ export function findKey(
   return 0;
 }
 
-/** The most likely key with this hash, or 0. `foresee` can live with a wrong one. */
+/** The most likely key with this hash, or 0. `prefetch` can live with a wrong one. */
 export function guessKey({ words }: MemoryView, part: number, hash: number): Address {
   const slots = 2 * (words[part + 1] ?? 0);
   const bits = words[part + 2] ?? 0;

@@ -22,7 +22,7 @@ import {
 } from '../memory/published.js';
 import { Slab } from '../memory/slab.js';
 import { type ChangeNumber, History } from './history.js';
-import { compareKeys, isBefore, KeyOrder, type Place } from './key-order.js';
+import { compareKeys, isBefore, KeyOrder, type KeyPosition } from './key-order.js';
 import {
   type ByteSource,
   findKey,
@@ -47,14 +47,14 @@ import {
 /** The revision of an empty store. The first write makes the next one. */
 export const firstRevision = 1;
 /** Keys that are looked for ahead. So many fit into a second-level cache, with their log entry. */
-const foreseenMax = 2048;
+const prefetchedMax = 2048;
 /** Bytes before the text of a key. */
 const keyHeadBytes = 12;
 
-/** The keys between two places. It gets shorter as they are taken. */
-export interface Stretch {
-  readonly start: Place;
-  readonly end: Place;
+/** The keys between two positions. It gets shorter as they are taken. */
+export interface KeyRange {
+  readonly start: KeyPosition;
+  readonly end: KeyPosition;
 }
 
 export class Records {
@@ -68,8 +68,8 @@ export class Records {
   /** Bytes of all keys and their newest values, each with what a snapshot adds. */
   byteLength = 0;
   /** The keys of the entry that is applied, probably; none once a key was removed. */
-  readonly #foreseen = new Uint32Array(foreseenMax);
-  #foreseenCount = 0;
+  readonly #prefetched = new Uint32Array(prefetchedMax);
+  #prefetchedCount = 0;
   #next = 0;
   /** The first change that readers do not see yet. */
   #published: ChangeNumber = 0;
@@ -209,20 +209,20 @@ export class Records {
    * after the other. If the state is larger than its caches, a replica spends most of its time
    * waiting for memory.
    */
-  foresee(entry: BatchReader): number {
+  prefetch(entry: BatchReader): number {
     const { memory } = this;
     const { words } = memory;
-    const keys = this.#foreseen;
+    const keys = this.#prefetched;
     let count = 0;
     while (entry.nextBatch()) {
       while (entry.nextCommand()) {
-        if (count === foreseenMax) continue;
+        if (count === prefetchedMax) continue;
         const hash = hashOf(entry, entry.keyStart, entry.keyEnd);
         keys[count] = guessKey(memory, partOf(this.#table.root, hash), hash);
         count += 1;
       }
     }
-    this.#foreseenCount = count;
+    this.#prefetchedCount = count;
     this.#next = 0;
     let sum = 0;
     for (let at = 0; at < count; at += 1) sum ^= words[2 * (keys[at] ?? 0)] ?? 0;
@@ -235,14 +235,14 @@ export class Records {
   /** As `find`, for the next `set`: it has been found before if its entry has nothing else. */
   findNext(command: BatchReader): Address {
     const { keyStart, keyEnd } = command;
-    const key = this.#next < this.#foreseenCount ? (this.#foreseen[this.#next] ?? 0) : 0;
+    const key = this.#next < this.#prefetchedCount ? (this.#prefetched[this.#next] ?? 0) : 0;
     this.#next += 1;
     const isFound = key !== 0 && isKey(this.memory.words, key, command, keyStart, keyEnd);
     return isFound ? key : this.find(command, keyStart, keyEnd);
   }
 
   /** The keys of a span: from the key of a command up to its value, or to the last key. */
-  stretchOf({ bytes, flags, keyStart, keyEnd, valueEnd }: BatchReader): Stretch {
+  rangeOf({ bytes, flags, keyStart, keyEnd, valueEnd }: BatchReader): KeyRange {
     const isOpen = (flags & commandFlag.isOpen) !== 0;
     return {
       start: this.#seek(bytes, keyStart, keyEnd),
@@ -251,22 +251,22 @@ export class Records {
   }
 
   /** The keys that are not less than this one. */
-  from(text: Buffer): Stretch {
+  from(text: Buffer): KeyRange {
     return { start: this.#seek(text, 0, text.length), end: this.#order.end };
   }
 
   /** All keys. */
-  get all(): Stretch {
+  get all(): KeyRange {
     return { start: this.#order.start, end: this.#order.end };
   }
 
   /** Takes the first key; 0 if there is none. */
-  next({ start, end }: Stretch): Address {
+  next({ start, end }: KeyRange): Address {
     return isBefore(start, end) ? this.#order.next(start) : 0;
   }
 
   /** Takes the last key; 0 if there is none. */
-  previous({ start, end }: Stretch): Address {
+  previous({ start, end }: KeyRange): Address {
     return isBefore(start, end) ? this.#order.previous(end) : 0;
   }
 
@@ -336,11 +336,11 @@ export class Records {
     if (hasLeft) this.#onLeft(leaseBefore);
   }
 
-  #seek(bytes: Buffer, start: number, end: number): Place {
+  #seek(bytes: Buffer, start: number, end: number): KeyPosition {
     const probe = this.#writeKey(bytes, start, end);
-    const place = this.#order.seek(probe);
+    const position = this.#order.seek(probe);
     this.#slab.free(probe);
-    return place;
+    return position;
   }
 
   #addKey(source: ByteSource, start: number, end: number): Address {
@@ -351,7 +351,7 @@ export class Records {
   }
 
   #removeKey(key: Address, version: Address): void {
-    this.#foreseenCount = 0;
+    this.#prefetchedCount = 0;
     const start = this.keyStart(key);
     const hash = hashOf(this.memory, start, start + this.keyBytes(key));
     this.#table.remove(hash, key);

@@ -9,7 +9,7 @@
  *     word 7   nothing: an exchange there separates the writes before it from those after it
  *     word 8   the voters of this leader, a bit for each slot; the outgoing ones in the upper half
  *     word 9   all its members, also the learners
- *     f64 at 16 bytes: the newest revision of all lives of the node, whole
+ *     f64 at 16 bytes: the newest revision of all incarnations of the node, whole
  *     f64 at 64 bytes: the time of the store minus the clock of the nodes
  *
  * Words have the last 32 bits of a number. Two of them are compared by their distance, which is
@@ -146,7 +146,7 @@ export function termWordOf({ words }: MemoryView): number {
 
 /**
  * At least the revision of every change that anybody has read at this node or was told by it, in
- * all its lives.
+ * all its incarnations.
  */
 export function newestRevision({ floats }: MemoryView): number {
   return floats[revisionFloat] ?? 0;

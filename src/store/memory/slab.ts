@@ -40,7 +40,7 @@ export class Slab {
   readonly #pages: Pages;
   /** The block of each page. */
   readonly #own: (Block | undefined)[] = [];
-  readonly #withRoom: readonly Block[][] = classUnits.map(() => []);
+  readonly #withSpace: readonly Block[][] = classUnits.map(() => []);
 
   constructor(pages: Pages) {
     this.#pages = pages;
@@ -51,7 +51,7 @@ export class Slab {
     const units = (byteLength + unitBytes - 1) >>> 3;
     if (units > slotUnitsMax) return this.#allocateLarge(units);
     const sizeClass = classOf(units);
-    const row = this.#withRoom[sizeClass] as Block[];
+    const row = this.#withSpace[sizeClass] as Block[];
     const block = row.at(-1) ?? this.#addBlock(sizeClass);
     block.live += 1;
     const address = block.free;
@@ -87,12 +87,12 @@ export class Slab {
       first = page + 1;
     }
     own.length = 0;
-    for (const row of this.#withRoom) row.length = 0;
+    for (const row of this.#withSpace) row.length = 0;
   }
 
   /** Whether an empty block may go. The last one for short records stays: they come and go. */
   #isSpare({ sizeClass, slotUnits, listedAt }: Block): boolean {
-    const row = this.#withRoom[sizeClass] as Block[];
+    const row = this.#withSpace[sizeClass] as Block[];
     return slotUnits > shortUnitsMax || row.length > (listedAt < 0 ? 0 : 1);
   }
 
@@ -127,13 +127,13 @@ export class Slab {
   }
 
   #list(block: Block): void {
-    const row = this.#withRoom[block.sizeClass] as Block[];
+    const row = this.#withSpace[block.sizeClass] as Block[];
     block.listedAt = row.length;
     row.push(block);
   }
 
   #unlist(block: Block): void {
-    const row = this.#withRoom[block.sizeClass] as Block[];
+    const row = this.#withSpace[block.sizeClass] as Block[];
     const last = row.pop();
     if (last !== undefined && last !== block) {
       row[block.listedAt] = last;
@@ -147,7 +147,7 @@ function endOf({ page, pages }: Block): Address {
   return (page + pages) * pageUnits;
 }
 
-/** Long slots get the fewest pages that they fill without a rest. These are at most 7. */
+/** Long slots get the fewest pages that they fill without a remainder. These are at most 7. */
 function pagesFor(slotUnits: number): number {
   let pages = 1;
   while (slotUnits > shortUnitsMax && (pages * pageUnits) % slotUnits !== 0) pages += 1;

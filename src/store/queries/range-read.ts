@@ -76,14 +76,14 @@ export function readPage(question: BatchReader, records: Records, answer: Answer
   const isReverse = question.has(commandFlag.isReverse);
   const isCount = question.has(commandFlag.isCount);
   const hasValues = !question.has(commandFlag.isKeysOnly);
-  const stretch = records.stretchOf(question);
+  const range = records.rangeOf(question);
   const page = emptyPiece();
   let found = 0;
   let last = 0;
   const lastLook = looksSoFar + looksMax / question.count;
   const bytesMax = Math.min(pieceBytes, batchBytesMax / question.count);
   for (; looksSoFar < lastLook && found < limit && page.at < bytesMax; looksSoFar += 1) {
-    const key = isReverse ? records.previous(stretch) : records.next(stretch);
+    const key = isReverse ? records.previous(range) : records.next(range);
     if (key === 0) {
       if (isCount) answer.push(outcome.ok, numbersAsBytes(found));
       else answer.push(outcome.ok, page.bytes, 0, page.at);

@@ -42,7 +42,7 @@ export class EvictedNames {
   /** Adds a name. If it is there already, the higher numbers stay. */
   add(name: string, { serial, usedAtMs }: EvictedName): void {
     const known = this.take(name);
-    const { shard: number, hash } = placeOf(name);
+    const { shard: number, hash } = shardAndHashOf(name);
     const shard = this.#shards.get(number) ?? shardOf(new Float64Array(0));
     this.#shards.set(number, shard);
     const at = seek(shard, hash);
@@ -58,7 +58,7 @@ export class EvictedNames {
 
   /** Removes a name, and returns what was remembered of it. */
   take(name: string): EvictedName | undefined {
-    const { shard: number, hash } = placeOf(name);
+    const { shard: number, hash } = shardAndHashOf(name);
     const shard = this.#shards.get(number);
     if (shard === undefined) return undefined;
     const at = seek(shard, hash);
@@ -116,7 +116,7 @@ function shardOf(numbers: Float64Array): Shard {
 }
 
 /** The hash is stored, so it must never change. */
-function placeOf(name: string): { readonly shard: number; readonly hash: number } {
+function shardAndHashOf(name: string): { readonly shard: number; readonly hash: number } {
   const digest = new Digest();
   digest.text(name);
   const { a, b } = digest;

@@ -22,7 +22,7 @@ import type { LeaseRow } from '../leases/lease-row.js';
 import type { MachineHost, MachineReader, Machines } from '../machine-host.js';
 import { addEntry } from '../queries/range-read.js';
 
-/** Reads the contents of an image. */
+/** Reads the contents of a snapshot. */
 export interface ContentsReader {
   /** Reads what has arrived, as far as it is complete. */
   read(cursor: PieceCursor): void;
@@ -64,8 +64,8 @@ export function contentsSnapshotOf(
   const { rows, lastLeaseId } = leases;
   const names = [...machines.keys()];
   const unused = Math.min(bytesMax, contents.bytesMax) - records.byteLength;
-  const room = Math.min(changesShare * bytesMax, Math.max(changesBytesMin, unused / 2));
-  const from = Math.max(compacted, records.history.snapshotStart(room));
+  const changesBytesMax = Math.min(changesShare * bytesMax, Math.max(changesBytesMin, unused / 2));
+  const from = Math.max(compacted, records.history.snapshotStart(changesBytesMax));
   const numbers = { revision, from, compacted, lastLeaseId, leases: rows.length, machines: names };
   const { staged } = contents;
   const head: Numbers = staged
@@ -104,8 +104,8 @@ function* entriesOf(records: Records, from: number, to: number): Generator<Uint8
   const { history } = records;
   let count = 0;
   let looks = 0;
-  let stretch = records.from(Buffer.alloc(0));
-  for (let key = records.next(stretch); key !== 0; key = records.next(stretch)) {
+  let range = records.from(Buffer.alloc(0));
+  for (let key = records.next(range); key !== 0; key = records.next(range)) {
     const version = records.at(key, from);
     if (version !== 0) {
       addEntry(piece, records, key, version);
@@ -117,7 +117,7 @@ function* entriesOf(records: Records, from: number, to: number): Generator<Uint8
     const after = Buffer.concat([records.textOf(key), Buffer.alloc(1)]);
     yield piece.take();
     // Keys may have come and gone meanwhile.
-    stretch = records.from(after);
+    range = records.from(after);
   }
   for (let change = history.after(from); change < history.end; change += 1) {
     if (history.revisionOf(change) > to) break;
@@ -149,7 +149,7 @@ export function contentsReaderOf(contents: Contents, machines: Machines): Conten
     if (numbers === undefined) {
       numbers = cursor.value() as Numbers | undefined;
       if (numbers === undefined) return false;
-      parts = numbers.machines.map((name) => machineNamed(name, machines).intake());
+      parts = numbers.machines.map((name) => machineNamed(name, machines).snapshotReader());
       partsLeft = parts.length;
       leases.lastLeaseId = numbers.lastLeaseId;
       leasesLeft = numbers.leases;

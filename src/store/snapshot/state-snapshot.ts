@@ -18,11 +18,11 @@ import type { State } from '../state.js';
 import { StoreTime, type TimeRow } from '../store-time.js';
 import { contentsReaderOf, contentsSnapshotOf } from './contents-snapshot.js';
 
-/** The version of an image. Earlier ones from 6 on differ only by what they cannot have. */
+/** The version of a snapshot. Earlier ones from 6 on differ only by what they cannot have. */
 const version = 8;
 const versionMin = 6;
 
-/** The beginning of an image. */
+/** The beginning of a snapshot. */
 interface Header extends TimeRow {
   readonly version: number;
   /** Rows of sessions. */
@@ -99,8 +99,8 @@ export function snapshotReaderOf(
 }
 
 /**
- * Reads the beginning of an image; `undefined` if it has not arrived yet. Throws
- * `RAFT_STORAGE_CORRUPT` for what is no image.
+ * Reads the beginning of a snapshot; `undefined` if it has not arrived yet. Throws
+ * `RAFT_STORAGE_CORRUPT` for what is no snapshot.
  */
 export function readHeader(cursor: PieceCursor): Header | undefined {
   const value = cursor.value();
