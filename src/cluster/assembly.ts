@@ -20,7 +20,7 @@ import { failoverCandidate } from '../replica/failover.js';
 import { prepareInputLogs } from '../replica/input-log/input-log-file.js';
 import type { LeadershipNotice } from '../replica/node/node.js';
 import type { StorageNotice } from '../replica/node/refused-node.js';
-import type { UsageNotice } from '../replica/usage-monitor.js';
+import type { UsageNotice } from '../replica/usage-warning.js';
 import { assertSyncAllowed } from '../storage/directory/directory-lock.js';
 import type { DiskFaults } from '../storage/file-system/faulty.js';
 import { restoreCluster } from './backups/restore.js';

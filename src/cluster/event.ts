@@ -3,7 +3,7 @@ import { channel } from 'node:diagnostics_channel';
 import { debuglog } from 'node:util';
 import type { DownReason } from '../actor/supervisor/supervisor-event.js';
 import type { NodeId } from '../raft/index.js';
-import type { UsageWarning } from '../replica/usage-monitor.js';
+import type { UsageWarning } from '../replica/usage-warning.js';
 
 /** Why a node's thread ended; see `actor/supervisor/supervisor-event.ts`. */
 export type { DownReason };

@@ -15,7 +15,7 @@ import type { RefusalReason } from '../protocol/frames.js';
 import { hasQuorum } from '../raft/quorum.js';
 import { storeBytesDefault } from '../store/capacity.js';
 import { mayAdd } from '../store/commands/quota.js';
-import type { ReplicaOptions } from './replica.js';
+import type { ReplicaOptions } from './parts.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
 import { type Shortage, shortage, type UsageMonitor } from './usage-monitor.js';
 

@@ -5,8 +5,8 @@
 import type { SnapshotReader } from '../protocol/snapshot-format.js';
 import type { SnapshotPart } from '../raft/index.js';
 import type { SnapshotSink } from '../storage/storage.js';
+import type { ReplicaParts } from './parts.js';
 import type { Proposals } from './proposals.js';
-import type { ReplicaParts } from './replica.js';
 import type { Replies } from './replies.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
 import { readerForInstall } from './snapshots/snapshot-reader.js';

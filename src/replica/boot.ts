@@ -10,9 +10,10 @@ import { Raft, type RaftOptions } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
 import { StateMachine, type StoreOptions, type StoreParts } from '../store/state-machine.js';
 import type { Exchange } from './channel.js';
-import { Replica, type ReplicaLimits, type ReplicaOptions } from './replica.js';
+import type { ReplicaLimits, ReplicaOptions } from './parts.js';
+import { Replica } from './replica.js';
 import { restoreSnapshot } from './snapshots/snapshot-reader.js';
-import type { UsageOptions } from './usage-monitor.js';
+import type { UsageOptions } from './usage-warning.js';
 
 /** What stays the same in all lives of a node. Structured-cloneable. */
 export interface ReplicaRecord {

@@ -5,7 +5,7 @@ import type { Storage } from '../storage/storage.js';
 import type { StateMachine } from '../store/state-machine.js';
 import type { Exchange } from './channel.js';
 import type { LeaseExpiryOptions } from './leases/lease-expiry.js';
-import type { UsageOptions } from './usage-monitor.js';
+import type { UsageOptions } from './usage-warning.js';
 
 export interface ReplicaLimits {
   /** The largest payload of an entry, in bytes: what one drain may gather. */

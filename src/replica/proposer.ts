@@ -4,8 +4,8 @@ import { type ByteRange, viewOf } from '../protocol/bytes.js';
 import type { RefusalReason } from '../protocol/frames.js';
 import type { Admission } from './admission.js';
 import type { LeaseExpiry } from './leases/lease-expiry.js';
+import type { ReplicaParts } from './parts.js';
 import type { Proposals } from './proposals.js';
-import type { ReplicaParts } from './replica.js';
 import { nobody, type Origin, type Replies } from './replies.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
 

@@ -8,8 +8,8 @@
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
 import { looksMax, pageLooks } from '../store/queries/range-read.js';
+import type { ReplicaParts } from './parts.js';
 import { answerRead, type ReadRequest } from './read-answer.js';
-import type { ReplicaParts } from './replica.js';
 import type { Origin, Replies } from './replies.js';
 
 interface Read extends ReadRequest {

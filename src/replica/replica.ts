@@ -28,7 +28,7 @@ import { Forwards } from './forwards.js';
 import type { Gauges } from './gauges.js';
 import { LeaseExpiry } from './leases/lease-expiry.js';
 import { LockNotifier } from './leases/lock-notifier.js';
-import type { ReplicaLimits, ReplicaOptions, ReplicaParts } from './parts.js';
+import type { ReplicaOptions } from './parts.js';
 import { Proposals } from './proposals.js';
 import { Proposer } from './proposer.js';
 import { Reads } from './reads.js';
@@ -42,8 +42,6 @@ import { decodeMessage, encodeMessage, type MessageSource } from './wire.js';
 
 /** Bytes of one part of a snapshot, or the longest entry if that is less. */
 const snapshotPartBytes = 2 ** 20;
-
-export type { ReplicaLimits, ReplicaOptions, ReplicaParts };
 
 export class Replica {
   readonly #options: ReplicaOptions;

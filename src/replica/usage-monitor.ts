@@ -2,37 +2,17 @@
  * How full a node is: its store, its memory and its disk. It warns early, makes room on its disk,
  * and tells the other nodes when it is short of room. The leader acts on that (`admission.ts`).
  */
+
 import type { NodeId } from '../raft/index.js';
 import type { DiskUsage } from '../storage/storage.js';
 import { storeBytesDefault } from '../store/capacity.js';
-import type { ReplicaOptions } from './replica.js';
+import type { ReplicaOptions } from './parts.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
+import type { Resource } from './usage-warning.js';
 
 /** What a node lacks. `relief`: room on its disk, which a snapshot may be about to make. */
 export const shortage = { none: 0, relief: 1, disk: 2, memory: 3 } as const;
 export type Shortage = (typeof shortage)[keyof typeof shortage];
-
-/** What can be full: the bytes of the store, its keys, and the memory and the disk of a node. */
-export type Resource = 'bytes' | 'keys' | 'memory' | 'disk';
-
-/** A resource has reached 80 %. */
-export interface UsageWarning {
-  readonly resource: Resource;
-  /** How much of it is in use. At 1, new data is refused. */
-  readonly usedRatio: number;
-}
-
-/** What a node tells its supervisor of it. */
-export interface UsageNotice extends UsageWarning {
-  readonly kind: 'store-nearly-full';
-  readonly nodeId: NodeId;
-}
-
-export interface UsageOptions {
-  /** One word for each slot, with its `Shortage`. Absent: a node knows only its own. */
-  readonly shortages?: SharedArrayBuffer | undefined;
-  readonly onWarning?: ((notice: UsageNotice) => void) | undefined;
-}
 
 const warningRatio = 0.8;
 /** A resource must fall below this before it warns again. */

@@ -2,7 +2,7 @@
 import test from 'ava';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import type { Raft } from '../../src/raft/index.js';
-import type { ReplicaLimits } from '../../src/replica/replica.js';
+import type { ReplicaLimits } from '../../src/replica/parts.js';
 import { Checkpoint } from '../../src/replica/snapshots/checkpoint.js';
 import { ExportJob } from '../../src/replica/snapshots/export-job.js';
 import { createMemory, openMemoryStorage } from '../../src/storage/index.js';

@@ -33,7 +33,7 @@ import {
   ExportJob,
   type ExportJobOptions,
 } from '../snapshots/export-job.js';
-import type { UsageNotice } from '../usage-monitor.js';
+import type { UsageNotice } from '../usage-warning.js';
 import { loadMachine } from './machine-module.js';
 import {
   isStorageFailure,

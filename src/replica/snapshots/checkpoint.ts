@@ -9,7 +9,7 @@
 import type { StateSnapshot } from '../../protocol/snapshot-format.js';
 import type { SnapshotSink, StorageResult } from '../../storage/storage.js';
 import { keyPaddingBytes } from '../../store/capacity.js';
-import type { ReplicaParts } from '../replica.js';
+import type { ReplicaParts } from '../parts.js';
 import type { ExportJob } from './export-job.js';
 
 /**

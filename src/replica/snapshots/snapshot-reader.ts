@@ -3,7 +3,7 @@ import { bytesOf, type SnapshotReader } from '../../protocol/snapshot-format.js'
 import type { Storage } from '../../storage/storage.js';
 import { reserveStoreMemory } from '../../store/memory/memory.js';
 import { StateMachine } from '../../store/state-machine.js';
-import type { ReplicaParts } from '../replica.js';
+import type { ReplicaParts } from '../parts.js';
 
 /** Bytes of a snapshot that are read at once. */
 const restoreBytes = 2 ** 20;
