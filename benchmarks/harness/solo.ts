@@ -3,8 +3,8 @@
  * its frames, the state machine and the answers are those of a replica; only Raft is not there.
  */
 
-import type { ActorContext, Behavior } from '../../src/actor/actor.js';
 import { runActor } from '../../src/actor/actor.js';
+import type { ActorContext, Behavior } from '../../src/actor/behavior.js';
 import type { Frame } from '../../src/actor/mailbox/mailbox.js';
 import { clientFrame, leaderHintBytes, readHeaderBytes } from '../../src/protocol/frames.js';
 import { answerRead } from '../../src/replica/read-answer.js';

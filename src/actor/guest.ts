@@ -21,15 +21,11 @@ import {
 import { type Clock, mainProcess, systemClock } from '../clock.js';
 import { type ErrorRecord, packError, unpackError } from '../errors.js';
 import { checkOption, type Option } from '../options.js';
-import {
-  type ActorContext,
-  type ActorRecord,
-  type Behavior,
-  LiveContext,
-  throwUncaught,
-} from './actor.js';
+import { throwUncaught } from './actor.js';
+import type { ActorContext, Behavior } from './behavior.js';
 import { exposeControl } from './control.js';
 import { rejected } from './failure.js';
+import { type ActorRecord, LiveContext } from './live-context.js';
 import type { Loop } from './loop.js';
 import { messageActor } from './messages/message-actor.js';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from './space.js';

@@ -9,10 +9,11 @@
 import { constants, runInThisContext } from 'node:vm';
 import { Worker } from 'node:worker_threads';
 import { packError } from '../errors.js';
-import { type IncarnationEnd, type LodgerRecord, lodge, type StartActor } from './actor.js';
+import { type IncarnationEnd, type LodgerRecord, lodge } from './actor.js';
+import type { StartActor } from './behavior.js';
 import type { Loop } from './loop.js';
 import type { Inheritance } from './supervisor/preloads.js';
-import { entryFor } from './supervisor/thread.js';
+import { entryFor } from './supervisor/thread-entry.js';
 
 type OnEnd = (word: IncarnationEnd) => void;
 

@@ -7,9 +7,12 @@
  */
 import '../disposal.js';
 
-export { type ActorContext, type Behavior, runActor, type StartActor } from './actor.js';
+export { runActor } from './actor.js';
+export type { ActorContext, Behavior, StartActor } from './behavior.js';
 export type { ControlMethods } from './control.js';
+export type * from './down-notice.js';
 export { type Guest, type GuestPort, openGuest, type StartGuest } from './guest.js';
+export type { ActorCounters } from './live-context.js';
 export type {
   Lane,
   LinkCounters,
@@ -30,7 +33,8 @@ export type {
   AskOptions as CallOptions,
 } from './messages/wait.js';
 export { type ActorId, supervisorId } from './space.js';
-export type { Child, ChildSpec, ChildState, RestartType } from './supervisor/child.js';
+export type { Child, ChildState } from './supervisor/child.js';
+export type { ChildSpec, RestartType } from './supervisor/child-spec.js';
 export { type ActorName, Supervisor } from './supervisor/supervisor.js';
 export type * from './supervisor/supervisor-event.js';
 export type { Backoff, Strategy, SupervisorOptions } from './supervisor/supervisor-options.js';

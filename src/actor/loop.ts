@@ -8,7 +8,7 @@
  * waits for the doorbell that its actors share.
  */
 import { afterInput, type Cancel, nextTick, type Timer } from '../clock.js';
-import type { Behavior } from './actor.js';
+import type { Behavior } from './behavior.js';
 import type { Mailbox } from './mailbox/mailbox.js';
 import { type ActorId, ringReason, type Space } from './space.js';
 

@@ -1,7 +1,7 @@
 /** The events of a cluster: past-tense facts, plain data, `at` in ms of its clock. */
 import { channel } from 'node:diagnostics_channel';
 import { debuglog } from 'node:util';
-import type { DownReason } from '../actor/supervisor/supervisor-event.js';
+import type { DownReason } from '../actor/down-notice.js';
 import type { NodeId } from '../raft/index.js';
 import type { UsageWarning } from '../replica/usage-warning.js';
 

@@ -1,8 +1,8 @@
 /** What the thread of each node is started with, from the options of the cluster. */
 import { existsSync, statSync } from 'node:fs';
-import type { StartActor } from '../actor/actor.js';
+import type { StartActor } from '../actor/behavior.js';
 import { type Host, HostThread, hostHere, importHere } from '../actor/host.js';
-import type { ChildSpec } from '../actor/supervisor/child.js';
+import type { ChildSpec } from '../actor/supervisor/child-spec.js';
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { builtFile } from '../built-file.js';
 import { calendarMs } from '../clock.js';

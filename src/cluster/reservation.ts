@@ -7,7 +7,6 @@ import { noAddressSpace } from '../lazy-memory.js';
 import { addressSpaceLeft } from '../storage/memory/address-space.js';
 import { memoryBytesFor, snapshotBytesFor } from '../store/capacity.js';
 import { memoryBytesMax } from '../store/memory/memory.js';
-import type { ClusterOptions, ResolvedOptions } from './options.js';
 
 const mebi = 2 ** 20;
 /** V8 reserves 512 MiB for the code of each thread. A node has a few MiB. */
@@ -19,6 +18,24 @@ const shareOfCluster = 2 / 3;
 /** The default of `storeBytesMax` is never less. */
 const storeBytesMin = 4 * mebi;
 
+/** The limits that may be lowered. */
+interface Limits {
+  readonly storeBytesMax: number;
+  readonly snapshotBytesMax: number;
+  readonly logBytesMax: number;
+  readonly checkpointBytes: number;
+  readonly historyBytesMax: number;
+}
+
+/** The options of a cluster that decide how much it reserves. */
+interface Sizes extends Limits {
+  readonly nodes: readonly string[];
+  readonly threads: number;
+  readonly dataDir: object | undefined;
+  readonly entryBytesMax: number;
+  readonly historyBytes: number;
+}
+
 /** The longest that the shared memories of a node can get. */
 export interface Reservation {
   readonly memoryBytes: number;
@@ -27,7 +44,7 @@ export interface Reservation {
 }
 
 /** Without a limit a node can hold any store, even one that has more than its options allow. */
-export function reservationOf(options: ResolvedOptions): Reservation {
+export function reservationOf(options: Sizes): Reservation {
   if (isLimited()) return leastFor(options);
   return { memoryBytes: memoryBytesMax, snapshotBytes: snapshotBytesFor(2 ** 31) };
 }
@@ -41,11 +58,11 @@ export function threadLimits(): { readonly codeRangeSizeMb?: number } {
  * Lowers the limits that are not among the `given` options, until the cluster fits.
  * Throws `RAFT_OVERLOADED` if it never does: V8 ends the process if a thread finds no room.
  */
-export function withinAddressSpace(
-  options: ResolvedOptions,
-  given: ClusterOptions,
+export function withinAddressSpace<Options extends Sizes>(
+  options: Options,
+  given: Partial<Limits>,
   bytesLeft: number = addressSpaceLeft(),
-): ResolvedOptions {
+): Options {
   let fitted = options;
   for (
     let bytes = options.storeBytesMax;
@@ -59,11 +76,11 @@ export function withinAddressSpace(
   return fitted;
 }
 
-function loweredTo(
+function loweredTo<Options extends Sizes>(
   bytes: number,
-  options: ResolvedOptions,
-  given: ClusterOptions,
-): ResolvedOptions {
+  options: Options,
+  given: Partial<Limits>,
+): Options {
   const { entryBytesMax, historyBytes } = options;
   const storeBytesMax = given.storeBytesMax ?? bytes;
   const logBytesMin = Math.max(16 * entryBytesMax, 2 * (given.checkpointBytes ?? 0));
@@ -85,7 +102,7 @@ function isLimited(): boolean {
   return addressSpaceLeft() < Number.POSITIVE_INFINITY;
 }
 
-function leastFor(options: ResolvedOptions): Reservation {
+function leastFor(options: Sizes): Reservation {
   const { storeBytesMax } = options;
   const sessionBytes = Math.max(16 * mebi, Math.floor(storeBytesMax / 4));
   return {
@@ -94,7 +111,7 @@ function leastFor(options: ResolvedOptions): Reservation {
   };
 }
 
-function bytesOf(options: ResolvedOptions): number {
+function bytesOf(options: Sizes): number {
   const { nodes, threads, dataDir, logBytesMax, entryBytesMax } = options;
   const { memoryBytes, snapshotBytes } = leastFor(options);
   // A ring to each other node, and two for a client. Then the rows of the log.

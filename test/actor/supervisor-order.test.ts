@@ -1,6 +1,6 @@
 // Threads are the subject here: strategies, order, links and deaths of several actors.
 import test from 'ava';
-import type { ChildSpec } from '../../src/actor/supervisor/child.js';
+import type { ChildSpec } from '../../src/actor/supervisor/child-spec.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
 import { soak } from '../soak.js';

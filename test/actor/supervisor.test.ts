@@ -1,6 +1,6 @@
 // Threads are the subject here: how they are started, watched, hurt and ended.
 import test from 'ava';
-import type { ChildSpec } from '../../src/actor/supervisor/child.js';
+import type { ChildSpec } from '../../src/actor/supervisor/child-spec.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
 import { type Clock, systemClock } from '../../src/clock.js';

@@ -1,6 +1,6 @@
 /** Which table validates which public type. A new type of options gets a row here. */
 import { askOptions } from '../../../src/actor/messages/messenger.js';
-import { childSpec } from '../../../src/actor/supervisor/child.js';
+import { childSpec } from '../../../src/actor/supervisor/child-spec.js';
 import { supervisorOptions } from '../../../src/actor/supervisor/supervisor-options.js';
 import { methodOptions } from '../../../src/api/call-options.js';
 import { wantedOption } from '../../../src/client/open-clusters.js';

@@ -1,7 +1,7 @@
 /**
  * The behavior of actors that live on messages: one handler for each kind.
  */
-import type { ActorContext, Behavior } from '../actor.js';
+import type { ActorContext, Behavior } from '../behavior.js';
 import { rejected } from '../failure.js';
 import { actorRef, type Handlers } from './message.js';
 import type { Delivered } from './messenger.js';

@@ -7,11 +7,11 @@
 import type { Clock } from '../../clock.js';
 import { type ErrorRecord, type RaftError, unpackError } from '../../errors.js';
 import { abortSignal, checkOptions, decimal, type OptionTable, optional } from '../../options.js';
+import type { DownNotice } from '../down-notice.js';
 import { nodeDown, rejected } from '../failure.js';
 import type { LinkWriter } from '../mailbox/link.js';
 import type { Frame } from '../mailbox/mailbox.js';
 import type { ActorId } from '../space.js';
-import type { DownNotice } from '../supervisor/supervisor-event.js';
 import {
   type ActorRef,
   type AnswerTo,

@@ -1,73 +1,15 @@
 /**
  * A child of the supervisor: what it was asked to keep alive, across incarnations.
  */
-import type { ResourceLimits } from 'node:worker_threads';
-import {
-  decimal,
-  type Option,
-  type OptionTable,
-  oneOf,
-  optional,
-  text,
-  whole,
-} from '../../options.js';
+
+import type { DownNotice } from '../down-notice.js';
 import { nodeDown } from '../failure.js';
-import type { Host } from '../host.js';
+import type { ActorCounters } from '../live-context.js';
 import { type ActorRef, actorRef } from '../messages/message.js';
 import type { AskOptions } from '../messages/wait.js';
 import type { ActorId } from '../space.js';
-import type { Inheritance } from './preloads.js';
-import type { ActorCounters, DownNotice } from './supervisor-event.js';
+import type { ValidChildSpec } from './child-spec.js';
 import type { Thread, ThreadState } from './thread.js';
-
-/** `permanent`: always restarted; `transient`: unless it ended normally; `temporary`: never. */
-export type RestartType = 'permanent' | 'transient' | 'temporary';
-
-export interface ChildSpec {
-  /** The child's name, unique within its supervisor. */
-  readonly id: string;
-  /** The actor id, if it was allocated beforehand to connect it; default: a fresh one. */
-  readonly actor?: ActorId;
-  /** The module that calls `runActor`. */
-  readonly worker: URL;
-  /** The thread in which it lives. Default: its own. */
-  readonly host?: Host;
-  /** Default `permanent`. */
-  readonly restart?: RestartType;
-  /** What the actor finds as `context.data`; a function is called for each incarnation. */
-  readonly data?: unknown;
-  /** How long the start may take until the actor is ready, ms > 0. Default 30,000. */
-  readonly startTimeoutMs?: number;
-  /** How long the actor may take to close, ms >= 0; then its thread is ended. Default 5,000. */
-  readonly shutdownTimeoutMs?: number;
-  /** Limits of its JavaScript heap, as `node:worker_threads` has them. */
-  readonly resourceLimits?: ResourceLimits;
-  /** `execArgv` and `env` of its thread. Default: those of the thread of the supervisor. */
-  readonly inheritance?: Inheritance;
-}
-
-type MayBeAbsent = 'actor' | 'data' | 'host' | 'inheritance' | 'resourceLimits';
-
-/** A spec with its defaults. */
-export type ValidChildSpec = Required<Omit<ChildSpec, MayBeAbsent>> & Pick<ChildSpec, MayBeAbsent>;
-
-const anything: Option<unknown> = { expected: 'anything', accept: (value) => value };
-
-export const childSpec: OptionTable<ValidChildSpec> = {
-  id: text('a name'),
-  actor: optional(whole({ min: 1 })),
-  worker: {
-    expected: 'the URL of a module',
-    accept: (url) => (url instanceof URL ? url : undefined),
-  },
-  host: optional(anything as Option<Host>),
-  restart: { ...oneOf(['permanent', 'transient', 'temporary']), default: 'permanent' },
-  data: optional(anything),
-  startTimeoutMs: decimal({ min: Number.MIN_VALUE, default: 30_000 }),
-  shutdownTimeoutMs: decimal({ min: 0, default: 5_000 }),
-  resourceLimits: optional(anything as Option<ResourceLimits>),
-  inheritance: optional(anything as Option<Inheritance>),
-};
 
 /** `waiting`: dead, and a restart is due. */
 export type ChildState = Exclude<ThreadState, 'ended'> | 'waiting' | 'down';

@@ -8,11 +8,13 @@
  */
 import type { Clock } from '../../clock.js';
 import { unknownNode } from '../../options.js';
-import type { ActorRecord } from '../actor.js';
+import type { DownNotice, DownReason } from '../down-notice.js';
 import { stopped } from '../failure.js';
+import type { ActorRecord } from '../live-context.js';
 import type { ActorId, Space } from '../space.js';
-import { Group, ManagedChild, type RestartType, type ValidChildSpec } from './child.js';
-import type { ChildEvent, ChildNews, DownNotice, DownReason } from './supervisor-event.js';
+import { Group, ManagedChild } from './child.js';
+import type { RestartType, ValidChildSpec } from './child-spec.js';
+import type { ChildEvent, ChildNews } from './supervisor-event.js';
 import type { RestartLimits, Strategy } from './supervisor-options.js';
 import { Thread } from './thread.js';
 

@@ -1,29 +1,10 @@
 /** What a supervisor tells: deaths, events and counters. All of it is structured-cloneable. */
-import type { ErrorRecord } from '../../errors.js';
+
+import type { DownNotice } from '../down-notice.js';
+import type { ActorCounters } from '../live-context.js';
 import type { LinkCounters } from '../mailbox/link.js';
-import type { MailboxCounters } from '../mailbox/mailbox.js';
-import type { MessengerCounters } from '../messages/messenger.js';
 import type { ActorId } from '../space.js';
 import type { Child } from './child.js';
-
-/**
- * `normal`: it ended by itself or was told to stop. `crashed`: its thread was killed by the `crash`
- * verb, or vanished under a guest. `error`: an error was not caught, or the thread ended with an
- * exit code. `gave-up`: it died too often and is not restarted any more.
- */
-export type DownReason = 'normal' | 'crashed' | 'error' | 'gave-up';
-
-/** The death of an actor, for whoever watches it. */
-export interface DownNotice {
-  readonly kind: 'down';
-  readonly actor: ActorId;
-  readonly incarnation: number;
-  readonly reason: DownReason;
-  /** What it died of, where an error is known. */
-  readonly error?: ErrorRecord;
-}
-
-export type DownListener = (notice: DownNotice) => void;
 
 /** What happens to a child. */
 export type ChildNews =
@@ -51,12 +32,6 @@ export type LinkEvent = ({ readonly kind: 'connected' } | { readonly kind: 'disc
 };
 
 export type SupervisorEvent = ChildEvent | LinkEvent;
-
-/** What one actor counts, in one incarnation. */
-export interface ActorCounters {
-  readonly mailbox: MailboxCounters;
-  readonly messenger: MessengerCounters;
-}
 
 /** What the two ends of one link count, over all incarnations. */
 export interface LinkReport extends LinkCounters {

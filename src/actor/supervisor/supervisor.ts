@@ -7,10 +7,12 @@ import { type Clock, systemClock } from '../../clock.js';
 import { isRaftError, packError } from '../../errors.js';
 import { EventHub } from '../../events.js';
 import { anyList, checkOption, checkOptions, invalidValue } from '../../options.js';
-import { type ActorRecord, LiveContext, throwUncaught } from '../actor.js';
+import { throwUncaught } from '../actor.js';
 import { ControlClient } from '../control.js';
+import type { DownNotice } from '../down-notice.js';
 import { rejected, stopped } from '../failure.js';
 import { type GuestPort, guestLeft, receiveGuests } from '../guest.js';
+import { type ActorRecord, LiveContext } from '../live-context.js';
 import { Loop } from '../loop.js';
 import { envelopeBytes } from '../mailbox/envelope.js';
 import type { LinkMemory, LinkWriter, RingOptions } from '../mailbox/link.js';
@@ -18,9 +20,10 @@ import { Links } from '../mailbox/links.js';
 import type { Frame, Mailbox } from '../mailbox/mailbox.js';
 import type { Messenger } from '../messages/messenger.js';
 import { type ActorId, allocateSpace, Space, supervisorId } from '../space.js';
-import { type Child, type ChildSpec, childSpec, type ValidChildSpec } from './child.js';
+import type { Child } from './child.js';
+import { type ChildSpec, childSpec, type ValidChildSpec } from './child-spec.js';
 import { Children } from './children.js';
-import type { DownNotice, SupervisorCounters, SupervisorEvent } from './supervisor-event.js';
+import type { SupervisorCounters, SupervisorEvent } from './supervisor-event.js';
 import { ringOptions, type SupervisorOptions, supervisorOptions } from './supervisor-options.js';
 
 /** A child by its name, or any actor by its id. */

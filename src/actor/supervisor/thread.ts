@@ -5,35 +5,22 @@
  *     starting ──ready──▶ ready ──stop──▶ stopping ──▶ ended
  *         └──────────────── kill, an error, an exit ────▶
  */
+
 import { MessageChannel, Worker } from 'node:worker_threads';
 import { afterInput, type Clock } from '../../clock.js';
 import { isRaftError, packError, RaftError, unpackError } from '../../errors.js';
 import { messageWithFlag } from '../../permission.js';
-import type { ActorRecord, IncarnationEnd, WorkerRecord } from '../actor.js';
+import type { IncarnationEnd, WorkerRecord } from '../actor.js';
 import { type ControlCallOptions, ControlClient } from '../control.js';
+import type { DownNotice, DownReason } from '../down-notice.js';
 import { nodeDown, stopped } from '../failure.js';
 import type { Host } from '../host.js';
+import type { ActorRecord } from '../live-context.js';
 import type { Space } from '../space.js';
-import type { ValidChildSpec } from './child.js';
-import type { Inheritance } from './preloads.js';
-import type { DownNotice, DownReason } from './supervisor-event.js';
+import type { ValidChildSpec } from './child-spec.js';
+import { entryFor } from './thread-entry.js';
 
 export type ThreadState = 'starting' | 'ready' | 'stopping' | 'ended';
-
-/** With one of these options, a thread loads its first file as a module, even CommonJS. */
-const moduleOptions = /--(import|loader|experimental.(loader|default.type))/;
-
-/**
- * What a thread begins with. A thread inherits the options of its process, and with `--input-type`
- * it refuses to begin with a module in a file. So it gets a line of code that imports the worker.
- */
-export function entryFor(worker: URL, { execArgv }: Inheritance = {}): URL {
-  const options = `${execArgv ?? [process.execArgv, process.env['NODE_OPTIONS']]}`;
-  const isCommonJs = worker.pathname.endsWith('.cjs') && !moduleOptions.test(options);
-  if (worker.protocol === 'data:' || isCommonJs) return worker;
-  const source = `import ${JSON.stringify(worker.href)}`;
-  return new URL(`data:text/javascript,${encodeURIComponent(source)}`);
-}
 
 /** Where one incarnation runs. */
 interface Home {

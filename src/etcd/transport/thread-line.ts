@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events';
 import { existsSync } from 'node:fs';
 import { Worker } from 'node:worker_threads';
 import { Preloads } from '../../actor/supervisor/preloads.js';
-import { entryFor } from '../../actor/supervisor/thread.js';
+import { entryFor } from '../../actor/supervisor/thread-entry.js';
 import { builtFile } from '../../built-file.js';
 import type { Ended, GrpcLine, GrpcRequest, GrpcStream } from './line.js';
 import { bufferOf, type LineNews, type LineOrder, type Target } from './protocol.js';

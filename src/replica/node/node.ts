@@ -3,8 +3,8 @@
  * and joins mailbox, time and replica.
  */
 
-import type { ActorContext, Behavior } from '../../actor/actor.js';
 import { runActor } from '../../actor/actor.js';
+import type { ActorContext, Behavior } from '../../actor/behavior.js';
 import { nodeDown } from '../../actor/failure.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { actorRef } from '../../actor/messages/message.js';

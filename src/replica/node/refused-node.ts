@@ -3,7 +3,7 @@
  * and waits to be ended. To start again on a directory that forgot something would be worse than to
  * stay down.
  */
-import type { ActorContext, Behavior } from '../../actor/actor.js';
+import type { ActorContext, Behavior } from '../../actor/behavior.js';
 import { actorRef } from '../../actor/messages/message.js';
 import { supervisorId } from '../../actor/space.js';
 import { type ErrorRecord, packError } from '../../errors.js';

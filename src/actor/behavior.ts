@@ -1,0 +1,70 @@
+import type { ControlMethods } from './control.js';
+import type { DownListener, DownNotice } from './down-notice.js';
+import type { LinkWriter } from './mailbox/link.js';
+import type { Mailbox } from './mailbox/mailbox.js';
+import type { ActorRef } from './messages/message.js';
+import type { Messenger } from './messages/messenger.js';
+import type { ActorId, Space } from './space.js';
+
+/** The runtime, as an actor sees it. */
+export interface ActorContext<Data = unknown> {
+  readonly id: ActorId;
+  readonly incarnation: number;
+  readonly space: Space;
+  readonly mailbox: Mailbox;
+  readonly data: Data;
+  /** Behind `tell` and `ask`. A raw behavior that uses these hands it the frames of messages. */
+  readonly messenger: Messenger;
+  /** See `Messenger.tell`. */
+  readonly tell: Messenger['tell'];
+  /** See `Messenger.ask`. */
+  readonly ask: Messenger['ask'];
+  /** The link to a peer, as long as the two are connected. The supervisor is peer 0. */
+  link(peer: ActorId): LinkWriter | undefined;
+  /** Who is connected, the supervisor not counted. */
+  peers(): ActorId[];
+  /** Has `listener` called at every death of a connected peer, until disposed. */
+  monitor(peer: ActorRef | ActorId, listener: DownListener): Disposable;
+  /** Has the behavior's `turn` called soon: for work that no frame announces, as a timer's. */
+  wake(): void;
+  /** Ends this actor: normally, or with an error that its monitors and its supervisor see. */
+  exit(reason?: Error): void;
+}
+
+/** What an actor does. `turn` runs to completion; nothing else of the actor runs meanwhile. */
+export interface Behavior {
+  /**
+   * Drains and releases `context.mailbox`, and does what there is to do. Returns true if there is
+   * more to do at once. If mail is left or comes later, another turn follows by itself. If it
+   * throws, the actor ends.
+   */
+  turn(): boolean;
+  /**
+   * When the actor needs a turn even if no mail comes: a time of `space.clock`, in ms. Called after
+   * each turn. Default: never.
+   */
+  dueMs?(): number;
+  /** What the supervisor's side may call by name, see `Child.call`. */
+  readonly control?: ControlMethods;
+  /** A peer was connected after the start. */
+  linkAttached?(peer: ActorId): void;
+  /** A peer was disconnected: its `LinkWriter` refuses from now on. */
+  linkDetached?(peer: ActorId): void;
+  /** A connected peer has died; its successor, if it gets one, has the same id. */
+  peerDown?(notice: DownNotice): void;
+  /**
+   * The actor is stopped: what it has to do first, within the shutdown time of its child spec. What
+   * it sends now, and what nobody has read yet, may be dropped as that of a dead actor.
+   */
+  close?(): void | Promise<void>;
+  /**
+   * Called when the actor is killed but its thread goes on. It frees what the actor holds, and does
+   * nothing else. The successor starts afterwards.
+   */
+  abandon?(): void | Promise<void>;
+}
+
+/** Makes the behavior of one incarnation. */
+export type StartActor<Data = unknown> = (
+  context: ActorContext<Data>,
+) => Behavior | Promise<Behavior>;

@@ -1,0 +1,22 @@
+/** How the death of an actor is told. */
+import type { ErrorRecord } from '../errors.js';
+import type { ActorId } from './space.js';
+
+/**
+ * `normal`: it ended by itself or was told to stop. `crashed`: its thread was killed by the `crash`
+ * verb, or vanished under a guest. `error`: an error was not caught, or the thread ended with an
+ * exit code. `gave-up`: it died too often and is not restarted any more.
+ */
+export type DownReason = 'normal' | 'crashed' | 'error' | 'gave-up';
+
+/** The death of an actor, for whoever watches it. */
+export interface DownNotice {
+  readonly kind: 'down';
+  readonly actor: ActorId;
+  readonly incarnation: number;
+  readonly reason: DownReason;
+  /** What it died of, where an error is known. */
+  readonly error?: ErrorRecord;
+}
+
+export type DownListener = (notice: DownNotice) => void;
