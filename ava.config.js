@@ -1,8 +1,3 @@
-import { _testOnlyReplaceWorkerPath as startInstead } from './node_modules/ava/lib/fork.js';
-
-// Every test file has a process of its own, which starts faster if ava is one file (build.js).
-startInstead(new URL('dist/ava/worker.js', import.meta.url));
-
 /** Long tests run first, so that no core waits for one of them at the end. */
 const long = /\/test\/(?:lab|cli|cluster|store|web|package)\b/;
 

@@ -3,7 +3,6 @@
  *
  *     dist/workers/replica-*  a node as one script with its bytecode (`src/replica/node/node-script.ts`)
  *     dist/web/               the pages
- *     dist/ava/worker.js      what ava starts for every test file: one file instead of 300
  *     lib/                    the same program as the package has it, with types and source maps
  *     examples/*.js           the examples, because Node.js runs no TypeScript in node_modules
  *
@@ -12,7 +11,6 @@
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, relative } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { writeDeclarations } from './build/declarations.js';
 import { noticeComment, noticeFile, packagesIn } from './build/notices.js';
@@ -158,23 +156,6 @@ function buildPages(outdir) {
   return bundle({ ...pages, ...small, outdir, logLevel: 'warning' }, ['.']);
 }
 
-function buildAvaWorker() {
-  const folder = fileURLToPath(new URL('../lib/worker', import.meta.resolve('ava')));
-  return build({
-    ...common,
-    entryPoints: [`${folder}/base.js`],
-    outfile: 'dist/ava/worker.js',
-    // Packages in CommonJS ask for the modules of Node.js with `require`.
-    banner: {
-      js:
-        "import { createRequire as makeRequire } from 'node:module';" +
-        'const require = makeRequire(import.meta.url);',
-    },
-    // `import test from 'ava'` loads these as well, and must find the same state there.
-    external: [`${folder}/*.cjs`],
-  });
-}
-
 async function buildLibrary() {
   const outfile = 'lib/workers/replica-bundle.js';
   await bundle({ ...published, ...short, entryPoints: ['dist/workers/replica.js'], outfile });
@@ -231,7 +212,6 @@ await Promise.all([
   buildNode('lib', short),
   buildPages('dist/web'),
   buildPages('lib/web'),
-  buildAvaWorker(),
   buildLibrary(),
 ]);
 writeDeclarations(entries);
