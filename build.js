@@ -1,7 +1,7 @@
 /**
  * Bundles what the compiler has left in dist/. `npm run build` runs it.
  *
- *     dist/workers/replica-*  a node as one script with its bytecode (`src/replica/node/node-script.ts`)
+ *     dist/workers/replica-*  a node as one script (`src/replica/node/node-script.ts`)
  *     dist/web/               the pages
  *     lib/                    the same program as the package has it, with types and source maps
  *     examples/*.js           the examples, because Node.js runs no TypeScript in node_modules
@@ -15,7 +15,6 @@ import { build } from 'esbuild';
 import { writeDeclarations } from './build/declarations.js';
 import { noticeComment, noticeFile, packagesIn } from './build/notices.js';
 import { compactMap } from './build/source-map.js';
-import { writeBytecode } from './dist/src/replica/node/node-script.js';
 
 /** @typedef {import('esbuild').BuildOptions} BuildOptions */
 
@@ -126,12 +125,11 @@ async function bundle(options, alsoOf = []) {
  * @param {BuildOptions} options
  */
 async function buildNode(folder, options) {
-  const outfile = `${folder}/workers/replica-script.js`;
   await bundle({
     ...published,
     ...options,
     entryPoints: ['dist/src/replica/node/node.js'],
-    outfile,
+    outfile: `${folder}/workers/replica-script.js`,
     format: 'cjs',
     banner: { js: "(function (module, require, importModule) { 'use strict';" },
     footer: { js: '})' },
@@ -142,8 +140,6 @@ async function buildNode(folder, options) {
     entryPoints: ['dist/workers/replica-start.js'],
     outfile: `${folder}/workers/replica-start.cjs`,
   });
-  // V8 measures no coverage of bytecode from a file.
-  if (folder === 'lib' || !process.argv.includes('--maps')) writeBytecode(outfile);
 }
 
 /**
@@ -206,7 +202,15 @@ function copyExamples() {
   }
 }
 
+/** What `balsa compile` has left is for an earlier script. */
+function removeBytecode() {
+  for (const name of readdirSync('dist/workers')) {
+    if (name.endsWith('.bytecode')) rmSync(`dist/workers/${name}`);
+  }
+}
+
 rmSync('lib', { recursive: true, force: true });
+removeBytecode();
 await Promise.all([
   buildNode('dist', {}),
   buildNode('lib', short),

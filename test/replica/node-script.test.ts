@@ -10,16 +10,6 @@ import { directoryOf } from '../directory.js';
 const run = promisify(execFile);
 const quoted = (path: string): string => JSON.stringify(builtFile(path));
 
-test('V8 accepts the bytecode of the build', async (t) => {
-  // A process of its own, because the flags of the test runner may differ from those of the build.
-  const program = `const { openScript } = await import(${quoted('src/replica/node/node-script.js')});
-    console.log(String(openScript('lib/workers/replica-script.js').cachedDataRejected));`;
-
-  const { stdout } = await run(process.execPath, ['--input-type=module', '-e', program]);
-
-  t.is(stdout, 'false\n');
-});
-
 const changes: Record<string, (paths: { script: string; bytecode: string }) => void> = {
   missing: ({ bytecode }) => rmSync(bytecode),
   empty: ({ bytecode }) => writeFileSync(bytecode, ''),

@@ -1,12 +1,13 @@
 /**
  * The code of a node as one script, and the bytecode that V8 makes of it.
  *
- * Each thread has to compile what it runs, and that takes a third of the start of a node. So the
- * build and `balsa compile` leave the bytecode in a file beside the script:
+ * Each thread has to compile what it runs, and that takes a third of the start of a node. So
+ * `balsa compile` leaves the bytecode in a file beside the script:
  *
  *     | u32 checksum of script and bytecode | bytecode |
  *
- * Bytecode fits only one version of Node.js. A thread that finds none compiles the script itself.
+ * Bytecode fits only one version of Node.js, so the package has none. A thread that finds none
+ * compiles the script itself.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';

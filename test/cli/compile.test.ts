@@ -1,0 +1,47 @@
+/** `balsa compile`, on a copy of the package: in the checkout it would change other tests. */
+import { cpSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { builtFile } from '../../src/built-file.js';
+import { emptyProject, filesIn, link, manifest, root, run } from '../package/project.js';
+
+function copyOfPackage(t: ExecutionContext): string {
+  const cwd = emptyProject(t);
+  for (const name of ['lib', 'package.json']) {
+    cpSync(join(root, name), join(cwd, name), { recursive: true });
+  }
+  for (const name of Object.keys(manifest.dependencies)) link(cwd, name);
+  return cwd;
+}
+
+function bytecodeIn(folder: string): string[] {
+  return filesIn(join(folder, 'lib')).filter((name) => name.endsWith('.bytecode'));
+}
+
+test('the build makes no bytecode; balsa compile makes one that V8 accepts', async (t) => {
+  const cwd = copyOfPackage(t);
+  const nodeScript = JSON.stringify(builtFile('src/replica/node/node-script.js'));
+  const program = `const { openScript } = await import(${nodeScript});
+    const { createCluster } = await import('balsa');
+    const cluster = await createCluster({ size: 1 });
+    const { cachedDataRejected } = openScript('lib/workers/replica-script.js');
+    console.log(JSON.stringify([cachedDataRejected, await cluster.increment('k')]));
+    await cluster.close();`;
+  t.deepEqual(bytecodeIn(cwd), []);
+
+  const compiled = await run(cwd, process.execPath, 'lib/src/cli/main.js', 'compile');
+
+  t.is(bytecodeIn(cwd).length, 1);
+  t.regex(compiled.stdout, /^wrote .*my app.lib.workers.replica-script\.js\..*\.bytecode\n$/);
+  const { stdout } = await run(cwd, process.execPath, '--input-type=module', '-e', program);
+  t.is(stdout, '[false,1]\n');
+});
+
+test('balsa compile says why it has saved nothing, and that balsa works without it', async (t) => {
+  const cwd = copyOfPackage(t);
+  rmSync(join(cwd, 'lib/workers/replica-script.js'));
+
+  await t.throwsAsync(run(cwd, process.execPath, 'lib/src/cli/main.js', 'compile'), {
+    message: /RAFT_STORAGE_FAILED: the bytecode was not saved: ENOENT.*works without it/,
+  });
+});
