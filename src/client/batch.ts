@@ -6,6 +6,9 @@
  *                      ^               │ refusal, silence, death of the node
  *                      └───────────────┘
  *
+ * `Batcher` fills a batch, seals it and hands it to `Requests`, which owns it from then on. How the
+ * batch travels is its `Delivery`, which only `Sender` changes.
+ *
  * The bytes stay with the client until the batch is settled, so that a repeat carries the same
  * bytes and the same serial numbers, and is applied once (dissertation §6.3).
  */
@@ -13,14 +16,13 @@
 import { Attempts } from '../api/write-outcome.js';
 import type { FailedOutcome } from '../errors.js';
 import type { Prng } from '../prng.js';
+import { BatchWriter } from '../protocol/batch-writer.js';
+import { batchHeaderBytes } from '../protocol/command.js';
 import type { Consistency, RefusalReason } from '../protocol/frames.js';
 import type { NodeId } from '../raft/index.js';
-import type { CommandAnswer } from './answers.js';
 
 export type Resolve = (value: unknown) => void;
 export type Reject = (reason: unknown) => void;
-
-export type BatchState = 'open' | 'queued' | 'sent' | 'settled';
 
 /** What all calls of a batch have in common. */
 export interface BatchOptions {
@@ -46,6 +48,9 @@ export interface LastWord {
 const noBytes = Buffer.alloc(0);
 const noCalls: never[] = [];
 
+/** The header of a batch without a session. `Sender` stamps the real one before each attempt. */
+export const unstamped = { clientId: 0, firstSerial: 0, lowestSerial: 0 } as const;
+
 export class Batch {
   readonly options: BatchOptions;
   readonly deadlineMs: number;
@@ -55,7 +60,7 @@ export class Batch {
   byteLength = 0;
   /** Commands or keys in the body. */
   commands = 0;
-  state: BatchState = 'open';
+  isSettled = false;
   /** Listens to the signal of the calls until the batch is settled. */
   abortListener: Disposable | undefined;
 
@@ -69,34 +74,9 @@ export class Batch {
   isOfSets = true;
   /** The session that this batch opens. Such a batch belongs to no call. */
   registers: ClientSession | undefined;
-
-  /**
-   * The session that gave the serial numbers; `undefined` until the first attempt, and for reads.
-   */
-  session: ClientSession | undefined;
-  firstSerial = 0;
-  /** Nobody knows whether it was done. Its answer is kept by the nodes as long as there is room. */
-  isInDoubt = false;
-  /** What the nodes say about it when they are asked again. */
-  answers: Promise<readonly CommandAnswer[]> | undefined;
-
-  /** The current attempt: its request id, and which life of which node has it. */
-  requestId = 0;
-  slot = -1;
-  nodeId: NodeId = '';
-  incarnation = 0;
-  sentAtMs = 0;
-  attempts = 0;
-  refusals = 0;
-  /** Request ids of earlier attempts. An answer to one of them counts, too. */
-  readonly earlierIds: number[] = [];
-  /** Attempts that may have had an effect, or may still have one. */
-  readonly doubts: Attempts = new Attempts();
-  /** A frame took the detour. The network may deliver a copy of it even after a refusal. */
-  isDetoured = false;
-  lastWord: LastWord | undefined;
   /** The parts of a read's answer that have arrived. */
   fragments: Fragments | undefined;
+  readonly delivery: Readonly<Delivery> = new Delivery();
 
   constructor(options: BatchOptions, memory: Buffer, deadlineMs: number) {
     this.options = options;
@@ -114,7 +94,7 @@ export class Batch {
   get failedOutcome(): FailedOutcome {
     if (this.options.isRead) return 'rejected';
     // An earlier call may have done the write of this name, even in another process.
-    return this.options.serial === undefined ? this.doubts.outcome : 'unknown';
+    return this.options.serial === undefined ? this.delivery.doubts.outcome : 'unknown';
   }
 
   /** A settled batch may live on: in an error, or in a queue behind one that is in doubt. */
@@ -128,11 +108,50 @@ export class Batch {
     this.resolves = noCalls;
     this.rejects = noCalls;
   }
+}
 
-  /** A node has said that the current attempt had no effect. */
-  clearDoubt(): void {
-    if (!this.isDetoured) this.doubts.refused();
-  }
+/** A batch of one command that the client itself sends: a registration, or a claim. */
+export function batchOfOne(
+  options: BatchOptions,
+  deadlineMs: number,
+  { code, key = '' }: { readonly code: number; readonly key?: string },
+): Batch {
+  const memory = Buffer.allocUnsafeSlow(batchHeaderBytes + 24 + 3 * key.length);
+  const writer = new BatchWriter();
+  writer.reset(memory);
+  writer.add(code, key, undefined, key === '' ? undefined : []);
+  const batch = new Batch(options, memory, deadlineMs);
+  batch.byteLength = writer.finish(unstamped);
+  batch.commands = 1;
+  return batch;
+}
+
+/** How a batch travels: its serial numbers and its attempts. Only `Sender` changes it. */
+export class Delivery {
+  /** The session that gave the serial numbers. Absent until the first attempt, and for reads. */
+  session: ClientSession | undefined;
+  firstSerial = 0;
+  /** The batch has failed, and may have been done. The nodes keep its answer while they can. */
+  isInDoubt = false;
+
+  /** False while the batch waits in its outbox. */
+  isSent = false;
+  /** The current attempt: its request id, and which incarnation of which node has it. */
+  requestId = 0;
+  slot = -1;
+  nodeId: NodeId = '';
+  incarnation = 0;
+  sentAtMs = 0;
+
+  attempts = 0;
+  refusals = 0;
+  /** Request ids of earlier attempts. An answer to one of them counts, too. */
+  earlierIds: number[] | undefined;
+  /** Attempts that may have had an effect, or may still have one. */
+  readonly doubts: Attempts = new Attempts();
+  /** A frame took the detour. The network may deliver a copy of it even after a refusal. */
+  isDetoured = false;
+  lastWord: LastWord | undefined;
 }
 
 /** The parts of one read's answer, put together in any order. */
@@ -221,17 +240,17 @@ export class WaitingBatches {
   }
 }
 
-function isSettled({ state }: Batch): boolean {
-  return state === 'settled';
+function isSettled(batch: Batch): boolean {
+  return batch.isSettled;
 }
 
-/** A queue closes the gap at its front when it has this many empty places. */
+/** A queue closes the gap at its front when it has this many empty slots. */
 const emptyMax = 1_024;
 
 /** A queue that skips batches which are over: by default, those that were settled. */
 export class BatchQueue {
   readonly #isOver: (batch: Batch) => boolean;
-  /** Places at the front become empty when their batch is taken, so that nothing keeps it alive. */
+  /** Slots at the front become empty when their batch is taken, so that nothing keeps it alive. */
   #batches: (Batch | undefined)[] = [];
   #first = 0;
 
@@ -250,6 +269,16 @@ export class BatchQueue {
       batch = this.#batches[this.#first];
     }
     return batch;
+  }
+
+  /** Empties the queue, and returns its batches. */
+  takeAll(): Batch[] {
+    const batches: Batch[] = [];
+    for (let batch = this.peek(); batch; batch = this.peek()) {
+      batches.push(batch);
+      this.shift();
+    }
+    return batches;
   }
 
   shift(): void {
@@ -281,7 +310,7 @@ export class ClientSession {
   /** The registration that is under way. */
   registration: Batch | undefined;
   readonly #serialWindowMax: number;
-  readonly #numbered = new BatchQueue((batch) => isSettled(batch) && !batch.isInDoubt);
+  readonly #numbered = new BatchQueue((batch) => isSettled(batch) && !batch.delivery.isInDoubt);
   #next = 1;
 
   constructor(serialWindowMax: number, name = '') {
@@ -293,7 +322,7 @@ export class ClientSession {
   get lowestSerial(): number {
     // Only the caller knows what it may repeat, so the nodes remember as much as they can.
     if (this.name !== '') return 0;
-    return this.#numbered.peek()?.firstSerial ?? this.#next;
+    return this.#numbered.peek()?.delivery.firstSerial ?? this.#next;
   }
 
   /**
@@ -304,60 +333,18 @@ export class ClientSession {
     for (;;) {
       const underWay = this.#next - this.lowestSerial;
       if (underWay === 0 || underWay + commands <= this.#serialWindowMax) return true;
-      const oldest = this.#numbered.peek();
-      if (oldest?.isInDoubt !== true) return false;
-      oldest.isInDoubt = false;
+      if (this.#numbered.peek()?.delivery.isInDoubt !== true) return false;
+      // New calls matter more than the answer that `settle()` might ask for.
+      this.#numbered.shift();
     }
   }
 
-  /** Gives a batch its serial numbers. It keeps them in all attempts. */
-  number(batch: Batch): void {
-    batch.session = this;
-    batch.firstSerial = batch.options.serial ?? this.#next;
-    if (this.name !== '') return;
+  /** Gives out the serial numbers of a batch, and returns the first one. */
+  number(batch: Batch): number {
+    const first = batch.options.serial ?? this.#next;
+    if (this.name !== '') return first;
     this.#next += batch.commands;
     this.#numbered.push(batch);
-  }
-}
-
-/** Bytes of the memory that batches are encoded in; a longer one gets memory of its own. */
-const pooledBytes = 2 ** 16;
-/** Free buffers that are kept: 4 MiB. */
-const freeMax = 64;
-/** A batch below this share of its memory is moved to memory of its size. */
-const movedShare = 4;
-/** Small batches are moved only while more buffers than this are in use. */
-const unmovedMax = 4;
-
-/** Buffers to encode in, used again and again. */
-export class BatchPool {
-  readonly #free: Buffer[] = [];
-  #lent = 0;
-
-  take(): Buffer {
-    this.#lent += 1;
-    return this.#free.pop() ?? Buffer.allocUnsafeSlow(pooledBytes);
-  }
-
-  give(memory: Buffer): void {
-    if (memory.length !== pooledBytes) return;
-    this.#lent = Math.max(0, this.#lent - 1);
-    if (this.#free.length < freeMax) this.#free.push(memory);
-  }
-
-  clear(): void {
-    this.#free.length = 0;
-  }
-
-  /**
-   * Replaces a buffer that is far too large for its content, because thousands of small batches may
-   * wait.
-   */
-  fit(batch: Batch): void {
-    const { memory, byteLength } = batch;
-    const isSpare = memory.length === pooledBytes && this.#lent <= unmovedMax;
-    if (isSpare || byteLength * movedShare > memory.length) return;
-    batch.memory = Buffer.from(memory.subarray(0, byteLength));
-    this.give(memory);
+    return first;
   }
 }

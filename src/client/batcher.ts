@@ -16,7 +16,7 @@ import { batchHeaderBytes, op, opName } from '../protocol/command.js';
 import { commandsMaxOf } from '../protocol/custom-machine.js';
 import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
 import type { Value } from '../protocol/value.js';
-import { Batch, type BatchOptions, type Reject, type Resolve } from './batch.js';
+import { Batch, type BatchOptions, type Reject, type Resolve, unstamped } from './batch.js';
 import { overloaded, stopped, tooLarge } from './failure.js';
 import type { Requests } from './requests.js';
 
@@ -36,7 +36,7 @@ const calls = tracingChannel<unknown, { readonly operation: string; readonly key
 
 /** The writes of a client, or its reads. A call that is refused leaves no trace. */
 export class Batcher {
-  /** The terms of calls without options. */
+  /** The options of calls without options. */
   readonly options: BatchOptions;
   readonly #writer: BatchWriter;
   readonly #requests: Requests;
@@ -67,8 +67,8 @@ export class Batcher {
   }
 
   /**
-   * Adds a call of one command to the open batch, if that has the same terms. `code` is one of
-   * `op`, and `numbers` are its terms.
+   * Adds a call of one command to the open batch, if that has the same options. `code` is one of
+   * `op`, and `numbers` are its arguments.
    */
   add<T>(
     options: BatchOptions,
@@ -152,7 +152,7 @@ export class Batcher {
     const batch = this.#batch;
     this.#batch = undefined;
     if (batch === undefined) return;
-    this.#requests.pendingCalls -= batch.codes.length;
+    this.#requests.countCalls(-batch.codes.length);
     for (const reject of batch.rejects) reject(failureOf(reason, batch.failedOutcome));
   }
 
@@ -213,7 +213,7 @@ export class Batcher {
     if (code !== op.set) batch.isOfSets = false;
     batch.resolves.push(lastResolve);
     batch.rejects.push(lastReject);
-    this.#requests.pendingCalls += 1;
+    this.#requests.countCalls(1);
     return promise;
   }
 }
@@ -230,9 +230,6 @@ export function traceReport(): void {
 }
 
 const idle = Buffer.alloc(batchHeaderBytes);
-
-/** The session and the request id are stamped when the batch is sent. */
-const unstamped = { clientId: 0, firstSerial: 0, lowestSerial: 0 };
 
 function writeReadHeader({ memory, options }: Batch): void {
   memory.writeUInt32LE(consistencyCode[options.consistency], 0);

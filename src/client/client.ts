@@ -35,7 +35,7 @@ import { stopped } from './failure.js';
 import { Holdings } from './leases/holdings.js';
 import { Tickets } from './leases/tickets.js';
 import { type MachineClient, machineClient, noMachine } from './machine-client.js';
-import type { ClientCounters, ClientSetup } from './requests.js';
+import type { ClientSetup } from './setup.js';
 
 /** The most checks, and the most writes, of one atomic write. */
 const operationsMax = 1_024;
@@ -44,10 +44,22 @@ const anyRevision = -1;
 const compactable = whole({ min: 1 });
 const lockName = text('the name of a lock');
 
-/** What a client that is no handle is made of. */
-export interface ClientOrigin extends ClientSetup {
-  /** Reads the calendar, in ms since 1970. Default: the store hears of no jump. */
-  readonly calendar?: () => number;
+/** Since the client was opened. */
+export interface ClientCounters {
+  /** Calls that are not settled. */
+  readonly pendingCalls: number;
+  /** Watches, scans and transactions that have not ended. */
+  readonly readers: number;
+  /** Batches sent, each attempt counted. */
+  readonly attempts: number;
+  /** Attempts that still need an answer. */
+  readonly awaited: number;
+  /** Times that a batch found its ring full. */
+  readonly blocked: number;
+  /** Attempts that a node refused. */
+  readonly refusals: number;
+  /** Attempts that nobody answered in time. */
+  readonly silences: number;
 }
 
 /** `op.stage` or `op.adopt`. */
@@ -68,7 +80,7 @@ export class Client extends ClientReads {
   #closing: Promise<void> | undefined;
 
   /** If `origin` is a client, this is a handle to it. Closing the handle leaves the other open. */
-  constructor(origin: ClientOrigin | Client) {
+  constructor(origin: ClientSetup | Client) {
     const isHandle = origin instanceof Client;
     const core = isHandle ? origin.core : coreOf(origin);
     const { codec, requestTimeoutMs, keyBytesMax } = core.requests.limits;

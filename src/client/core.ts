@@ -3,8 +3,9 @@ import { nextTick } from '../clock.js';
 import { ownerName } from '../protocol/frames.js';
 import { StoreReader } from '../store/reader.js';
 import { Batcher } from './batcher.js';
-import { type ClientSetup, Requests } from './requests.js';
+import { Requests } from './requests.js';
 import { Routes } from './routes.js';
+import type { ClientSetup } from './setup.js';
 import { ClientWatches } from './watches/watches.js';
 
 export interface ClientCore {
@@ -15,7 +16,7 @@ export interface ClientCore {
   /** Reads keys without a message. Absent where the memory of the nodes is out of reach. */
   readonly reader: StoreReader | undefined;
   readonly routes: Routes;
-  /** The places of the custom state machines. */
+  /** The names of the custom state machines. */
   readonly machines: readonly string[];
   /** Names the thread of this client for leases that depend on it. */
   readonly owner: string;

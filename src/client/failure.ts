@@ -51,7 +51,7 @@ export function timedOut(batch: Batch, known: LastWord | undefined): RaftError {
   const message = `no answer within ${timeoutMs} ms; ${attemptsOf(batch)}; ${why}`;
   return new RaftError(code, message, {
     ...(cause ? { cause } : {}),
-    details: { outcome: batch.failedOutcome, timeoutMs, attempts: batch.attempts },
+    details: { outcome: batch.failedOutcome, timeoutMs, attempts: batch.delivery.attempts },
   });
 }
 
@@ -74,7 +74,7 @@ export function majorityLost(batch: Batch, failures: readonly NodeFailure[]): Ra
 
 /** The only node that may have the batch is down, or died with it. */
 export function nodeDown(batch: Batch, nodeId: string): RaftError {
-  const what = batch.attempts === 0 ? 'is down' : 'died before it answered';
+  const what = batch.delivery.attempts === 0 ? 'is down' : 'died before it answered';
   return new RaftError('RAFT_NODE_DOWN', `${nodeId} ${what}; the call was for this node only`, {
     details: { outcome: batch.failedOutcome, nodeId },
   });
@@ -90,7 +90,7 @@ export function sessionExpired(batch: Batch): RaftError {
 
 /** A node refuses for a reason that no repeat can change. */
 export function refusedForGood(
-  { nodeId, failedOutcome }: Batch,
+  { delivery: { nodeId }, failedOutcome }: Batch,
   reason: 'malformed' | 'wrong-machine' | 'answer-too-large',
   cause?: unknown,
 ): RaftError {
@@ -102,7 +102,10 @@ export function refusedForGood(
 }
 
 /** A node has no room for new data. An earlier attempt may have been done. */
-export function noSpace({ nodeId, failedOutcome }: Batch, reason: NoSpace): RaftError {
+export function noSpace(
+  { delivery: { nodeId }, failedOutcome }: Batch,
+  reason: NoSpace,
+): RaftError {
   const [code, sentence] = reasons[reason];
   const resource = reason === 'disk-full' ? 'disk' : 'memory';
   return new RaftError(code, `${nodeId} ${sentence}`, {
@@ -165,7 +168,8 @@ export function stopped(outcome: 'rejected' | 'unknown'): RaftError {
 }
 
 function attemptsOf(batch: Batch): string {
-  const { attempts, failedOutcome } = batch;
+  const { failedOutcome } = batch;
+  const { attempts } = batch.delivery;
   if (attempts === 0) return 'it was never sent';
   const times = attempts === 1 ? 'once' : `${attempts} times`;
   if (batch.options.isRead) return `it was sent ${times}`;
@@ -175,12 +179,12 @@ function attemptsOf(batch: Batch): string {
 
 /** The current attempt, if there is one, has no answer yet. */
 function lastWordOf(batch: Batch): LastWord | undefined {
-  if (batch.state !== 'sent') return batch.lastWord;
-  return { nodeId: batch.nodeId, reason: 'silent' };
+  if (!batch.delivery.isSent) return batch.delivery.lastWord;
+  return { nodeId: batch.delivery.nodeId, reason: 'silent' };
 }
 
 function noWord(batch: Batch): string {
-  return batch.attempts === 0 ? 'no node is alive' : 'nobody answered';
+  return batch.delivery.attempts === 0 ? 'no node is alive' : 'nobody answered';
 }
 
 function causeOf({ nodeId, reason }: LastWord): RaftError {

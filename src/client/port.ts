@@ -8,7 +8,7 @@ import type { Option } from '../options.js';
 import { Client } from './client.js';
 import { FailureBoard } from './failure.js';
 import type { ClientOptions } from './options.js';
-import type { ClientSetup } from './requests.js';
+import type { ClientSetup } from './setup.js';
 
 /** Plain data: any thread of the process may open clients with it, as many as it likes. */
 export interface ClientPort extends Pick<ClientSetup, 'stores' | 'machines' | 'run' | 'tickMs'> {

@@ -6,7 +6,7 @@
  * as long as its work, and a call costs no timer.
  *
  * A batch is settled once, by whichever comes first: the answer to any of its attempts, its
- * deadline, an abort, the end of the client.
+ * deadline, an abort, the end of the client. When and where it is sent is left to the `Sender`.
  */
 
 import type { Frame } from '../actor/mailbox/mailbox.js';
@@ -15,7 +15,6 @@ import { type Codec, codecs } from '../api/codec.js';
 import { failureOf, outcomeSaidBy, type Settle } from '../api/write-outcome.js';
 import { type Clock, systemClock, type Timer } from '../clock.js';
 import type { FailedOutcome } from '../errors.js';
-import type { MemberTable } from '../member-table.js';
 import { Prng } from '../prng.js';
 import { AnswerReader } from '../protocol/answer.js';
 import type { ByteRange } from '../protocol/bytes.js';
@@ -27,7 +26,9 @@ import {
   refusalReason,
 } from '../protocol/frames.js';
 import { answerReads, answerRegistration, answerWrites, dropReads } from './answers.js';
-import { type Batch, BatchPool, ClientRoute, Fragments, type LastWord } from './batch.js';
+import { type Batch, ClientRoute, Fragments, type LastWord } from './batch.js';
+import { BatchPool } from './batch-pool.js';
+import type { ClientCounters } from './client.js';
 import type { FailureBoard, NodeFailure } from './failure.js';
 import {
   majorityLost,
@@ -39,51 +40,11 @@ import {
   stopped,
   timedOut,
 } from './failure.js';
-import { type ClientOptions, type ResolvedClientOptions, resolveClientOptions } from './options.js';
+import { type ResolvedClientOptions, resolveClientOptions } from './options.js';
 import { Routing } from './routing.js';
-import { type ClientActor, type Keeper, Sender } from './sender.js';
+import { type ClientActor, Sender, type SenderReport } from './sender.js';
 import { type ClaimSender, settleCall } from './settlement.js';
-
-/** What a client is made of. */
-export interface ClientSetup {
-  readonly actor: ClientActor;
-  readonly members: MemberTable;
-  readonly options?: ClientOptions;
-  /** Default: the clock of the machine. */
-  readonly clock?: Clock;
-  /** Calls back when all calls that are made together are complete. Default: `process.nextTick`. */
-  readonly whenTickEnds?: (callback: () => void) => void;
-  /** Which nodes are down for good. Default: none. */
-  readonly failures?: FailureBoard;
-  /** Where the nodes keep their keys. Default: out of reach, so all reads need a message. */
-  readonly stores?: readonly SharedArrayBuffer[] | undefined;
-  /** The places of the custom state machines. Default: none. */
-  readonly machines?: readonly string[] | undefined;
-  /** Names the run of the cluster, for leases. */
-  readonly run?: string | undefined;
-  /** The time of the store goes on in steps of this length. Default: evenly. */
-  readonly tickMs?: number | undefined;
-  /** Gives the actor of the client back. */
-  readonly leave: () => Promise<void> | void;
-}
-
-/** Since the client was opened. */
-export interface ClientCounters {
-  /** Calls that are not settled. */
-  readonly pendingCalls: number;
-  /** Watches, scans and transactions that have not ended. */
-  readonly readers: number;
-  /** Batches sent, each attempt counted. */
-  readonly attempts: number;
-  /** Attempts that still need an answer. */
-  readonly awaited: number;
-  /** Times that a batch found its ring full. */
-  readonly blocked: number;
-  /** Attempts that a node refused. */
-  readonly refusals: number;
-  /** Attempts that nobody answered in time. */
-  readonly silences: number;
-}
+import type { ClientSetup } from './setup.js';
 
 /** What a client does beside its calls: watches, and holds of the history. */
 export interface Background {
@@ -102,15 +63,13 @@ const passMs = 5;
 /** An attempt is given up after this long, or after a third of the call's time. */
 const attemptMs = 500;
 
-export class Requests implements Keeper {
+export class Requests {
   readonly limits: ResolvedClientOptions;
   readonly clock: Clock;
   readonly pool: BatchPool = new BatchPool();
   readonly routing: Routing;
   /** The newest revision that an answer has named. */
   newestRevision = 0;
-  /** Calls that are not settled. The caller that makes one counts it. */
-  pendingCalls = 0;
   /** Gets the body of each `lock-news` frame. The bytes are valid only during the call. */
   onLockNews: ((body: ByteRange) => void) | undefined;
   /** Called when a node has named a new leader, or a new term of the same leader. */
@@ -118,7 +77,6 @@ export class Requests implements Keeper {
   background: Background | undefined;
   readonly #actor: ClientActor;
   readonly #failures: FailureBoard | undefined;
-  readonly #prng: Prng;
   readonly #sender: Sender;
   readonly #unsettled = new Set<Batch>();
   readonly #claims: ClaimSender;
@@ -130,6 +88,7 @@ export class Requests implements Keeper {
    * at once: a caller that retries for ever must not block its thread.
    */
   #doomed: { readonly batch: Batch; readonly reason: unknown }[] = [];
+  #pendingCalls = 0;
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -140,55 +99,59 @@ export class Requests implements Keeper {
     this.#codec = codecs[this.limits.codec];
     this.#actor = actor;
     this.#failures = failures;
-    this.#prng = new Prng(this.limits.seed).fork(actor.id);
-    this.#sender = new Sender(actor, this);
+    const prng = new Prng(this.limits.seed).fork(actor.id);
+    this.#sender = new Sender({ actor, routing: this.routing, clock, prng });
     this.#claims = {
       timeoutMs: this.limits.requestTimeoutMs,
       nowMs: () => clock.nowMs(),
-      submit: (claim) => {
-        this.pendingCalls += 1;
+      dropAnswer: (batch) => this.#sender.dropAnswer(batch),
+      submit: (claim, batch) => {
+        this.#sender.shareSerials(claim, batch);
+        this.#pendingCalls += 1;
         this.submit(claim);
       },
     };
   }
 
   get counters(): ClientCounters {
-    const { counts, awaited } = this.#sender;
-    const { pendingCalls } = this;
+    const pendingCalls = this.#pendingCalls;
     const readers = this.background?.size ?? 0;
-    return { ...this.#counts, ...counts, awaited: awaited.size, pendingCalls, readers };
+    return { ...this.#counts, ...this.#sender.counters, pendingCalls, readers };
+  }
+
+  /** Calls that are not settled, also those of a batch that is still open. */
+  get pendingCalls(): number {
+    return this.#pendingCalls;
+  }
+
+  /** Calls have joined an open batch or, if `count` is negative, were rejected there. */
+  countCalls(count: number): void {
+    this.#pendingCalls += count;
   }
 
   /** Adds a route to one node, or to the leader. */
   addRoute(pin: number | undefined, sessionName?: string): ClientRoute {
     const route = new ClientRoute(pin, this.limits.serialWindowMax, sessionName);
-    this.#sender.routes.add(route);
+    this.#sender.addRoute(route);
     return route;
-  }
-
-  adopt(batch: Batch): void {
-    this.#unsettled.add(batch);
   }
 
   /** Takes over a sealed batch and sends it as soon as it may go. */
   submit(batch: Batch): void {
-    const { signal, route } = batch.options;
-    batch.state = 'queued';
+    const { signal } = batch.options;
     this.#unsettled.add(batch);
     if (this.#isClosed || signal?.aborted) {
-      this.fail(batch, this.#isClosed ? stopped('rejected') : signal?.reason);
+      this.#fail(batch, this.#isClosed ? stopped('rejected') : signal?.reason);
       return;
     }
-    if (signal) batch.abortListener = onAbort(signal, () => this.fail(batch, signal.reason));
+    if (signal) batch.abortListener = onAbort(signal, () => this.#fail(batch, signal.reason));
     this.passSoon();
     const lost = this.#failures?.lostMajority();
     if (lost && needsMajority(batch, lost, this.routing)) {
       this.#doomed.push({ batch, reason: majorityLost(batch, lost) });
       return;
     }
-    batch.outbox.fresh.push(batch);
-    this.#sender.routes.add(route);
-    this.#sender.pump(route, batch.outbox);
+    this.#actOn(this.#sender.send(batch));
   }
 
   /** Reads the frames that have arrived, and sends what may go now; true if a frame had arrived. */
@@ -196,20 +159,20 @@ export class Requests implements Keeper {
     const { mailbox } = this.#actor;
     const frames = mailbox.drain(this.#receive);
     mailbox.release();
-    this.#sender.pumpAll();
+    this.#actOn(this.#sender.pumpAll());
     return frames > 0;
   }
 
   /** A node has died, or another one leads: the requests of a dead node are repeated at once. */
   lookForDeaths(): void {
     this.#findDeaths();
-    this.#sender.pumpAll();
+    this.#actOn(this.#sender.pumpAll());
   }
 
   /** Rejects everything that is under way with `RAFT_STOPPED`. */
   close(): void {
     this.#isClosed = true;
-    for (const batch of [...this.#unsettled]) this.fail(batch, stopped(batch.failedOutcome));
+    for (const batch of [...this.#unsettled]) this.#fail(batch, stopped(batch.failedOutcome));
     this.#timer?.[Symbol.dispose]();
     this.#timer = undefined;
     this.background?.close();
@@ -217,6 +180,15 @@ export class Requests implements Keeper {
     this.#reader = new AnswerReader();
     this.pool.clear();
     this.#actor.space.setWaiting(this.#actor.id, false);
+  }
+
+  /** Acts on what happened while batches were sent. */
+  #actOn(reports: readonly SenderReport[]): void {
+    if (reports.length === 0) return;
+    for (const report of reports) {
+      if (report.kind === 'registering') this.#unsettled.add(report.batch);
+      else this.#fail(report.batch, report.reason);
+    }
   }
 
   readonly #receive = (frame: Frame): void => {
@@ -234,7 +206,7 @@ export class Requests implements Keeper {
       this.background?.receive(slot, frame);
       return;
     }
-    const batch = this.#sender.awaited.get(frame.correlationId);
+    const batch = this.#sender.batchOf(frame.correlationId);
     if (batch === undefined) return;
     this.routing.heard(slot);
     try {
@@ -243,7 +215,7 @@ export class Requests implements Keeper {
       else if (frame.kind === clientFrame.refusal) this.#refused(batch, slot, frame);
     } catch (error) {
       // A malformed answer fails its batch, not the client.
-      this.fail(batch, refusedForGood(batch, 'malformed', error));
+      this.#fail(batch, refusedForGood(batch, 'malformed', error));
     }
   };
 
@@ -251,35 +223,34 @@ export class Requests implements Keeper {
   #answered(batch: Batch, answer: ByteRange, reader: AnswerReader = this.#reader): void {
     reader.reset(answer);
     this.newestRevision = Math.max(this.newestRevision, reader.revision);
-    batch.outbox.accepted();
+    this.#sender.accepted(batch);
     if (batch.registers) {
-      batch.registers.clientId = answerRegistration(batch, reader);
-      if (batch.registers.clientId === 0)
-        this.#sender.failWaiting(batch.options.route, namesFull());
+      this.#registered(batch, answerRegistration(batch, reader));
     } else if (batch.options.isRead) {
       answerReads(batch, reader, this.#codec);
       if (!batch.isWhole && reader.count < batch.commands) {
-        this.#askForRest(batch, reader.count);
+        // The node has answered only the first reads, because their values are large.
+        dropReads(batch, reader.count);
+        this.#pendingCalls -= reader.count;
+        this.#sender.sendRemainder(batch);
         return;
       }
     } else if (!answerWrites(batch, reader, this.#codec)) {
-      this.#expired(batch);
+      if (!this.#sender.expired(batch)) this.#fail(batch, sessionExpired(batch));
       return;
     }
     this.#retire(batch);
     batch.dropCalls();
   }
 
-  /** A node has answered only the first reads, because their values are large. */
-  #askForRest(batch: Batch, answered: number): void {
-    this.#sender.forgetAttempts(batch);
-    dropReads(batch, answered);
-    this.pendingCalls -= answered;
-    // A batch that already waits for its repeat stays where it is.
-    if (batch.state === 'queued') return;
-    batch.state = 'queued';
-    batch.outbox.repeats.push(batch);
-    this.#sender.routes.add(batch.options.route);
+  #registered(registration: Batch, clientId: number): void {
+    this.#sender.registered(registration, clientId);
+    if (clientId !== 0) return;
+    const reason = namesFull();
+    for (const batch of this.#sender.takeWaiting(registration.options.route)) {
+      // The nodes have never heard of its name.
+      this.#fail(batch, reason, batch.delivery.doubts.outcome);
+    }
   }
 
   #answeredInPart(batch: Batch, { bytes, start, end, correlationId }: Frame): void {
@@ -292,11 +263,10 @@ export class Requests implements Keeper {
       return;
     }
     if (batch.fragments?.requestId !== correlationId) {
-      if (batch.fragments?.requestId === batch.requestId) return;
+      if (batch.fragments?.requestId === batch.delivery.requestId) return;
       batch.fragments = new Fragments(correlationId, total);
     }
-    // A long answer may take longer than the time after which a node counts as silent.
-    batch.sentAtMs = this.clock.nowMs();
+    this.#sender.answeredInPart(batch);
     if (!batch.fragments.add(bytes.subarray(partStart, end), offset)) return;
     this.#answered(
       batch,
@@ -305,49 +275,25 @@ export class Requests implements Keeper {
     );
   }
 
-  /**
-   * The nodes do not know the session. Commands that were surely not applied go into the next one.
-   */
-  #expired(batch: Batch): void {
-    if (batch.session) batch.options.route.renewSession(batch.session);
-    batch.clearDoubt();
-    if (batch.doubts.outcome === 'unknown') {
-      this.fail(batch, sessionExpired(batch));
-      return;
-    }
-    this.#sender.forgetAttempts(batch);
-    batch.session = undefined;
-    // A batch that already waits for its repeat stays where it is.
-    if (batch.state === 'queued') return;
-    batch.state = 'queued';
-    batch.options.route.writes.fresh.push(batch);
-    this.#sender.routes.add(batch.options.route);
-  }
-
   #refused(batch: Batch, slot: number, { bytes, start, end, correlationId }: Frame): void {
     if (end - start < refusalBytes) return;
     const reason = refusalReason(bytes.readUInt32LE(start));
-    const isCurrent = correlationId === batch.requestId && batch.state === 'sent';
+    const isCurrent = correlationId === batch.delivery.requestId && batch.delivery.isSent;
     this.#counts.refusals += 1;
-    this.#sender.awaited.delete(correlationId);
-    if (reason !== 'in-doubt') batch.clearDoubt();
+    this.#sender.refused(batch, correlationId, reason);
     if (reason === 'malformed' || reason === 'wrong-machine' || reason === 'answer-too-large') {
-      this.fail(batch, refusedForGood(batch, reason));
+      this.#fail(batch, refusedForGood(batch, reason));
       return;
     }
-    const nowMs = this.clock.nowMs();
-    if (reason === 'stopping') this.routing.suspect(slot, nowMs);
+    if (reason === 'stopping') this.routing.suspect(slot, this.clock.nowMs());
     const hasOther = this.routing.refused(slot, bytes.readUInt32LE(start + 4));
     // A refusal of an earlier attempt says nothing about the current one.
     if (!isCurrent) return;
     if (reason === 'disk-full' || reason === 'memory-full') {
-      this.fail(batch, noSpace(batch, reason));
+      this.#fail(batch, noSpace(batch, reason));
       return;
     }
-    batch.refusals += 1;
-    // The client follows the first refusal that names another node at once, but no chain of them.
-    const isFollowed = hasOther && batch.options.route.pin === undefined && batch.refusals === 1;
-    if (!isFollowed) batch.outbox.backOff(nowMs, this.#prng);
+    this.#sender.backOff(batch, { hasOther });
     this.#repeat(batch, reason);
   }
 
@@ -366,7 +312,8 @@ export class Requests implements Keeper {
   /** Another node leads now. Those that have requests may be paused or cut off. */
   #followLeader(): void {
     for (const batch of this.#unsettled) {
-      const isElsewhere = batch.state === 'sent' && batch.nodeId !== this.routing.leaderId;
+      const { isSent, nodeId } = batch.delivery;
+      const isElsewhere = isSent && nodeId !== this.routing.leaderId;
       if (isElsewhere && batch.options.route.pin === undefined) this.#repeat(batch, 'silent');
     }
   }
@@ -384,41 +331,42 @@ export class Requests implements Keeper {
     this.turn();
     const doomed = this.#doomed;
     this.#doomed = [];
-    for (const { batch, reason } of doomed) this.fail(batch, reason);
+    for (const { batch, reason } of doomed) this.#fail(batch, reason);
     const nowMs = this.clock.nowMs();
     const lost = this.#failures?.lostMajority();
     for (const batch of this.#unsettled) {
       if (lost && needsMajority(batch, lost, this.routing)) {
-        this.fail(batch, majorityLost(batch, lost));
+        this.#fail(batch, majorityLost(batch, lost));
       } else {
         this.#inspect(batch, nowMs);
       }
     }
     this.background?.review();
-    if (this.pendingCalls > 0 || this.background?.pursue(nowMs)) {
-      this.#sender.pumpAll();
+    if (this.#pendingCalls > 0 || this.background?.pursue(nowMs)) {
+      this.#actOn(this.#sender.pumpAll());
       this.passSoon();
       return;
     }
     this.#actor.space.setWaiting(this.#actor.id, false);
     // Only registrations are left, and no caller waits for them.
-    for (const batch of [...this.#unsettled]) this.fail(batch, undefined);
+    for (const batch of [...this.#unsettled]) this.#fail(batch, undefined);
   };
 
   #inspect(batch: Batch, nowMs: number): void {
     if (nowMs >= batch.deadlineMs) {
-      this.fail(batch, timedOut(batch, batch.outbox.lastWord));
+      this.#fail(batch, timedOut(batch, batch.outbox.lastWord));
     } else if (this.#hasDied(batch)) {
       this.#lost(batch);
     } else if (this.#isSilent(batch, nowMs)) {
       this.#counts.silences += 1;
-      this.routing.suspect(batch.slot, nowMs);
+      this.routing.suspect(batch.delivery.slot, nowMs);
       this.#repeat(batch, 'silent');
     }
   }
 
-  #isSilent({ state, sentAtMs, options }: Batch, nowMs: number): boolean {
-    return state === 'sent' && nowMs - sentAtMs >= Math.min(attemptMs, options.timeoutMs / 3);
+  #isSilent({ delivery, options }: Batch, nowMs: number): boolean {
+    const { isSent, sentAtMs } = delivery;
+    return isSent && nowMs - sentAtMs >= Math.min(attemptMs, options.timeoutMs / 3);
   }
 
   #findDeaths(): void {
@@ -426,32 +374,28 @@ export class Requests implements Keeper {
     this.background?.review();
   }
 
-  #hasDied(batch: Batch): boolean {
-    return batch.state === 'sent' && this.routing.incarnation(batch.slot) !== batch.incarnation;
+  #hasDied({ delivery }: Batch): boolean {
+    return delivery.isSent && this.routing.incarnation(delivery.slot) !== delivery.incarnation;
   }
 
   #lost(batch: Batch): void {
-    this.routing.died(batch.slot);
+    this.routing.died(batch.delivery.slot);
     if (batch.options.route.pin === undefined) this.#repeat(batch, 'died');
-    else this.fail(batch, nodeDown(batch, batch.nodeId));
+    else this.#fail(batch, nodeDown(batch, batch.delivery.nodeId));
   }
 
   #repeat(batch: Batch, reason: LastWord['reason']): void {
-    const outbox = batch.outbox;
-    batch.lastWord = { nodeId: batch.nodeId, reason };
-    outbox.lastWord = batch.lastWord;
-    batch.state = 'queued';
-    outbox.repeats.push(batch);
-    this.#sender.routes.add(batch.options.route);
+    this.#sender.repeat(batch, reason);
     this.passSoon();
   }
 
   /** Every batch that gets no answer ends here, so that no reason can claim its own outcome. */
-  fail(batch: Batch, reason: unknown, outcome: FailedOutcome = batch.failedOutcome): void {
-    if (batch.state === 'settled') return;
+  #fail(batch: Batch, reason: unknown, outcome: FailedOutcome = batch.failedOutcome): void {
+    if (batch.isSettled) return;
     this.#retire(batch);
     // Only an error of balsa has `settle`.
-    batch.isInDoubt = outcome === 'unknown' && outcomeSaidBy(reason) !== undefined;
+    if (outcome === 'unknown' && outcomeSaidBy(reason) !== undefined)
+      this.#sender.keepAnswer(batch);
     for (const [at, reject] of batch.rejects.entries()) {
       const settle: Settle = () => settleCall(this.#claims, batch, at);
       reject(batch.options.isRead ? reason : failureOf(reason, outcome, settle));
@@ -460,11 +404,10 @@ export class Requests implements Keeper {
   }
 
   #retire(batch: Batch): void {
-    batch.state = 'settled';
+    batch.isSettled = true;
     this.#unsettled.delete(batch);
-    this.#sender.forgetAttempts(batch);
-    this.pendingCalls -= batch.codes.length;
-    if (batch.registers) this.#sender.registered(batch.options.route, batch.registers);
+    this.#sender.forget(batch);
+    this.#pendingCalls -= batch.codes.length;
     batch.abortListener?.[Symbol.dispose]();
     this.pool.give(batch.memory);
     batch.dropBytes();

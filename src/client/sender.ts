@@ -2,19 +2,30 @@
  * Sends the waiting batches: which batch may go, to which node, under which serial numbers.
  *
  * A batch that may not go waits in its outbox: for the end of a back-off, for its session, for room
- * in the serial window, for a node that lives, or for room in a ring. Whatever ends the wait (an
- * answer, a bell, the next pass) calls `pump` again.
+ * in the serial window, for a node that is alive, or for room in a ring. Whatever ends the wait (an
+ * answer, a bell, the next pass) makes `Requests` call `pumpAll`.
+ *
+ * The sender owns the outboxes, the sessions and the `Delivery` of each batch. It settles no call,
+ * and never calls `Requests`: what that has to know is in the reports that `send` and `pumpAll`
+ * return.
  */
 import type { Lane, Refusal } from '../actor/mailbox/link.js';
 import type { Mailbox } from '../actor/mailbox/mailbox.js';
 import type { ActorId, Space } from '../actor/space.js';
 import type { Clock } from '../clock.js';
-import type { FailedOutcome } from '../errors.js';
-import { BatchWriter } from '../protocol/batch-writer.js';
+import type { Prng } from '../prng.js';
 import { bytesIn, viewOf } from '../protocol/bytes.js';
-import { batchHeaderBytes, op, stampBatch } from '../protocol/command.js';
-import { clientFrame, readHeaderBytes } from '../protocol/frames.js';
-import { Batch, type ClientRoute, type ClientSession, type WaitingBatches } from './batch.js';
+import { op, stampBatch } from '../protocol/command.js';
+import { clientFrame, type RefusalReason, readHeaderBytes } from '../protocol/frames.js';
+import {
+  type Batch,
+  batchOfOne,
+  type ClientRoute,
+  type Delivery,
+  type LastWord,
+  unstamped,
+  type WaitingBatches,
+} from './batch.js';
 import { nodeDown, tooLarge } from './failure.js';
 import type { Routing } from './routing.js';
 
@@ -37,15 +48,22 @@ export interface ClientLink {
   send(lane: Lane, kind: number, body: Uint8Array, correlationId: number): boolean;
 }
 
-/** The owner of the batches that are under way. */
-export interface Keeper {
+export interface SenderParts {
+  readonly actor: ClientActor;
   readonly routing: Routing;
   readonly clock: Clock;
-  /** Takes over a batch that the sender has made: a registration. */
-  adopt(batch: Batch): void;
-  fail(batch: Batch, reason: unknown, outcome?: FailedOutcome): void;
+  /** For the jitter of back-offs. */
+  readonly prng: Prng;
 }
 
+/** Something that happened while batches were sent. */
+export type SenderReport =
+  /** The sender has made a batch that opens a session. It has a deadline like any other. */
+  | { readonly kind: 'registering'; readonly batch: Batch }
+  /** The batch can never be sent, and has left its outbox. */
+  | { readonly kind: 'undeliverable'; readonly batch: Batch; readonly reason: unknown };
+
+const noReports: readonly SenderReport[] = [];
 const requestIdMax = 0x7fffffff;
 /** The shortest time in which a node that is not too busy can answer. */
 const lastAttemptMs = 25;
@@ -53,57 +71,177 @@ const lastAttemptMs = 25;
 const registrationsMax = 256;
 
 export class Sender {
+  readonly #parts: SenderParts;
   /** Routes that `pumpAll` looks at. That of a named session is here only while it has work. */
-  readonly routes: Set<ClientRoute> = new Set();
+  readonly #routes = new Set<ClientRoute>();
   /** Attempts that may still get an answer, by request id. Refused ones are not among them. */
-  readonly awaited: Map<number, Batch> = new Map();
-  /** Batches sent, each attempt counted, and times that a batch found its ring full. */
-  readonly counts: { attempts: number; blocked: number } = { attempts: 0, blocked: 0 };
-  readonly #actor: ClientActor;
-  readonly #keeper: Keeper;
+  readonly #awaited = new Map<number, Batch>();
+  readonly #counts = { attempts: 0, blocked: 0 };
   #lastId = 0;
   #registrations = 0;
   /** Routes that wait until they may register, in their order. */
   readonly #unregistered = new Set<ClientRoute>();
+  readonly #reports: SenderReport[] = [];
 
-  constructor(actor: ClientActor, keeper: Keeper) {
-    this.#actor = actor;
-    this.#keeper = keeper;
+  constructor(parts: SenderParts) {
+    this.#parts = parts;
   }
 
-  forgetAttempts(batch: Batch): void {
-    if (batch.attempts === 0) return;
-    this.awaited.delete(batch.requestId);
-    if (batch.attempts > 1) for (const id of batch.earlierIds.splice(0)) this.awaited.delete(id);
+  /** See `ClientCounters`. */
+  get counters(): { attempts: number; blocked: number; awaited: number } {
+    return { ...this.#counts, awaited: this.#awaited.size };
   }
 
-  /** A registration has ended, with a session or without one. Its writes may go on. */
-  registered(route: ClientRoute, session: ClientSession): void {
-    session.registration = undefined;
-    this.#registrations -= 1;
-    this.routes.add(route);
+  addRoute(route: ClientRoute): void {
+    this.#routes.add(route);
+  }
+
+  /** The batch whose attempt has this request id, if an answer to it still counts. */
+  batchOf(requestId: number): Batch | undefined {
+    return this.#awaited.get(requestId);
+  }
+
+  // ── sending ──
+
+  /** Queues a new batch, and sends it at once if it may go. */
+  send(batch: Batch): readonly SenderReport[] {
+    const { route } = batch.options;
+    batch.outbox.fresh.push(batch);
+    this.#routes.add(route);
+    this.#pump(route, batch.outbox);
+    return this.#takeReports();
+  }
+
+  /** Sends what may go, on all routes. */
+  pumpAll(): readonly SenderReport[] {
+    for (const route of this.#routes) {
+      this.#pump(route, route.writes);
+      this.#pump(route, route.reads);
+      if (route.session.name !== '' && this.#hasNoWork(route)) this.#routes.delete(route);
+    }
+    for (const route of this.#unregistered) {
+      if (this.#registrations >= registrationsMax) break;
+      this.#unregistered.delete(route);
+      this.#routes.add(route);
+      this.#pump(route, route.writes);
+    }
+    return this.#takeReports();
+  }
+
+  /** Queues a batch again whose current attempt has come to nothing. */
+  repeat(batch: Batch, reason: LastWord['reason']): void {
+    const delivery = deliveryOf(batch);
+    delivery.lastWord = { nodeId: delivery.nodeId, reason };
+    batch.outbox.lastWord = delivery.lastWord;
+    this.#queue(batch, 'repeats');
+  }
+
+  /** The current attempt was refused. `hasOther`: the refusal has named another node. */
+  backOff(batch: Batch, { hasOther }: { readonly hasOther: boolean }): void {
+    const delivery = deliveryOf(batch);
+    delivery.refusals += 1;
+    // The client follows the first refusal that names another node at once, but no chain of them.
+    if (hasOther && batch.options.route.pin === undefined && delivery.refusals === 1) return;
+    batch.outbox.backOff(this.#parts.clock.nowMs(), this.#parts.prng);
   }
 
   /** There is a new node to ask: no batch waits for the end of a back-off. */
   endBackOffs(): void {
-    for (const { writes, reads } of this.routes) {
+    for (const { writes, reads } of this.#routes) {
       writes.endBackOff();
       reads.endBackOff();
     }
   }
 
-  pumpAll(): void {
-    for (const route of this.routes) {
-      this.pump(route, route.writes);
-      this.pump(route, route.reads);
-      if (route.session.name !== '' && this.#hasNoWork(route)) this.routes.delete(route);
-    }
-    for (const route of this.#unregistered) {
-      if (this.#registrations >= registrationsMax) break;
-      this.#unregistered.delete(route);
-      this.routes.add(route);
-      this.pump(route, route.writes);
-    }
+  /** The batch has become shorter. No answer to an earlier attempt fits it any more. */
+  sendRemainder(batch: Batch): void {
+    this.#forgetAttempts(batch);
+    this.#queue(batch, 'repeats');
+  }
+
+  /** Lets a claim travel under the serial numbers of the batch that it asks about. */
+  shareSerials(claim: Batch, { delivery: { session, firstSerial } }: Batch): void {
+    Object.assign(deliveryOf(claim), { session, firstSerial });
+  }
+
+  // ── what the nodes have said ──
+
+  accepted(batch: Batch): void {
+    batch.outbox.accepted();
+  }
+
+  /** A long answer may take longer than the time after which a node counts as silent. */
+  answeredInPart(batch: Batch): void {
+    deliveryOf(batch).sentAtMs = this.#parts.clock.nowMs();
+  }
+
+  /** A node has refused the attempt that has this request id. */
+  refused(batch: Batch, requestId: number, reason: RefusalReason): void {
+    this.#awaited.delete(requestId);
+    if (reason !== 'in-doubt') clearDoubt(batch);
+  }
+
+  /** The nodes have answered a registration. `clientId` is 0 if they have opened no session. */
+  registered({ registers }: Batch, clientId: number): void {
+    if (registers) registers.clientId = clientId;
+  }
+
+  /**
+   * The nodes do not know the session. If the commands were surely not applied, they go into the
+   * next one. False if they may have been.
+   */
+  expired(batch: Batch): boolean {
+    const delivery = deliveryOf(batch);
+    if (delivery.session) batch.options.route.renewSession(delivery.session);
+    clearDoubt(batch);
+    if (delivery.doubts.outcome === 'unknown') return false;
+    this.#forgetAttempts(batch);
+    delivery.session = undefined;
+    this.#queue(batch, 'fresh');
+    return true;
+  }
+
+  // ── the end of a batch ──
+
+  /** Takes out the writes that wait for their session, because the nodes do not open it. */
+  takeWaiting({ writes }: ClientRoute): Batch[] {
+    return writes.fresh.takeAll();
+  }
+
+  /** The batch is settled. If it was a registration, the writes of its route may go on. */
+  forget(batch: Batch): void {
+    this.#forgetAttempts(batch);
+    if (batch.registers === undefined) return;
+    batch.registers.registration = undefined;
+    this.#registrations -= 1;
+    this.#routes.add(batch.options.route);
+  }
+
+  /** Has the nodes keep the answer of a batch that has failed, so that `settle()` can ask. */
+  keepAnswer(batch: Batch): void {
+    deliveryOf(batch).isInDoubt = true;
+  }
+
+  dropAnswer(batch: Batch): void {
+    deliveryOf(batch).isInDoubt = false;
+  }
+
+  #queue(batch: Batch, queue: 'repeats' | 'fresh'): void {
+    const delivery = deliveryOf(batch);
+    // A batch that already waits for its repeat stays where it is.
+    if (!delivery.isSent) return;
+    delivery.isSent = false;
+    batch.outbox[queue].push(batch);
+    this.#routes.add(batch.options.route);
+  }
+
+  #forgetAttempts(batch: Batch): void {
+    const delivery = deliveryOf(batch);
+    if (delivery.attempts === 0) return;
+    this.#awaited.delete(delivery.requestId);
+    if (delivery.earlierIds === undefined) return;
+    for (const id of delivery.earlierIds) this.#awaited.delete(id);
+    delivery.earlierIds = undefined;
   }
 
   /** Whether nothing of a named session can be sent until an answer or another call comes. */
@@ -114,12 +252,11 @@ export class Sender {
     return isWaiting || writes.fresh.peek() === undefined;
   }
 
-  /** Sends what may go. */
-  pump(route: ClientRoute, outbox: WaitingBatches): void {
+  #pump(route: ClientRoute, outbox: WaitingBatches): void {
     if (outbox.repeats.peek() === undefined && outbox.fresh.peek() === undefined) return;
-    const { routing, clock } = this.#keeper;
+    const { routing, clock } = this.#parts;
     if (route.pin !== undefined && !routing.isAlive(route.pin)) {
-      this.#failAll(outbox, routing.node(route.pin).id);
+      this.#giveUp(outbox, routing.node(route.pin).id);
       return;
     }
     const nowMs = clock.nowMs();
@@ -154,7 +291,9 @@ export class Sender {
       return false;
     }
     if (!session.admits(batch.commands)) return false;
-    session.number(batch);
+    const delivery = deliveryOf(batch);
+    delivery.session = session;
+    delivery.firstSerial = session.number(batch);
     return true;
   }
 
@@ -168,50 +307,48 @@ export class Sender {
       return;
     }
     this.#registrations += 1;
-    const memory = Buffer.allocUnsafeSlow(batchHeaderBytes + 24 + 3 * name.length);
-    const writer = new BatchWriter();
-    writer.reset(memory);
-    writer.add(op.register, name, undefined, name === '' ? undefined : []);
     const options = { ...waiting.options, signal: undefined };
-    const batch = new Batch(options, memory, waiting.deadlineMs);
-    batch.byteLength = writer.finish(sessionless);
-    batch.commands = 1;
+    const batch = batchOfOne(options, waiting.deadlineMs, { code: op.register, key: name });
     batch.registers = route.session;
-    batch.state = 'queued';
     route.session.registration = batch;
-    this.#keeper.adopt(batch);
+    this.#reports.push({ kind: 'registering', batch });
     if (!this.#attempt(batch, nowMs)) route.writes.repeats.push(batch);
   }
 
   /** False if the batch has to wait, because no node can accept it now. */
   #attempt(batch: Batch, nowMs: number): boolean {
-    const { routing } = this.#keeper;
+    const { actor, routing } = this.#parts;
     const slot = batch.options.route.pin ?? routing.pick(nowMs);
-    const link = slot < 0 ? undefined : this.#actor.link(routing.node(slot).actor);
+    const link = slot < 0 ? undefined : actor.link(routing.node(slot).actor);
     if (link === undefined) return false;
     const requestId = this.#nextId();
     if (!this.#write(batch, link, requestId)) return this.#refusedBy(link, batch, slot);
-    if (batch.attempts > 0) batch.earlierIds.push(batch.requestId);
-    batch.requestId = requestId;
-    batch.slot = slot;
-    batch.nodeId = routing.node(slot).id;
-    batch.incarnation = link.destinationIncarnation;
-    if (link.isDetoured) batch.isDetoured = true;
-    batch.sentAtMs = nowMs;
-    batch.attempts += 1;
-    batch.doubts.sent();
-    batch.state = 'sent';
-    this.awaited.set(requestId, batch);
-    this.counts.attempts += 1;
+    const delivery = deliveryOf(batch);
+    if (delivery.attempts > 0) {
+      delivery.earlierIds ??= [];
+      delivery.earlierIds.push(delivery.requestId);
+    }
+    delivery.requestId = requestId;
+    delivery.slot = slot;
+    delivery.nodeId = routing.node(slot).id;
+    delivery.incarnation = link.destinationIncarnation;
+    if (link.isDetoured) delivery.isDetoured = true;
+    delivery.sentAtMs = nowMs;
+    delivery.attempts += 1;
+    delivery.doubts.sent();
+    delivery.isSent = true;
+    this.#awaited.set(requestId, batch);
+    this.#counts.attempts += 1;
     return true;
   }
 
   #write(batch: Batch, link: ClientLink, requestId: number): boolean {
-    const { memory, session, firstSerial, byteLength } = batch;
+    const { memory, byteLength } = batch;
+    const { session, firstSerial } = batch.delivery;
     const { isRead } = batch.options;
     const stamp = session
       ? { clientId: session.clientId, firstSerial, lowestSerial: session.lowestSerial }
-      : { ...sessionless, firstSerial: batch.firstSerial };
+      : unstamped;
     stampBatch(viewOf(memory), isRead ? readHeaderBytes : 0, stamp);
     const kind = isRead ? clientFrame.read : clientFrame.write;
     const body = bytesIn({ bytes: memory, start: 0, end: byteLength });
@@ -221,51 +358,55 @@ export class Sender {
   /** The ring did not accept the batch. True if it never will. */
   #refusedBy(link: ClientLink, batch: Batch, slot: number): boolean {
     if (link.refusal === 'too-large') {
-      this.#keeper.fail(batch, tooLarge(batch.byteLength - 1));
+      this.#reports.push({ kind: 'undeliverable', batch, reason: tooLarge(batch.byteLength - 1) });
       return true;
     }
     if (link.refusal === 'full') {
-      this.counts.blocked += 1;
-      const nodeId = this.#keeper.routing.node(slot).id;
+      this.#counts.blocked += 1;
+      const nodeId = this.#parts.routing.node(slot).id;
       batch.outbox.lastWord = { nodeId, reason: 'full' };
     }
     return false;
   }
 
-  /** Ends the batches that wait for their session, because the nodes do not open it. */
-  failWaiting({ writes }: ClientRoute, reason: unknown): void {
-    for (let batch = writes.fresh.peek(); batch; batch = writes.fresh.peek()) {
-      // The nodes have never heard of its name.
-      this.#keeper.fail(batch, reason, batch.doubts.outcome);
+  /** The only node that these batches may go to is down. */
+  #giveUp({ repeats, fresh }: WaitingBatches, nodeId: string): void {
+    for (const batch of [...repeats.takeAll(), ...fresh.takeAll()]) {
+      this.#reports.push({ kind: 'undeliverable', batch, reason: nodeDown(batch, nodeId) });
     }
   }
 
-  #failAll({ repeats, fresh }: WaitingBatches, nodeId: string): void {
-    for (const queue of [repeats, fresh]) {
-      for (let batch = queue.peek(); batch; batch = queue.peek()) {
-        this.#keeper.fail(batch, nodeDown(batch, nodeId));
-      }
-    }
+  #takeReports(): readonly SenderReport[] {
+    return this.#reports.length === 0 ? noReports : this.#reports.splice(0);
   }
 
   #nextId(): number {
     do this.#lastId = this.#lastId >= requestIdMax ? 1 : this.#lastId + 1;
-    while (this.awaited.has(this.#lastId));
+    while (this.#awaited.has(this.#lastId));
     return this.#lastId;
   }
 }
 
-const sessionless = { clientId: 0, firstSerial: 0, lowestSerial: 0 };
+/** Everybody may read the delivery of a batch. Only this file changes it. */
+function deliveryOf(batch: Batch): Delivery {
+  return batch.delivery;
+}
+
+/** A node has said that an attempt had no effect. */
+function clearDoubt({ delivery }: Batch): void {
+  if (!delivery.isDetoured) delivery.doubts.refused();
+}
 
 /**
  * If nodes refused every attempt of a write, it was surely not done. One more attempt that ends
  * after the deadline would only make this uncertain, so the write waits for its deadline instead.
  */
-function isTooLate({ options, attempts, doubts, deadlineMs }: Batch, nowMs: number): boolean {
+function isTooLate({ options, delivery, deadlineMs }: Batch, nowMs: number): boolean {
+  const { attempts, doubts } = delivery;
   const isRefused = !options.isRead && attempts > 0 && doubts.outcome === 'rejected';
   return isRefused && deadlineMs - nowMs < Math.min(lastAttemptMs, options.timeoutMs / 10);
 }
 
-function wantsSerials({ session, options, registers }: Batch): boolean {
-  return session === undefined && !options.isRead && registers === undefined;
+function wantsSerials({ delivery, options, registers }: Batch): boolean {
+  return delivery.session === undefined && !options.isRead && registers === undefined;
 }

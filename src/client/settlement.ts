@@ -7,11 +7,10 @@
 
 import { failureOf } from '../api/write-outcome.js';
 import type { Settled } from '../errors.js';
-import { BatchWriter } from '../protocol/batch-writer.js';
-import { batchHeaderBytes, op } from '../protocol/command.js';
+import { op } from '../protocol/command.js';
 import { outcome } from '../protocol/outcome.js';
 import type { CommandAnswer } from './answers.js';
-import { Batch } from './batch.js';
+import { type Batch, batchOfOne } from './batch.js';
 import { sessionExpired } from './failure.js';
 
 /** What a claim needs of its client. */
@@ -19,7 +18,10 @@ export interface ClaimSender {
   /** The time limit of a claim. */
   readonly timeoutMs: number;
   readonly nowMs: () => number;
-  readonly submit: (claim: Batch) => void;
+  /** Sends a claim under the serial numbers of the batch that it asks about. */
+  readonly submit: (claim: Batch, batch: Batch) => void;
+  /** The nodes may forget the answer of this batch. */
+  readonly dropAnswer: (batch: Batch) => void;
 }
 
 /** The call would have succeeded. A delete that finds no key does, too. */
@@ -30,18 +32,22 @@ const doneOutcomes: ReadonlySet<number | undefined> = new Set([
   outcome.resultLost,
 ]);
 
-/** Settles the call at a place of a batch. All calls of a batch share one claim. */
+/** What the nodes say when they are asked about a batch again. All its calls share one claim. */
+const claims = new WeakMap<Batch, Promise<readonly CommandAnswer[]>>();
+
+/** Settles the call at a position of a batch. */
 export async function settleCall(sender: ClaimSender, batch: Batch, at: number): Promise<Settled> {
-  batch.answers ??= claim(sender, batch);
+  const asked = claims.get(batch) ?? sendClaim(sender, batch);
+  claims.set(batch, asked);
   let answers: readonly CommandAnswer[];
   try {
-    answers = await batch.answers;
+    answers = await asked;
   } catch (error) {
-    batch.answers = undefined;
+    claims.delete(batch);
     // That the claim was not done says nothing about the write.
     throw failureOf(error, 'unknown', () => settleCall(sender, batch, at));
   }
-  batch.isInDoubt = false;
+  sender.dropAnswer(batch);
   const answer = answers[batch.isWhole ? 0 : at] ?? answers[0];
   const code = answer?.outcome;
   if (code === outcome.sessionExpired || code === outcome.answeredLongAgo) {
@@ -51,26 +57,16 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
   return { done: isDone, revision: isDone ? answer?.revision : undefined };
 }
 
-function claim(
+function sendClaim(
   { timeoutMs, nowMs, submit }: ClaimSender,
-  { options, session, firstSerial }: Batch,
+  batch: Batch,
 ): Promise<readonly CommandAnswer[]> {
-  const memory = Buffer.allocUnsafeSlow(batchHeaderBytes + 8);
-  const writer = new BatchWriter();
-  writer.reset(memory);
-  writer.add(op.claim, '');
-  const batch = new Batch(
-    { ...options, timeoutMs, signal: undefined },
-    memory,
-    nowMs() + timeoutMs,
-  );
-  batch.byteLength = writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
-  batch.commands = 1;
-  batch.codes.push(op.claim);
-  Object.assign(batch, { session, firstSerial });
+  const options = { ...batch.options, timeoutMs, signal: undefined };
+  const claim = batchOfOne(options, nowMs() + timeoutMs, { code: op.claim });
+  claim.codes.push(op.claim);
   return new Promise((resolve, reject) => {
-    batch.resolves.push(resolve as (value: unknown) => void);
-    batch.rejects.push(reject);
-    submit(batch);
+    claim.resolves.push(resolve as (value: unknown) => void);
+    claim.rejects.push(reject);
+    submit(claim, batch);
   });
 }

@@ -148,7 +148,7 @@ export const clients: readonly Exhibit[] = [
         find: 'if (wantsSerials(batch))\n                fresh.push(batch);\n            else if',
         replace:
           'if (!batch.options.isRead && batch.registers === undefined) ' +
-          '{ batch.session = undefined; fresh.push(batch); }\n            else if',
+          '{ batch.delivery.session = undefined; fresh.push(batch); }\n            else if',
       },
     ],
   },
@@ -191,14 +191,14 @@ export const clients: readonly Exhibit[] = [
     seen: 'openraft 43dd8b6f; Jepsen, again and again',
     edits: [
       {
-        file: 'client/requests.js',
-        find: "if (reason !== 'in-doubt')\n            batch.clearDoubt();",
-        replace: 'batch.clearDoubt();',
+        file: 'client/sender.js',
+        find: "if (reason !== 'in-doubt')\n            clearDoubt(batch);",
+        replace: 'clearDoubt(batch);',
       },
       {
-        file: 'client/batch.js',
-        find: 'if (!this.isDetoured)\n            this.doubts.refused();',
-        replace: "while (this.doubts.outcome === 'unknown') this.doubts.refused();",
+        file: 'client/sender.js',
+        find: 'if (!delivery.isDetoured)\n        delivery.doubts.refused();',
+        replace: "while (delivery.doubts.outcome === 'unknown') delivery.doubts.refused();",
       },
     ],
   },

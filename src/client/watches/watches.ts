@@ -13,13 +13,14 @@ import type { StoreReader } from '../../store/reader.js';
 import { Batch, type BatchOptions } from '../batch.js';
 import { traceReport } from '../batcher.js';
 import { majorityLost, nodeDown, stopped } from '../failure.js';
-import type { Background, ClientSetup, Requests } from '../requests.js';
+import type { Background, Requests } from '../requests.js';
+import type { ClientSetup } from '../setup.js';
 import { Backlog, type BacklogMemory } from './backlog.js';
 import { Holds } from './history-holds.js';
 import { ClientWatch } from './watch.js';
 import { type TableParts, WatchTable } from './watch-table.js';
 
-export interface WatchRequest {
+export interface WatchTarget {
   readonly span: KeySpan;
   /** Default: changes that begin after this call. */
   readonly since: number | undefined;
@@ -98,7 +99,7 @@ export class ClientWatches implements Background {
   }
 
   /** Begins a watch. It ends by itself when `iterator` is garbage. */
-  open({ span, since, pin, signals }: WatchRequest, iterator: object): ClientWatch {
+  open({ span, since, pin, signals }: WatchTarget, iterator: object): ClientWatch {
     for (const signal of signals) signal.throwIfAborted();
     const table = this.#tables.get(pin) ?? new WatchTable(this.#tableParts, pin);
     this.#tables.set(pin, table);
