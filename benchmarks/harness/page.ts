@@ -85,8 +85,8 @@ function pageOpening(): string {
     '  on top of it.',
     '- Nodes start without the bytecode of `balsa compile`, unless a section says otherwise.',
     `- ${first} and its subcommands ${names}`,
-    '  read their keys back at the end, and compare the states of all nodes. A lost write fails the',
-    '  run, and no figure is written. The other benchmarks do not make this check.',
+    '  read their keys back at the end, and compare the states of all nodes. A lost write fails',
+    '  the run, and no figure is written. The other benchmarks do not make this check.',
   ].join('\n');
 }
 

@@ -278,7 +278,6 @@ export const packageTable: PackageTable = {
   'node:readline': ['src/cli/', 'test/'],
   'node:test': ['test/host/fixtures/fakes.ts'],
   'node:timers': [
-    'src/lab/measure/',
     'src/clock/real-timers.ts',
     'src/lab/chistributed/run-script.ts',
     'src/cli/',

@@ -3,7 +3,7 @@
 import { basename, join, resolve } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { RaftError } from '../../errors.js';
-import { type Departure, type LoggedLine, playBack } from '../../lab/sim/playback.js';
+import { type LoggedLine, type PlaybackDeparture, playBack } from '../../lab/sim/playback.js';
 import { PlaybackProbe } from '../../lab/sim/recording/playback-probe.js';
 import { flag } from '../../options.js';
 import type { InputRecord } from '../../replica/input-log/input-log.js';
@@ -67,7 +67,7 @@ async function run(
 }
 
 /** `--json` names the input log `tape`, after the suffix of its file. */
-function departureJson(departure: Departure | undefined): object | null {
+function departureJson(departure: PlaybackDeparture | undefined): object | null {
   if (departure === undefined) return null;
   const { inputLog, ...where } = departure;
   return { tape: inputLog, ...where };

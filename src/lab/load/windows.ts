@@ -52,8 +52,12 @@ export class Windows {
     this.#rssBytesAtStart ||= this.#rssBytes;
     const cpuBefore = process.cpuUsage();
     const beganMs = systemClock.nowMs();
-    const sampling = setInterval(() => this.#sampleMemory(), sampleEveryMs);
-    const reports = await this.#clients(seconds).finally(() => clearInterval(sampling));
+    const sample = (): void => {
+      this.#sampleMemory();
+      timer = systemClock.setTimer(sampleEveryMs, sample);
+    };
+    let timer = systemClock.setTimer(sampleEveryMs, sample);
+    const reports = await this.#clients(seconds).finally(() => timer[Symbol.dispose]());
     this.#sampleMemory();
     const { user, system } = process.cpuUsage(cpuBefore);
     this.#cpuMicros += user + system;

@@ -1,6 +1,5 @@
 /** Measures what something takes, and lets time pass. */
-import { setTimeout } from 'node:timers/promises';
-import { systemClock } from '../../clock.js';
+import { sleep, systemClock } from '../../clock.js';
 
 /** In ms: time, and CPU time of the whole process. */
 export interface Elapsed {
@@ -20,5 +19,6 @@ export function stopwatch(): () => Elapsed {
 
 /** Resolves after this time. Rejects with the signal's reason. */
 export async function pause(ms: number, signal: AbortSignal): Promise<void> {
-  await setTimeout(ms, undefined, { signal }).catch(() => signal.throwIfAborted());
+  await sleep(systemClock, ms, { signal });
+  signal.throwIfAborted();
 }

@@ -5,15 +5,15 @@ import { Client } from '../../client/client.js';
 import type { Clock } from '../../clock.js';
 import type { MemberTable } from '../../member-table.js';
 import type { Prng } from '../../prng.js';
+import type { SimEnvironment } from './environment.js';
 import { Inbox, type SimFrame } from './inbox.js';
 import type { SimNode } from './node.js';
-import type { Surroundings } from './surroundings.js';
 import type { End } from './wire.js';
 
 const wakeMsMax = 0.1;
 
 /** What a client needs of the world in which it runs. */
-export interface ClientWorld extends Surroundings {
+export interface ClientWorld extends SimEnvironment {
   readonly members: MemberTable;
   readonly nodes: readonly SimNode[];
   stir(): void;

@@ -13,9 +13,9 @@ import { Timekeeper } from '../../replica/node/timekeeper.js';
 import type { Storage } from '../../storage/storage.js';
 import { reserveStoreMemory } from '../../store/memory/memory.js';
 import type { Disk } from './disk/disk.js';
+import type { SimEnvironment } from './environment.js';
 import { Inbox, type SimFrame } from './inbox.js';
 import { recordOf } from './scenario.js';
-import type { Surroundings } from './surroundings.js';
 import { LocalClock } from './virtual-time.js';
 import type { End } from './wire.js';
 
@@ -25,7 +25,7 @@ const memoryBytesMax = 2 ** 28;
 const wakeMsMax = 0.1;
 
 /** What a node tells the world in which it runs. */
-export interface NodeWorld extends Surroundings {
+export interface NodeWorld extends SimEnvironment {
   readonly members: MemberTable;
   readonly shortages: SharedArrayBuffer;
   turned(node: SimNode): void;

@@ -32,7 +32,7 @@ export interface LoggedLine {
 }
 
 /** Where a node departs from what was recorded. */
-export interface Departure {
+export interface PlaybackDeparture {
   readonly inputLog: string;
   readonly line: number;
   /** What differs, or the invariant that broke. */
@@ -41,7 +41,7 @@ export interface Departure {
 
 export interface PlaybackResult {
   /** The first one; the playback ends with it. */
-  readonly departure: Departure | undefined;
+  readonly departure: PlaybackDeparture | undefined;
   readonly turns: number;
   readonly frames: number;
   readonly elections: number;
@@ -68,7 +68,7 @@ class Playback {
   readonly #ledger: Ledger;
   readonly #probe: PlaybackProbe | undefined;
   readonly #counts = { turns: 0, frames: 0, digests: 0 };
-  #departure: Departure | undefined;
+  #departure: PlaybackDeparture | undefined;
   #current: LoggedLine | undefined;
 
   constructor(probe: PlaybackProbe | undefined) {

@@ -13,7 +13,7 @@ import type { PlannedOperation, Scenario } from './scenario.js';
 import type { World } from './world.js';
 
 /** What all processes of a run asked and were told. */
-export class Recording {
+export class HistoryWriter {
   readonly world: World;
   readonly history: HistoryEvent[] = [];
   /** Calls by how they ended. */
@@ -59,7 +59,7 @@ export class Recording {
 
 /** One call after the other, by plan. */
 export class Process {
-  readonly #recording: Recording;
+  readonly #writer: HistoryWriter;
   readonly #client: SimClient;
   readonly #plan: readonly PlannedOperation[];
   readonly #untilMs: number;
@@ -77,17 +77,17 @@ export class Process {
 
   /** No call of the plan begins after `untilMs`. */
   constructor(
-    recording: Recording,
+    writer: HistoryWriter,
     client: SimClient,
     plan: readonly PlannedOperation[] = [],
     untilMs: number = 0,
   ) {
-    this.#recording = recording;
+    this.#writer = writer;
     this.#client = client;
     this.#plan = plan;
     this.#caller = new Caller(client.store, client.clock);
     this.#untilMs = untilMs;
-    this.#number = recording.nextProcess();
+    this.#number = writer.nextProcess();
     this.#name = `c${this.#number + 1}`;
   }
 
@@ -108,7 +108,7 @@ export class Process {
   /** Sets the timer for the next call. */
   goOn(): void {
     const operation = this.#plan[this.#next];
-    const { time } = this.#recording.world;
+    const { time } = this.#writer.world;
     const untilMs = this.#untilMs;
     if (operation === undefined || operation.at >= untilMs) return;
     this.#next += 1;
@@ -126,10 +126,10 @@ export class Process {
       this.goOn();
       return;
     }
-    const recording = this.#recording;
+    const writer = this.#writer;
     const { op, key } = request;
     const { node, consistency, earlyEnd } = operation;
-    const { requestTimeoutMs } = recording.world.setup.options;
+    const { requestTimeoutMs } = writer.world.setup.options;
     // Both would wait for ever if nobody else does anything.
     const timeoutMs = op === 'watch' || op === 'lock' ? requestTimeoutMs : undefined;
     const options: ReadOptions = {
@@ -139,23 +139,23 @@ export class Process {
     };
     const who = { process: this.#number, client: this.#name };
     const record = (answer: Answer): void => {
-      recording.add({ process: who.process, op, key, ...answer });
+      writer.add({ process: who.process, op, key, ...answer });
     };
     const end = (answer: Answer, outcome?: UnknownOutcome): void => {
       this.#learn(request, answer);
       this.#lastError = answer.error;
-      if (outcome) recording.unsettled.add({ outcome, client: this.#client, end: record });
+      if (outcome) writer.unsettled.add({ outcome, client: this.#client, end: record });
       else record(answer);
       // A process that does not know the outcome of its call ends. A new one goes on.
-      if (outcome || answer.type === 'info') this.#number = recording.nextProcess();
+      if (outcome || answer.type === 'info') this.#number = writer.nextProcess();
       this.#isBusy = false;
       this.goOn();
     };
     this.#isBusy = true;
-    recording.add({ ...who, type: 'invoke', ...request });
+    writer.add({ ...who, type: 'invoke', ...request });
     this.#caller.ask(request, options, earlyEnd).then(
       ({ answer, index, outcome }) => {
-        if (answer.type === 'ok' && index !== undefined) recording.acknowledged(index);
+        if (answer.type === 'ok' && index !== undefined) writer.acknowledged(index);
         end(answer, outcome);
       },
       (error: unknown) => end({ type: 'info', error: String(error) }),
@@ -164,7 +164,7 @@ export class Process {
 
   #named(request: Request | undefined, { writeName }: PlannedOperation): Request | undefined {
     if (request === undefined || writeName === undefined) return request;
-    const { named, world } = this.#recording;
+    const { named, world } = this.#writer;
     if (named.has(writeName)) world.reach('named write repeated');
     else named.set(writeName, { ...request, writeName });
     return named.get(writeName);

@@ -21,12 +21,12 @@ import { keysEnd } from '../faults/workload.js';
 import { faultEvent } from '../recording/events.js';
 import { disagreement } from './checks/agreement.js';
 import { leftovers } from './checks/leftovers.js';
-import { Observer } from './checks/observer.js';
+import { KeyObserver } from './checks/observer.js';
 import type { OpenCall } from './checks/unsettled-calls.js';
 import { type HistoryVerdict, verdictOf } from './checks/verdict.js';
 import { SimulatedCluster } from './cluster.js';
 import type { SimNode } from './node.js';
-import { Process, Recording } from './process.js';
+import { HistoryWriter, Process } from './process.js';
 import { Programs } from './programs/programs.js';
 import type { Probe } from './recording/probe.js';
 import type { PlannedOperation, Scenario } from './scenario.js';
@@ -116,8 +116,8 @@ class Simulation {
   readonly #scenario: Scenario;
   readonly #world: SimulatedCluster;
   readonly #nemesis: Nemesis;
-  readonly #recording: Recording;
-  readonly #observer: Observer | undefined;
+  readonly #writer: HistoryWriter;
+  readonly #observer: KeyObserver | undefined;
   readonly #programs: Programs;
   #agreedAfterMs = 0;
   #verdict: HistoryVerdict['verdict'] = 'unknown';
@@ -136,11 +136,11 @@ class Simulation {
       probe,
     });
     const world = this.#world;
-    this.#recording = new Recording(world, scenario);
-    const { ended } = this.#recording;
+    this.#writer = new HistoryWriter(world, scenario);
+    const { ended } = this.#writer;
     this.#programs = new Programs(world, { untilMs: scenario.safetyMs, ended });
     const [client] = world.clients;
-    if (scenario.isObserved && client) this.#observer = new Observer(this.#recording, client);
+    if (scenario.isObserved && client) this.#observer = new KeyObserver(this.#writer, client);
     this.#nemesis = new Nemesis({
       target: world,
       clock: world.time,
@@ -175,7 +175,7 @@ class Simulation {
     await this.#takeLocks(processes);
     await this.#readAll();
     if (programs.length > 0) await this.#finishPrograms();
-    this.#recording.unsettled.giveUp();
+    this.#writer.unsettled.giveUp();
     this.#check();
     return this.#result();
   }
@@ -189,14 +189,14 @@ class Simulation {
     return {
       seed: this.#scenario.seed,
       ...(violation === undefined ? {} : { violation }),
-      history: this.#recording.history,
+      history: this.#writer.history,
       verdict: this.#verdict,
       digest: trace.digest,
       counts: {
         simulatedMs: time.nowMs(),
         events: trace.events,
         deliveries,
-        ...this.#recording.ended,
+        ...this.#writer.ended,
         elections: invariants.ledger.elections,
         committed: invariants.ledger.commitIndex,
         agreedAfterMs: this.#agreedAfterMs,
@@ -243,7 +243,7 @@ class Simulation {
   /** A cluster at rest knows what became of each write, or says that it has forgotten it. */
   async #settleAll(processes: readonly Process[]): Promise<void> {
     const world = this.#world;
-    const { unsettled } = this.#recording;
+    const { unsettled } = this.#writer;
     if (world.violation !== undefined || !this.#isServing(world.nodes)) return;
     // Who waits for a lock or a change has no request at the nodes, and may still be waiting.
     const isBusy = (): boolean => processes.some((process) => process.isBusy);
@@ -266,7 +266,7 @@ class Simulation {
    */
   async #settle(call: OpenCall): Promise<void> {
     const world = this.#world;
-    const { unsettled } = this.#recording;
+    const { unsettled } = this.#writer;
     const deadlineMs = world.time.nowMs() + this.#scenario.livenessMs;
     do {
       if (unsettled.isAsking || world.violation !== undefined) return;
@@ -289,7 +289,7 @@ class Simulation {
     const earlyEnd = { kind: 'timeout', timeoutMs: livenessMs / 4 } as const;
     for (const key of new Set(operations.flatMap(({ op, key }) => (op === 'lock' ? key : [])))) {
       if (held.has(keysEnd + key) || world.violation !== undefined) continue;
-      const taker = new Process(this.#recording, client);
+      const taker = new Process(this.#writer, client);
       // The session of the client may expire meanwhile. The next try has another one.
       for (let tries = 0; tries < lockTriesMax && !taker.heldLock && !taker.isBusy; tries += 1) {
         taker.call({ process: 0, at: 0, op: 'lock', key, earlyEnd });
@@ -308,7 +308,7 @@ class Simulation {
     if (!this.#isServing(world.nodes)) return;
     const { operations } = this.#scenario;
     const keys = [...new Set(operations.map(({ key }) => key))].sort();
-    const reader = new Process(this.#recording, client);
+    const reader = new Process(this.#writer, client);
     let error: string | undefined;
     for (const key of keys) {
       reader.call({ process: 0, at: 0, op: 'get', key });
@@ -345,7 +345,7 @@ class Simulation {
 
   #check(): void {
     if (this.#world.violation !== undefined) return;
-    const { verdict, text = '' } = verdictOf(this.#recording.history);
+    const { verdict, text = '' } = verdictOf(this.#writer.history);
     this.#verdict = verdict;
     if (verdict === 'illegal') this.#world.report('linearizability', text);
   }
@@ -356,7 +356,7 @@ class Simulation {
     const { safetyMs } = this.#scenario;
     return [...plans].flatMap(([process, plan]) => {
       const client = clients[process % clients.length];
-      return client === undefined ? [] : [new Process(this.#recording, client, plan, safetyMs)];
+      return client === undefined ? [] : [new Process(this.#writer, client, plan, safetyMs)];
     });
   }
 }

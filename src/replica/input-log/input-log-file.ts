@@ -40,7 +40,7 @@ export async function prepareInputLogs(directory: string, option: string): Promi
     });
   if (found.length === 0) return;
   // Played back together, two runs would seem to be one that broke every promise.
-  const text = `${option} is '${directory}', which has input logs already; expected a directory without`;
+  const text = `${option} is '${directory}', which has input logs; expected a directory without`;
   throw new RaftError('RAFT_INVALID_OPTION', text, { details });
 }
 

@@ -3,14 +3,14 @@
  * became then. Played back, the input log makes the same node again, turn by turn.
  *
  *     begin   what it was started with, and what its storage held then
- *     turn    the frames of a drain, the ticks that passed, which frames found no room; and then
+ *     turn    the frames of a drain, the ticks that passed, which frames found no space; and then
  *             what the node was: term, role, leader, commit and applied index, now and then the
  *             digest of its state
  *     call    something that was asked of it between two turns
  *     end     it was closed; an incarnation that was cut off has none
  *
  * What the node draws follows from its seed, so it is not in the input log. input-log-file.ts has
- * the lines.
+ * the lines. The names of the fields of a record are a stored format.
  */
 
 import type { Lane } from '../../actor/mailbox/link.js';

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { FileDisk } from '../../../src/lab/sim/disk/file-disk.js';
-import { LogSummary, SummaryHistory } from '../../../src/lab/sim/disk/log-summary.js';
+import { StorageSummary, SummaryHistory } from '../../../src/lab/sim/disk/storage-summary.js';
 import { Prng } from '../../../src/prng.js';
 import type { Storage } from '../../../src/storage/index.js';
 import { testConformance } from '../../storage/conformance.js';
@@ -161,14 +161,14 @@ test('a stall is told once', (t) => {
   t.is(disk.takeStalledMs(), 0);
 });
 
-test('a history of shadows knows how the log was a few syncs ago, and not what it was before', (t) => {
+test('a history of summaries knows how the log was a few syncs ago, and not what it was before', (t) => {
   const history = new SummaryHistory();
   for (let index = 1; index <= 9; index += 1) {
     history.write((mirror) => mirror.append([makeEntry(index, 1, 8)]));
     history.endSync();
   }
-  const upTo = (lastIndex: number): LogSummary => {
-    const summary = new LogSummary();
+  const upTo = (lastIndex: number): StorageSummary => {
+    const summary = new StorageSummary();
     for (let index = 1; index <= lastIndex; index += 1) summary.append([makeEntry(index, 1, 8)]);
     return summary;
   };
@@ -180,10 +180,10 @@ test('a history of shadows knows how the log was a few syncs ago, and not what i
 });
 
 test('a summary says how another one departs', (t) => {
-  const summary = new LogSummary();
+  const summary = new StorageSummary();
   summary.saveHardState({ currentTerm: 2, votedFor: 'n1' });
   summary.append([makeEntry(1, 1, 8), makeEntry(2, 2, 8)]);
-  const other = LogSummary.of(summary);
+  const other = StorageSummary.of(summary);
   t.is(summary.departureOf(other, false), undefined);
 
   other.append([makeEntry(2, 1, 8)]);
@@ -192,5 +192,5 @@ test('a summary says how another one departs', (t) => {
   t.regex(summary.departureOf(other, false) ?? '', /a vote for n2, not 2, n1/);
 
   summary.saveSnapshot({ index: 2, term: 2 });
-  t.regex(summary.departureOf(LogSummary.of(summary), false) ?? 'none', /none/);
+  t.regex(summary.departureOf(StorageSummary.of(summary), false) ?? 'none', /none/);
 });

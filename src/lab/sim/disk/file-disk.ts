@@ -13,9 +13,9 @@ import { type DiskFaults, FaultyFileSystem } from '../../../storage/file-system/
 import { openFileStorage, type Storage } from '../../../storage/index.js';
 import type { Report } from '../checks/ledger.js';
 import type { Disk, DiskSizes } from './disk.js';
-import { LogSummary, SummaryHistory } from './log-summary.js';
 import { SimulatedDisk } from './simulated-disk.js';
 import { StorageIncarnation, type StorageWatch, type Write } from './storage-incarnation.js';
+import { StorageSummary, SummaryHistory } from './storage-summary.js';
 
 export interface FileDiskOptions {
   readonly nodeId: string;
@@ -58,7 +58,7 @@ export class FileDisk implements Disk {
     this.#fileSystem = this.#mount();
   }
 
-  get durable(): LogSummary {
+  get durable(): StorageSummary {
     return this.#history.now;
   }
 
@@ -73,7 +73,7 @@ export class FileDisk implements Disk {
       fileSystem: this.#fileSystem,
     });
     this.#isFounded = true;
-    this.#compare(LogSummary.of(live.log));
+    this.#compare(StorageSummary.of(live.log));
     watch.recovered(live.log);
     return this.#begin(live);
   }
@@ -209,13 +209,13 @@ export class FileDisk implements Disk {
    * may lose the end of a log without a trace. That is no violation, but the node has to stay away,
    * so this throws.
    */
-  #compare(found: LogSummary): void {
+  #compare(found: StorageSummary): void {
     const { nodeId, report, watch } = this.#options;
     const unsynced = this.#unsynced;
     this.#unsynced = [];
     // A snapshot that cannot be read counts as damaged. The one before it is good enough.
     const mayFallBack = this.#isSpoiled || this.#isLoud;
-    const state = LogSummary.of(this.#history.now);
+    const state = StorageSummary.of(this.#history.now);
     const first = state.departureOf(found, mayFallBack);
     let departure = first;
     let kept = 0;

@@ -6,7 +6,7 @@ import type { Entry, HardState } from '../../../raft/index.js';
 import type { SnapshotName, StorageResult, StoredLog } from '../../../storage/index.js';
 import type { Mirror, Write } from './storage-incarnation.js';
 
-export class LogSummary implements Mirror {
+export class StorageSummary implements Mirror {
   hardState: HardState = { currentTerm: 0 };
   snapshotIndex = 0;
   snapshotTerm = 0;
@@ -15,8 +15,8 @@ export class LogSummary implements Mirror {
   #terms: number[] = [0];
 
   /** What a storage or another summary holds. */
-  static of(log: Omit<StoredLog, 'headers' | 'payload'>): LogSummary {
-    const summary = new LogSummary();
+  static of(log: Omit<StoredLog, 'headers' | 'payload'>): StorageSummary {
+    const summary = new StorageSummary();
     summary.hardState = log.hardState;
     summary.snapshotIndex = log.snapshotIndex;
     summary.snapshotTerm = log.snapshotTerm;
@@ -74,7 +74,7 @@ export class LogSummary implements Mirror {
    * How another summary differs from this one; `undefined` if it does not. `mayFallBack`: its
    * snapshot may be older, because the newest one may be damaged.
    */
-  departureOf(other: LogSummary, mayFallBack: boolean): string | undefined {
+  departureOf(other: StorageSummary, mayFallBack: boolean): string | undefined {
     const { currentTerm, votedFor } = this.hardState;
     const found = other.hardState;
     if (found.currentTerm !== currentTerm || found.votedFor !== votedFor) {
@@ -102,9 +102,9 @@ const lookBackMax = 4;
 
 /** What is durable now, and what the last few syncs have changed. */
 export class SummaryHistory {
-  readonly now: LogSummary = new LogSummary();
+  readonly now: StorageSummary = new StorageSummary();
   /** As it was before all of `#syncs`. */
-  readonly #past = new LogSummary();
+  readonly #past = new StorageSummary();
   /** What each sync made durable, oldest first. The last one is under way. */
   readonly #syncs: Write[][] = [[]];
 
@@ -123,9 +123,9 @@ export class SummaryHistory {
   }
 
   /** Whether this is what was durable at some time before the end of the last `count` syncs. */
-  wasLately(found: LogSummary, count: number): boolean {
+  wasLately(found: StorageSummary, count: number): boolean {
     const kept = Math.max(0, this.#syncs.length - 1 - count);
-    const state = LogSummary.of(this.#past);
+    const state = StorageSummary.of(this.#past);
     for (const write of this.#syncs.slice(0, kept).flat()) write(state);
     const later = this.#syncs.slice(kept).flat();
     const isThis = (): boolean => state.departureOf(found, true) === undefined;

@@ -5,7 +5,7 @@ import type { Scenario } from './scenario.js';
 import type { VirtualTime } from './virtual-time.js';
 import type { End, Wiring } from './wire.js';
 
-export interface Surroundings {
+export interface SimEnvironment {
   readonly setup: Pick<Scenario, 'options' | 'seed'>;
   readonly time: VirtualTime;
   readonly host: ProcessHost;
