@@ -1,10 +1,10 @@
 /**
- * The life of an actor, as its own thread sees it.
+ * One incarnation of an actor, as its own thread sees it.
  *
  *     record ─▶ start(context) ─▶ behavior.turn(), again and again ─▶ behavior.close()
  *
  * It lives in a worker that the supervisor started (`runActor`), or as a guest in any other thread
- * (`guest.ts`). What the supervisor sees of it is in `thread.ts`.
+ * (`guest.ts`). What the supervisor sees of it is in `supervisor/thread.ts`.
  *
  *     // counter-worker.ts
  *     await runActor(messageActor(() => counterHandlers()));
@@ -23,9 +23,10 @@ import { Space } from './space.js';
 export type WorkerRecord = ActorRecord & { readonly control: MessagePort };
 
 /**
- * What a host gets for each actor. `life` brings the order to end, and returns a `IncarnationEnd`.
+ * What a host gets for each actor. The port `life` brings the order to end, and takes the
+ * `IncarnationEnd` back.
  */
-export type LodgerRecord = WorkerRecord & { readonly life: MessagePort };
+export type HostedRecord = WorkerRecord & { readonly life: MessagePort };
 
 /** The error that an actor ended with, if there was one. */
 export interface IncarnationEnd {
@@ -43,9 +44,9 @@ export async function runActor<Data = unknown>(start: StartActor<Data>): Promise
   const begin = start as StartActor<never>;
   if (!workerData) {
     let loop: Loop | undefined;
-    parentPort?.on('message', (record: LodgerRecord) => {
+    parentPort?.on('message', (record: HostedRecord) => {
       loop ??= new Loop(new Space(record.space), record.id, { canBlock: true });
-      lodge(record, begin, loop);
+      startHosted(record, begin, loop);
     });
     return;
   }
@@ -62,15 +63,15 @@ export async function runActor<Data = unknown>(start: StartActor<Data>): Promise
 }
 
 /** Makes an actor live in a thread that it shares with others. */
-export function lodge(
-  { control, life, ...record }: LodgerRecord,
+export function startHosted(
+  { control, life, ...record }: HostedRecord,
   start: StartActor<never>,
   loop: Loop,
 ): void {
-  const leave = async (word: IncarnationEnd): Promise<void> => {
+  const leave = async (end: IncarnationEnd): Promise<void> => {
     await context.abandon();
     control.close();
-    life.postMessage(word);
+    life.postMessage(end);
     life.close();
   };
   const context = new LiveContext(record, {

@@ -4,7 +4,7 @@ import type { ActorId } from './space.js';
 
 /**
  * `normal`: it ended by itself or was told to stop. `crashed`: its thread was killed by the `crash`
- * verb, or vanished under a guest. `error`: an error was not caught, or the thread ended with an
+ * method, or vanished under a guest. `error`: an error was not caught, or the thread ended with an
  * exit code. `gave-up`: it died too often and is not restarted any more.
  */
 export type DownReason = 'normal' | 'crashed' | 'error' | 'gave-up';

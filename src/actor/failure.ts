@@ -1,4 +1,4 @@
-/** The errors that several files of this room give. */
+/** The errors that several files of this module give. */
 import { type ErrorCode, type ErrorDetails, RaftError } from '../errors.js';
 
 /** What was asked has not been done, and will not be. */

@@ -55,11 +55,11 @@ export interface Guest extends AsyncDisposable {
 /** Makes the behavior of a guest. */
 export type StartGuest = (context: ActorContext) => Behavior;
 
-/** The last word of a guest that leaves by itself; without it, its thread has died. */
+/** The last message of a guest that leaves by itself; without it, its thread has died. */
 export const guestLeft = 'guest-left';
 
 /**
- * Makes this thread the home of a guest, beside whatever else runs in it.
+ * Runs a guest in this thread, beside whatever else runs in it.
  *
  * `start` makes its behavior; by default it only tells and asks. A guest does not keep its process
  * alive, except for the time limit of a question that is open. It cannot be paused. `clock`

@@ -4,22 +4,22 @@
  *     supervisor ──── record ────▶ host ──▶ the actor lives in the loop of that thread
  *                ──── "end" ─────▶      ──▶ it gets no further turn
  *                ◀── "heard" ────      in time, or the whole thread is stuck and is ended
- *                ◀── last word ───      ◀── nothing of it runs any more
+ *                ◀── its end ─────      ◀── nothing of it runs any more
  */
 import { constants, runInThisContext } from 'node:vm';
 import { Worker } from 'node:worker_threads';
 import { packError } from '../errors.js';
-import { type IncarnationEnd, type LodgerRecord, lodge } from './actor.js';
+import { type HostedRecord, type IncarnationEnd, startHosted } from './actor.js';
 import type { StartActor } from './behavior.js';
 import type { Loop } from './loop.js';
 import type { Inheritance } from './supervisor/preloads.js';
 import { entryFor } from './supervisor/thread-entry.js';
 
-type OnEnd = (word: IncarnationEnd) => void;
+type OnEnd = (end: IncarnationEnd) => void;
 
 export interface Host {
   /** Starts an actor there. Calls `onEnd` if the host itself ends, until the result is disposed. */
-  begin(record: LodgerRecord, onEnd: OnEnd, inheritance?: Inheritance): Disposable;
+  begin(record: HostedRecord, onEnd: OnEnd, inheritance?: Inheritance): Disposable;
   /** Ends the host, once all of its actors have ended. */
   close(): Promise<void>;
 }
@@ -27,18 +27,18 @@ export interface Host {
 /** A worker thread for several actors. It starts with the first of them. */
 export class HostThread implements Host {
   readonly #worker: URL;
-  readonly #lodgers = new Set<OnEnd>();
+  readonly #listeners = new Set<OnEnd>();
   #thread: Worker | undefined;
 
   constructor(worker: URL) {
     this.#worker = worker;
   }
 
-  begin(record: LodgerRecord, onEnd: OnEnd, inheritance: Inheritance = {}): Disposable {
+  begin(record: HostedRecord, onEnd: OnEnd, inheritance: Inheritance = {}): Disposable {
     this.#thread ??= this.#start(inheritance);
     this.#thread.postMessage(record, [record.control, record.life]);
-    this.#lodgers.add(onEnd);
-    return { [Symbol.dispose]: () => void this.#lodgers.delete(onEnd) };
+    this.#listeners.add(onEnd);
+    return { [Symbol.dispose]: () => void this.#listeners.delete(onEnd) };
   }
 
   async close(): Promise<void> {
@@ -47,13 +47,13 @@ export class HostThread implements Host {
 
   #start(inheritance: Inheritance): Worker {
     const thread = new Worker(entryFor(this.#worker, inheritance), inheritance);
-    let word: IncarnationEnd = {};
+    let end: IncarnationEnd = {};
     thread.on('error', (error) => {
-      word = { error: packError(error) };
+      end = { error: packError(error) };
     });
     return thread.once('exit', () => {
       this.#thread = undefined;
-      for (const onEnd of this.#lodgers) onEnd(word);
+      for (const onEnd of this.#listeners) onEnd(end);
     });
   }
 }
@@ -63,7 +63,7 @@ export function hostHere(loop: Loop, load: () => Promise<StartActor<never>>): Ho
   return {
     begin(record, onEnd) {
       load().then(
-        (start) => lodge(record, start, loop),
+        (start) => startHosted(record, start, loop),
         (error: unknown) => onEnd({ error: packError(error) }),
       );
       return { [Symbol.dispose]: () => {} };

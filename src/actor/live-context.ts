@@ -55,7 +55,7 @@ export class LiveContext implements ActorContext {
   #behavior: Behavior | undefined;
   /** The behavior, once it closes. */
   #closed: Behavior | undefined;
-  #lodging: Disposable | undefined;
+  #registration: Disposable | undefined;
   #closing: Promise<void> | undefined;
   #resumed = Promise.resolve();
 
@@ -130,7 +130,7 @@ export class LiveContext implements ActorContext {
     for (const peer of this.peers()) {
       if (!announced.includes(peer)) behavior.linkAttached?.(peer);
     }
-    this.#lodging = this.#loop.enter({
+    this.#registration = this.#loop.enter({
       mailbox: this.mailbox,
       turn: () => behavior.turn(),
       dueMs: () => behavior.dueMs?.() ?? Number.POSITIVE_INFINITY,
@@ -197,7 +197,7 @@ export class LiveContext implements ActorContext {
   async #close({ isKilled = false } = {}): Promise<void> {
     this.#closed = this.#behavior;
     this.#behavior = undefined;
-    this.#lodging?.[Symbol.dispose]();
+    this.#registration?.[Symbol.dispose]();
     const error = stopped(`actor ${this.id}`);
     try {
       if (!isKilled) await this.#closed?.close?.();

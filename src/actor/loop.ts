@@ -13,14 +13,14 @@ import type { Mailbox } from './mailbox/mailbox.js';
 import { type ActorId, ringReason, type Space } from './space.js';
 
 /** What a loop has to know of an actor. */
-export interface Resident extends Pick<Behavior, 'turn' | 'dueMs'> {
+export interface Runnable extends Pick<Behavior, 'turn' | 'dueMs'> {
   readonly mailbox: Mailbox;
   /** Called when its turn has thrown. It gets no further turn. */
   fail(error: unknown): void;
 }
 
-interface Lodging {
-  readonly resident: Resident;
+interface Registration {
+  readonly runnable: Runnable;
   isReady: boolean;
 }
 
@@ -38,7 +38,7 @@ export class Loop {
   /** The actor whose doorbell all actors here share. It must not live in another thread. */
   readonly #bell: ActorId;
   readonly #canBlock: boolean;
-  readonly #lodgings = new Map<ActorId, Lodging>();
+  readonly #registrations = new Map<ActorId, Registration>();
   #isRunning = false;
   #isScheduled = false;
   /** Whether a wait for the doorbell is open. A run for another reason leaves it open. */
@@ -60,20 +60,20 @@ export class Loop {
   }
 
   /** Gives an actor its turns, until disposed. */
-  enter(resident: Resident): Disposable {
-    const { owner } = resident.mailbox;
-    const lodging = { resident, isReady: true };
+  enter(runnable: Runnable): Disposable {
+    const { owner } = runnable.mailbox;
+    const registration = { runnable, isReady: true };
     this.space.setHome(owner, this.#bell);
-    this.#lodgings.set(owner, lodging);
+    this.#registrations.set(owner, registration);
     this.#ringHere(owner);
-    return { [Symbol.dispose]: () => this.#leave(lodging) };
+    return { [Symbol.dispose]: () => this.#leave(registration) };
   }
 
-  #leave(lodging: Lodging): void {
-    const { owner } = lodging.resident.mailbox;
-    if (this.#lodgings.get(owner) !== lodging) return;
-    this.#lodgings.delete(owner);
-    if (this.#lodgings.size > 0) return;
+  #leave(registration: Registration): void {
+    const { owner } = registration.runnable.mailbox;
+    if (this.#registrations.get(owner) !== registration) return;
+    this.#registrations.delete(owner);
+    if (this.#registrations.size > 0) return;
     this.#cancelLook?.();
     this.#isScheduled = false;
     this.#timer?.[Symbol.dispose]();
@@ -82,8 +82,8 @@ export class Loop {
   }
 
   #ringHere(id: ActorId): void {
-    const lodging = this.#lodgings.get(id);
-    if (lodging) lodging.isReady = true;
+    const registration = this.#registrations.get(id);
+    if (registration) registration.isReady = true;
     if (this.#isScheduled || this.#isRunning) return;
     this.#isScheduled = true;
     this.#ticks += 1;
@@ -116,31 +116,31 @@ export class Loop {
   };
 
   #work(): void {
-    for (let rounds = this.#lodgings.size; rounds > 0; rounds -= 1) {
+    for (let rounds = this.#registrations.size; rounds > 0; rounds -= 1) {
       let hasWorked = false;
-      for (const lodging of this.#lodgings.values()) {
-        if (!lodging.isReady || this.#isPaused(lodging)) continue;
+      for (const registration of this.#registrations.values()) {
+        if (!registration.isReady || this.#isPaused(registration)) continue;
         hasWorked = true;
-        this.#turn(lodging);
+        this.#turn(registration);
       }
       if (!hasWorked) return;
     }
   }
 
-  #turn(lodging: Lodging): void {
-    const { resident } = lodging;
-    lodging.isReady = false;
+  #turn(registration: Registration): void {
+    const { runnable } = registration;
+    registration.isReady = false;
     try {
-      const hasMore = resident.turn();
-      if (hasMore || !resident.mailbox.isEmpty) lodging.isReady = true;
+      const hasMore = runnable.turn();
+      if (hasMore || !runnable.mailbox.isEmpty) registration.isReady = true;
     } catch (error) {
-      this.#leave(lodging);
-      resident.fail(error);
+      this.#leave(registration);
+      runnable.fail(error);
     }
   }
 
-  #isPaused({ resident }: Lodging): boolean {
-    const { owner } = resident.mailbox;
+  #isPaused({ runnable }: Registration): boolean {
+    const { owner } = runnable.mailbox;
     if (!this.space.isPaused(owner)) return false;
     if (this.space.standStill(owner)) {
       void this.space.whenResumed(owner).then(() => this.#ringHere(owner));
@@ -151,16 +151,16 @@ export class Loop {
   /** Looks for what came from other threads. True if an actor has something to do. */
   #hasWork(): boolean {
     let isAnyReady = false;
-    for (const lodging of this.#lodgings.values()) {
-      const { mailbox } = lodging.resident;
+    for (const registration of this.#registrations.values()) {
+      const { mailbox } = registration.runnable;
       const reasons = this.space.takeReasons(mailbox.owner);
       if (reasons & ringReason.reminder) {
-        lodging.isReady = true;
+        registration.isReady = true;
         this.#mustYield = true;
       }
       // Mail that came without a ring may wait (`LinkWriter.isQuiet`).
-      if (reasons & ringReason.mail && !mailbox.isEmpty) lodging.isReady = true;
-      if (!this.#isPaused(lodging) && lodging.isReady) isAnyReady = true;
+      if (reasons & ringReason.mail && !mailbox.isEmpty) registration.isReady = true;
+      if (!this.#isPaused(registration) && registration.isReady) isAnyReady = true;
     }
     return isAnyReady;
   }
@@ -178,7 +178,7 @@ export class Loop {
 
   /** The loop announces sleep and looks for work once more. An earlier ring does not wake it. */
   #sleep(): void {
-    if (this.#lodgings.size === 0) return;
+    if (this.#registrations.size === 0) return;
     this.space.announceSleep(this.#bell);
     if (!this.#hasWork() && this.#wait()) return;
     this.space.announceAwake(this.#bell);
@@ -200,7 +200,8 @@ export class Loop {
   /** A timer that fires too early is set again. To move it at every run would cost more. */
   #setTimer(): void {
     let dueMs = never;
-    for (const lodging of this.#lodgings.values()) dueMs = Math.min(dueMs, this.#dueMs(lodging));
+    for (const registration of this.#registrations.values())
+      dueMs = Math.min(dueMs, this.#dueMs(registration));
     if (dueMs >= this.#timerMs) return;
     this.#timer?.[Symbol.dispose]();
     this.#timerMs = dueMs;
@@ -210,15 +211,15 @@ export class Loop {
   }
 
   /** A paused actor gets no turn, even if it is due. */
-  #dueMs(lodging: Lodging): number {
-    return this.#isPaused(lodging) ? never : (lodging.resident.dueMs?.() ?? never);
+  #dueMs(registration: Registration): number {
+    return this.#isPaused(registration) ? never : (registration.runnable.dueMs?.() ?? never);
   }
 
   readonly #fire = (): void => {
     this.#timerMs = never;
     const nowMs = this.space.clock.nowMs();
-    for (const lodging of this.#lodgings.values()) {
-      if (this.#dueMs(lodging) <= nowMs) lodging.isReady = true;
+    for (const registration of this.#registrations.values()) {
+      if (this.#dueMs(registration) <= nowMs) registration.isReady = true;
     }
     if (!this.#isScheduled) this.#run();
     if (!this.space.clock.canSkip) return;

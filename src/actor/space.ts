@@ -40,8 +40,8 @@ const paused = 2;
 
 const neither = 0;
 const waiting = 1;
-const resting = 2;
-/** It was resting when somebody began to wait. */
+const quiescent = 2;
+/** It was quiescent when somebody began to wait. */
 const roused = 3;
 
 export function allocateSpace(actorsMax: number): SpaceBuffers {
@@ -101,7 +101,7 @@ export class Space {
 
   /**
    * Says whether an actor waits for others. While any actor waits, nodes send heartbeats. Otherwise
-   * they may rest.
+   * they may be quiescent.
    */
   setWaiting(id: ActorId, isWaiting: boolean): void {
     const before = Atomics.exchange(this.#waits, id, isWaiting ? waiting : neither);
@@ -111,20 +111,20 @@ export class Space {
   }
 
   /**
-   * Asks whether an actor may sleep until somebody waits. It first announces that it rests, and
-   * then looks who waits. An actor that begins to wait first announces that, and then looks who
-   * rests. So at least one of the two sees the other.
+   * Asks whether an actor may sleep until somebody waits. It first announces that it is quiescent,
+   * and then looks who waits. An actor that begins to wait first announces that, and then looks who
+   * is quiescent. So at least one of the two sees the other.
    */
   mayQuiesce(id: ActorId, peers: readonly ActorId[]): boolean {
-    const before = Atomics.exchange(this.#waits, id, resting);
+    const before = Atomics.exchange(this.#waits, id, quiescent);
     if (before !== roused && !this.#isWatchNeeded(peers)) return true;
     Atomics.store(this.#waits, id, roused);
     return false;
   }
 
   /**
-   * Whether anybody waits, or did since this actor rested, or whether one of its peers is down or
-   * paused.
+   * Whether anybody waits, or did since this actor became quiescent, or whether one of its peers is
+   * down or paused.
    */
   isAwaited(id: ActorId, peers: readonly ActorId[]): boolean {
     const isRoused = Atomics.compareExchange(this.#waits, id, roused, neither) === roused;
@@ -136,10 +136,11 @@ export class Space {
     return peers.some((peer) => this.incarnation(peer) === 0 || this.isPaused(peer));
   }
 
-  /** Wakes all actors that rest. */
+  /** Wakes all quiescent actors. */
   #rouse(): void {
     for (let id = 0; id < this.actorsMax; id += 1) {
-      if (Atomics.compareExchange(this.#waits, id, resting, roused) === resting) this.remind(id);
+      if (Atomics.compareExchange(this.#waits, id, quiescent, roused) === quiescent)
+        this.remind(id);
     }
   }
 

@@ -1,5 +1,5 @@
 /**
- * The parts of a running cluster and their common life: the supervisor with the threads of the
+ * The parts of a running cluster and their lifecycle: the supervisor with the threads of the
  * nodes, the names, the network between them, and the events.
  */
 
@@ -158,7 +158,7 @@ export class Assembly implements AsyncDisposable {
     const worker = threadOf(this.options);
     this.#hosts = hostsOf(this.options, worker, this.supervisor);
     const calendarOffsetMs = calendarOffset(calendarMs, this.supervisor.space.clock);
-    const world = {
+    const shared = {
       members: this.members,
       data: this.#data,
       hosts: this.#hosts,
@@ -168,7 +168,7 @@ export class Assembly implements AsyncDisposable {
     const connecting = nodes.flatMap((node, at) =>
       nodes.slice(at + 1).map((peer) => this.supervisor.connect(node.actor, peer.actor)),
     );
-    const specs = nodes.map((node) => ({ ...specOf(node, world, this.options), inheritance }));
+    const specs = nodes.map((node) => ({ ...specOf(node, shared, this.options), inheritance }));
     if (this.options.autostart) {
       // The threads start first, because they take longest.
       const starting = specs.map((spec) => this.supervisor.start(spec));

@@ -73,7 +73,7 @@ export function serialWindowOf({ outstandingMax }: ResolvedOptions): number {
 }
 
 /** What all nodes share. */
-interface World {
+interface SharedParts {
   readonly members: ClusterMembers;
   readonly data: NodeDirectories | undefined;
   readonly hosts: readonly Host[];
@@ -85,7 +85,7 @@ interface World {
 
 export function specOf(
   node: MemberNode,
-  { members, data, hosts, worker, calendarOffsetMs = 0 }: World,
+  { members, data, hosts, worker, calendarOffsetMs = 0 }: SharedParts,
   options: ResolvedOptions,
 ): ChildSpec {
   const host = hosts[node.slot % hosts.length];

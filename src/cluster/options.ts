@@ -139,9 +139,9 @@ export interface ClusterOptions {
   readonly seed?: number;
   readonly restart?: RestartOptions;
   /**
-   * A directory in which each life of a node leaves an input log of all its input. The command
-   * `balsa sim playback` plays it back. This costs a write for every turn of a node, and works for
-   * key-value stores in memory only. Default: no input logs.
+   * A directory in which each incarnation of a node leaves an input log of all its input. The
+   * command `balsa sim playback` plays it back. This costs a write for every turn of a node, and
+   * works for key-value stores in memory only. Default: no input logs.
    */
   readonly recordTo?: string;
   /** Time that a node's thread may take to start. Whole ms > 0, default 30,000. */

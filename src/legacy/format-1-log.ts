@@ -32,7 +32,7 @@ type Change = Exclude<Format1Effect, { readonly kind: 'import' }>;
 const stepBytes = 2 ** 20;
 
 /**
- * `cluster/directories/in-turns.ts` runs it. Throws `RAFT_STORAGE_CORRUPT`, and as `loadMachine`
+ * `cluster/directories/in-steps.ts` runs it. Throws `RAFT_STORAGE_CORRUPT`, and as `loadMachine`
  * does.
  */
 export function* convertFormat1(

@@ -53,15 +53,15 @@ import {
   type Rule,
 } from './rule.js';
 import {
+  type ActingRule,
   type ActiveRule,
+  actingRulesOf,
   activate,
   copiesOf,
-  type Fate,
-  fateOf,
   isLostBy,
   isSpent,
-  type Taker,
-  takersOf,
+  type Treatment,
+  treatmentOf,
 } from './verdict.js';
 
 /** What a network is made of. */
@@ -127,10 +127,10 @@ export class Network<T> {
       this.#drop({ link: { counters: retired }, frame, isCopy: false }, 'discard');
       return undefined;
     }
-    const takers = takersOf(frame, link.rules);
+    const actingRules = actingRulesOf(frame, link.rules);
     link.counters.submitted += 1;
-    const arrivesMs = this.#judge(link, frame, takers);
-    if (takers.some(({ rule }) => isSpent(rule))) this.#changed();
+    const arrivesMs = this.#judge(link, frame, actingRules);
+    if (actingRules.some(({ rule }) => isSpent(rule))) this.#changed();
     return arrivesMs;
   }
 
@@ -296,26 +296,40 @@ export class Network<T> {
     if (nowMs > this.#nowMs) this.#nowMs = nowMs;
   }
 
-  #judge(link: LinkState, frame: NetworkFrame<T>, takers: readonly Taker[]): number | undefined {
-    const isLost = isLostBy(takers);
-    const copies = copiesOf(takers);
+  #judge(
+    link: LinkState,
+    frame: NetworkFrame<T>,
+    actingRules: readonly ActingRule[],
+  ): number | undefined {
+    const isLost = isLostBy(actingRules);
+    const copies = copiesOf(actingRules);
     if (link.cut === 'drop' || isLost) {
       this.#drop({ link, frame, isCopy: false }, link.cut === 'drop' ? 'partition' : 'loss');
       return undefined;
     }
-    const arrivesMs = this.#place(link, frame, false, fateOf(frame, takers, this.#nowMs));
+    const arrivesMs = this.#schedule(
+      link,
+      frame,
+      false,
+      treatmentOf(frame, actingRules, this.#nowMs),
+    );
     for (let copy = 1; copy <= copies; copy++) {
       link.counters.duplicated += 1;
-      this.#place(link, frame, true, fateOf(frame, takers, this.#nowMs));
+      this.#schedule(link, frame, true, treatmentOf(frame, actingRules, this.#nowMs));
     }
     return arrivesMs;
   }
 
   /** Decides when a frame, or a copy of it, arrives. */
-  #place(link: LinkState, frame: NetworkFrame<T>, isCopy: boolean, fate: Fate): number | undefined {
-    const { delays, isReordered, corruption } = fate;
+  #schedule(
+    link: LinkState,
+    frame: NetworkFrame<T>,
+    isCopy: boolean,
+    treatment: Treatment,
+  ): number | undefined {
+    const { delays, isReordered, corruption } = treatment;
     const { counters } = link;
-    const heldBy = link.cut === 'hold' ? 'partition' : fate.heldBy;
+    const heldBy = link.cut === 'hold' ? 'partition' : treatment.heldBy;
     const pending: PendingFrame<T> = {
       frame,
       submittedMs: this.#nowMs,
@@ -328,13 +342,13 @@ export class Network<T> {
       delays,
       heldBy,
     };
-    if (fate.isDropped || !this.#pending.enter(pending, this.#nowMs)) {
-      this.#drop(pending, fate.isDropped ? 'throttle' : 'overflow');
+    if (treatment.isDropped || !this.#pending.enter(pending, this.#nowMs)) {
+      this.#drop(pending, treatment.isDropped ? 'throttle' : 'overflow');
       return undefined;
     }
     if (isReordered) counters.reordered += 1;
     if (corruption !== undefined) counters.corrupted += 1;
-    if (fate.isThrottled) counters.throttled += 1;
+    if (treatment.isThrottled) counters.throttled += 1;
     if (heldBy !== undefined) counters.held += 1;
     else if (pending.dueMs > this.#nowMs) counters.delayed += 1;
     else counters.passed += 1;

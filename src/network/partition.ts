@@ -94,8 +94,8 @@ export function cutLinks(given: PartitionShape, context: SelectorContext): Link[
  */
 export function symmetric(groups: readonly (readonly string[])[]): Link[] {
   const cut = new LinkSet();
-  for (const [place, group] of groups.entries()) {
-    for (const other of groups.slice(place + 1)) {
+  for (const [position, group] of groups.entries()) {
+    for (const other of groups.slice(position + 1)) {
       cut.addBoth(group, other);
     }
   }
@@ -160,16 +160,16 @@ export function majoritiesRing(nodes: readonly string[]): Link[] {
   const neighbours = majorityOf(count) - 1;
   const reach = Math.floor(neighbours / 2);
   const kept = new LinkSet();
-  const keep = (place: number, distance: number): void => {
-    kept.addBoth([at(nodes, place)], [at(nodes, place + distance)]);
+  const keep = (position: number, distance: number): void => {
+    kept.addBoth([at(nodes, position)], [at(nodes, position + distance)]);
   };
-  for (let place = 0; place < count; place++) {
-    for (let distance = 1; distance <= reach; distance++) keep(place, distance);
+  for (let position = 0; position < count; position++) {
+    for (let distance = 1; distance <= reach; distance++) keep(position, distance);
   }
   if (neighbours % 2 === 1) {
     // An even count has count / 2 spokes; an odd one needs half a spoke more, so one node gets two.
     const across = Math.floor(count / 2);
-    for (let place = 0; place < Math.ceil(count / 2); place++) keep(place, across);
+    for (let position = 0; position < Math.ceil(count / 2); position++) keep(position, across);
   }
   return linksBetween(nodes, nodes).filter((link) => !kept.has(link));
 }
@@ -211,6 +211,6 @@ function without(nodes: readonly string[], some: readonly string[] = []): string
   return nodes.filter((id) => !some.includes(id));
 }
 
-function at(nodes: readonly string[], place: number): string {
-  return nodes[place % nodes.length] as string;
+function at(nodes: readonly string[], position: number): string {
+  return nodes[position % nodes.length] as string;
 }

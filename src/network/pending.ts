@@ -1,7 +1,7 @@
 /**
  * The frames between `submit` and `due`: scheduled ones in a heap, held ones in a list.
  *
- * The order of a link lives here. A frame that keeps the order is due no earlier than the one
+ * This file keeps the order of a link. A frame that keeps the order is due no earlier than the one
  * before it on its link, held ones included, and what is due at the same time leaves in the order
  * of submission; so a slow frame holds up those behind it, as TCP does.
  *
@@ -77,10 +77,10 @@ export class Pending<T> {
     frame.dueMs = dueMsOf(frame);
     const { byteLength } = frame.frame;
     if (frame.heldBy !== undefined) {
-      if (!this.#hasHeldRoom(byteLength)) return false;
+      if (!this.#fitsAmongHeld(byteLength)) return false;
       this.#hold(frame);
     } else {
-      if (frame.dueMs > nowMs && !this.#hasDelayedRoom(byteLength)) return false;
+      if (frame.dueMs > nowMs && !this.#fitsAmongDelayed(byteLength)) return false;
       this.#schedule(frame);
     }
     if (!frame.isReordered) frame.link.tailMs = frame.dueMs;
@@ -123,7 +123,7 @@ export class Pending<T> {
     const caught: PendingFrame<T>[] = [];
     const refused: PendingFrame<T>[] = [];
     for (const frame of this.#takeScheduled(isCaught).sort(bySequence)) {
-      if (!this.#hasHeldRoom(frame.frame.byteLength)) {
+      if (!this.#fitsAmongHeld(frame.frame.byteLength)) {
         refused.push(frame);
         continue;
       }
@@ -200,13 +200,13 @@ export class Pending<T> {
     return taken;
   }
 
-  #hasDelayedRoom(byteLength: number): boolean {
+  #fitsAmongDelayed(byteLength: number): boolean {
     const { delayedFramesMax = 100_000, delayedBytesMax = 2 ** 28 } = this.#bounds;
-    const hasPlace = this.#scheduled.size < delayedFramesMax;
-    return hasPlace && this.#scheduledBytes + byteLength <= delayedBytesMax;
+    const isBelowCount = this.#scheduled.size < delayedFramesMax;
+    return isBelowCount && this.#scheduledBytes + byteLength <= delayedBytesMax;
   }
 
-  #hasHeldRoom(byteLength: number): boolean {
+  #fitsAmongHeld(byteLength: number): boolean {
     const { heldFramesMax = 100_000, heldBytesMax = 2 ** 28 } = this.#bounds;
     return this.#held.length < heldFramesMax && this.#heldBytes + byteLength <= heldBytesMax;
   }

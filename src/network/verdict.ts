@@ -37,14 +37,14 @@ export interface RuleLane {
 }
 
 /** A frame as the rules see it. */
-interface Sight {
+interface FrameView {
   readonly kind: string;
   readonly byteLength: number;
   readonly content?: () => unknown;
 }
 
 /** A rule that acts on the current frame, with its random numbers for this frame. */
-export interface Taker {
+export interface ActingRule {
   readonly rule: ActiveRule;
   readonly lane: RuleLane;
   readonly draws: Prng;
@@ -57,7 +57,7 @@ export interface Delay {
 }
 
 /** What happens to one frame, or to one copy of it. */
-export interface Fate {
+export interface Treatment {
   readonly delays: readonly Delay[];
   readonly isReordered: boolean;
   readonly isThrottled: boolean;
@@ -79,22 +79,22 @@ export function createLane(rule: ActiveRule, source: string, destination: string
 }
 
 /** Those of `rules` that act on this frame, in their order. None of `rules` may be spent. */
-export function takersOf(
-  frame: Sight,
+export function actingRulesOf(
+  frame: FrameView,
   rules: readonly { readonly rule: ActiveRule; readonly lane: RuleLane }[],
-): Taker[] {
-  const takers: Taker[] = [];
+): ActingRule[] {
+  const actingRules: ActingRule[] = [];
   // All rules are asked first, so a predicate that throws changes no count.
   for (const { rule, lane } of rules.filter((one) => matches(one.rule, frame))) {
     rule.matched += 1;
     if (rule.matched <= rule.skip) continue;
-    takers.push({ rule, lane, draws: lane.prng.fork(lane.frames) });
+    actingRules.push({ rule, lane, draws: lane.prng.fork(lane.frames) });
     lane.frames += 1;
   }
-  return takers;
+  return actingRules;
 }
 
-function matches({ kinds, content: isMeant }: CheckedRule, frame: Sight): boolean {
+function matches({ kinds, content: isMeant }: CheckedRule, frame: FrameView): boolean {
   if (kinds?.includes(frame.kind) === false) return false;
   if (isMeant === undefined) return true;
   const content = frame.content?.();
@@ -102,16 +102,16 @@ function matches({ kinds, content: isMeant }: CheckedRule, frame: Sight): boolea
 }
 
 /** Whether a rule loses the frame. */
-export function isLostBy(takers: readonly Taker[]): boolean {
-  return takers.some(({ rule: { effect }, draws }) => {
+export function isLostBy(actingRules: readonly ActingRule[]): boolean {
+  return actingRules.some(({ rule: { effect }, draws }) => {
     return effect.kind === 'drop' && draws.chance(effect.rate);
   });
 }
 
 /** How many extra copies the rules make. */
-export function copiesOf(takers: readonly Taker[]): number {
+export function copiesOf(actingRules: readonly ActingRule[]): number {
   let copies = 0;
-  for (const { rule, draws } of takers) {
+  for (const { rule, draws } of actingRules) {
     const { effect } = rule;
     if (effect.kind === 'duplicate' && draws.chance(effect.rate)) copies += effect.copies;
   }
@@ -119,13 +119,17 @@ export function copiesOf(takers: readonly Taker[]): number {
 }
 
 /** What happens to the frame. Asked once for the frame itself, then for each copy of it. */
-export function fateOf(frame: Sight, takers: readonly Taker[], nowMs: number): Fate {
+export function treatmentOf(
+  frame: FrameView,
+  actingRules: readonly ActingRule[],
+  nowMs: number,
+): Treatment {
   const delays: Delay[] = [];
   let clearMs = nowMs;
   let isReordered = false;
   let corruption: Corruption | undefined;
   let heldBy: ActiveRule | undefined;
-  for (const { rule, lane, draws } of takers) {
+  for (const { rule, lane, draws } of actingRules) {
     const { effect } = rule;
     switch (effect.kind) {
       case 'drop':

@@ -61,7 +61,7 @@
  * `elapse(ticks)` when it wakes up, handles the messages, and then calls `tick(0)`. Election
  * timeouts are drawn with the function that the caller passes. There are two clocks. The clock of
  * the timers does not jump after a stall of the thread. The lease clock counts all ticks. While
- * nobody waits for the cluster, it needs no heartbeats (`rest.ts`).
+ * nobody waits for the cluster, it needs no heartbeats (`quiescence.ts`).
  *
  * ## Elections
  *
@@ -73,7 +73,7 @@
  *
  * ## Replication
  *
- * `progress.ts` has the two states of a peer and its window. A refused append names the place where
+ * `progress.ts` has the two states of a peer and its window. A refused append names the index where
  * terms can agree, and both sides skip whole terms. `Ready.entries` that start at or before the end
  * of the log replace it from there on. A commit causes no message: the next append carries it, or
  * else the next tick does.
@@ -86,8 +86,8 @@
  * ## Reads
  *
  * `readIndex()` works at the leader and at followers. Each read ends in exactly one of `reads` and
- * `readsAborted`, unless the node stops: `read-index.ts` tells how reads share a question to the
- * quorum. `leaseReadIndex()` asks nobody and rests on clocks: `lease.ts`.
+ * `readsAborted`, unless the node stops: `reads/read-index.ts` tells how reads share a question to
+ * the quorum. `leaseReadIndex()` asks nobody and depends on clocks: `reads/lease.ts`.
  *
  * ## Errors
  *

@@ -31,7 +31,7 @@ export interface Log {
    * `headers[dropped + i]` is the entry `baseIndex + 1 + i`; the dropped ones are cut off in bulk.
    */
   headers: EntryHeader[];
-  /** Parallel to `headers`: payload bytes from the start of this core's life through that entry. */
+  /** Parallel to `headers`: payload bytes from the creation of this core through that entry. */
   bytesThrough: number[];
   dropped: number;
   baseBytes: number;

@@ -104,11 +104,11 @@ export const messageFields = {
     /** min(matchIndex of that follower, commitIndex): never beyond what it acknowledged. */
     leaderCommit: 'number',
     replicatedByAll: 'number',
-    /** The question that the answer confirms (`read-index.ts`); 0 when no read waits. */
+    /** The question that the answer confirms (`reads/read-index.ts`); 0 when no read waits. */
     readId: 'number',
     /** The leader's lease clock, in ticks, when this was sent; a lease is counted from here. */
     sentAt: 'number',
-    /** The leader may stop its heartbeats while nobody waits (`rest.ts`). */
+    /** The leader is quiescent: it may stop its heartbeats while nobody waits (`quiescence.ts`). */
     isResting: 'boolean',
   },
   /** Answer to Heartbeat: echoes both numbers. */
@@ -129,7 +129,9 @@ export const messageFields = {
   'timeout-now': {},
   /** Follower to leader: up to which index must I have applied to read? (dissertation 6.4) */
   'read-index': {
-    /** The asker's number of this question; never used twice by one node, over all its lives. */
+    /**
+     * The asker's number of this question; never used twice by one node, over all its incarnations.
+     */
     readId: 'number',
   },
   'read-index-response': {

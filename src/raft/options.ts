@@ -73,8 +73,8 @@ export interface RaftOptions {
   readonly leaseDriftTicks?: number;
   /**
    * Whether a leader that lives may hold a promise of this node to depose nobody for a while
-   * (`lease.ts`). False where all that may have led are known to be gone: then the node votes and
-   * campaigns from its first tick on. Default: true for a node that ran before.
+   * (`reads/lease.ts`). False where all that may have led are known to be gone: then the node votes
+   * and campaigns from its first tick on. Default: true for a node that ran before.
    */
   readonly mayHavePromised?: boolean;
   /**

@@ -1,8 +1,8 @@
 /**
  * Progress: a leader's view of one peer's log, and how much it may send to it.
  *
- *     probe       the place where the logs meet is unknown: one message at a time, going back
- *     replicate   the place is known: a stream of messages, as many as the window allows
+ *     probe       the index where the logs meet is unknown: one message at a time, going back
+ *     replicate   the index is known: a stream of messages, as many as the window allows
  *     snapshot    the log here begins after what the peer needs: it gets a snapshot, part by part
  *
  * What is under way to a replicating peer is exactly the range between matchIndex and nextIndex. So
@@ -86,7 +86,7 @@ export interface ProgressStart {
   readonly now: number;
 }
 
-/** From now on one message at a time, from the place that is verified. */
+/** From now on one message at a time, from the index that is verified. */
 export function becomeProbe(progress: Progress): void {
   progress.state = 'probe';
   progress.transfer = undefined;

@@ -1,16 +1,17 @@
 /**
- * Time and rest: how the timers advance, when they are due, and when nodes need no heartbeats.
+ * Time and quiescence: how the timers advance, when they are due, and when nodes need no
+ * heartbeats.
  *
- *     leader     nothing to do ─> "I rest" in each heartbeat ─> all have answered: silence
+ *     leader     nothing to do ─> `isResting` in each heartbeat ─> all have answered: silence
  *     follower                     timers stand still from here on
  *
  * Only the caller knows whether anybody waits for the cluster, and whether all nodes live. A leader
- * that has had nothing to do for an election timeout says in its heartbeats that it rests. Once
- * everybody has answered one of these, it sends no more.
+ * that has had nothing to do for an election timeout says in its heartbeats that it is quiescent.
+ * Once everybody has answered one of these, it sends no more.
  *
- * The timers of a node that rests stand still, so they depose nobody. When somebody waits again,
+ * The timers of a quiescent node stand still, so they depose nobody. When somebody waits again,
  * they go on. If the leader has gone by then, the nodes notice it within an election timeout.
- * Leases use real time, and so they end during the rest.
+ * Leases use real time, and so they end during quiescence.
  */
 import { lastIndex } from './log.js';
 import type { RaftState } from './state.js';
@@ -24,7 +25,7 @@ export function elapse(state: RaftState, ticks: number): void {
   if (!isQuiescent(state)) timers.now = Math.min(timers.now + ticks, nowMax);
 }
 
-/** After how many ticks something is due here. Infinity: never, because this node rests. */
+/** After how many ticks something is due here. Infinity: never, because this node is quiescent. */
 export function dueTicks(state: RaftState): number {
   const { timers, options, leadership, commitIndex } = state;
   if (isQuiescent(state)) return Number.POSITIVE_INFINITY;
@@ -46,7 +47,7 @@ export function endQuiescence({ timers, leadership }: RaftState): void {
   if (leadership !== undefined) leadership.busyAt = timers.leaseNow;
 }
 
-/** Whether this leader tells its followers that it rests. */
+/** Whether this leader tells its followers that it is quiescent. */
 export function announcesQuiescence({ timers, leadership, options }: RaftState): boolean {
   const busyAt = leadership?.busyAt ?? timers.leaseNow;
   return timers.leaseNow - busyAt >= options.electionTicksMax;

@@ -56,7 +56,7 @@ export class Raft {
 
   /**
    * Lets time pass and does what is due. Call it with 0 if `elapse` has counted the ticks. The
-   * cluster may rest while it is not awaited (`rest.ts`).
+   * cluster may be quiescent while it is not awaited (`quiescence.ts`).
    */
   tick(elapsedTicks: number = 1, { isAwaited = true }: TickOptions = {}): void {
     const state = this.#state;
@@ -93,7 +93,7 @@ export class Raft {
   /**
    * Campaigns as by an election timeout now. Does nothing at a leader and at a learner, nor under
    * CheckQuorum while a leader is heard: this node has promised that leader not to (see
-   * `lease.ts`); `transferLeadership` is the way to replace it.
+   * `reads/lease.ts`); `transferLeadership` is the way to replace it.
    */
   campaign(): void {
     const state = this.#state;

@@ -1,7 +1,7 @@
 /**
  * The state of one node, as plain data, in the names of Figure 2.
  *
- * It is changed by `transition.ts` and by the handler that owns the field, nowhere else.
+ * It is changed by `roles/transition.ts` and by the handler that owns the field, nowhere else.
  */
 import type { Configuration } from './configuration.js';
 import { createLog, type Log, lastIndex, lastTerm } from './log.js';
@@ -42,7 +42,9 @@ export interface RaftState {
   /** Set exactly while `role` is leader. */
   leadership: LeaderState | undefined;
   readonly reads: ReadQueue;
-  /** Reads and questions draw their numbers from here (`read-index.ts`); none is used twice. */
+  /**
+   * Reads and questions draw their numbers from here (`reads/read-index.ts`); none is used twice.
+   */
   nextReadId: number;
 
   outbox: Outbox;
@@ -82,7 +84,7 @@ interface IncomingSnapshot extends SnapshotPosition {
 
 /** All in ticks since the node was created. */
 interface Timers {
-  /** Ticks in which this node could act: stalls and rest (`rest.ts`) are left out. */
+  /** Ticks in which this node could act: stalls and quiescence (`quiescence.ts`) are left out. */
   now: number;
   /** All ticks that have passed; leases are measured in these. */
   leaseNow: number;
@@ -96,7 +98,7 @@ interface Timers {
    * When a leader was last heard; absent: never. A voter's promise to that leader runs from here.
    */
   leaderHeardAt: number | undefined;
-  /** Follower: whether the leader's newest heartbeat said that it rests. */
+  /** Follower: whether the leader's newest heartbeat said that it is quiescent. */
   isLeaderQuiescent: boolean;
 }
 
@@ -147,7 +149,7 @@ interface PendingWrite {
   readonly hardState: HardState | undefined;
 }
 
-/** Room for the read ids of one incarnation. */
+/** How many read ids one incarnation has. */
 const readIdsPerIncarnation = 2 ** 32;
 
 /** A node that has just started: a follower, whatever it was before (§5.2). */
@@ -215,7 +217,7 @@ export function hardStateOf({ currentTerm, votedFor }: RaftState): HardState {
 
 /**
  * True while this node hears a leader: it leads itself, or a leader spoke within the shortest
- * election timeout. A voter deposes no leader that it hears; leases rest on this promise
+ * election timeout. A voter deposes no leader that it hears; leases depend on this promise
  * (dissertation 6.4.1).
  */
 export function hearsLeader({ role, timers, options }: RaftState): boolean {

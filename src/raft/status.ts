@@ -30,7 +30,9 @@ export function statusOf(state: RaftState): RaftStatus {
   };
 }
 
-/** It counts from the last word of any peer, because nobody speaks while a cluster rests. */
+/**
+ * It counts from the last message of any peer, because nobody speaks while a cluster is quiescent.
+ */
 export function heardPeers({ leadership, options }: RaftState): NodeId[] {
   const peers = [...(leadership?.progress.values() ?? [])];
   const since = Math.max(...peers.map(({ heardAt }) => heardAt)) - options.electionTicksMax;

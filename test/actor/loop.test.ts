@@ -1,13 +1,13 @@
 import test from 'ava';
-import { Loop, type Resident } from '../../src/actor/loop.js';
+import { Loop, type Runnable } from '../../src/actor/loop.js';
 import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { Space } from '../../src/actor/space.js';
 import { systemClock } from '../../src/clock.js';
 import { until } from '../until.js';
 import { livingSpace, type Pair, pair, received } from './fixtures/one-thread.js';
 
-/** Any parts of a resident but its mailbox. The rest has defaults. */
-type Part = Partial<Omit<Resident, 'mailbox'>>;
+/** Any parts of a runnable but its mailbox. The rest has defaults. */
+type Part = Partial<Omit<Runnable, 'mailbox'>>;
 
 function enter({ mailbox, space }: Pick<Pair, 'mailbox' | 'space'>, part: Part): Disposable {
   return enterLoop(loopOf(space, mailbox.owner), mailbox, part);
@@ -207,10 +207,10 @@ test('after a turn that a timer caused, the doorbell still works', async (t) => 
 test('an actor that has left takes no further turn', async (t) => {
   const { space, writer, mailbox } = pair();
   const { turns, turn } = counted(() => false);
-  const lodging = enter({ space, mailbox }, { turn });
+  const registration = enter({ space, mailbox }, { turn });
   await until(() => turns() === 1);
 
-  lodging[Symbol.dispose]();
+  registration[Symbol.dispose]();
   writer.send('bulk', 1, Buffer.alloc(0));
   for (let round = 0; round < 3; round += 1) await new Promise((resolve) => setImmediate(resolve));
 

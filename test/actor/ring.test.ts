@@ -2,7 +2,7 @@ import test from 'ava';
 import fc from 'fast-check';
 import type { FrameMemory } from '../../src/actor/mailbox/envelope.js';
 import { allocateLink, LinkMemory } from '../../src/actor/mailbox/link.js';
-import { type RingPlace, RingReader, RingWriter } from '../../src/actor/mailbox/ring.js';
+import { type RingLayout, RingReader, RingWriter } from '../../src/actor/mailbox/ring.js';
 import { soak } from '../soak.js';
 
 const dataStart = 64;
@@ -11,21 +11,21 @@ interface Ring {
   readonly writer: RingWriter;
   readonly reader: RingReader;
   readonly memory: FrameMemory;
-  readonly place: RingPlace;
+  readonly layout: RingLayout;
 }
 
 /** A ring whose positions start where they would be after so many bytes. */
 function ring(capacity: number, start = 0): Ring {
   const shared = new SharedArrayBuffer(dataStart + capacity);
   const memory = { bytes: Buffer.from(shared), words: new Int32Array(shared), reach: () => {} };
-  const place = { headWord: 0, tailWord: 1, dataStart, capacity };
+  const layout = { headWord: 0, tailWord: 1, dataStart, capacity };
   memory.words[0] = start | 0;
   memory.words[1] = start | 0;
   return {
-    writer: new RingWriter(memory, place),
-    reader: new RingReader(memory, place),
+    writer: new RingWriter(memory, layout),
+    reader: new RingReader(memory, layout),
     memory,
-    place,
+    layout,
   };
 }
 
@@ -135,7 +135,7 @@ test('a writer that died before it published leaves nothing behind', (t) => {
   subject.reader.release();
   subject.writer.reserve(100); // Wraps, and never publishes.
 
-  const successor = { ...subject, writer: new RingWriter(subject.memory, subject.place) };
+  const successor = { ...subject, writer: new RingWriter(subject.memory, subject.layout) };
 
   t.is(pull(successor), undefined);
   t.true(push(successor, 100, 2));
@@ -148,7 +148,7 @@ test('a reader that died before it released leaves its frames to the next one', 
   push(subject, 32, 2);
   pull(subject);
 
-  const successor = { ...subject, reader: new RingReader(subject.memory, subject.place) };
+  const successor = { ...subject, reader: new RingReader(subject.memory, subject.layout) };
 
   t.deepEqual(pull(successor), [32, 1]);
   t.deepEqual(pull(successor), [32, 2]);
@@ -183,7 +183,7 @@ test('an empty ring takes its largest frame wherever it stands', (t) => {
   }
 });
 
-test('frames around the place where an emptied ring begins anew come out whole and in order', (t) => {
+test('frames around the position where an emptied ring begins anew come out whole and in order', (t) => {
   const step = fc.record({ size: fc.integer({ min: 8, max: 60_000 }), pulls: fc.nat({ max: 3 }) });
   const property = fc.property(fc.array(step, { maxLength: 60 }), (steps) =>
     behavesAsQueue(ring(2 ** 18, -(2 ** 17)), steps),
@@ -200,7 +200,7 @@ soak('frames come out whole and in order while the memory grows under both ends'
       writer: new RingWriter(near, near.bulk),
       reader: new RingReader(far, far.bulk),
     };
-    return behavesAsQueue({ ...ends, memory: near, place: near.bulk }, steps);
+    return behavesAsQueue({ ...ends, memory: near, layout: near.bulk }, steps);
   });
   t.notThrows(() => fc.assert(property, { numRuns: 200 }));
 });

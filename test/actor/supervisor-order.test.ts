@@ -67,10 +67,10 @@ soak('one-for-all gives the group up when it dies too often', async (t) => {
 
 soak('one-for-all goes on until all siblings live again', async (t) => {
   await using supervisor = supervise({ strategy: 'one-for-all' });
-  let lives = 0;
+  let incarnations = 0;
   const data = (): ObligingData => {
-    lives += 1;
-    return { failOnLoad: lives === 2 };
+    incarnations += 1;
+    return { failOnLoad: incarnations === 2 };
   };
   const [a] = await supervisor.startAll([spec('a'), { id: 'b', worker, data }]);
   const ready = eventOf(supervisor, 'ready', 'b');
@@ -78,7 +78,7 @@ soak('one-for-all goes on until all siblings live again', async (t) => {
   supervisor.tell(obligingRef(a?.actor ?? 0), { kind: 'fail', message: 'once' });
   await ready;
 
-  t.is(lives, 3);
+  t.is(incarnations, 3);
   t.deepEqual(
     supervisor.children.map(({ incarnation }) => incarnation),
     [3, 3],

@@ -95,14 +95,14 @@ test.serial('a crash during the start rejects it', async (t) => {
   t.deepEqual(supervisor.children, []);
 });
 
-test.serial('a name is taken once; unknown names are refused by every verb', async (t) => {
+test.serial('a name is taken once; unknown names are refused by every method', async (t) => {
   await using supervisor = supervise();
   await supervisor.start(spec('a'));
 
   await t.throwsAsync(supervisor.start(spec('a')), { code: 'RAFT_INVALID_OPTION' });
   const unknown = { code: 'RAFT_UNKNOWN_NODE' };
-  for (const verb of ['crash', 'pause', 'restart', 'stop'] as const) {
-    await t.throwsAsync(async () => supervisor[verb]('b'), unknown, verb);
+  for (const method of ['crash', 'pause', 'restart', 'stop'] as const) {
+    await t.throwsAsync(async () => supervisor[method]('b'), unknown, method);
   }
   t.throws(() => supervisor.resume('b'), unknown);
   t.throws(() => supervisor.monitor('b', () => undefined), unknown);
@@ -387,10 +387,10 @@ test.serial('restarts wait longer and longer', async (t) => {
 test.serial('a restart that fails is a death like any other', async (t) => {
   await using supervisor = supervise({ intensity: 2, periodMs: 60_000 });
   const events = recorded(supervisor);
-  let lives = 0;
+  let incarnations = 0;
   const data = (): ObligingData => {
-    lives += 1;
-    return { failOnLoad: lives > 1 };
+    incarnations += 1;
+    return { failOnLoad: incarnations > 1 };
   };
   const { actor } = await supervisor.start({ id: 'a', worker, data });
   const gaveUp = eventOf(supervisor, 'gave-up', 'a');
@@ -398,16 +398,16 @@ test.serial('a restart that fails is a death like any other', async (t) => {
   supervisor.tell(obligingRef(actor), { kind: 'fail', message: 'first' });
   await gaveUp;
 
-  t.is(lives, 3, 'data are made anew for every incarnation');
+  t.is(incarnations, 3, 'data are made anew for every incarnation');
   t.is(events.filter((event) => event === 'down a').length, 3);
 });
 
 test.serial('data that cannot be made are a death like any other', async (t) => {
   await using supervisor = supervise({ intensity: 1, periodMs: 60_000 });
-  let lives = 0;
+  let incarnations = 0;
   const data = (): ObligingData => {
-    lives += 1;
-    if (lives > 1) throw new Error('no data');
+    incarnations += 1;
+    if (incarnations > 1) throw new Error('no data');
     return {};
   };
   await supervisor.start({ id: 'a', worker, data });

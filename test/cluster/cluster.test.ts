@@ -101,7 +101,7 @@ test.serial('leadership goes where it is sent (dissertation §3.10)', async (t) 
   await t.throwsAsync(cluster.transferLeadership('n9'), { code: 'RAFT_UNKNOWN_NODE' });
 });
 
-test.serial('events tell the life of a node in order', async (t) => {
+test.serial('events tell what happens to a node, in order', async (t) => {
   // On a busy machine a thread may take longer to end than a short election timeout.
   await using cluster = await createCluster({
     electionTimeout: { minMs: 10_000, maxMs: 20_000 },

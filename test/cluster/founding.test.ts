@@ -33,11 +33,11 @@ function openAll(disk: FileSystem): NodeDirectories {
 
 /** Every state of the disk while `action` runs, as a loss of power leaves it. */
 function* cutsDuring(disk: SimulatedDisk, action: () => void): Generator<SimulatedDisk> {
-  const film: SimulatedDisk[] = [disk.clone()];
-  disk.onChange = () => film.push(disk.clone());
+  const states: SimulatedDisk[] = [disk.clone()];
+  disk.onChange = () => states.push(disk.clone());
   action();
   disk.onChange = () => {};
-  for (const [seed, cut] of film.entries()) {
+  for (const [seed, cut] of states.entries()) {
     for (const survival of survivals) {
       const left = cut.clone();
       left.losePower(survival, new Prng(seed));
@@ -110,11 +110,11 @@ const backupName = { index: 90, term: 7 };
 function backupOf(fill: number): BackupReader {
   const disk = new SimulatedDisk();
   disk.makeDirectory('/b');
-  const place = { path: '/b/backup', partPath: '/b/part' };
-  const writer = new BackupWriter(disk, place, backupName, { machines: {} });
+  const paths = { path: '/b/backup', partPath: '/b/part' };
+  const writer = new BackupWriter(disk, paths, backupName, { machines: {} });
   writer.write(new Uint8Array(1_000).fill(fill));
   writer.finish();
-  return new BackupReader(disk, place.path);
+  return new BackupReader(disk, paths.path);
 }
 
 function restoreAll(disk: FileSystem, fill: number): void {

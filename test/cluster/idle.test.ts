@@ -18,7 +18,7 @@ async function turnsOf(cluster: Cluster): Promise<number[]> {
  * Resolves when no node has done a turn for as long as several heartbeats take, except for the one
  * that a question causes.
  */
-async function rest(cluster: Cluster): Promise<void> {
+async function quiescence(cluster: Cluster): Promise<void> {
   for (let before: readonly number[] = []; ; ) {
     const turns = await turnsOf(cluster);
     if (turns.every((count, at) => count - (before[at] ?? 0) <= 1)) return;
@@ -33,11 +33,11 @@ test.serial('an idle cluster makes no turns, and serves the next call', async (t
   await cluster.set('k', 1);
   const { currentTerm } = cluster.status();
 
-  await rest(cluster);
+  await quiescence(cluster);
 
   t.is(await cluster.get('k'), 1);
   t.is(await cluster.get('k', { node: 'n3', consistency: 'stale' }), 1);
-  await rest(cluster);
+  await quiescence(cluster);
   t.is(cluster.status().currentTerm, currentTerm);
 });
 
@@ -46,10 +46,10 @@ for (const [how, hurt] of [
   ['paused', (cluster: Cluster) => cluster.pause('leader')],
   ['cut off', (cluster: Cluster) => cluster.isolate('leader')],
 ] as const) {
-  soak(`a leader that is ${how} while the cluster rests is replaced`, async (t) => {
+  soak(`a leader that is ${how} while the cluster is quiescent is replaced`, async (t) => {
     await using cluster = await createCluster(quick);
     await cluster.set('k', 1);
-    await rest(cluster);
+    await quiescence(cluster);
     const { leaderId, currentTerm: afterTerm } = cluster.status();
 
     await hurt(cluster);
@@ -67,10 +67,10 @@ soak('a thread that was killed with open calls keeps nobody awake', async (t) =>
   t.deepEqual(await once(worker, 'message'), ['written']);
   await worker.terminate();
 
-  await t.notThrowsAsync(rest(cluster));
+  await t.notThrowsAsync(quiescence(cluster));
 });
 
-soak('a cluster rests again when a fault is healed and a node is back', async (t) => {
+soak('a cluster is quiescent again when a fault is healed and a node is back', async (t) => {
   await using cluster = await createCluster(quick);
   await cluster.set('k', 1);
   const fault = cluster.isolate('random follower');
@@ -78,6 +78,6 @@ soak('a cluster rests again when a fault is healed and a node is back', async (t
   fault.release();
   await cluster.crash(await cluster.waitForLeader());
 
-  await t.notThrowsAsync(rest(cluster));
+  await t.notThrowsAsync(quiescence(cluster));
   t.is(await cluster.get('k'), 2);
 });

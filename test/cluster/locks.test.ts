@@ -73,15 +73,15 @@ test('a lock and its line outlive leaders', async (t) => {
   t.deepEqual(order, [0, 1, 2, 3, 4, 5]);
 });
 
-for (const verb of ['lock', 'lease'] as const) {
-  test(`a ${verb} whose answer was lost does not stay behind`, async (t) => {
+for (const method of ['lock', 'lease'] as const) {
+  test(`a ${method} whose answer was lost does not stay behind`, async (t) => {
     await using cluster = await createCluster({ requestTimeoutMs: 60_000 });
     await cluster.set('session', 1);
     const leader = await cluster.waitForLeader();
     const between = { from: 'nodes', to: 'clients' } as const;
     const lost = cluster.rule({ between, effect: { kind: 'drop' } });
     const options = { timeoutMs: 500 };
-    const call = verb === 'lock' ? cluster.lock('x', options) : cluster.lease(options);
+    const call = method === 'lock' ? cluster.lock('x', options) : cluster.lease(options);
 
     const error = await t.throwsAsync<Error>(call as Promise<unknown>, { code: 'RAFT_TIMEOUT' });
     t.like(error, { details: { outcome: 'rejected' } });

@@ -54,7 +54,7 @@ soak('all nodes give a machine the same time and the same random numbers', async
       },
       query: () => drawn,
       snapshot: () => Buffer.from(JSON.stringify(drawn)),
-      restore: (image) => { drawn = JSON.parse(Buffer.from(image)); },
+      restore: (snapshot) => { drawn = JSON.parse(Buffer.from(snapshot)); },
     };
   }`;
   const dice = new URL(`data:text/javascript,${encodeURIComponent(source)}`);

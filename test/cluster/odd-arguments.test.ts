@@ -53,7 +53,7 @@ const calls: Readonly<Record<string, Call>> = {
   isolate: (cluster, odd) => cluster.isolate('n1', odd),
   link: (cluster, odd) => cluster.link(odd),
   'link, as an option': (cluster, odd) => cluster.link({ delayMs: odd }),
-  'link, as a place': (cluster, odd) => cluster.link({ lossRate: 0, between: { from: odd } }),
+  'link, as an end': (cluster, odd) => cluster.link({ lossRate: 0, between: { from: odd } }),
   rule: (cluster, odd) => cluster.rule(odd),
   'rule, as an effect': (cluster, odd) => cluster.rule({ effect: odd }),
   'rule, as a limit': (cluster, odd) => cluster.rule({ effect: { kind: 'hold' }, limit: odd }),
@@ -76,10 +76,10 @@ test.serial('whatever is handed in, an error of balsa has a code of balsa', asyn
   const pending: Promise<unknown>[] = [];
 
   for (const [name, call] of Object.entries(calls)) {
-    for (const [place, odd] of oddValues.entries()) {
+    for (const [position, odd] of oddValues.entries()) {
       const outcome = (async () => call(cluster, odd as never))();
       const judged = outcome.catch((error: { readonly code?: unknown }) => {
-        if (!String(error?.code).startsWith('RAFT_')) wrong.push(`${name}, ${place}: ${error}`);
+        if (!String(error?.code).startsWith('RAFT_')) wrong.push(`${name}, ${position}: ${error}`);
       });
       pending.push(judged);
     }

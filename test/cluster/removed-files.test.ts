@@ -108,9 +108,9 @@ for (const threads of [3, 1, 0]) {
     t.is(failed.length, 3);
   });
 
-  soak(`the first write after a rest ends as unknown, on ${threads} threads`, async (t) => {
+  soak(`the first write after quiescence ends as unknown, on ${threads} threads`, async (t) => {
     const { cluster, dataDir } = await start(t, { threads });
-    // A cluster has no event for its rest, which begins after an election timeout.
+    // A cluster has no event for its quiescence, which begins after an election timeout.
     await new Promise((resolve) => setTimeout(resolve, 400));
 
     renameSync(dataDir, `${dataDir}-old`);

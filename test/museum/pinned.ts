@@ -32,7 +32,7 @@ export const deposedWithinLease: Scenario = {
   operations: watched(1_192, 1_500),
 };
 
-/** These reads keep the leader from resting, because it has no lease while it rests. */
+/** These reads keep the leader awake, because a quiescent one has no lease. */
 function reads(from: number, to: number): PlannedOperation[] {
   return Array.from({ length: (to - from) / 10 }, (_, place) => {
     return { process: 999, at: from + 10 * place, op: 'get', key: 'x' };

@@ -183,9 +183,9 @@ test('a corrupted frame still arrives, with one bit to flip anywhere in it', (t)
 
   t.true(Math.abs(damage.length - 1_000) < 90);
   t.is(network.totals().corrupted, damage.length);
-  const places = new Set(damage.map(({ byteOffset, bit }) => byteOffset * 8 + bit));
+  const positions = new Set(damage.map(({ byteOffset, bit }) => byteOffset * 8 + bit));
   t.deepEqual(
-    [...places].sort((some, other) => some - other),
+    [...positions].sort((some, other) => some - other),
     [...Array(24).keys()],
   );
 });

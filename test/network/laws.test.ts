@@ -7,7 +7,9 @@ import { linksBetween } from '../../src/network/partition.js';
 import type { Between, Effect } from '../../src/network/rule.js';
 import { cleanLinks, frame, submit } from './traffic.js';
 
-/** One thing that happens to a network. Handles are meant by their place among those installed. */
+/**
+ * One thing that happens to a network. Handles are meant by their position among those installed.
+ */
 type Step =
   | {
       readonly kind: 'submit';
@@ -23,7 +25,7 @@ type Step =
       readonly limit: number;
     }
   | { readonly kind: 'cut'; readonly links: readonly Link[]; readonly mode: 'drop' | 'hold' }
-  | { readonly kind: 'release'; readonly place: number; readonly deliver: boolean }
+  | { readonly kind: 'release'; readonly position: number; readonly deliver: boolean }
   | { readonly kind: 'discard'; readonly remainder: number }
   | { readonly kind: 'heal'; readonly deliver: boolean };
 
@@ -65,7 +67,11 @@ function stepsOf(effects: readonly fc.Arbitrary<Effect>[]): fc.Arbitrary<Step[]>
       links: fc.subarray(linksBetween(nodes, nodes)),
       mode: fc.constantFrom('drop' as const, 'hold' as const),
     }),
-    fc.record({ kind: fc.constant('release' as const), place: fc.nat(9), deliver: fc.boolean() }),
+    fc.record({
+      kind: fc.constant('release' as const),
+      position: fc.nat(9),
+      deliver: fc.boolean(),
+    }),
   ];
   const rare: fc.Arbitrary<Step>[] = [
     fc.record({ kind: fc.constant('discard' as const), remainder: fc.nat(2) }),
@@ -131,7 +137,7 @@ class Run {
         this.#installed.push(network.partition(step.links, { mode: step.mode }));
         return;
       case 'release':
-        this.#installed.splice(step.place, 1)[0]?.release({ deliver: step.deliver });
+        this.#installed.splice(step.position, 1)[0]?.release({ deliver: step.deliver });
         return;
       case 'discard':
         network.discard(({ payload }) => payload % 3 === step.remainder);
@@ -208,7 +214,7 @@ test('each frame ends once, delivered or dropped, and so does each copy that was
       const { submitted, duplicated } = run.network.totals();
       t.deepEqual(
         originals.sort((some, other) => some - other),
-        Array.from({ length: submitted }, (_, place) => place + 1),
+        Array.from({ length: submitted }, (_, position) => position + 1),
       );
       t.is(ends.length, submitted + duplicated);
     }),

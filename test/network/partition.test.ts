@@ -14,7 +14,7 @@ import {
 import { Prng } from '../../src/prng.js';
 
 const nodesOf = (size: number): string[] =>
-  Array.from({ length: size }, (_, place) => `n${place + 1}`);
+  Array.from({ length: size }, (_, position) => `n${position + 1}`);
 
 const show = (links: readonly Link[]): string[] =>
   links.map(({ source, destination }) => `${source}>${destination}`).sort();
@@ -117,10 +117,10 @@ test('a minority that would leave no majority, or is none, is refused', (t) => {
 
 test('a bridge hears everyone; the others hear the bridge and their own side only', (t) => {
   fc.assert(
-    fc.property(sizes, fc.option(fc.nat(11)), (size, place) => {
+    fc.property(sizes, fc.option(fc.nat(11)), (size, position) => {
       fc.pre(size > 2);
       const nodes = nodesOf(size);
-      const middle = place === null ? undefined : nodes[place % size];
+      const middle = position === null ? undefined : nodes[position % size];
       const seen = views(nodes, bridge(nodes, middle));
       const centre = middle ?? nodes[Math.floor(size / 2)];
       const small = Math.floor((size - 1) / 2);

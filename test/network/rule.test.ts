@@ -170,7 +170,7 @@ const invalid: [string, unknown, string][] = [
   ['kinds that are no list', { effect: drop, kinds: 'heartbeat' }, 'rule.kinds'],
   ['a negative skip', { effect: drop, skip: -1 }, 'rule.skip'],
   ['half a limit', { effect: drop, limit: 1.5 }, 'rule.limit'],
-  ['between that is no place', { effect: drop, between: 'clients' }, 'rule.between'],
+  ['between that names no links', { effect: drop, between: 'clients' }, 'rule.between'],
   ['ends that are no ids', { effect: drop, between: { from: 7 } }, 'rule.between.from'],
   [
     'a link to itself',
@@ -192,13 +192,13 @@ for (const [what, rule, option] of invalid) {
 
 test('a rule for an end that is not there is refused with RAFT_UNKNOWN_NODE', (t) => {
   const network = createNetwork();
-  const places: Between[] = [
+  const linkSets: Between[] = [
     { from: 'n9' },
     { to: ['n1', 'n9'] },
     [{ source: 'n9', destination: 'n1' }],
   ];
 
-  for (const between of places) {
+  for (const between of linkSets) {
     const error = t.throws(() => network.install({ effect: drop, between }), {
       code: 'RAFT_UNKNOWN_NODE',
     });

@@ -3,7 +3,7 @@ import { resolve, roles, type Selector, type SelectorContext } from '../../src/n
 import { Prng } from '../../src/prng.js';
 
 const nodesOf = (size: number): string[] =>
-  Array.from({ length: size }, (_, place) => `n${place + 1}`);
+  Array.from({ length: size }, (_, position) => `n${position + 1}`);
 
 const contextOf = (size: number, leaderId?: string, seed = 1): SelectorContext => ({
   nodes: nodesOf(size),

@@ -117,7 +117,7 @@ test('pitfall 17: an index written three times while the disk is slow (etcd …a
   node.isDiskSlow = true;
   node.step(append({ term: 1, from: 'n2', terms: [1] }));
   node.step(append({ term: 2, from: 'n3', terms: [2] }));
-  // The leader of term 3 has the entry of term 1: it comes back at the same place.
+  // The leader of term 3 has the entry of term 1: it comes back at the same index.
   node.step(append({ term: 3, from: 'n2', terms: [1] }));
   t.deepEqual(node.terms, [1]);
   const acknowledged = () =>

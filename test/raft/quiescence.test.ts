@@ -1,4 +1,4 @@
-/** Rest: when a cluster needs no heartbeats, and how that ends. */
+/** Quiescence: when a cluster needs no heartbeats, and how that ends. */
 import test from 'ava';
 import { heartbeat, only, preVote } from './harness/messages.js';
 import { TestNetwork } from './harness/network.js';
@@ -6,8 +6,8 @@ import { follower } from './harness/roles.js';
 
 const calm = { isAwaited: false };
 
-/** Three nodes that have something in their logs and rest. */
-function resting(): TestNetwork {
+/** Three nodes that have something in their logs and are quiescent. */
+function quiescent(): TestNetwork {
   const net = new TestNetwork({ size: 3, checkQuorum: true });
   net.elect('n1');
   net.propose('n1', 'x');
@@ -33,7 +33,7 @@ function pass(net: TestNetwork, ticks: number, isAwaited = false): number {
 const dueTicks = (net: TestNetwork): number[] => net.running.map(({ raft }) => raft.dueTicks);
 
 test('a cluster falls silent when nobody waits and every node has every entry', (t) => {
-  const net = resting();
+  const net = quiescent();
 
   t.deepEqual(dueTicks(net), [Infinity, Infinity, Infinity]);
   t.deepEqual(
@@ -43,7 +43,7 @@ test('a cluster falls silent when nobody waits and every node has every entry', 
   t.is(pass(net, 1), 0);
 });
 
-test('a leader does not rest while a node lacks an entry, or does not answer', (t) => {
+test('a leader is not quiescent while a node lacks an entry, or does not answer', (t) => {
   const net = new TestNetwork({ size: 3, checkQuorum: true });
   net.elect('n1');
   net.isolate('n3');
@@ -58,7 +58,7 @@ test('a leader does not rest while a node lacks an entry, or does not answer', (
 });
 
 test('when somebody waits, the leader is heard again and nobody is deposed', (t) => {
-  const net = resting();
+  const net = quiescent();
   for (const { raft } of net.running) raft.elapse(10_000);
 
   for (let i = 0; i < 100; i += 1) pass(net, 1, true);
@@ -68,7 +68,7 @@ test('when somebody waits, the leader is heard again and nobody is deposed', (t)
 });
 
 test('a leader that is gone when somebody waits is replaced within two election timeouts', (t) => {
-  const net = resting();
+  const net = quiescent();
   net.node('n1').crash();
   let ticks = 0;
 
@@ -81,7 +81,7 @@ test('a leader that is gone when somebody waits is replaced within two election 
 });
 
 test('a leader that has slept has no lease', (t) => {
-  const net = resting();
+  const net = quiescent();
   const { raft } = net.node('n1');
 
   raft.elapse(10);
@@ -99,7 +99,7 @@ test('a lease ends when time has passed since the clock was read', (t) => {
   t.is(raft.leaseReadIndex(10), undefined);
 });
 
-test('a resting follower wakes up when another node asks for votes', (t) => {
+test('a quiescent follower wakes up when another node asks for votes', (t) => {
   const node = follower();
   node.step(heartbeat({ term: 1, isResting: true }));
   t.is(node.raft.dueTicks, Number.POSITIVE_INFINITY);

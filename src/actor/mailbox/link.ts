@@ -16,7 +16,7 @@ import {
   settlesRoute,
   writeEnvelope,
 } from './envelope.js';
-import { type RingPlace, RingReader, RingWriter, warmBytes } from './ring.js';
+import { type RingLayout, RingReader, RingWriter, warmBytes } from './ring.js';
 
 /** Structured-cloneable: the same record opens the link on both of its ends. */
 export interface LinkBuffers {
@@ -51,7 +51,7 @@ const word = {
   mode: 0,
   route: 1,
   refusedFull: 16,
-  wantsRoom: 17,
+  wantsSpace: 17,
   controlHead: 32,
   controlTail: 48,
   bulkHead: 64,
@@ -88,8 +88,8 @@ export function allocateLink(
 export class LinkMemory implements FrameMemory {
   bytes: Buffer = Buffer.alloc(0);
   words: Int32Array = new Int32Array();
-  readonly control: RingPlace;
-  readonly bulk: RingPlace;
+  readonly control: RingLayout;
+  readonly bulk: RingLayout;
   buffers: LinkBuffers;
 
   constructor(buffers: LinkBuffers) {
@@ -193,14 +193,14 @@ export class LinkMemory implements FrameMemory {
   }
 
   /** The producer asks to be rung when room is given back. */
-  askForRoom(): void {
-    Atomics.store(this.words, word.wantsRoom, 1);
+  askForSpace(): void {
+    Atomics.store(this.words, word.wantsSpace, 1);
   }
 
-  takeWishForRoom(): boolean {
+  takeRequestForSpace(): boolean {
     return (
-      Atomics.load(this.words, word.wantsRoom) === 1 &&
-      Atomics.exchange(this.words, word.wantsRoom, 0) === 1
+      Atomics.load(this.words, word.wantsSpace) === 1 &&
+      Atomics.exchange(this.words, word.wantsSpace, 0) === 1
     );
   }
 }
@@ -348,8 +348,8 @@ export class LinkWriter {
     let at = this.#ring.reserve(byteLength);
     if (at >= 0) return at;
     const ringMemory = this.#isRouted && this.#detour ? this.#detour.memory : this.memory;
-    ringMemory.askForRoom();
-    // Room may have come between the refusal and the wish: without a second look, nobody rings.
+    ringMemory.askForSpace();
+    // Room may have come between the refusal and the request: without a second look, nobody rings.
     at = this.#ring.reserve(byteLength);
     if (at >= 0) return at;
     this.memory.countRefusal();
@@ -387,6 +387,6 @@ export class LinkReader {
   release(): boolean {
     const control = this.control.release();
     const bulk = this.bulk.release();
-    return (control || bulk) && this.memory.takeWishForRoom();
+    return (control || bulk) && this.memory.takeRequestForSpace();
   }
 }

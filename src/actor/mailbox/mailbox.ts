@@ -14,7 +14,7 @@ import type { RingReader } from './ring.js';
 /** The frame that a handler looks at: one object, reused for every frame of a drain. */
 export interface Frame {
   readonly source: ActorId;
-  /** Which life of the source sent it: an answer is for that one. */
+  /** Which incarnation of the source sent it: an answer is for that one. */
   readonly sourceIncarnation: number;
   readonly destination: ActorId;
   readonly kind: number;

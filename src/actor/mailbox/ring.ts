@@ -12,7 +12,7 @@
 import { type FrameMemory, frameAlignment } from './envelope.js';
 
 /** Where a ring stands in its memory. Offsets and capacity in bytes, 8-aligned. */
-export interface RingPlace {
+export interface RingLayout {
   readonly headWord: number;
   readonly tailWord: number;
   readonly dataStart: number;
@@ -30,38 +30,38 @@ export const warmBytes: number = 2 ** 17;
 
 export class RingWriter {
   readonly memory: FrameMemory;
-  readonly #place: RingPlace;
+  readonly #layout: RingLayout;
   #head: number;
   #tail: number;
 
-  constructor(memory: FrameMemory, place: RingPlace) {
+  constructor(memory: FrameMemory, layout: RingLayout) {
     this.memory = memory;
-    this.#place = place;
-    this.#head = Atomics.load(memory.words, place.headWord);
-    this.#tail = Atomics.load(memory.words, place.tailWord);
+    this.#layout = layout;
+    this.#head = Atomics.load(memory.words, layout.headWord);
+    this.#tail = Atomics.load(memory.words, layout.tailWord);
   }
 
   /** The largest frame that fits into an empty ring wherever its head stands. */
   get frameBytesMax(): number {
-    return this.#place.capacity >> 1;
+    return this.#layout.capacity >> 1;
   }
 
   /** Finds room for a frame of at most `byteLength`; the offset in memory, or -1 when full. */
   reserve(byteLength: number): number {
-    const { capacity, dataStart } = this.#place;
+    const { capacity, dataStart } = this.#layout;
     const need = align(byteLength);
     let position = this.#head & (capacity - 1);
     const isCold = position >= warmBytes && need <= position;
     const restarts = position + need > capacity || (isCold && this.#isDrained);
     const skipped = restarts ? capacity - position : 0;
-    if (!this.#hasRoom(skipped + need)) return -1;
+    if (!this.#hasSpace(skipped + need)) return -1;
     if (skipped > 0) {
       this.memory.words[(dataStart + position) >> 2] = wrapMarker;
       this.#head = (this.#head + skipped) | 0;
       position = 0;
     }
     const at = dataStart + position;
-    // With the place where a wrap marker may have to stand behind the frame.
+    // With the bytes where a wrap marker may have to stand behind the frame.
     const end = at + need + frameAlignment;
     if (end > this.memory.bytes.length) this.memory.reach(end);
     return at;
@@ -71,16 +71,16 @@ export class RingWriter {
   publish(at: number, byteLength: number): void {
     this.memory.words[at >> 2] = byteLength;
     this.#head = (this.#head + align(byteLength)) | 0;
-    Atomics.store(this.memory.words, this.#place.headWord, this.#head);
+    Atomics.store(this.memory.words, this.#layout.headWord, this.#head);
   }
 
   get #isDrained(): boolean {
-    this.#tail = Atomics.load(this.memory.words, this.#place.tailWord);
+    this.#tail = Atomics.load(this.memory.words, this.#layout.tailWord);
     return this.#tail === this.#head;
   }
 
-  #hasRoom(need: number): boolean {
-    const { capacity, tailWord } = this.#place;
+  #hasSpace(need: number): boolean {
+    const { capacity, tailWord } = this.#layout;
     if (need <= capacity - ((this.#head - this.#tail) | 0)) return true;
     this.#tail = Atomics.load(this.memory.words, tailWord);
     return need <= capacity - ((this.#head - this.#tail) | 0);
@@ -89,32 +89,32 @@ export class RingWriter {
 
 export class RingReader {
   readonly memory: FrameMemory;
-  readonly #place: RingPlace;
+  readonly #layout: RingLayout;
   #head: number;
   #tail: number;
   #published: number;
 
-  constructor(memory: FrameMemory, place: RingPlace) {
+  constructor(memory: FrameMemory, layout: RingLayout) {
     this.memory = memory;
-    this.#place = place;
-    this.#tail = Atomics.load(memory.words, place.tailWord);
+    this.#layout = layout;
+    this.#tail = Atomics.load(memory.words, layout.tailWord);
     this.#published = this.#tail;
     this.#head = this.#tail;
   }
 
   get capacity(): number {
-    return this.#place.capacity;
+    return this.#layout.capacity;
   }
 
   get isEmpty(): boolean {
     if (this.#head !== this.#tail) return false;
     // Most rings are empty, and a plain read is faster. It may miss a frame until the bell rings.
-    if (this.memory.words[this.#place.headWord] === this.#tail) return true;
-    this.#head = Atomics.load(this.memory.words, this.#place.headWord);
+    if (this.memory.words[this.#layout.headWord] === this.#tail) return true;
+    this.#head = Atomics.load(this.memory.words, this.#layout.headWord);
     if (this.#head === this.#tail) return true;
     // The producer enlarges the memory before it publishes what lies there. Only frames that may
     // lie beyond the view are worth a look: this is in the path of every frame.
-    const { capacity, dataStart } = this.#place;
+    const { capacity, dataStart } = this.#layout;
     const end = this.#head & (capacity - 1);
     const hasWrapped = end <= (this.#tail & (capacity - 1));
     if (hasWrapped || dataStart + end > this.memory.bytes.length) this.memory.reach();
@@ -124,7 +124,7 @@ export class RingReader {
   /** Takes the next frame: its offset in memory, or -1. It stays in place until `release`. */
   take(): number {
     if (this.isEmpty) return -1;
-    const { capacity, dataStart } = this.#place;
+    const { capacity, dataStart } = this.#layout;
     let position = this.#tail & (capacity - 1);
     if (this.memory.words[(dataStart + position) >> 2] === wrapMarker) {
       this.#tail = (this.#tail + capacity - position) | 0;
@@ -144,7 +144,7 @@ export class RingReader {
   release(): boolean {
     if (this.#published === this.#tail) return false;
     this.#published = this.#tail;
-    Atomics.store(this.memory.words, this.#place.tailWord, this.#tail);
+    Atomics.store(this.memory.words, this.#layout.tailWord, this.#tail);
     return true;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * One life of a child: its thread, from `new Worker` to the thread's end. What happens in there
- * meanwhile is in `actor.ts`.
+ * One incarnation of a child: its thread, from `new Worker` to the thread's end. What happens in
+ * there meanwhile is in `../actor.ts`.
  *
  *     starting ──ready──▶ ready ──stop──▶ stopping ──▶ ended
  *         └──────────────── kill, an error, an exit ────▶
@@ -22,18 +22,18 @@ import { entryFor } from './thread-entry.js';
 
 export type ThreadState = 'starting' | 'ready' | 'stopping' | 'ended';
 
-/** Where one incarnation runs. */
-interface Home {
+/** One incarnation that runs, in a thread of its own or at a host. */
+interface Execution {
   /** Ends it at any instruction, or between two turns if it shares a thread. */
   end(): void;
   /** Resolves when nothing of it runs any more. */
   readonly ended: Promise<{ readonly error?: unknown; readonly exitCode: number }>;
 }
 
-function threadOfItsOwn(
+function startOwnThread(
   { id, worker, resourceLimits, inheritance }: ValidChildSpec,
   record: WorkerRecord,
-): Home {
+): Execution {
   const thread = new Worker(entryFor(worker, inheritance), {
     ...inheritance,
     name: id,
@@ -51,17 +51,26 @@ function threadOfItsOwn(
   return { end: () => void thread.terminate(), ended };
 }
 
-function placeAt(host: Host, spec: ValidChildSpec, record: WorkerRecord, clock: Clock): Home {
+function startAtHost(
+  host: Host,
+  spec: ValidChildSpec,
+  record: WorkerRecord,
+  clock: Clock,
+): Execution {
   const { port1, port2 } = new MessageChannel();
   let isHeard = false;
-  let onEnd: (word: IncarnationEnd) => void;
+  let onEnd: (end: IncarnationEnd) => void;
   const ended = new Promise<IncarnationEnd>((resolve) => {
     onEnd = resolve;
   });
-  const lodging = host.begin({ ...record, life: port2 }, (word) => onEnd(word), spec.inheritance);
-  port1.on('message', (news: IncarnationEnd | 'heard') => {
+  const registration = host.begin(
+    { ...record, life: port2 },
+    (end) => onEnd(end),
+    spec.inheritance,
+  );
+  port1.on('message', (message: IncarnationEnd | 'heard') => {
     isHeard = true;
-    if (news !== 'heard') onEnd(news);
+    if (message !== 'heard') onEnd(message);
   });
   // The event loop first reads the messages that arrived while this thread was busy.
   const look = (): unknown => afterInput(() => isHeard || void host.close());
@@ -76,7 +85,7 @@ function placeAt(host: Host, spec: ValidChildSpec, record: WorkerRecord, clock: 
     ended: ended.then(({ error }) => {
       isHeard = true;
       port1.close();
-      lodging[Symbol.dispose]();
+      registration[Symbol.dispose]();
       return { error: error && unpackError(error), exitCode: 0 };
     }),
   };
@@ -93,7 +102,7 @@ export class Thread {
   readonly #spec: ValidChildSpec;
   readonly #space: Space;
   readonly #control: ControlClient;
-  readonly #home: Home | undefined;
+  readonly #execution: Execution | undefined;
   /** Why it ends, if this side ended it. */
   #reason: DownReason | undefined;
   #error: unknown;
@@ -110,7 +119,7 @@ export class Thread {
       const data: unknown = typeof spec.data === 'function' ? spec.data() : spec.data;
       const whole = { ...record, data, control: port2 };
       const { host } = spec;
-      this.#home = host ? placeAt(host, spec, whole, clock) : threadOfItsOwn(spec, whole);
+      this.#execution = host ? startAtHost(host, spec, whole, clock) : startOwnThread(spec, whole);
     } catch (error) {
       port2.close();
       this.#error = error;
@@ -135,7 +144,7 @@ export class Thread {
     this.#error ??= error;
     this.#space.setIncarnation(this.record.id, 0);
     this.#control.close(nodeDown(this.#spec.id));
-    this.#home?.end();
+    this.#execution?.end();
     await this.ended;
   }
 
@@ -155,7 +164,7 @@ export class Thread {
         });
       }
       this.#control.close(stopped(this.#spec.id));
-      this.#home?.end();
+      this.#execution?.end();
     }
     await this.ended;
   }
@@ -180,7 +189,7 @@ export class Thread {
   }
 
   async #end(): Promise<DownNotice> {
-    const { error, exitCode } = (await this.#home?.ended) ?? { exitCode: 1 };
+    const { error, exitCode } = (await this.#execution?.ended) ?? { exitCode: 1 };
     this.#error ??= error;
     return this.#ended(exitCode);
   }

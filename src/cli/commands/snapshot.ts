@@ -1,7 +1,7 @@
 /** `balsa snapshot`: the state of a cluster on disk as a file, and back. */
 import { existsSync } from 'node:fs';
 import { foundFrom, openBackup, replaceFrom } from '../../cluster/backups/restore.js';
-import { inTurns } from '../../cluster/directories/in-turns.js';
+import { inSteps } from '../../cluster/directories/in-steps.js';
 import { clusterSize, resolveOptions } from '../../cluster/options.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import { flag, text } from '../../options.js';
@@ -128,7 +128,7 @@ async function replaceIn(dataDir: string, file: string, known: KnownDirectory): 
     machines: Object.fromEntries(own),
     codec: backup.description.codec ?? codec,
   };
-  await inTurns((fs) => replaceFrom(fs, { ...backup, description }, { clusterId, directories }));
+  await inSteps((fs) => replaceFrom(fs, { ...backup, description }, { clusterId, directories }));
   return `${dataDir} has the state of ${file}: ${backup.byteLength} bytes, ${nodes.length} nodes`;
 }
 

@@ -47,16 +47,16 @@ export async function exportSnapshot(
   const target = resolve(checkOption(path, 'path', file));
   const { timeoutMs, signal } = checkOptions(exportOptions, options);
   const limit = limitOf(timeoutMs, signal);
-  const place = pathsOfBackup(target);
+  const paths = pathsOfBackup(target);
   for (;;) {
     const minIndex = await parts.client.readIndex(limit());
     const leader = await parts.waitForLeader(limit());
     const { codec } = parts.assembly;
-    const order = { ...place, minIndex, codec, givenUp: new SharedArrayBuffer(4) };
+    const order = { ...paths, minIndex, codec, givenUp: new SharedArrayBuffer(4) };
     try {
       return await orderAt(parts, leader, order, limit());
     } catch (error) {
-      if (nodeFileSystem.exists(place.partPath)) nodeFileSystem.remove(place.partPath);
+      if (nodeFileSystem.exists(paths.partPath)) nodeFileSystem.remove(paths.partPath);
       signal?.throwIfAborted();
       if (!isDeath(error) || limit().timeoutMs <= 1) throw error;
     }

@@ -28,10 +28,10 @@ export async function importSnapshot(
   });
   const { machines, codec } = backup.description;
   checkCodec(codec, cluster.codec, path);
-  // Both have the same places. Only the nodes know the names of their machines.
-  const own = Object.keys(cluster.machines).map((place) => [place, machines[place] ?? '']);
+  // Both have the same slots. Only the nodes know the names of their machines.
+  const own = Object.keys(cluster.machines).map((slot) => [slot, machines[slot] ?? '']);
   checkMachines(machines, Object.fromEntries(own), path);
-  const missing = Object.keys(cluster.machines).find((place) => !Object.hasOwn(machines, place));
+  const missing = Object.keys(cluster.machines).find((slot) => !Object.hasOwn(machines, slot));
   if (missing !== undefined) throw lacksMachine(path, missing);
   const { storeBytesMax: snapshotBytesMax, valueBytesMax } = cluster;
   const limits = { snapshotBytesMax, valueBytesMax, timeoutMs, signal };
@@ -39,8 +39,8 @@ export async function importSnapshot(
   return { index, byteLength: backup.byteLength };
 }
 
-function lacksMachine(path: string, place: string): RaftError {
-  const which = place === '' ? 'the stateMachine' : `the state machine '${place}'`;
+function lacksMachine(path: string, slot: string): RaftError {
+  const which = slot === '' ? 'the stateMachine' : `the state machine '${slot}'`;
   return new RaftError('RAFT_WRONG_MACHINE', `${path} has no state for ${which} of this cluster`, {
     details: { outcome: 'rejected' },
   });

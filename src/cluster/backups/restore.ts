@@ -24,7 +24,7 @@ import { BackupReader, type BackupState } from '../../storage/snapshot/backup-fi
 import { snapshotBytesFor } from '../../store/capacity.js';
 import { readHeader } from '../../store/snapshot/state-snapshot.js';
 import { type Candidate, isKnown, look, resume } from '../directories/given-directory.js';
-import { inTurns } from '../directories/in-turns.js';
+import { inSteps } from '../directories/in-steps.js';
 import { replaceNodes } from '../directories/upgrade.js';
 import type { ResolvedOptions } from '../options.js';
 
@@ -43,10 +43,7 @@ export async function restoreCluster(
   using backup = await openBackup(restoreFrom);
   checkCodec(backup.description.codec, statedCodec, restoreFrom);
   // Only the nodes load the machines and know their own names.
-  const own = Object.keys(machines).map((place) => [
-    place,
-    backup.description.machines[place] ?? '',
-  ]);
+  const own = Object.keys(machines).map((slot) => [slot, backup.description.machines[slot] ?? '']);
   checkMachines(backup.description.machines, Object.fromEntries(own), restoreFrom);
   // An export is longer than its store. If it is a little too large, the store opens full.
   const sessionBytes = Math.ceil(storeBytesMax / 4);
@@ -56,7 +53,7 @@ export async function restoreCluster(
   }
   const state = { ...backup, description: { ...backup.description, codec: statedCodec } };
   if (dataDir) await foundFrom(state, { clusterId: newClusterId, directories: dataDir });
-  else await inTurns(() => fillStorages(backup, memories.map(openMemoryStorage)));
+  else await inSteps(() => fillStorages(backup, memories.map(openMemoryStorage)));
 }
 
 /**
@@ -68,12 +65,13 @@ export async function foundFrom(backup: BackupState, cluster: NewCluster): Promi
   refuseNewerFiles(readOnlyFileSystem, directories);
   for (const directory of directories) assertNew(nodeFileSystem, directory);
   using _locks = await lockDirectories(directories);
-  await inTurns((fileSystem) => restoreDirectories(backup, cluster, { fileSystem }));
+  await inSteps((fileSystem) => restoreDirectories(backup, cluster, { fileSystem }));
 }
 
 /**
  * Replaces the state of a closed cluster by that of a backup. After a crash the cluster has one of
- * the two states, on all nodes. The caller locks the directories, and `in-turns.ts` runs it.
+ * the two states, on all nodes. The caller locks the directories, and `directories/in-steps.ts`
+ * runs it.
  */
 export function* replaceFrom(
   fs: FileSystem,
@@ -116,7 +114,7 @@ export async function openBackup(
   try {
     const snapshot = readableSnapshot(reader);
     let byteLength = 0;
-    await inTurns(function* () {
+    await inSteps(function* () {
       for (const bytes of snapshot.parts()) {
         if (byteLength === 0) checkBeginning(bytes);
         byteLength += bytes.length;

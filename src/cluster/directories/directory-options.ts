@@ -18,7 +18,7 @@ export function directoryOptionsOf(
     codec: statedCodec ?? (hasDefault ? options.codec : undefined),
     isDefaultCodec: statedCodec === undefined,
     isRestored: restoreFrom !== undefined,
-    machinePlaces: Object.keys(machines),
+    machineSlots: Object.keys(machines),
     upgrade: {
       sessionsMax,
       serialWindowMax: serialWindowOf(options),

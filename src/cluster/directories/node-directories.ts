@@ -26,7 +26,7 @@ import { type FileStorageOptions, openFileStorage } from '../../storage/index.js
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import { storageFailure } from '../../storage/storage-error.js';
 import { type Candidate, isKnown, listOf, look, objectionTo, resume } from './given-directory.js';
-import { inTurns } from './in-turns.js';
+import { inSteps } from './in-steps.js';
 import { isCodecOf, orNothing, recordedCodec } from './stored-codec.js';
 import {
   catchUp,
@@ -55,8 +55,8 @@ export interface NodeDirectoryOptions {
   readonly codec?: StoredCodec | undefined;
   /** Whether the codec is only the default. Then it is recorded only in a new cluster. */
   readonly isDefaultCodec?: boolean;
-  /** The places of the custom state machines. Default: none. */
-  readonly machinePlaces?: readonly string[];
+  /** The slots of the custom state machines. Default: none. */
+  readonly machineSlots?: readonly string[];
   /** Whether a backup is put into the directories before they are opened. Default: false. */
   readonly isRestored?: boolean;
   /** How a log of data format 1 is read. Absent: its nodes are refused. */
@@ -123,13 +123,13 @@ export class NodeDirectories {
       const failure = this.#failures.get(nodeId);
       if (isRaftError(failure, 'RAFT_STORAGE_LOCKED')) throw failure;
     }
-    await inTurns((fs) => this.admitAll(fs));
+    await inSteps((fs) => this.admitAll(fs));
   }
 
   /** Checks the directory of a node that is down again: somebody may have repaired it. */
   async retry(nodeId: NodeId): Promise<void> {
     refuseNewerFiles(readOnlyFileSystem, [this.#options.directories[nodeId] ?? '']);
-    const admit = (): Promise<void> => inTurns((fs) => this.#admitAgain(fs, nodeId));
+    const admit = (): Promise<void> => inSteps((fs) => this.#admitAgain(fs, nodeId));
     // Two attempts at once would lock each other out.
     const taking = this.#taking.get(nodeId) ?? this.#take(nodeId).then(admit);
     this.#taking.set(nodeId, taking);
@@ -214,13 +214,13 @@ export class NodeDirectories {
 
   /** Throws unless the options fit the cluster of these nodes. */
   #checkOptions(nodes: readonly KnownDirectory[]): void {
-    const { codec, machinePlaces = [] } = this.#options;
+    const { codec, machineSlots = [] } = this.#options;
     this.#checkNodes(nodes);
     for (const { directory, identity } of nodes) {
       checkCodec(identity.codec, codec, directory);
       if (identity.format1Log === undefined) continue;
       // Only the nodes load the machines and know their own names.
-      const own = machinePlaces.map((place) => [place, identity.machines?.[place] ?? '']);
+      const own = machineSlots.map((slot) => [slot, identity.machines?.[slot] ?? '']);
       checkMachines(identity.machines, Object.fromEntries(own), directory);
     }
   }

@@ -25,11 +25,11 @@ export function withStoredNodes(options: ClusterOptions): ClusterOptions {
 function storedNodesOf(
   dataDir: NonNullable<ClusterOptions['dataDir']>,
 ): readonly string[] | undefined {
-  const places =
+  const directories =
     typeof dataDir === 'string'
       ? readOnlyFileSystem.list(dataDir).map((name) => [name, join(dataDir, name)] as const)
       : Object.entries(dataDir);
-  const known = places.flatMap(([name, directory]) => {
+  const known = directories.flatMap(([name, directory]) => {
     const identity = orNothing(() => readIdentity(readOnlyFileSystem, directory));
     return identity?.nodeId === name ? [{ identity }] : [];
   });

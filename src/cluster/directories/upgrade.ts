@@ -8,7 +8,7 @@
  * a marked node, so the staged files cannot fall behind. The first commit decides: after a crash,
  * the other nodes follow it.
  *
- * `in-turns.ts` runs the generators of this file.
+ * `in-steps.ts` runs the generators of this file.
  */
 
 import { type ConversionOptions, convertFormat1 } from '../../legacy/format-1-log.js';

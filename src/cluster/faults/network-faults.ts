@@ -49,7 +49,7 @@ export interface Fault extends Disposable {
   release(options?: ReleaseOptions): void;
 }
 
-/** What a fault does, in the words of the verb that installed it. Roles are replaced by nodes. */
+/** What a fault does, in the words of the method that installed it. Roles are replaced by nodes. */
 export type FaultEffect =
   | { readonly kind: 'partition'; readonly links: readonly Link[]; readonly mode: PartitionMode }
   | { readonly kind: 'link'; readonly options: LinkOptions }
@@ -160,7 +160,7 @@ export class NetworkFaults implements Disposable {
     return resolve(who, this.#context);
   }
 
-  /** The same for a verb that hurts nodes. It refuses an empty list. */
+  /** The same for a method that hurts nodes. It refuses an empty list. */
   victims(who: Selector): NodeId[] {
     refuseNobody('selector', who);
     return this.resolve(who);
@@ -370,7 +370,7 @@ export class NetworkFaults implements Disposable {
     return fault;
   }
 
-  /** While a fault is in force, and in slow motion, the nodes do not rest. */
+  /** While a fault is in force, and in slow motion, the nodes are never quiescent. */
   #keepWatch(): void {
     const isOdd = this.#faults.size > 0 || this.hopMs > 0;
     this.#options.supervisor.space.setWaiting(supervisorId, isOdd);

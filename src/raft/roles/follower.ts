@@ -25,7 +25,7 @@ export function tickElection(state: RaftState): void {
   }
 }
 
-/** Stores the entries of the leader behind the place where the logs are equal (§5.3). */
+/** Stores the entries of the leader behind the index where the logs are equal (§5.3). */
 export function handleAppendEntries(state: RaftState, message: MessageOf<'append-entries'>): void {
   const { log } = state;
   const { prevLogIndex, entries } = message;
@@ -66,7 +66,7 @@ function appendMissing(
   }
 }
 
-/** Refuses an append, and names the place where the logs may be equal. */
+/** Refuses an append, and names the index where the logs may be equal. */
 export function refuseAppend(
   state: RaftState,
   { from, prevLogIndex, prevLogTerm }: MessageOf<'append-entries'>,

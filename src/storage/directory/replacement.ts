@@ -8,7 +8,7 @@
  * The new files always belong to another cluster id than the old ones. So a node that has them
  * never serves together with one that has not.
  *
- * `cluster/directories/in-turns.ts` runs the generators of this file.
+ * `cluster/directories/in-steps.ts` runs the generators of this file.
  */
 import { join } from 'node:path';
 import { isRaftError } from '../../errors.js';

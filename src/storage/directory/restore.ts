@@ -8,7 +8,7 @@
  * only another restore may use them: if some nodes had no state, they could elect one of
  * themselves.
  *
- * `cluster/directories/in-turns.ts` runs the generators of this file.
+ * `cluster/directories/in-steps.ts` runs the generators of this file.
  */
 import { join } from 'node:path';
 import { RaftError } from '../../errors.js';

@@ -94,7 +94,7 @@ export class TestNode {
   incarnation = 0;
   /** What the state machine applied, in order, since the beginning of the log. */
   applied: Applied[] = [];
-  /** Snapshots that were installed, over all lives. */
+  /** Snapshots that were installed, over all incarnations. */
   installs = 0;
   #received = '';
   /** Confirmed reads, id to index; cleared by a crash. */

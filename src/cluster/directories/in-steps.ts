@@ -8,7 +8,7 @@ import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.j
  * has caught up. If the disk has failed, the `yield` throws its error. A `yield` of a promise waits
  * for that as well, and gives its result.
  */
-export async function inTurns(work: (fs: FileSystem) => Generator<unknown>): Promise<void> {
+export async function inSteps(work: (fs: FileSystem) => Generator<unknown>): Promise<void> {
   const queue = new QueuedFileSystem();
   const steps = work(queue);
   try {
