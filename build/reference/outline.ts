@@ -66,7 +66,11 @@ const cluster: PageOutline = {
   entry: 'balsa',
   sections: [
     section('Opening', '', 'createCluster connect openStore'),
-    section('The cluster', 'Cluster', 'Cluster .nodes .options .leaderId .transferLeadership'),
+    section(
+      'The cluster',
+      'Cluster',
+      'Cluster .nodes .options .leaderId .transferLeadership .close',
+    ),
     section('Clients', 'Cluster', '.client .port Client'),
     section('Waiting', 'Cluster', '.waitForLeader .waitForApplied .waitForConverged'),
     section(
@@ -75,7 +79,11 @@ const cluster: PageOutline = {
       '.status .metrics .prometheus .traffic .inspect .log .leases .turns .toString',
     ),
     section('Backups', 'Cluster', '.exportSnapshot .importSnapshot'),
-    section('Custom state machines', '', 'MachineClient MachineFactory Machine MachineContext'),
+    section(
+      'Custom state machines',
+      'Cluster',
+      '.machine .submit .query MachineClient MachineFactory Machine MachineContext',
+    ),
   ],
 };
 
@@ -140,15 +148,10 @@ const raft: PageOutline = {
   introduction: "`import { Raft } from 'balsa/raft'`",
   entry: 'balsa/raft',
   hasEntryDoc: true,
+  unfolded: ['Message'],
   sections: [
     section('The node', '', 'Raft RaftOptions Ready RaftStatus InvariantError'),
-    section(
-      'Messages',
-      '',
-      'Message Envelope RequestVote RequestVoteResponse PreVote PreVoteResponse AppendEntries ' +
-        'AppendEntriesResponse Heartbeat HeartbeatResponse InstallSnapshot ' +
-        'InstallSnapshotResponse ReadIndexRequest ReadIndexResponse TimeoutNow',
-    ),
+    section('Messages', '', 'Envelope Message MessageOf OutboundMessage Entry EntryHeader'),
   ],
 };
 
@@ -216,7 +219,7 @@ export const commandsOutline: PageHead = {
     'The package has three programs: [`balsa`](#balsa), ' +
     '[`balsa-chistributed`](#balsa-chistributed) and [`balsa-node`](#balsa-node). Each prints ' +
     'its help with `--help`. The commands within a script are in ' +
-    '[docs/chistributed.md](../chistributed.md).',
+    '[docs/chistributed/README.md](../chistributed/README.md).',
 };
 
 export const indexOutline: Omit<PageHead, 'summary'> & { readonly conventions: string } = {

@@ -36,17 +36,26 @@ export function limitsOf(table: object | undefined, samples: object = {}): Limit
       },
     });
     const option = typeof entry === 'function' ? entry(above) : entry;
+    const dependsOn = [...read];
     const hasDefault = 'default' in option || isAccepted(option, undefined);
     values[name] ??= hasDefault ? checkOption(option, name, undefined) : anyNumber;
     limits.set(name, {
-      expected: option.expected.replace(`${anyNumber}`, `\`${[...read][0]}\``),
+      expected: option.expected.replace(`${anyNumber}`, `\`${dependsOn[0]}\``),
       standard: hasDefault ? standardOf(option, values[name]) : undefined,
       standardInWords: option.defaultInWords,
-      dependsOn: [...read],
-      parts: option.table && limitsOf(option.table),
+      dependsOn,
+      parts: option.table && dependent(limitsOf(option.table), dependsOn),
     });
   }
   return limits;
+}
+
+/** The parts of a group also depend on what the group depends on. */
+function dependent(parts: LimitTable, names: readonly string[]): LimitTable {
+  const entries = Array.from(parts, ([name, part]): [string, Limits] => {
+    return [name, { ...part, dependsOn: [...names, ...part.dependsOn] }];
+  });
+  return new Map(entries);
 }
 
 /** A default that a program could write down itself. */

@@ -23,7 +23,7 @@ const onlyLiteral = new RegExp(
   `(?:(?<=\\.)\\sDefault|^Default|([,;])\\sdefault):?\\s${literal}(?: ms)?\\.(?!\\d)`,
 );
 /** 'Default: the leader.' */
-const statedWords = /(?:(?<=\.) Default|^Default|([,;]) default):? ((?:[^.]|\.\S)+)\.(?= |$)/;
+const statedWords = /(?:(?<=\.)\s+Default|^Default|([,;]) default):? ((?:[^.]|\.\S)+)\.(?= |$)/;
 /** 'Whole ms > 0.' and '1 to 9.' */
 const onlyRange =
   /(?<=^|\. )(?:(?:A whole|Whole) (?:ms|number)|[Mm]s|From)? ?(?:>=? |from |(?=\d))[\d,]+(?: [KMG]iB)?(?: to [\d,]+(?: [KMG]iB)?)?\.(?: |$)/;
@@ -39,7 +39,9 @@ export function optionRow(option: Member, limits: Limits | undefined): OptionRow
   ];
   const description = range === undefined ? rest : rest.replace(onlyRange, '');
   const others = limits?.dependsOn.map((name) => `\`${name}\``).join(', ');
-  const note = isNumber && others && !range?.includes('`') ? ` (depends on ${others})` : '';
+  // Only a number that can move is worth a note.
+  const isOpen = isNumber && (limits?.standard !== undefined || !option.isOptional);
+  const note = isOpen && others && !range?.includes('`') ? ` (depends on ${others})` : '';
   return { range: range && range + note, standard, description: description.trim(), problems };
 }
 

@@ -50,8 +50,8 @@ function amount(name: string, value: number): string {
     const [unit, factor] = binaryUnits.find(
       ([, size]) => value >= size && value % 1024 === 0 && (4 * value) % size === 0,
     ) ?? ['bytes', 1];
-    return `${digits(value / factor)} ${unit}`;
+    return value === 1 ? '1 byte' : `${digits(value / factor)} ${unit}`;
   }
-  if (/(?:^m|M)s(?:Max)?$/.test(name)) return `${digits(value)} ms`;
+  if (/(?:^m|M)s(?:Max)?$|^delay$/.test(name)) return `${digits(value)} ms`;
   return digits(value);
 }

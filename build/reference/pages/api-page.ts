@@ -21,11 +21,16 @@ export function apiPage(page: Page, layout: Layout, report: Writer['report']): s
   const links = new Links(layout, page);
   const sections = page.sections.filter(({ items }) => items.length > 0);
   const entryDoc = page.hasEntryDoc ? layout.library.entries.get(page.entry)?.doc : undefined;
+  const [opening = '', ...chapters] = entryDoc?.split(/\n\n(?=## )/) ?? [];
   return blocks(
     heading(1, page.title),
     linked(page.introduction, links),
-    list(sections.map(({ title, items }) => contentsLine(title, items))),
-    prose(entryDoc ?? '', links),
+    prose(opening, links),
+    list([
+      ...chapters.map((chapter) => contentsLine(/^## (.*)/.exec(chapter)?.[1] ?? '', [])),
+      ...sections.map(({ title, items }) => contentsLine(title, items)),
+    ]),
+    chapters.map((chapter) => prose(chapter, links)),
     sections.flatMap(({ title, introduction = '', items }) => [
       heading(2, title),
       linked(introduction, links),
@@ -46,7 +51,9 @@ function contentsLine(title: string, items: readonly Item[]): string {
     return `[${code((item.member ?? item.declaration).name)}](#${anchorOf(titleOf(item))})`;
   });
   const section = `[${title}](#${anchorOf(title)})`;
-  return title === 'Other types' ? section : `${section}: ${names.join(', ')}`;
+  return title === 'Other types' || items.length === 0
+    ? section
+    : `${section}: ${names.join(', ')}`;
 }
 
 interface Place {
@@ -55,32 +62,39 @@ interface Place {
 }
 
 function declarationBody(declaration: Declaration, place: Place, writer: Writer): string {
-  const { name, kind, doc, type, signature, variants, inherited } = declaration;
-  if (kind === 'function' && signature) return callBody(signature, doc, writer);
+  const { name, kind, type, signatures, variants, inherited } = declaration;
+  if (kind === 'function') return functionBody(declaration, writer);
   const members = membersBelow(declaration, place.layout);
   const fields = members.filter((member) => member.signature === undefined);
   const methods = members.filter((member) => member.signature !== undefined);
-  const isMade = place.layout.library.entries.get(place.page.entry)?.values.has(name);
   return blocks(
     type.length > 0 ? list([`Type: ${writer.links.type(type)}`]) : '',
-    described(doc, writer),
+    described(declaration, writer),
     notesOn(declaration, place).join(' '),
     isOptions(declaration)
       ? optionTable(fields, limitTables[name], writer)
       : fieldTable(fields, writer),
-    inherited.map((one) => inheritanceLine(one, writer)).join(' '),
+    inheritanceLine(inherited, writer),
     place.page.unfolded?.includes(name)
       ? variantSections(variants, writer)
       : variantTable(variants, writer),
-    isMade && signature
-      ? [
-          heading(4, code(`new ${callOf(name, signature)}`)),
-          callBody(signature, signature.doc, within(writer, 'constructor')),
-        ]
-      : '',
+    signatures.flatMap((signature) => [
+      heading(4, code(`new ${callOf(name, signature)}`)),
+      callBody(signature, signature, within(writer, 'constructor')),
+    ]),
     methods.flatMap((member) => [
       heading(4, titleOf({ declaration, member })),
       memberBody(member, within(writer, member.name)),
+    ]),
+  );
+}
+
+/** Each overload has a heading of its own. */
+function functionBody({ name, signatures }: Declaration, writer: Writer): string {
+  return blocks(
+    ...signatures.map((signature) => [
+      signatures.length > 1 ? heading(4, code(callOf(name, signature))) : '',
+      callBody(signature, signature, writer),
     ]),
   );
 }
@@ -97,7 +111,9 @@ function notesOn(declaration: Declaration, { page, layout: { library } }: Place)
   ];
 }
 
-function inheritanceLine({ from, names }: Inheritance, { links }: Writer): string {
-  const some = names.length > 8 ? 'the members' : names.map(code).join(', ');
-  return `It also has ${some} of ${links.type([from])}.`;
+function inheritanceLine(inherited: readonly Inheritance[], { links }: Writer): string {
+  const parts = inherited.map(({ from, names }) => {
+    return `${names.length > 8 ? 'the members' : names.map(code).join(', ')} of ${links.type([from])}`;
+  });
+  return parts.length === 0 ? '' : `It also has ${parts.join(', and ')}.`;
 }

@@ -2,7 +2,14 @@
 import type { LimitTable } from '../options/limits.js';
 import { optionRow } from '../options/option-row.js';
 import { limitTables } from '../options/tables.js';
-import { isTag, type Member, plainText, type Signature } from '../types/model.js';
+import {
+  type Documented,
+  isTag,
+  type Member,
+  plainText,
+  type Signature,
+  type TypeText,
+} from '../types/model.js';
 import type { Links } from './links.js';
 import { blocks, code, list, table } from './markdown.js';
 import { prose } from './prose.js';
@@ -22,18 +29,19 @@ export function within(writer: Writer, name: string): Writer {
 }
 
 /** A docstring as Markdown. It has to exist. */
-export function described(doc: string, { links, path, report }: Writer): string {
-  if (doc === '') report(`${path} has no description`);
+export function described({ doc, source }: Documented, { links, path, report }: Writer): string {
+  if (doc === '') report(`${source}: ${path} has no description`);
   return prose(doc, links);
 }
 
 /** What stands below the heading of a method or a property. */
-export function memberBody({ doc, type, signature }: Member, writer: Writer): string {
-  if (signature !== undefined) return callBody(signature, doc, writer);
-  return blocks(list([`Type: ${writer.links.type(type)}`]), described(doc, writer));
+export function memberBody(member: Member, writer: Writer): string {
+  const { type, signature } = member;
+  if (signature !== undefined) return callBody(signature, member, writer);
+  return blocks(list([`Type: ${writer.links.type(type)}`]), described(member, writer));
 }
 
-export function callBody(signature: Signature, doc: string, writer: Writer): string {
+export function callBody(signature: Signature, docstring: Documented, writer: Writer): string {
   const { parameters, typeParameters, result } = signature;
   const { links, path } = writer;
   const isVoid = ['', 'void'].includes(plainText(result));
@@ -43,7 +51,7 @@ export function callBody(signature: Signature, doc: string, writer: Writer): str
       ...(isVoid ? [] : [`Returns ${links.type(result)}`]),
       ...(typeParameters === '' ? [] : [`Generic: ${code(typeParameters)}`]),
     ]),
-    described(doc, writer),
+    described(docstring, writer),
     parameters.map(({ name, fields }) =>
       name === 'options'
         ? optionTable(fields, limitTables[path], writer)
@@ -57,7 +65,7 @@ export function fieldTable(fields: readonly Member[], writer: Writer): string {
     const name = prefix + field.name;
     // The type tells all about `kind: 'drop'`.
     const description =
-      isTag(field) && field.doc === '' ? '' : described(field.doc, within(writer, name));
+      isTag(field) && field.doc === '' ? '' : described(field, within(writer, name));
     const type = field.fields.length > 0 ? code('object') : writer.links.type(field.type);
     return [
       [code(prefix + labelOf(field)), type, description],
@@ -78,7 +86,12 @@ export function optionTable(
   const rows = options.map((option) => {
     const inner = within(writer, option.name);
     const { accepts, standard, description } = optionCells(option, limits, inner);
-    return [code(option.name), accepts, standard, described(description, inner)];
+    return [
+      code(option.name),
+      accepts,
+      standard,
+      described({ ...option, doc: description }, inner),
+    ];
   });
   return table(['Option', 'Accepts', 'Default', 'Description'], rows);
 }
@@ -89,9 +102,14 @@ export function optionCells(
   { links, path, report }: Writer,
 ): { accepts: string; standard: string; description: string } {
   const { range, standard, description, problems } = optionRow(option, limits?.get(option.name));
-  for (const problem of problems) report(`${path} ${problem}`);
+  for (const problem of problems) report(`${option.source}: ${path} ${problem}`);
   const type = links.type(option.type);
   const isUnion = plainText(option.type).startsWith('number |');
-  const accepts = isUnion && range ? `${type}: ${range}` : (range ?? type);
+  const accepts =
+    isUnion && range ? `${range}; or ${links.type(withoutNumber(option.type))}` : (range ?? type);
   return { accepts, standard: prose(standard, links), description };
+}
+
+function withoutNumber([first = '', ...rest]: TypeText): TypeText {
+  return [`${first}`.replace('number | ', ''), ...rest];
 }

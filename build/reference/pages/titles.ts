@@ -19,10 +19,14 @@ const receivers: Readonly<Record<string, string>> = {
 };
 
 export function titleOf({ declaration, member }: Item): string {
-  const { name, kind, signature } = declaration;
-  if (member === undefined) return code(kind === 'function' ? callOf(name, signature) : name);
-  const receiver = receivers[name] ?? name.replace(/^./, (letter) => letter.toLowerCase());
-  return code(`${receiver}.${callOf(member.name, member.signature)}`);
+  const { name, kind, signatures } = declaration;
+  const isCall = kind === 'function' && signatures.length === 1;
+  if (member === undefined) return code(isCall ? callOf(name, signatures[0]) : name);
+  return code(`${receiverOf(declaration)}.${callOf(member.name, member.signature)}`);
+}
+
+export function receiverOf({ name }: Declaration): string {
+  return receivers[name] ?? name.replace(/^./, (letter) => letter.toLowerCase());
 }
 
 /** Such as `get(key, options?)`. */

@@ -13,9 +13,11 @@ export function variantTable(variants: readonly Variant[], writer: Writer): stri
     if (fields.length === 0) return [writer.links.type(type), '', prose(doc, writer.links)];
     const others = fields.filter((field) => field !== tag);
     return [
-      tag ? code(`${tag.name}: ${plainText(tag.type)}`) : 'An object',
+      tag
+        ? code(`${tag.name}: ${plainText(tag.type)}`)
+        : code(`{ ${fields.map(labelOf).join(', ')} }`),
       others.map((field) => fieldLine(field, inner)).join('\n'),
-      described(doc, inner),
+      prose(doc, writer.links),
     ];
   });
   return table(['One of', 'Fields', 'Description'], rows);
@@ -23,11 +25,12 @@ export function variantTable(variants: readonly Variant[], writer: Writer): stri
 
 /** For events and faults, which readers look up by their kind. */
 export function variantSections(variants: readonly Variant[], writer: Writer): string[] {
-  return variants.map(({ doc, fields }) => {
+  return variants.map((variant) => {
+    const { fields } = variant;
     const tag = fields.find(isTag) as Member;
     const inner = within(writer, wordOf(tag));
     const lines = fields.filter((one) => one !== tag).map((field) => fieldLine(field, inner));
-    return blocks(heading(4, code(plainText(tag.type))), list(lines), described(doc, inner));
+    return blocks(heading(4, code(plainText(tag.type))), described(variant, inner), list(lines));
   });
 }
 

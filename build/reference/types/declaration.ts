@@ -1,9 +1,12 @@
 /** Reads one function, constant, class or type from its declaration. */
 import {
   isClassDeclaration,
+  isConditionalTypeNode,
   isConstructorDeclaration,
   isFunctionDeclaration,
   isIntersectionTypeNode,
+  isLiteralTypeNode,
+  isMappedTypeNode,
   isParenthesizedTypeNode,
   isTypeAliasDeclaration,
   isTypeLiteralNode,
@@ -16,27 +19,32 @@ import {
 import type { Type, Symbol as TypeSymbol } from 'typescript/unstable/sync';
 import { type Compiler, isPublic, propertyOf, signatureOf } from './members.js';
 import type { Declaration, Member, TypeName, Variant } from './model.js';
-import { docBefore, typeParametersOf, typeTextOf } from './syntax.js';
+import { messageVariants } from './raft-messages.js';
+import { docBefore, docstringOf, findAll, typeParametersOf, typeTextOf } from './syntax.js';
 
 /** Programs pass these on, and do not look inside. */
-const opaque = ['ClientPort', 'GuestPort'];
+const opaque = ['ClientPort', 'GuestPort', 'Host', 'LinkBuffers'];
+
+/** More words than this are a list that has its own page, as the error codes have. */
+const wordsMax = 20;
 
 type Shape = Pick<Declaration, 'kind'> & Partial<Declaration>;
 
-/** The exported type whose declaration a member stands in. */
-export type OwnerOf = (member: Node) => TypeName | undefined;
-
 interface Reader extends Compiler {
-  readonly ownerOf: OwnerOf;
+  /** The exported type whose declaration a member stands in. */
+  readonly ownerOf: (member: Node) => TypeName | undefined;
+  /** Whether it is exported as a value, and not only as a type. */
+  readonly isValue: (symbol: TypeSymbol) => boolean;
 }
 
 export function declarationOf(name: TypeName, symbol: TypeSymbol, reader: Reader): Declaration {
   const node = symbol.declarations[0]?.resolve() as Node;
   return {
     ...name,
-    doc: docBefore(isVariableDeclaration(node) ? node.parent.parent : node),
+    ...docstringOf(isVariableDeclaration(node) ? node.parent.parent : node),
     typeParameters: typeParametersOf(node),
     type: [],
+    signatures: [],
     members: [],
     inherited: [],
     variants: [],
@@ -51,37 +59,56 @@ export function isOwn({ declarations }: TypeSymbol): boolean {
 
 function shapeOf(name: TypeName, symbol: TypeSymbol, node: Node, reader: Reader): Shape {
   if (isFunctionDeclaration(node)) {
-    return { kind: 'function', signature: signatureOf(node, reader) };
+    // The last declaration of an overloaded function is its implementation.
+    const overloads = symbol.declarations.slice(0, -1).map((one) => one.resolve() as Node);
+    const nodes = overloads.length > 0 ? overloads : [node];
+    return { kind: 'function', signatures: nodes.map((one) => signatureOf(one, reader)) };
   }
   if (isVariableDeclaration(node)) {
     return { kind: 'constant', type: typeTextOf(node.type, reader.resolve) };
   }
   if (opaque.includes(name.name)) return { kind: 'object' };
-  if (isTypeAliasDeclaration(node) && !isTypeLiteralNode(node.type)) {
-    return aliasOf(node.type, reader);
+  const type = reader.checker.getDeclaredTypeOfSymbol(symbol);
+  if (name.name === 'Message' && type.isUnionType()) {
+    return { kind: 'union', variants: messageVariants(node, type, reader.checker) };
   }
-  const parts = partsOf(name, reader.checker.getDeclaredTypeOfSymbol(symbol), reader);
-  if (!isClassDeclaration(node)) return { kind: 'object', ...parts };
-  const maker = node.members.filter(isConstructorDeclaration).find(isPublic);
-  const signature = maker && signatureOf(maker, reader);
-  return { kind: 'class', ...parts, signature };
+  if (isTypeAliasDeclaration(node) && !isTypeLiteralNode(node.type)) {
+    return aliasOf(node.type, type, reader);
+  }
+  if (!isClassDeclaration(node)) return { kind: 'object', ...objectOf(name, type, [], reader) };
+  const bases = node.heritageClauses?.flatMap(({ types }) => [...types]) ?? [];
+  const makers = reader.isValue(symbol) ? node.members.filter(isConstructorDeclaration) : [];
+  const signatures = makers.filter(isPublic).map((maker) => signatureOf(maker, reader));
+  return { kind: 'class', ...objectOf(name, type, bases, reader), signatures };
 }
 
-/** The members of an object type. Those of another exported type are only named. */
-function partsOf(self: TypeName, type: Type, reader: Reader): Partial<Declaration> {
+/**
+ * The members of an object type. Those of another exported type are only named. So is a method of
+ * a class that says nothing beyond the interface that it implements.
+ */
+function objectOf(
+  self: TypeName,
+  type: Type,
+  bases: readonly Node[],
+  reader: Reader,
+): Partial<Declaration> {
+  const { checker } = reader;
+  const promised = bases.flatMap((base) => {
+    return checker.getPropertiesOfType(checker.getTypeAtLocation(base) as Type).filter(isOwn);
+  });
   const members: Member[] = [];
   const inherited = new Map<string, { from: TypeName; names: string[] }>();
-  const properties = reader.checker.getPropertiesOfType(type);
+  const properties = checker.getPropertiesOfType(type);
   for (const property of properties.filter(isOwn)) {
-    const node = property.declarations[0]?.resolve();
+    const own = property.declarations[0]?.resolve();
     // The compiler calls `Symbol.dispose` `__@dispose@123`.
-    if (node === undefined || !isPublic(node) || property.name.startsWith('__@')) continue;
+    if (own === undefined || !isPublic(own) || property.name.startsWith('__@')) continue;
+    const base = promised.findLast(({ name }) => name === property.name)?.declarations[0];
+    const node = docBefore(own) === '' ? (base?.resolve() ?? own) : own;
     const from = reader.ownerOf(node) ?? self;
-    if (from.key === self.key) members.push(propertyOf(property, node, reader));
-    else {
-      const names = [...(inherited.get(from.key)?.names ?? []), property.name];
-      inherited.set(from.key, { from, names });
-    }
+    const names = [...(inherited.get(from.key)?.names ?? []), property.name];
+    if (from.key !== self.key) inherited.set(from.key, { from, names });
+    else members.push({ ...propertyOf(property, own, reader), ...docstringOf(node) });
   }
   const has = (name: string): boolean => properties.some((one) => one.name.startsWith(name));
   const disposal = has('__@asyncDispose') ? 'await using' : has('__@dispose') ? 'using' : undefined;
@@ -89,24 +116,36 @@ function partsOf(self: TypeName, type: Type, reader: Reader): Partial<Declaratio
 }
 
 /** A union is listed by its variants if they are objects or have docstrings. */
-function aliasOf(node: TypeNode, reader: Reader): Shape {
+function aliasOf(node: TypeNode, type: Type, reader: Reader): Shape {
   const parts = factorsOf(node);
   const union = parts.find(isUnionTypeNode);
   const variants = union ? variantsOf(union, reader) : [];
-  if (!variants.some(({ doc, fields }) => doc !== '' || fields.length > 0)) {
-    return { kind: 'alias', type: typeTextOf(node, reader.resolve) };
+  if (variants.some(({ doc, fields }) => doc !== '' || fields.length > 0)) {
+    const shared = parts.filter((part) => part !== union);
+    return { kind: 'union', variants, members: shared.flatMap((part) => fieldsOf(part, reader)) };
   }
-  const members = parts.filter((part) => part !== union).flatMap((part) => fieldsOf(part, reader));
-  return { kind: 'union', variants, members };
+  // Words that the compiler takes from a list, or from another type, are spelt out.
+  const all = type.isUnionType() ? type.getTypes() : [];
+  const words = all.flatMap((one) => (one.isStringLiteralType() ? `'${one.value}'` : []));
+  const isComputed = !union?.types.every(isLiteralTypeNode);
+  if (isComputed && words.length > 0 && words.length === all.length) {
+    return { kind: 'alias', type: words.length > wordsMax ? [] : [words.toSorted().join(' | ')] };
+  }
+  const isProgram = findAll(node, isMappedTypeNode).length > 0 || isConditionalTypeNode(node);
+  return { kind: 'alias', type: isProgram ? [] : typeTextOf(node, reader.resolve) };
 }
 
 function variantsOf(union: UnionTypeNode, reader: Reader): Variant[] {
   return union.types.map((node, at) => ({
     // The docstring of a variant stands before its bar.
-    doc: docBefore(node, union.types[at - 1]?.getEnd() ?? union.getFullStart()),
+    ...docstringOf(node, union.types[at - 1]?.getEnd() ?? union.getFullStart()),
     type: typeTextOf(node, reader.resolve),
-    fields: factorsOf(node).some(isTypeLiteralNode) ? fieldsOf(node, reader) : [],
+    fields: factorsOf(node).some(hasFields) ? fieldsOf(node, reader) : [],
   }));
+}
+
+function hasFields(node: TypeNode): boolean {
+  return isTypeLiteralNode(node) && node.members.length > 0;
 }
 
 /** The parts of `A & (B)`. Any other type is its own only part. */

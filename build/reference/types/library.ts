@@ -11,10 +11,10 @@ import {
 } from 'typescript/unstable/sync';
 import { declarationOf, isOwn } from './declaration.js';
 import type { Declaration, Entry, Library, TypeName } from './model.js';
-import { docOfFile } from './syntax.js';
+import { docOfFile, typeParametersOf } from './syntax.js';
 
 /** The source of each entry of the package, by the name that programs import. */
-export const entryFiles: Readonly<Record<string, string>> = {
+const entryFiles: Readonly<Record<string, string>> = {
   balsa: 'src/index',
   'balsa/actor': 'src/actor/index',
   'balsa/chaos': 'src/lab/index',
@@ -31,11 +31,12 @@ export async function readLibrary(root: string): Promise<Library> {
     const entries = new Map<string, Entry>();
     for (const [name, file] of Object.entries(entryFiles)) {
       const source = program.getSourceFile(join(root, `${file}.ts`)) as SourceFile;
-      const values = await import(pathToFileURL(join(root, 'dist', `${file}.js`)).href);
+      const module = await import(pathToFileURL(join(root, 'dist', `${file}.js`)).href);
+      const values = new Set(Object.keys(module));
       entries.set(name, {
         doc: docOfFile(source.text),
-        exports: symbols.addExports(source),
-        values: new Set(Object.keys(values)),
+        exports: symbols.addExports(source, values),
+        values,
       });
     }
     return { entries, declarations: symbols.readAll() };
@@ -50,6 +51,7 @@ class Symbols {
   readonly #checker: Checker;
   readonly #found = new Map<TypeSymbol, TypeName>();
   readonly #exported = new Set<TypeSymbol>();
+  readonly #values = new Set<TypeSymbol>();
 
   constructor(root: string, checker: Checker) {
     this.#root = root;
@@ -57,12 +59,15 @@ class Symbols {
   }
 
   /** Returns the keys of the exports of a module, by their names. */
-  addExports(source: SourceFile): Map<string, string> {
+  addExports(source: SourceFile, values: ReadonlySet<string>): Map<string, string> {
     const module = this.#checker.getSymbolAtLocation(source) as TypeSymbol;
-    const keys = this.#checker.getExportsOfModule(module).map((exported) => {
+    const keys = this.#checker.getExportsOfModule(module).flatMap((exported) => {
       const symbol = this.#original(exported);
+      if (values.has(exported.name)) this.#values.add(symbol);
+      // `export type *` also passes on functions, which no program can call then.
+      else if ((symbol.flags & SymbolFlags.Type) === 0) return [];
       this.#exported.add(symbol);
-      return [exported.name, this.#add(symbol).key] as const;
+      return [[exported.name, this.#add(symbol).key] as const];
     });
     return new Map(keys.sort(([a], [b]) => (a < b ? -1 : 1)));
   }
@@ -72,6 +77,7 @@ class Symbols {
       checker: this.#checker,
       resolve: (name: Node) => this.#resolve(name),
       ownerOf: (member: Node) => this.#ownerOf(member),
+      isValue: (symbol: TypeSymbol) => this.#values.has(symbol),
     };
     const declarations = new Map<string, Declaration>();
     // The loop also visits what is added while it runs.
@@ -85,7 +91,11 @@ class Symbols {
     const symbol = this.#symbolAt(name);
     if (symbol === undefined || !isOwn(symbol)) return undefined;
     // A class that is not exported is a part of the implementation.
-    const isType = (symbol.flags & (SymbolFlags.Interface | SymbolFlags.TypeAlias)) !== 0;
+    // So is a generic alias, which computes types.
+    const isAlias = (symbol.flags & SymbolFlags.TypeAlias) !== 0;
+    const isPlainAlias =
+      isAlias && typeParametersOf(symbol.declarations[0]?.resolve() as Node) === '';
+    const isType = isPlainAlias || (symbol.flags & SymbolFlags.Interface) !== 0;
     return isType || this.#exported.has(symbol) ? this.#add(symbol) : undefined;
   }
 

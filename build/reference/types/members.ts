@@ -14,7 +14,14 @@ import {
   type Symbol as TypeSymbol,
 } from 'typescript/unstable/sync';
 import type { Member, Signature } from './model.js';
-import { docBefore, findAll, type Resolver, typeParametersOf, typeTextOf } from './syntax.js';
+import {
+  docBefore,
+  docstringOf,
+  findAll,
+  type Resolver,
+  typeParametersOf,
+  typeTextOf,
+} from './syntax.js';
 
 export interface Compiler {
   readonly checker: Checker;
@@ -51,13 +58,12 @@ export function propertyOf(symbol: TypeSymbol, node: Declared, compiler: Compile
   const [signature] = type ? compiler.checker.getSignaturesOfType(type, SignatureKind.Call) : [];
   const method = signature?.declaration?.resolve();
   if (method === undefined) return member;
-  const doc = member.doc || docBefore(method);
-  return { ...member, doc, type: [], signature: signatureOf(method, compiler) };
+  return { ...member, type: [], signature: signatureOf(method, compiler) };
 }
 
 export function signatureOf(node: Declared, compiler: Compiler): Signature {
   return {
-    doc: docBefore(node),
+    ...docstringOf(node),
     typeParameters: typeParametersOf(node),
     parameters: (node.parameters ?? []).map((parameter) => memberOf(parameter, compiler)),
     result: typeTextOf(node.type, compiler.resolve),
@@ -66,12 +72,11 @@ export function signatureOf(node: Declared, compiler: Compiler): Signature {
 
 function memberOf(node: Declared, compiler: Compiler): Member {
   const isParameter = node.kind === SyntaxKind.Parameter;
-  // A parameter that is taken apart has no name.
-  const name = node.name && isIdentifier(node.name) ? node.name.text : 'options';
+  const name = node.name && isIdentifier(node.name) ? node.name.text : nameByType(node);
   const mark = isParameter ? (node.questionToken ?? node.initializer) : node.postfixToken;
   const head = {
     name: node.dotDotDotToken ? `...${name}` : name,
-    doc: docBefore(node),
+    ...docstringOf(node),
     isOptional: mark !== undefined,
   };
   if (node.kind === SyntaxKind.MethodDeclaration || node.kind === SyntaxKind.MethodSignature) {
@@ -79,6 +84,11 @@ function memberOf(node: Declared, compiler: Compiler): Member {
   }
   const type = node.type ? typeTextOf(node.type, compiler.resolve) : inferredType(node, compiler);
   return { ...head, type, fields: fieldsIn(node.type, compiler) };
+}
+
+/** A parameter that is taken apart has no name. A `DownNotice` is called `notice`. */
+function nameByType({ type }: Declared): string {
+  return /([A-Z][a-z]+)$/.exec(type?.getText() ?? '')?.[1]?.toLowerCase() ?? 'options';
 }
 
 function inferredType({ name }: Declared, { checker }: Compiler): string[] {

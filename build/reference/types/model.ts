@@ -9,8 +9,14 @@ export interface TypeName {
 /** A type as it is written in the source, cut at the names that can become links. */
 export type TypeText = readonly (string | TypeName)[];
 
-export interface Signature {
+export interface Documented {
+  /** The docstring without its stars. Empty if there is none. */
   readonly doc: string;
+  /** The file and the line of the declaration. */
+  readonly source: string;
+}
+
+export interface Signature extends Documented {
   /** Such as `<T = Value>`, or empty. */
   readonly typeParameters: string;
   readonly parameters: readonly Member[];
@@ -19,10 +25,8 @@ export interface Signature {
 }
 
 /** A field, a method or a parameter. */
-export interface Member {
+export interface Member extends Documented {
   readonly name: string;
-  /** The docstring without its stars. Empty if there is none. */
-  readonly doc: string;
   readonly isOptional: boolean;
   /** Empty for a method. */
   readonly type: TypeText;
@@ -33,8 +37,7 @@ export interface Member {
 }
 
 /** One alternative of a union. */
-export interface Variant {
-  readonly doc: string;
+export interface Variant extends Documented {
   readonly type: TypeText;
   /** Empty unless it is an object type that is written in place. */
   readonly fields: readonly Member[];
@@ -46,14 +49,13 @@ export interface Inheritance {
   readonly names: readonly string[];
 }
 
-export interface Declaration extends TypeName {
+export interface Declaration extends TypeName, Documented {
   readonly kind: 'function' | 'constant' | 'class' | 'object' | 'union' | 'alias';
-  readonly doc: string;
   readonly typeParameters: string;
-  /** Of a constant or an alias. */
+  /** Of a constant or an alias. Empty if only the compiler could read it. */
   readonly type: TypeText;
-  /** Of a function, or of a public constructor. */
-  readonly signature?: Signature | undefined;
+  /** The overloads of a function, or the constructor of a class that programs can call. */
+  readonly signatures: readonly Signature[];
   /** Of a class or an object type. Those of a union are what all its variants share. */
   readonly members: readonly Member[];
   readonly inherited: readonly Inheritance[];
@@ -85,10 +87,10 @@ export function namesInMember({ type, signature, fields }: Member): TypeName[] {
 }
 
 /** The types that a declaration names, apart from those in its members. */
-export function namesInHead({ type, signature, inherited, variants }: Declaration): TypeName[] {
+export function namesInHead({ type, signatures, inherited, variants }: Declaration): TypeName[] {
   return [
     ...namesInText(type),
-    ...namesInSignature(signature),
+    ...signatures.flatMap(namesInSignature),
     ...inherited.map(({ from }) => from),
     ...variants.flatMap(({ type, fields }) =>
       fields.length > 0 ? fields.flatMap(namesInMember) : namesInText(type),

@@ -1,6 +1,6 @@
 /** What the text of the source says: docstrings, and types as their author wrote them. */
 import { isTypeReferenceNode, type Node } from 'typescript/unstable/ast';
-import type { TypeName, TypeText } from './model.js';
+import type { Documented, TypeName, TypeText } from './model.js';
 
 /** The type that a name in the source stands for, if the reference can link to it. */
 export type Resolver = (name: Node) => TypeName | undefined;
@@ -14,6 +14,14 @@ export function docBefore(node: Node, start: number = node.getFullStart()): stri
   // An empty line follows the comment at the top of a file, which belongs to no declaration.
   if (last === undefined || before.slice(last.index + last[0].length).includes('\n\n')) return '';
   return withoutStars(last[1] ?? '');
+}
+
+/** The same, with the place of the node. */
+export function docstringOf(node: Node, start?: number): Documented {
+  const file = node.getSourceFile();
+  const { line } = file.getLineAndCharacterOfPosition(node.getStart());
+  const path = file.fileName.slice(file.fileName.lastIndexOf('/src/') + 1);
+  return { doc: docBefore(node, start), source: `${path}:${line + 1}` };
 }
 
 /** The comment at the top of a file. */
