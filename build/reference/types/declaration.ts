@@ -136,9 +136,11 @@ function aliasOf(node: TypeNode, type: Type, reader: Reader): Shape {
 }
 
 function variantsOf(union: UnionTypeNode, reader: Reader): Variant[] {
+  // The docstring of a variant stands before its bar. The formatter puts the first one before a
+  // parenthesis.
+  const start = (isParenthesizedTypeNode(union.parent) ? union.parent : union).getFullStart();
   return union.types.map((node, at) => ({
-    // The docstring of a variant stands before its bar.
-    ...docstringOf(node, union.types[at - 1]?.getEnd() ?? union.getFullStart()),
+    ...docstringOf(node, union.types[at - 1]?.getEnd() ?? start),
     type: typeTextOf(node, reader.resolve),
     fields: factorsOf(node).some(hasFields) ? fieldsOf(node, reader) : [],
   }));

@@ -22,6 +22,9 @@ const entryFiles: Readonly<Record<string, string>> = {
   'balsa/raft': 'src/raft/index',
 };
 
+/** Parts of a type that the reference shows as a whole. */
+const unlisted = ['ReceivedLoad'];
+
 export async function readLibrary(root: string): Promise<Library> {
   const api = new API({ cwd: root });
   try {
@@ -89,7 +92,7 @@ class Symbols {
 
   #resolve(name: Node): TypeName | undefined {
     const symbol = this.#symbolAt(name);
-    if (symbol === undefined || !isOwn(symbol)) return undefined;
+    if (symbol === undefined || !isOwn(symbol) || unlisted.includes(symbol.name)) return undefined;
     // A class that is not exported is a part of the implementation.
     // So is a generic alias, which computes types.
     const isAlias = (symbol.flags & SymbolFlags.TypeAlias) !== 0;
