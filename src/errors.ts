@@ -10,7 +10,7 @@
  * about the outcome.
  */
 
-/** Every code that an error of balsa can carry, as data: a test holds the documentation to it. */
+/** Every code that an error of balsa can carry, as a list. docs/errors.md explains each. */
 export const errorCodes = [
   'RAFT_ACCESS_DENIED',
   'RAFT_BROKEN_INVARIANT',
@@ -52,7 +52,7 @@ export const errorCodes = [
   'RAFT_ZEROMQ_MISSING',
 ] as const;
 
-/** The stable name of one kind of failure. */
+/** The stable name of one kind of failure: one of `errorCodes`. */
 export type ErrorCode = (typeof errorCodes)[number];
 
 /**
@@ -88,9 +88,9 @@ export interface Settled {
 
 /** What a `RaftError` has besides code and message. */
 export interface RaftErrorOptions {
-  /** The error that led to this one. */
+  /** The error that led to this one. Default: none. */
   readonly cause?: unknown;
-  /** Default: no details. */
+  /** What a program may read besides the code. Default: no details. */
   readonly details?: ErrorDetails;
   /** Finds out what happened to a request whose outcome is unknown. Default: nobody can. */
   readonly settle?: (() => Promise<Settled>) | undefined;
@@ -98,12 +98,17 @@ export interface RaftErrorOptions {
 
 /** Any error as plain data. It keeps what the structured clone of an `Error` would lose. */
 export interface ErrorRecord {
+  /** The name of the error, such as `RaftError`. */
   readonly name: string;
+  /** What happened, for people. */
   readonly message: string;
+  /** The stack trace in the thread that threw it. */
   readonly stack?: string;
   /** A code of balsa, or that of a foreign error (`ERR_WORKER_OUT_OF_MEMORY`, `EACCES`). */
   readonly code?: string;
+  /** The details of a `RaftError`. */
   readonly details?: ErrorDetails;
+  /** The error that led to this one. */
   readonly cause?: ErrorRecord;
 }
 
@@ -121,11 +126,16 @@ const knownCodes: ReadonlySet<unknown> = new Set(errorCodes);
  * });
  */
 export class RaftError extends Error {
+  /**
+   * What kind of failure it is. Compare this, and not the message. docs/errors.md has all codes.
+   */
   readonly code: ErrorCode;
+  /** What a program may read besides the code. */
   readonly details: ErrorDetails;
   /** A private field: it is neither printed nor cloned. */
   readonly #settle: (() => Promise<Settled>) | undefined;
 
+  /** Makes an error with this code. */
   constructor(code: ErrorCode, message: string, options: RaftErrorOptions = {}) {
     super(message, 'cause' in options ? { cause: options.cause } : undefined);
     this.name = 'RaftError';

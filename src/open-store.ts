@@ -26,6 +26,11 @@ export type { EtcdCredentials, EtcdOptions };
  * await store.set('answer', 42);
  */
 export function openStore(options?: ClusterOptions): Promise<Store>;
+/**
+ * Opens a store in the etcd at `etcd://HOST:PORT`, or at `etcd://HOST:PORT,HOST:PORT` with several
+ * members. The port is 2379 by default. With `undefined` and no options, it opens a cluster in
+ * memory.
+ */
 export function openStore(url: string | undefined, options?: EtcdOptions): Promise<Store>;
 export async function openStore(
   target?: string | ClusterOptions,

@@ -3,6 +3,7 @@ import type { Clock, Timer } from './clock.js';
 import { RaftError } from './errors.js';
 import { abortSignal, decimal, type OptionTable, optional } from './options.js';
 
+/** How long to wait. */
 export interface WaitOptions {
   /** Rejects with `RAFT_TIMEOUT` after this long. Ms > 0, default 10,000. */
   readonly timeoutMs?: number;

@@ -8,16 +8,21 @@ import type { ActorId, Space } from './space.js';
 
 /** The runtime, as an actor sees it. */
 export interface ActorContext<Data = unknown> {
+  /** The id of this actor, the same in all of its incarnations. */
   readonly id: ActorId;
+  /** How often it was started, from 1. */
   readonly incarnation: number;
+  /** The memory that all actors of the supervisor share, with their clock. */
   readonly space: Space;
+  /** The frames that have arrived. */
   readonly mailbox: Mailbox;
+  /** The `data` of its child spec. A guest gets the supervisor's `guestData`. */
   readonly data: Data;
   /** Behind `tell` and `ask`. A raw behavior that uses these hands it the frames of messages. */
   readonly messenger: Messenger;
-  /** See `Messenger.tell`. */
+  /** Sends a message that is not answered, as `Messenger.tell` does. */
   readonly tell: Messenger['tell'];
-  /** See `Messenger.ask`. */
+  /** Sends a message and resolves to its answer, as `Messenger.ask` does. */
   readonly ask: Messenger['ask'];
   /** The link to a peer, as long as the two are connected. The supervisor is peer 0. */
   link(peer: ActorId): LinkWriter | undefined;

@@ -13,8 +13,10 @@ import { type ErrorRecord, packError, RaftError, unpackError } from '../errors.j
 import { nodeDown, rejected } from './failure.js';
 import { type AskOptions, Wait } from './messages/wait.js';
 
+/** A function that `Child.call` runs in the actor's thread. Arguments and result are cloned. */
 // biome-ignore lint/suspicious/noExplicitAny: arguments are checked where a method is declared.
 export type ControlMethod = (...args: any[]) => unknown;
+/** The control methods of an actor, by name. */
 export type ControlMethods = Readonly<Record<string, ControlMethod>>;
 
 /** As the supervisor calls. */

@@ -12,11 +12,15 @@ export type DownReason = 'normal' | 'crashed' | 'error' | 'gave-up';
 /** The death of an actor, for whoever watches it. */
 export interface DownNotice {
   readonly kind: 'down';
+  /** The actor that died. */
   readonly actor: ActorId;
+  /** The incarnation that ended. */
   readonly incarnation: number;
+  /** Why it ended. */
   readonly reason: DownReason;
   /** What it died of, where an error is known. */
   readonly error?: ErrorRecord;
 }
 
+/** Hears of the death of an actor. */
 export type DownListener = (notice: DownNotice) => void;

@@ -42,7 +42,9 @@ export interface GuestPort {
   readonly control: ArrayBuffer;
 }
 
+/** An actor in a thread that its supervisor has not started. `openGuest` makes one. */
 export interface Guest extends AsyncDisposable {
+  /** The runtime, with which it tells and asks. */
   readonly context: ActorContext;
   /**
    * Leaves: the links are taken down at all peers, and what was asked rejects with `RAFT_STOPPED`.

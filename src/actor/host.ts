@@ -17,6 +17,7 @@ import { entryFor } from './supervisor/thread-entry.js';
 
 type OnEnd = (end: IncarnationEnd) => void;
 
+/** A thread that several actors share. */
 export interface Host {
   /** Starts an actor there. Calls `onEnd` if the host itself ends, until the result is disposed. */
   begin(record: HostedRecord, onEnd: OnEnd, inheritance?: Inheritance): Disposable;

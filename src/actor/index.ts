@@ -1,5 +1,5 @@
 /**
- * The public entry of the actor runtime: `import { Supervisor } from 'balsa/actor'`.
+ * The actor runtime: `import { Supervisor } from 'balsa/actor'`.
  *
  * Actors live in worker threads and talk through rings in shared memory. A supervisor starts them,
  * connects them, watches them, and restarts them; it can also hurt them. Nothing here knows of

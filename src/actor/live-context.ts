@@ -27,7 +27,9 @@ export interface ActorRecord {
 
 /** What one actor counts, in one incarnation. */
 export interface ActorCounters {
+  /** The counters of its frames. */
   readonly mailbox: MailboxCounters;
+  /** The counters of its messages. */
   readonly messenger: MessengerCounters;
 }
 

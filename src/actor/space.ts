@@ -10,6 +10,7 @@ import { allocateClock, SharedClock } from './shared-clock.js';
 /** A small integer that names an actor within its space. 0 is the supervisor. */
 export type ActorId = number;
 
+/** The id of the supervisor among its actors: 0. */
 export const supervisorId: ActorId = 0;
 
 /** Structured-cloneable: sent to a thread once, when it starts. */

@@ -22,6 +22,10 @@ export interface Codec {
   readonly decode: (bytes: Uint8Array) => Value;
 }
 
+/**
+ * How values become bytes. `balsa` accepts the values of `structuredClone`, and only balsa reads
+ * it. `json` keeps what JSON can say. `bytes` stores a `Uint8Array` as it is.
+ */
 export type CodecName = 'balsa' | 'json' | 'bytes';
 
 export const codecs: Readonly<Record<CodecName, Codec>> = {

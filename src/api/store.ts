@@ -35,7 +35,10 @@ export type ReadRange = KeyRange & Pick<RangeOptions, 'limit' | 'reverse' | 'rev
 
 /** The options of every call. Calls that are made together share a batch if these are equal. */
 export interface CallOptions {
-  /** The call settles within this time. Whole ms > 0, default 5,000 (an option of the cluster). */
+  /**
+   * The call settles within this time. The option `requestTimeoutMs` sets the default. Whole ms >
+   * 0, default 5,000.
+   */
   readonly timeoutMs?: number;
   /**
    * Rejects the call with the signal's reason when aborted. A write that was not sent yet is not
@@ -65,13 +68,15 @@ export interface WriteOptions extends CallOptions {
 export interface WriteName {
   /** A text that no other program uses, of 1 to 1,024 bytes. */
   readonly session: string;
-  /** Whole number > 0. Give them roughly in order. */
+  /** The number of the write in its session. Give them roughly in order. Whole number > 0. */
   readonly serial: number;
 }
 
 /** How to read. */
 export interface ReadOptions extends CallOptions {
   /**
+   * How fresh the result has to be.
+   *
    * - `linearizable` (default): everything that was acknowledged before the call is seen.
    * - `lease`: the same, as long as no two clocks drift apart by more than the cluster's
    *   `leaseDriftMs` within an election timeout (dissertation §6.4.1).
@@ -93,7 +98,9 @@ export interface RangeOptions extends ReadOptions {
 
 /** A key with its value and its history in numbers. */
 export interface StoreEntry<T = Value> {
+  /** The key, as text. */
   readonly key: string;
+  /** The value. */
   readonly value: T;
   /** How often the key was set since it was created, from 1. */
   readonly version: number;
@@ -123,11 +130,13 @@ export interface SetOptions extends WriteOptions {
   readonly ifRevision?: number;
 }
 
+/** When to delete. */
 export interface DeleteOptions extends WriteOptions {
   /** Deletes the key only if this is its revision. Not for a range. */
   readonly ifRevision?: number;
 }
 
+/** How long a new counter stays. */
 export interface IncrementOptions extends WriteOptions {
   /**
    * If the call creates the key, it is deleted after this time. A key that exists keeps the end
@@ -145,15 +154,17 @@ export interface WriteResult {
   readonly succeeded: boolean;
   /** The revision of the store after the write. */
   readonly revision: number;
-  /** The place of the write in the log, from 1. On etcd it is the revision. */
+  /** The index of the write in the log, from 1. On etcd it is the revision. */
   readonly index: number;
 }
 
+/** What `set` and `setMany` resolve to. */
 export interface SetResult extends WriteResult {
   /** What is there, if a condition did not hold. Absent if the key does not exist. */
   readonly entry?: StoreEntry;
 }
 
+/** What `delete` resolves to. */
 export interface DeleteResult extends WriteResult {
   /** How many keys were deleted. */
   readonly deleted: number;
@@ -163,9 +174,10 @@ export interface DeleteResult extends WriteResult {
   readonly entry?: StoreEntry;
 }
 
-/** A compare-and-set was committed and compared. */
+/** What `cas` resolves to. `succeeded` says whether the key had the expected value. */
 export type CasResult = SetResult;
 
+/** What `Atomic.commit` resolves to. */
 export interface AtomicResult extends WriteResult {
   /**
    * The entries of the checked keys, if a check failed. A key that does not exist has `undefined`.
@@ -176,6 +188,7 @@ export interface AtomicResult extends WriteResult {
 
 /** A command was committed, and a custom state machine has applied it. */
 export interface SubmitResult {
+  /** The index of the log entry that has the command. */
   readonly index: number;
   /** The result of the machine, the same on every node. */
   readonly result: Value;
@@ -185,22 +198,28 @@ export interface SubmitResult {
 export interface Atomic {
   /** Requires that a key has this revision; 0 or none stands for a key that does not exist. */
   check(condition: { readonly key: Key; readonly revision?: number | undefined }): this;
+  /** Adds a write that sets a key. */
   set(key: Key, value: Value, options?: Pick<SetOptions, 'ttlMs' | 'leaseId'>): this;
+  /** Adds a write that deletes a key. */
   delete(key: Key): this;
+  /** Adds a write that adds `by` to the number at a key. Default: 1. */
   increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): this;
   /**
    * All or nothing, in one revision. Rejects as `set` does, and with `RAFT_INVALID_OPTION` for a
-   * key that is written twice and for more than `operationsMax` checks or writes.
+   * key that is written twice and for more than 1,024 checks or writes (128 on etcd).
    */
   commit(options?: WriteOptions): Promise<AtomicResult>;
 }
 
 /** The view of the store within one run of a transaction. */
 export interface Transaction {
-  /** All reads of one run see the same revision, and the writes of the run before them. */
+  /** Reads a key. All reads of one run see the same revision, and the run's earlier writes. */
   get<T = Value>(key: Key): Promise<T | undefined>;
+  /** Reads several keys, as `get` does. Resolves to their values, in the order of the keys. */
   getMany<T = Value>(keys: Iterable<Key>): Promise<(T | undefined)[]>;
+  /** Sets a key when the transaction commits. */
   set(key: Key, value: Value, options?: Pick<SetOptions, 'ttlMs' | 'leaseId'>): void;
+  /** Deletes a key when the transaction commits. */
   delete(key: Key): void;
 }
 
@@ -216,10 +235,13 @@ export type Change<T = Value> =
 
 /** All changes of one revision that belong to a watched range, in the order of the writes. */
 export interface RevisionChanges<T = Value> {
+  /** Give it as `since` to go on after these changes. */
   readonly revision: number;
+  /** What was set and deleted. */
   readonly changes: readonly Change<T>[];
 }
 
+/** Where a watch begins, and what ends it. */
 export interface WatchOptions {
   /**
    * Changes after this revision come. Default: all changes that begin after the call. Earlier ones
@@ -234,7 +256,9 @@ export interface WatchOptions {
 
 /** Something that keys can depend on. It ends with the thread that opened it. */
 export interface Lease extends AsyncDisposable {
+  /** Give it to `set` as `leaseId`. */
   readonly id: LeaseId;
+  /** How long it may outlive its thread, in ms. */
   readonly ttlMs: number;
   /** Aborted when the lease has ended. */
   readonly signal: AbortSignal;
@@ -245,6 +269,7 @@ export interface Lease extends AsyncDisposable {
   close(): Promise<void>;
 }
 
+/** The options of `lease` and `lock`. */
 export interface LeaseOptions extends CallOptions {
   /** How long the lease may outlive its thread, or its process. Whole ms > 0, default 10,000. */
   readonly ttlMs?: number;
@@ -252,6 +277,7 @@ export interface LeaseOptions extends CallOptions {
 
 /** A lock that is held. It ends with its scope (`await using`), and when its thread ends. */
 export interface Lock extends AsyncDisposable {
+  /** The name that it was taken by. */
   readonly name: string;
   /**
    * Rises with each holder. Give it to whatever the lock protects, and let that refuse lower
@@ -260,11 +286,13 @@ export interface Lock extends AsyncDisposable {
   readonly token: number;
   /** Aborted when the lock is lost or released. */
   readonly signal: AbortSignal;
+  /** Gives the lock to the next waiter. Releasing twice is allowed. */
   release(): Promise<void>;
 }
 
 /** A lock that somebody holds. */
 export interface LockInfo {
+  /** The name that it was taken by. */
   readonly name: string;
   /** The token of its holder. */
   readonly token: number;
@@ -272,6 +300,7 @@ export interface LockInfo {
   readonly waiters: number;
 }
 
+/** Which holder to end. */
 export interface BreakLockOptions extends CallOptions {
   /** Ends the holder only if it has this token. Default: whoever holds the lock. */
   readonly token?: number;
@@ -336,7 +365,7 @@ export interface Store extends AsyncDisposable {
     options?: RangeOptions,
   ): AsyncIterableIterator<StoreEntry<T>>;
 
-  /** The same, without the values. */
+  /** Reads the keys of a range, as `entries` does, without their values. */
   keys(range?: ReadRange, options?: RangeOptions): AsyncIterableIterator<string>;
 
   /** Counts the keys that `keys` would give. */
@@ -357,8 +386,8 @@ export interface Store extends AsyncDisposable {
   delete(target: Key | KeyRange, options?: DeleteOptions): Promise<DeleteResult>;
 
   /**
-   * Adds a number to the number at a key; a key that does not exist counts as 0. Resolves to the
-   * new number. Rejects with `RAFT_NOT_A_NUMBER` if another value is there.
+   * Adds `by` (default 1) to the number at a key; a key that does not exist counts as 0. Resolves
+   * to the new number. Rejects with `RAFT_NOT_A_NUMBER` if another value is there.
    */
   increment(key: Key, by?: number, options?: IncrementOptions): Promise<number>;
 
@@ -366,8 +395,8 @@ export interface Store extends AsyncDisposable {
    * Sets a key if it has the `expected` value. `undefined` stands for a key that does not exist: as
    * `expected` it requires this, and as `value` it deletes the key.
    *
-   * Values are compared as encoded; `value.ts` says which ones are equal. `set` with `ifRevision`
-   * compares without the value.
+   * Values are compared as encoded; docs/guide/values.md says which ones are equal. `set` with
+   * `ifRevision` compares without the value.
    */
   cas(
     key: Key,
@@ -430,7 +459,8 @@ export interface Store extends AsyncDisposable {
 
   /**
    * Opens a lease. Keys that are set with its id are deleted when it ends. The store renews it as
-   * long as its thread lives, even if that thread is blocked.
+   * long as its thread lives. In a cluster, it outlasts a thread that is blocked. On etcd, it ends
+   * if its thread is blocked for `ttlMs`.
    */
   lease(options?: LeaseOptions): Promise<Lease>;
 

@@ -70,6 +70,7 @@ interface ImportStep {
   readonly terms: readonly number[];
 }
 
+/** A store in the thread that has connected to a cluster. `connect` makes one. */
 export class Client extends ClientReads {
   /** Its name in faults, as in `cluster.isolate(client.id)`. Handles of one client share it. */
   readonly id: string;
@@ -117,6 +118,7 @@ export class Client extends ClientReads {
     return this.#closing !== undefined || this.core.isStopped;
   }
 
+  /** What it has counted. */
   get counters(): ClientCounters {
     return this.core.requests.counters;
   }

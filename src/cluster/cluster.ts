@@ -130,6 +130,7 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
     return this.#assembly.options;
   }
 
+  /** The names of all nodes, whether they run or not. */
   get nodes(): readonly NodeId[] {
     return this.#assembly.members.table.ids;
   }
@@ -170,7 +171,10 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
     return this.#observer.describe();
   }
 
-  /** Asks a node for its digest, between two of its turns. Rejects with `RAFT_NODE_DOWN`. */
+  /**
+   * Asks a node for the digest of its state, between two of its turns. Rejects with
+   * `RAFT_NODE_DOWN`.
+   */
   inspect(node: NodeId, options: WaitOptions = {}): Promise<Inspection> {
     return this.#observer.inspect(node, options);
   }
@@ -185,12 +189,14 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
   }
 
   /**
-   * The last entries of a node's log, each in a few words: at most 20, or as many as `entriesMax`
-   * says. Rejects with `RAFT_NODE_DOWN`.
+   * The last entries of a node's log, each in a few words. Rejects with `RAFT_NODE_DOWN`.
    */
   log(
     node: NodeId,
-    options: WaitOptions & { readonly entriesMax?: number } = {},
+    options: WaitOptions & {
+      /** The most entries. 1 to 1,000, default 20. */
+      readonly entriesMax?: number;
+    } = {},
   ): Promise<LogTail> {
     return this.#observer.log(node, options);
   }
@@ -215,12 +221,15 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
   }
 
   /**
-   * Resolves when these nodes have applied the log up to `index`, 0 or more. Default: all nodes
-   * that run, at least one. Rejects with `RAFT_UNKNOWN_NODE`, and as `WaitOptions` say.
+   * Resolves when nodes have applied the log up to `index`, 0 or more. Rejects with
+   * `RAFT_UNKNOWN_NODE`, and as `WaitOptions` say.
    */
   waitForApplied(
     index: number,
-    options: WaitOptions & { readonly nodes?: readonly NodeId[] } = {},
+    options: WaitOptions & {
+      /** The nodes to wait for. Default: all nodes that run, at least one. */
+      readonly nodes?: readonly NodeId[];
+    } = {},
   ): Promise<void> {
     return this.#waits.waitForApplied(index, options);
   }
@@ -304,6 +313,7 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
     return this.#nodeFaults.pause(who);
   }
 
+  /** Lets paused nodes go on, and returns the names of the selected nodes. */
   resume(who: Selector): NodeId[] {
     return this.#nodeFaults.resume(who);
   }
@@ -324,7 +334,7 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
     );
   }
 
-  /** Makes links slow, lossy, …; see `LinkOptions`. */
+  /** Makes links lose, delay, duplicate, corrupt, reorder or throttle their messages. */
   link(options: LinkOptions): Fault {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.link(options);
@@ -426,7 +436,7 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
 
   // ── the end ──
 
-  /** Idempotent. Pending calls reject with `RAFT_STOPPED`. */
+  /** Stops all nodes. Pending calls reject with `RAFT_STOPPED`. Closing twice is allowed. */
   async close(): Promise<void> {
     await this.#assembly.close(this.#client);
     openClusters().forget();

@@ -13,11 +13,16 @@ interface At {
   readonly at: number;
 }
 
+/** Something that has happened in a cluster. `kind` is one of the words below. */
 export type ClusterEvent = At &
+  /** A node is ready, after its first start or a restart. `incarnation` counts its starts. */
   (
     | { readonly kind: 'node-started'; readonly nodeId: NodeId; readonly incarnation: number }
+    /** A node has ended. It may be restarted. */
     | { readonly kind: 'node-down'; readonly nodeId: NodeId; readonly reason: DownReason }
+    /** `Cluster.pause` has stopped a node. */
     | { readonly kind: 'node-paused'; readonly nodeId: NodeId }
+    /** `Cluster.resume` has let a node go on. */
     | { readonly kind: 'node-resumed'; readonly nodeId: NodeId }
     /** A node died more often than the restart intensity allows: it stays down. */
     | { readonly kind: 'node-given-up'; readonly nodeId: NodeId }
@@ -35,10 +40,13 @@ export type ClusterEvent = At &
     | { readonly kind: 'leader-elected'; readonly nodeId: NodeId; readonly term: number }
     /** A leader went back to being a follower. */
     | { readonly kind: 'leader-stepped-down'; readonly nodeId: NodeId; readonly term: number }
+    /** A node became a candidate in this term. A pre-vote does not count. */
     | { readonly kind: 'campaign-started'; readonly nodeId: NodeId; readonly term: number }
     /** Rules or a partition were installed. */
     | { readonly kind: 'fault-installed'; readonly name: string }
+    /** Rules or a partition were taken away. */
     | { readonly kind: 'fault-healed'; readonly name: string }
+    /** The cluster has closed. No event follows. */
     | { readonly kind: 'closed' }
   );
 

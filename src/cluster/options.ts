@@ -23,9 +23,11 @@ import { withinAddressSpace } from './reservation.js';
 
 export type { SyncPolicy };
 
-/** A range of milliseconds. Both ends are possible values. */
+/** The range of `electionTimeout`, in ms. Both ends are possible values. */
 export interface TimeoutRange {
+  /** The shortest time. At least two heartbeats. Default 150 ms. */
   readonly minMs: number;
+  /** The longest time, above `minMs`. Default: twice `minMs`. */
   readonly maxMs: number;
 }
 
@@ -35,11 +37,11 @@ export interface TimeoutRange {
 export interface RestartOptions {
   /** Deaths within `periodMs` that lead to a restart. Whole number >= 0, default 100. */
   readonly intensity?: number;
-  /** Whole ms > 0, default 10,000. */
+  /** The time in which deaths are counted. Whole ms > 0, default 10,000. */
   readonly periodMs?: number;
 }
 
-/** All have defaults: `createCluster()` is three nodes in memory. */
+/** The options of `createCluster`. All have defaults: without any, it is three nodes in memory. */
 export interface ClusterOptions {
   /**
    * The name by which other threads find the cluster: `connect({ name })`. Default: none. A process
@@ -47,18 +49,21 @@ export interface ClusterOptions {
    */
   readonly name?: string;
   /**
-   * Number of nodes, 1 to 9, default 3. An even size is allowed, but survives no more failures than
-   * the odd size below it.
+   * Number of nodes. An even size is allowed, but survives no more failures than the odd size below
+   * it. 1 to 9, default 3.
    */
   readonly size?: number;
   /**
-   * Names of the nodes, unique and not empty; default `n1`, `n2`, … This also sets the size. A
-   * number is the same as `size`.
+   * Names of the nodes, unique and not empty. This also sets the size. A number is the same as
+   * `size`. Default: `n1`, `n2` and so on.
    */
   readonly nodes?: readonly string[] | number;
   /** Whether the nodes start at once. Otherwise each is down until `restart`. Default true. */
   readonly autostart?: boolean;
-  /** Drawn anew for each wait; §5.2. Default 150 to 300 ms; at least two heartbeats. */
+  /**
+   * How long a follower waits for a leader before it campaigns. Each wait is drawn anew from this
+   * range (§5.2). Default: 150 to 300 ms.
+   */
   readonly electionTimeout?: Partial<TimeoutRange>;
   /** Time between heartbeats of an idle leader. Whole ms >= 10, default 50. */
   readonly heartbeatMs?: number;
@@ -75,7 +80,7 @@ export interface ClusterOptions {
    * time. Whole ms >= 0, default 20.
    */
   readonly leaseDriftMs?: number;
-  /** Time limit of a request. Whole ms > 0, default 5,000. */
+  /** Time limit of a call that states no `timeoutMs`. Whole ms > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
   /** Operations that one client may have under way. 1 to 1,048,576, default 65,536. */
   readonly outstandingMax?: number;
@@ -86,7 +91,7 @@ export interface ClusterOptions {
   /** The longest payload of a log entry, in bytes. 4 KiB to 16 MiB, default 1 MiB. */
   readonly entryBytesMax?: number;
   /**
-   * Log bytes that one node may hold, default 256 MiB; memory is used only as the log grows. A
+   * Log bytes that one node may hold, default 256 MiB. Memory is used only as the log grows. A
    * quarter of it is kept for followers that lag; those that lag further get a snapshot. Writes
    * wait while it is full, until a snapshot has made room.
    */
@@ -133,10 +138,14 @@ export interface ClusterOptions {
    * may lose acknowledged writes when the power of a majority fails at once.
    */
   readonly syncPolicy?: SyncPolicy;
-  /** For `interval`. Whole ms from 1 to 60,000, default 100. */
+  /**
+   * How often a node waits for its disk with the `syncPolicy` `interval`. Whole ms from 1 to
+   * 60,000, default 100.
+   */
   readonly syncIntervalMs?: number;
   /** Seeds election timeouts, back-off and the network's draws. Default: a random one. */
   readonly seed?: number;
+  /** How often a node that dies is restarted. */
   readonly restart?: RestartOptions;
   /**
    * A directory in which each incarnation of a node leaves an input log of all its input. The
@@ -178,8 +187,11 @@ export interface ClusterOptions {
 
 /** Options that have another meaning after the check. */
 interface ChangedOptions {
+  /** The name by which other threads find the cluster. */
   readonly name: string | undefined;
+  /** Both ends of the election timeout. */
   readonly electionTimeout: TimeoutRange;
+  /** How often a node that dies is restarted. */
   readonly restart: Required<RestartOptions>;
   /** The directory of each node. Absent: the data is in memory. */
   readonly dataDir: Readonly<Record<string, string>> | undefined;
@@ -189,6 +201,7 @@ interface ChangedOptions {
   readonly recordTo: string | undefined;
   /** The URLs of their modules. The one of `stateMachine` has the empty name. */
   readonly machines: Readonly<Record<string, string>>;
+  /** The URL of the option `worker`. */
   readonly worker: string | undefined;
 }
 
@@ -202,6 +215,7 @@ type CheckedOptions = Required<
 
 /** The options of a running cluster, with every default filled in. */
 export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMachine'> {
+  /** The names of the nodes. */
   readonly nodes: readonly string[];
   /** The name of a cluster that is founded now. It is random, whatever the seed. */
   readonly newClusterId: string;
@@ -217,8 +231,11 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
 
 /** Where the nodes keep their data, and when they wait for their disks. */
 interface ResolvedDurability {
+  /** The directory of each node. */
   readonly directories: Readonly<Record<string, string>>;
+  /** The option of that name. */
   readonly syncPolicy: SyncPolicy;
+  /** The option of that name. */
   readonly syncIntervalMs: number;
 }
 

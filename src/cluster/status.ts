@@ -8,11 +8,14 @@ import type { DiskFaults } from '../storage/file-system/faulty.js';
 export type { LogTail } from '../replica/log-tail.js';
 export type { TurnReport } from '../replica/node/turn-meter.js';
 
+/** `starting` includes the wait for a restart. A node that is `down` stays so until `restart`. */
 export type NodeState = 'starting' | 'running' | 'paused' | 'down';
 
 /** One node, as its gauges in shared memory show it, even if it is paused or down. */
 export interface NodeStatus extends Gauges {
+  /** The name of the node. */
   readonly id: NodeId;
+  /** Whether it runs. */
   readonly state: NodeState;
   /** How often this node was started. */
   readonly incarnation: number;
@@ -22,21 +25,25 @@ export interface NodeStatus extends Gauges {
   readonly diskFaults?: DiskFaults;
 }
 
+/** The state of all nodes at one moment. */
 export interface ClusterStatus {
   /** The running leader of the newest term, if there is one. */
   readonly leaderId: NodeId | undefined;
   /** The newest term that any node knows. */
   readonly currentTerm: number;
+  /** Each node, whether it runs or not. */
   readonly nodes: readonly NodeStatus[];
 }
 
 /** What a link between two nodes has carried since the cluster began. */
 export interface LinkTraffic extends Link {
+  /** How many messages were sent. */
   readonly messages: number;
 }
 
 /** The answer of a replica to `inspect`, from one moment between two of its turns. */
 export interface Inspection {
+  /** The index of the last entry that it has applied. */
   readonly lastApplied: number;
   /** Equal on all replicas that have applied the same entries. */
   readonly digest: string;
@@ -46,10 +53,13 @@ export interface Inspection {
 
 /** Counters since the cluster began, or since an incarnation began where the comment says so. */
 export interface ClusterMetrics {
+  /** The time since the cluster was created. */
   readonly uptimeMs: number;
   /** Elections won, over all nodes and incarnations. */
   readonly elections: number;
+  /** Starts of nodes after their first one. */
   readonly restarts: number;
+  /** The counters of each node, by its name. */
   readonly nodes: Readonly<Record<NodeId, NodeMetrics>>;
   /** What the network did to routed frames. */
   readonly network: Readonly<Record<string, number>>;
@@ -57,7 +67,9 @@ export interface ClusterMetrics {
   readonly rssBytes: number;
 }
 
+/** The counters of one node. */
 export interface NodeMetrics extends Gauges {
+  /** How often this node was started. */
   readonly incarnation: number;
   /** Absent while the node cannot answer. */
   readonly mailbox?: MailboxCounters;

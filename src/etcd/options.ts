@@ -18,14 +18,17 @@ export interface EtcdCredentials {
   readonly rootCertificate?: string | Uint8Array;
   /** For members that ask for a certificate of the client (`--client-cert-auth`). */
   readonly certChain?: string | Uint8Array;
+  /** The key of `certChain`. Give both or neither. */
   readonly privateKey?: string | Uint8Array;
 }
 
+/** How `openStore` connects to a real etcd, and how it keeps its data there. */
 export interface EtcdOptions {
   /** Connects with TLS; `{}` is enough for a certificate that Node.js trusts. Default: no TLS. */
   readonly credentials?: EtcdCredentials;
   /** A user of etcd, if its authentication is enabled. */
   readonly username?: string;
+  /** The password of `username`. Give both or neither. */
   readonly password?: string;
   /** Stands before all keys in etcd, and is not seen in the store. Default: nothing. */
   readonly prefix?: string;

@@ -1,5 +1,5 @@
 /**
- * The public entry of the checker: `import { checkHistory } from 'balsa/chaos'`.
+ * The checker of linearizability: `import { checkHistory } from 'balsa/chaos'`.
  *
  * Histories of any store can be checked here, and calls of any object against a model of one's own.
  */

@@ -6,6 +6,7 @@ import type { Prng } from '../prng.js';
 
 /** A distribution of delays. All times are ms from 0 to 3,600,000, fractions allowed. */
 export type Distribution =
+  /** Always the same delay. */
   | {
       readonly kind: 'fixed';
       /** @deprecated Give the number itself instead of a distribution. */

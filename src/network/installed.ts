@@ -6,7 +6,10 @@ import { checkOptions, flag, type OptionTable, oneOf, text } from '../options.js
 
 /** What happens to held frames when they are let go. */
 export interface ReleaseOptions {
-  /** Default: true; false drops them, counted as `discard`. */
+  /**
+   * Whether they are delivered. Otherwise they are dropped, and counted as `discard`. Default:
+   * true.
+   */
   readonly deliver?: boolean;
 }
 
@@ -29,7 +32,10 @@ export type PartitionMode = 'drop' | 'hold';
 
 /** How a partition is installed. */
 export interface PartitionOptions {
-  /** Default: 'drop'. */
+  /**
+   * Whether messages on the cut links are lost, or held until the partition is healed. Default:
+   * 'drop'.
+   */
   readonly mode?: PartitionMode;
   /** What it is called in lists; need not be unique. Default: 'partition'. */
   readonly name?: string;

@@ -9,7 +9,9 @@ import { group, type Option, text } from '../options.js';
 
 /** An ordered pair of ends. */
 export interface Link {
+  /** The end that sends. */
   readonly source: string;
+  /** The end that receives. */
   readonly destination: string;
 }
 

@@ -27,6 +27,7 @@ import { LinkSet } from './partition.js';
 
 /** Which frames a rule applies to, and the one thing that it does to them. */
 export interface Rule {
+  /** What happens to the frames that match. */
   readonly effect: Effect;
   /** On which links. Default: 'nodes'. */
   readonly between?: Between;
@@ -49,6 +50,7 @@ export interface Rule {
 
 /** What a rule does. Rates are probabilities from 0 to 1 for each frame, 1 by default. */
 export type Effect =
+  /** Loses a frame. */
   | { readonly kind: 'drop'; readonly rate?: number }
   /** Delays a frame, by a fixed time if this is a number (ms). The link keeps its order. */
   | { readonly kind: 'delay'; readonly delay: number | Distribution }
@@ -270,7 +272,7 @@ function checkEnd(end: string, participants: Participants): void {
   throw unknownNode(end, [...participants.nodes, ...participants.clients]);
 }
 
-/** Everything that can be wrong with links at once; see `checkLink`. */
+/** Everything that can be wrong with links at once. Each option that is given adds one `Rule`. */
 export interface LinkOptions extends Pick<Rule, 'between' | 'kinds' | 'content'> {
   /** The share of frames that is lost. Default: 0. */
   readonly lossRate?: number;

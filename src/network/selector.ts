@@ -33,6 +33,7 @@ export const roles = [
   'minority without the leader',
 ] as const;
 
+/** The roles by which nodes can be selected. A role is resolved when the fault happens. */
 export type SelectorRole = (typeof roles)[number];
 
 /** A selector as users write it. Whether its nodes exist is checked when it is resolved. */

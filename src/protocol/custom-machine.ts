@@ -14,6 +14,11 @@
  */
 import type { Value } from './value.js';
 
+/**
+ * A custom state machine. Every node makes its own, and applies the same commands to it in the same
+ * order. It must be deterministic: it reads no clock, no random numbers and no files. It is also
+ * synchronous: its node does nothing else while it works.
+ */
 export interface Machine {
   /**
    * The name of the machine, such as `counter 2`; not empty. A `dataDir` is opened only by a

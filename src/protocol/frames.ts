@@ -44,6 +44,7 @@ export const holdHeaderBytes = 16;
 export const noActor = 0xffff;
 
 export const consistencyCode = { linearizable: 0, lease: 1, stale: 2 } as const;
+/** How fresh a read has to be. `ReadOptions` explains the three levels. */
 export type Consistency = keyof typeof consistencyCode;
 
 /**

@@ -11,6 +11,7 @@
  * promise.
  */
 export class InvariantError extends Error {
+  /** Always `'InvariantError'`. */
   override readonly name: string = 'InvariantError';
 }
 

@@ -20,8 +20,11 @@ export interface Configuration {
 
 /** What a caller writes; absent lists are empty. */
 export interface ConfigurationOptions {
+  /** The nodes whose majority elects and commits; at least one. */
   readonly voters: readonly NodeId[];
+  /** The old voters, while a joint configuration is in force (§6). Default: none. */
   readonly outgoing?: readonly NodeId[];
+  /** Nodes that receive the log and do not vote. Default: none. */
   readonly learners?: readonly NodeId[];
 }
 

@@ -30,6 +30,7 @@ export interface EntryHeader {
   readonly index: number;
   /** Term of the leader that created the entry. */
   readonly term: number;
+  /** What the entry is for. */
   readonly kind: EntryKind;
   /** Size of the payload; 0 for a noop. */
   readonly byteLength: number;
@@ -40,6 +41,7 @@ export interface EntryHeader {
  * was handled.
  */
 export interface Entry extends EntryHeader {
+  /** The bytes that were proposed. */
   readonly payload: Uint8Array;
 }
 
@@ -55,7 +57,9 @@ export interface HardState {
 
 /** What every message has, beside its `kind` and its fields. */
 export interface Envelope {
+  /** The node that sends it. */
   readonly from: NodeId;
+  /** The node that it is for. */
   readonly to: NodeId;
   /**
    * The sender's current term. Two exceptions, both of the pre-vote, which must not move anybody's
@@ -120,6 +124,7 @@ export const messageFields = {
     /** The last leader asked for this election, or has ended, so voters need not protect it. */
     isTransfer: 'boolean',
   },
+  /** Answer to RequestVote. It leaves only after the vote is durable. */
   'request-vote-response': { granted: 'boolean' },
   /** Pre-candidate to all: would you vote for me? Changes nothing there (dissertation 9.6). */
   'pre-vote': { lastLogIndex: 'number', lastLogTerm: 'number' },
@@ -134,6 +139,7 @@ export const messageFields = {
      */
     readId: 'number',
   },
+  /** Answer to ReadIndex: the index that the asker has to wait for. */
   'read-index-response': {
     readId: 'number',
     /** Serve the read once this index is applied; 0 when refused. */
@@ -162,6 +168,7 @@ export const messageFields = {
   },
 } as const;
 
+/** The kinds of `Message`. */
 export type MessageKind = keyof typeof messageFields;
 
 /** The fields of a row that a transport may leave out. An absent flag means false. */
@@ -193,7 +200,7 @@ type BodyOf<K extends MessageKind, Load> = { readonly kind: K } & Properties<
 > &
   (K extends keyof Load ? Load[K] : unknown);
 
-/** What a core says. `send` puts it into an envelope. */
+/** An `OutboundMessage` without the fields of `Envelope`. */
 export type MessageBody = { [K in MessageKind]: BodyOf<K, SentLoad> }[MessageKind];
 
 /** A message as it leaves the core; the caller fills in payloads from storage when it encodes. */
@@ -202,6 +209,9 @@ export type OutboundMessage = Envelope & MessageBody;
 /** A message of one kind as it arrives. */
 export type MessageOf<K extends MessageKind> = Envelope & BodyOf<K, ReceivedLoad>;
 
+/**
+ * A message as it arrives. It has the fields of `Envelope`, a `kind`, and the fields of that kind.
+ */
 export type Message = { [K in MessageKind]: MessageOf<K> }[MessageKind];
 
 /** A part of a snapshot as it arrives. */

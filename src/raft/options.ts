@@ -14,6 +14,7 @@ import type { EntryHeader, HardState, NodeId } from './message.js';
 export interface RecoveredLog {
   /** The newest entry that the state machine's snapshot contains; 0 without a snapshot. */
   readonly snapshotIndex: number;
+  /** The term of that entry; 0 without a snapshot. */
   readonly snapshotTerm: number;
   /**
    * The entries still stored, consecutive. The first has at most index `snapshotIndex + 1`: a node
@@ -28,17 +29,21 @@ export interface RecoveredLog {
   readonly baseTerm?: number;
 }
 
+/** How a node starts. All times are in ticks; the caller decides how long a tick is. */
 export interface RaftOptions {
+  /** The name of this node. */
   readonly id: NodeId;
+  /** The members of the cluster. */
   readonly configuration: ConfigurationOptions;
   /** Term and vote as stored; default term 0 and no vote, a node that never ran. */
   readonly hardState?: HardState;
-  /** Default: an empty log. */
+  /** The log as stored. Default: an empty log. */
   readonly log?: RecoveredLog;
   /** What the state machine has applied already; default `snapshotIndex`. */
   readonly applied?: number;
-  /** Shortest and longest election timeout, both inclusive; min > heartbeatTicks. */
+  /** The shortest election timeout. More than `heartbeatTicks`. */
   readonly electionTicksMin: number;
+  /** The longest election timeout. */
   readonly electionTicksMax: number;
   /** Time between two heartbeats of a leader. */
   readonly heartbeatTicks: number;
@@ -56,9 +61,10 @@ export interface RaftOptions {
    */
   readonly checkQuorum?: boolean;
   /**
-   * Entries and bytes under way to one follower; defaults 1,024 and 8 MiB. One entry always fits.
+   * Entries under way to one follower; default 1,024.
    */
   readonly inflightEntriesMax?: number;
+  /** Payload bytes under way to one follower; default 8 MiB. One entry always fits. */
   readonly inflightBytesMax?: number;
   /** Payload bytes in one AppendEntries; default 1 MiB. One entry always fits. */
   readonly appendBytesMax?: number;

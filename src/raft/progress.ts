@@ -16,6 +16,10 @@
 import { bytesBetween, type Log, lastIndex } from './log.js';
 import type { NodeId } from './message.js';
 
+/**
+ * `probe`: the leader searches where the two logs meet. `replicate`: it streams entries.
+ * `snapshot`: it sends a snapshot, because it lacks the entries that the peer needs.
+ */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
 /** Invariant: matchIndex < nextIndex; within a term matchIndex never decreases. */

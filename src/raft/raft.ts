@@ -29,11 +29,13 @@ import { createState, hearsLeader, type RaftState, type SnapshotPosition } from 
 import { heardPeers, statusOf } from './status.js';
 import { step } from './step.js';
 
+/** What the caller knows of the cluster at a tick. */
 export interface TickOptions {
   /** Whether a client waits for the cluster, or a node is down, paused or cut off. Default true. */
   readonly isAwaited?: boolean;
 }
 
+/** One node of Raft. Calls change its state, and `ready()` says what the caller has to do. */
 export class Raft {
   readonly #state: RaftState;
 
@@ -246,10 +248,12 @@ export class Raft {
     return termAt(this.#state.log, index);
   }
 
+  /** What this node is in `currentTerm`. */
   get role(): Role {
     return this.#state.role;
   }
 
+  /** The latest term that this node has seen. */
   get currentTerm(): number {
     return this.#state.currentTerm;
   }
@@ -259,18 +263,22 @@ export class Raft {
     return this.#state.votedFor;
   }
 
+  /** The leader of `currentTerm`, if this node knows it. */
   get leaderId(): NodeId | undefined {
     return this.#state.leaderId;
   }
 
+  /** The highest index that is known to be committed. */
   get commitIndex(): number {
     return this.#state.commitIndex;
   }
 
+  /** The index of the last entry in the log. */
   get lastLogIndex(): number {
     return lastIndex(this.#state.log);
   }
 
+  /** The term of that entry. */
   get lastLogTerm(): number {
     return lastTerm(this.#state.log);
   }
@@ -280,6 +288,7 @@ export class Raft {
     return this.#state.log.stableIndex;
   }
 
+  /** Every member has stored the log up to here. */
   get replicatedByAll(): number {
     return this.#state.replicatedByAll;
   }

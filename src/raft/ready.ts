@@ -5,21 +5,28 @@
 import type { Entry, HardState, NodeId, OutboundMessage, SnapshotPart } from './message.js';
 import type { ProgressState } from './progress.js';
 
+/** A pre-candidate asks whether it could win before it raises its term (dissertation 9.6). */
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 
 /** A read that may be served once `lastApplied >= index`. */
 export interface ConfirmedRead {
+  /** The id that `Raft.readIndex` returned. */
   readonly readId: number;
+  /** The index that has to be applied first. */
   readonly index: number;
 }
 
 /** Who leads, as this node sees it. */
 export interface Leadership {
+  /** The role of this node. */
   readonly role: Role;
+  /** Absent while no leader is known. */
   readonly leaderId?: NodeId;
+  /** The latest term that this node has seen. */
   readonly currentTerm: number;
 }
 
+/** One batch of what the caller has to store, send, apply and answer. */
 export interface Ready {
   /** Number of the batch, counted from 1; pass it to `durable()` when writes take time. */
   readonly batch: number;
@@ -62,6 +69,7 @@ export type ProposeResult =
       readonly leaderId?: NodeId;
     };
 
+/** The answer to `Raft.transferLeadership`. Accepted means begun, not done. */
 export type TransferResult =
   | { readonly accepted: true }
   | {
@@ -70,17 +78,24 @@ export type TransferResult =
       readonly leaderId?: NodeId;
     };
 
+/** The answer to `Raft.readIndex`. A later `Ready` names an accepted read by its `readId`. */
 export type ReadIndexResult =
   | { readonly accepted: true; readonly readId: number }
   | { readonly accepted: false; readonly reason: 'no-leader' | 'reads-limit' };
 
 /** A leader's view of one peer, for people and tests. */
 export interface ProgressStatus {
+  /** How the leader sends to it. */
   readonly state: ProgressState;
+  /** Whether it receives the log without a vote. */
   readonly isLearner: boolean;
+  /** The highest index that is known to be durable there and equal to the leader's log. */
   readonly matchIndex: number;
+  /** The index that is sent next. */
   readonly nextIndex: number;
+  /** Entries that were sent and are not acknowledged. */
   readonly inflightEntries: number;
+  /** The payload bytes of those entries. */
   readonly inflightBytes: number;
   /** While it gets a snapshot: which one, and how many bytes of it are there. */
   readonly snapshot?: { readonly index: number; readonly offset: number };
@@ -88,19 +103,31 @@ export interface ProgressStatus {
 
 /** A snapshot of the core as plain data. */
 export interface RaftStatus {
+  /** The name of this node. */
   readonly id: NodeId;
+  /** What it is in `currentTerm`. */
   readonly role: Role;
+  /** The latest term that it has seen. */
   readonly currentTerm: number;
+  /** Whom it has voted for in that term. */
   readonly votedFor?: NodeId;
+  /** The leader of that term, if it is known. */
   readonly leaderId?: NodeId;
+  /** The highest index that is known to be committed. */
   readonly commitIndex: number;
+  /** The highest index that the caller has reported as applied. */
   readonly lastApplied: number;
+  /** The index of the last entry in the log. */
   readonly lastLogIndex: number;
+  /** The term of that entry. */
   readonly lastLogTerm: number;
   /** First index still held; lastLogIndex + 1 when none is. */
   readonly firstLogIndex: number;
+  /** Everything up to here is on stable storage at this node. */
   readonly stableIndex: number;
+  /** Every member has stored the log up to here. */
   readonly replicatedByAll: number;
+  /** The node that a leader is handing over to. */
   readonly transferee?: NodeId;
   /** Reads waiting at this node, for its own clients and for followers. */
   readonly readsWaiting: number;

@@ -53,7 +53,9 @@ export interface RaftState {
 
 /** What a snapshot stands for: all entries up to this one. */
 export interface SnapshotPosition {
+  /** The index of the last entry that it contains. */
   readonly index: number;
+  /** The term of that entry. */
   readonly term: number;
 }
 

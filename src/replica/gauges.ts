@@ -12,17 +12,27 @@ const roles: readonly Role[] = ['follower', 'pre-candidate', 'candidate', 'leade
 
 /** Counts and indexes of one replica, as they stand before its first turn. */
 const counts = {
+  /** The latest term that the node has seen. */
   currentTerm: 0,
+  /** The highest index that it knows to be committed. */
   commitIndex: 0,
+  /** The index of the last entry that it has applied. */
   lastApplied: 0,
+  /** The index of the last entry in its log. */
   lastLogIndex: 0,
+  /** The term of that entry. */
   lastLogTerm: 0,
+  /** The first index that its log still holds. */
   firstLogIndex: 0,
+  /** Every node has stored the log up to here. */
   replicatedByAll: 0,
+  /** The size of its log. */
   logBytes: 0,
   /** Commands applied since this incarnation began. */
   commandsApplied: 0,
+  /** Entries that this incarnation has proposed as a leader. */
   entriesProposed: 0,
+  /** Reads that this incarnation has answered. A read from shared memory is not counted. */
   readsServed: 0,
   /** Campaigns that this incarnation began. */
   campaigns: 0,
@@ -41,6 +51,7 @@ const counts = {
 };
 
 export interface Gauges extends Readonly<typeof counts> {
+  /** What it is in its term. */
   readonly role: Role;
   /** `undefined` while this replica knows of no leader. */
   readonly leaderId: NodeId | undefined;

@@ -6,7 +6,9 @@ import type { StoredLog, StoredPayload } from '../storage/storage.js';
 export interface LogTail {
   /** The index of the first of these entries. */
   readonly first: number;
+  /** Each entry in a few words, oldest first. */
   readonly entries: readonly {
+    /** The term of the leader that created it. */
     readonly term: number;
     /** `set seats/12`, `3 commands`. */
     readonly text: string;

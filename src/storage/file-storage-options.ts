@@ -2,12 +2,12 @@
 import type { FileSystem } from './file-system/file-system.js';
 
 /**
- * When `sync` waits for the disk.
+ * When a node waits for its disk.
  *
- * `always`: each time; a loss of power loses no acknowledged write. `interval`: when `intervalMs`
- * have passed since the last time. `none`: never; the operating system decides. With these two, a
- * loss of power may lose acknowledged writes. The end of the process alone never loses any, and
- * term and vote always wait for the disk.
+ * `always`: each time; a loss of power loses no acknowledged write. `interval`: when
+ * `syncIntervalMs` have passed since the last time. `none`: never; the operating system decides.
+ * With these two, a loss of power may lose acknowledged writes. The end of the process alone never
+ * loses any, and term and vote always wait for the disk.
  */
 export type SyncPolicy = 'always' | 'interval' | 'none';
 

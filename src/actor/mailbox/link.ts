@@ -27,15 +27,19 @@ export interface LinkBuffers {
   readonly bulkBytes: number;
 }
 
+/** The two rings of a link. A mailbox reads the small control ring before the large bulk ring. */
 export type Lane = 'control' | 'bulk';
 
 /** Why `begin` refused. */
 export type Refusal = 'full' | 'dead' | 'too-large';
 
+/** What the producer of a link has counted. */
 export interface LinkCounters {
   /** Frames sent, whichever way they took. It starts again from 0 after 2^32. */
   readonly sent: number;
+  /** Frames that were refused because their ring was full. */
   readonly refusedFull: number;
+  /** Frames that are on their way through the supervisor now. */
   readonly routedInFlight: number;
 }
 
@@ -60,6 +64,7 @@ const word = {
 } as const;
 const headerBytes = 384;
 
+/** The sizes of the two rings of a link. */
 export interface RingOptions {
   /** Capacity of the control ring in bytes; a power of two. Default 64 KiB. */
   readonly controlBytes?: number;
@@ -213,11 +218,15 @@ export class LinkMemory implements FrameMemory {
  *     link.end(body.length);
  */
 export class LinkWriter {
+  /** The actor that writes. */
   readonly source: ActorId;
+  /** The actor that reads. */
   readonly destination: ActorId;
+  /** The shared memory of the link, with its mode and its counters. */
   readonly memory: LinkMemory;
-  /** After `begin`: the memory to write to, and where the body starts in it (8-aligned). */
+  /** After `begin`: the memory to write to. */
   bytes: Buffer;
+  /** After `begin`: where the body starts in `bytes`, a multiple of 8. */
   offset = 0;
   /** After `begin`: which incarnation of the destination will see the frame. */
   destinationIncarnation = 0;

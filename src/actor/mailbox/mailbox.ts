@@ -13,20 +13,27 @@ import type { RingReader } from './ring.js';
 
 /** The frame that a handler looks at: one object, reused for every frame of a drain. */
 export interface Frame {
+  /** The actor that sent it. */
   readonly source: ActorId;
   /** Which incarnation of the source sent it: an answer is for that one. */
   readonly sourceIncarnation: number;
+  /** The actor that it is for. */
   readonly destination: ActorId;
+  /** The number that the sender gave to `begin`. 0 to 239 are free for a behavior. */
   readonly kind: number;
+  /** The ring that it came through. */
   readonly lane: Lane;
   /** Answers carry the id of their question; 0 for a plain `tell`. */
   readonly correlationId: number;
   /** The body is `bytes[start…end)`; the envelope stands before it. Valid until `release`. */
   readonly bytes: Buffer;
+  /** Where the body starts in `bytes`. */
   readonly start: number;
+  /** Where the body ends in `bytes`. */
   readonly end: number;
 }
 
+/** How much one `Mailbox.drain` hands out. */
 export interface DrainBudget {
   /** Stop taking bulk frames after this many; default 1,024. */
   readonly framesMax?: number;
@@ -34,9 +41,13 @@ export interface DrainBudget {
   readonly bytesMax?: number;
 }
 
+/** What a mailbox has counted since its actor started. */
 export interface MailboxCounters {
+  /** Frames that were handed out. */
   readonly frames: number;
+  /** Bytes of those frames. */
   readonly bytes: number;
+  /** Calls of `drain`. */
   readonly drains: number;
   /** Frames of, or for, an incarnation that is gone: dropped. */
   readonly stale: number;
@@ -51,7 +62,9 @@ const controlFramesMax = 4096;
 
 const nobody = Buffer.alloc(0);
 
+/** The reading end of all links that lead to one actor. */
 export class Mailbox {
+  /** The actor that reads it. */
   readonly owner: ActorId;
   readonly #space: Space;
   // Replaced, never changed: a handler may attach and detach in the middle of a drain.
@@ -85,6 +98,7 @@ export class Mailbox {
     this.#space.ring(this.owner);
   }
 
+  /** Stops reading the link from this source. */
   detach(source: ActorId): void {
     this.#links = this.#links.filter((link) => link.source !== source);
   }
@@ -104,17 +118,20 @@ export class Mailbox {
     if (link) link.isHeld = true;
   }
 
+  /** Reads the bulk frames of this source again. */
   unhold(source: ActorId): void {
     const link = this.#linkOf(source);
     if (link) link.isHeld = false;
     this.#space.ring(this.owner);
   }
 
+  /** Whether no frame waits to be handed out. */
   get isEmpty(): boolean {
     for (const link of this.#links) if (!link.isEmpty) return false;
     return true;
   }
 
+  /** What it has counted. */
   get counters(): MailboxCounters {
     return { ...this.#counters };
   }

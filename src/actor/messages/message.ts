@@ -32,6 +32,7 @@ declare const understands: unique symbol;
 /** An actor's address. It survives the actor's restart: incarnations are the runtime's business. */
 // biome-ignore lint/suspicious/noExplicitAny: an untyped reference understands anything.
 export interface ActorRef<H = any> {
+  /** The id of the actor. */
   readonly actor: ActorId;
   readonly [understands]?: H;
 }

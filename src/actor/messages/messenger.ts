@@ -25,13 +25,19 @@ import { type AskOptions, Wait } from './wait.js';
 
 /** A message that arrived. `answer` or `fail` is called once if it was asked, never if told. */
 export interface Delivered {
+  /** What was sent. */
   readonly message: unknown;
+  /** The actor that sent it. */
   readonly sender: ActorId;
+  /** Whether the sender waits for an answer. */
   readonly isAsked: boolean;
+  /** Resolves the sender's `ask` to this value. */
   answer(value: unknown): void;
+  /** Rejects the sender's `ask` with this error. */
   fail(error: unknown): void;
 }
 
+/** What a messenger holds now, and what it has dropped. */
 export interface MessengerCounters {
   /** Questions that wait for their answer. */
   readonly asksPending: number;
@@ -67,6 +73,7 @@ export const askOptions: OptionTable<{ timeoutMs: number; signal: AbortSignal | 
   signal: optional(abortSignal),
 };
 
+/** Sends and receives the messages of one actor, and pairs answers with their questions. */
 export class Messenger {
   readonly #clock: Clock;
   readonly #linkTo: (peer: ActorId) => LinkWriter | undefined;
@@ -89,6 +96,7 @@ export class Messenger {
     this.#receive = receive;
   }
 
+  /** What it has counted. */
   get counters(): MessengerCounters {
     return {
       asksPending: this.#questions.size,
@@ -160,6 +168,7 @@ export class Messenger {
     }
   }
 
+  /** Counts a frame that `accept` did not take, and that nobody else handles. */
   countUnhandled(): void {
     this.#unhandled += 1;
   }
@@ -177,7 +186,7 @@ export class Messenger {
     return sent > 0;
   }
 
-  /** Nobody who died answers any more. */
+  /** Rejects the open questions to an actor that has died. */
   peerDown({ actor, incarnation }: DownNotice): void {
     for (const question of [...this.#questions.values()]) {
       if (question.peer !== actor || question.incarnation > incarnation) continue;

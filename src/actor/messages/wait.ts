@@ -2,6 +2,7 @@
 import type { Clock, Timer } from '../../clock.js';
 import { RaftError } from '../../errors.js';
 
+/** How long to wait for an answer. */
 export interface AskOptions {
   /**
    * Rejects with `RAFT_TIMEOUT` after this many ms (> 0). Default for `ask`: 5,000; `Child.call`

@@ -16,6 +16,7 @@ import type { Inheritance } from './preloads.js';
 /** `permanent`: always restarted; `transient`: unless it ended normally; `temporary`: never. */
 export type RestartType = 'permanent' | 'transient' | 'temporary';
 
+/** How to start a child, and when to restart it. */
 export interface ChildSpec {
   /** The child's name, unique within its supervisor. */
   readonly id: string;
@@ -25,7 +26,9 @@ export interface ChildSpec {
   readonly worker: URL;
   /** The thread in which it lives. Default: its own. */
   readonly host?: Host;
-  /** Default `permanent`. */
+  /**
+   * Whether it is restarted always, only if it did not end normally, or never. Default `permanent`.
+   */
   readonly restart?: RestartType;
   /** What the actor finds as `context.data`; a function is called for each incarnation. */
   readonly data?: unknown;

@@ -11,15 +11,20 @@ import type { ActorId } from '../space.js';
 import type { ValidChildSpec } from './child-spec.js';
 import type { Thread, ThreadState } from './thread.js';
 
-/** `waiting`: dead, and a restart is due. */
+/** The state of a child. `waiting`: it is dead, and a restart is due. `down`: none is due. */
 export type ChildState = Exclude<ThreadState, 'ended'> | 'waiting' | 'down';
 
+/** An actor that a supervisor has started, over all of its incarnations. */
 export interface Child {
+  /** The name from its spec. */
   readonly id: string;
+  /** Its id as an actor. */
   readonly actor: ActorId;
+  /** Its address for `tell` and `ask`. */
   readonly ref: ActorRef;
   /** 0 while it is dead. */
   readonly incarnation: number;
+  /** Whether it runs. */
   readonly state: ChildState;
   /**
    * Calls a method of the behavior's `control` in the actor's thread.

@@ -18,7 +18,7 @@ export type ChildNews =
   /** It died too often: it stays down until somebody restarts it. */
   | { readonly kind: 'gave-up' };
 
-/** `id` is the child's name, `at` in ms of the supervisor's clock. */
+/** What has happened to a child. `id` is its name, and `at` is in ms of the supervisor's clock. */
 export type ChildEvent = ChildNews & {
   readonly at: number;
   readonly id: string;
@@ -27,25 +27,35 @@ export type ChildEvent = ChildNews & {
 
 /** Both links of a pair exist, or exist no longer. */
 export type LinkEvent = ({ readonly kind: 'connected' } | { readonly kind: 'disconnected' }) & {
+  /** When it happened, in ms of the supervisor's clock. */
   readonly at: number;
+  /** The two ends. */
   readonly actors: readonly [ActorId, ActorId];
 };
 
+/** What `Supervisor.subscribe` reports. */
 export type SupervisorEvent = ChildEvent | LinkEvent;
 
 /** What the two ends of one link count, over all incarnations. */
 export interface LinkReport extends LinkCounters {
+  /** The actor that writes. */
   readonly source: ActorId;
+  /** The actor that reads. */
   readonly destination: ActorId;
+  /** Whether its frames go through the supervisor. */
   readonly isRouted: boolean;
 }
 
+/** A child as plain data. */
 export type ChildReport = Pick<Child, 'id' | 'actor' | 'incarnation' | 'state'>;
 
 /** Nothing is dropped or refused without a number here. */
 export interface SupervisorCounters {
+  /** The state of each child. */
   readonly children: readonly ChildReport[];
+  /** How many guests there are. */
   readonly guests: number;
+  /** The counters of each link. */
   readonly links: readonly LinkReport[];
   /** The supervisor's own mailbox: what it was told, and what took the detour through it. */
   readonly own: ActorCounters;

@@ -18,32 +18,33 @@ export type Strategy = 'one-for-one' | 'one-for-all';
  * How long a restart waits: `initialMs` after the first death, `factor` times as long each time.
  */
 export interface Backoff {
-  /** Ms >= 0. Default 50. */
+  /** The wait after the first death. Ms >= 0. Default 50. */
   readonly initialMs: number;
-  /** >= 1. Default 2. */
+  /** Each further death multiplies the wait by this. >= 1. Default 2. */
   readonly factor: number;
-  /** Ms >= `initialMs`. Default 5,000. */
+  /** The longest wait, at least `initialMs`. Default 5,000. */
   readonly maxMs: number;
 }
 
 export interface RestartLimits {
-  /** This many restarts within `periodMs` are allowed; a whole number >= 0. Default 5. */
+  /** This many restarts within `periodMs` are allowed. Whole number >= 0, default 5. */
   readonly intensity: number;
-  /** Ms > 0. Default 10,000. */
+  /** The time in which restarts count against `intensity`. Ms > 0. Default 10,000. */
   readonly periodMs: number;
   readonly backoff: Backoff;
 }
 
+/** How a supervisor restarts its children, and how many actors it can have. */
 export interface SupervisorOptions extends Partial<Omit<RestartLimits, 'backoff'>> {
-  /** Default `one-for-one`. */
+  /** Whether a death restarts only that child, or all children. Default `one-for-one`. */
   readonly strategy?: Strategy;
-  /** Default: 50 ms, twice as long each time, at most 5,000 ms. */
+  /** How long a restart waits. Default: 50 ms, twice as long each time, at most 5,000 ms. */
   readonly backoff?: Partial<Backoff>;
-  /** Ids for children and guests, the supervisor's own included; 2 to 65,536. Default 256. */
+  /** Ids for children and guests, the supervisor's own included. 2 to 65,536. Default 256. */
   readonly actorsMax?: number;
-  /** Default: the clock of the machine. */
+  /** Measures time limits and waits. Default: the clock of the machine. */
   readonly clock?: Clock;
-  /** Of all links that are not given their own. */
+  /** The ring sizes of all links that are not given their own. */
   readonly linkOptions?: RingOptions;
 }
 

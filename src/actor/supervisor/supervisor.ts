@@ -40,12 +40,15 @@ export type ActorName = string | ActorId;
 export class Supervisor implements AsyncDisposable {
   /** The loop of this thread, for actors that live in it. */
   readonly loop: Loop;
+  /** The memory that all of its actors share. */
   readonly space: Space;
+  /** The frames that are sent to the supervisor itself, or through it. */
   readonly mailbox: Mailbox;
+  /** Behind `tell` and `ask`. */
   readonly messenger: Messenger;
-  /** See `Messenger.tell`. */
+  /** Sends a message that is not answered, as `Messenger.tell` does. */
   readonly tell: Messenger['tell'];
-  /** See `Messenger.ask`. */
+  /** Sends a message and resolves to its answer, as `Messenger.ask` does. */
   readonly ask: Messenger['ask'];
   /** Takes the frames that go from one actor to another by way of the supervisor. */
   onRouted: ((frame: Frame) => void) | undefined;
@@ -73,6 +76,7 @@ export class Supervisor implements AsyncDisposable {
   #unrouted = 0;
   #disposal: Promise<void> | undefined;
 
+  /** Makes a supervisor without children. Throws `RAFT_INVALID_OPTION`. */
   constructor(options: SupervisorOptions = {}) {
     const checked = checkOptions(supervisorOptions, options);
     const { clock, actorsMax } = checked;
@@ -111,7 +115,7 @@ export class Supervisor implements AsyncDisposable {
     return this.#children.all;
   }
 
-  /** Throws `RAFT_UNKNOWN_NODE`. */
+  /** The child of this name. Throws `RAFT_UNKNOWN_NODE`. */
   child(id: string): Child {
     return this.#children.get(id);
   }
@@ -167,7 +171,10 @@ export class Supervisor implements AsyncDisposable {
     return started;
   }
 
-  /** Kills a child's thread at whatever instruction it is; resolves when the thread is gone. */
+  /**
+   * Kills a child's thread at whatever instruction it is; resolves when the thread is gone. It is
+   * restarted as its spec says, unless `restart` is false.
+   */
   async crash(id: string, { restart = true }: { restart?: boolean } = {}): Promise<void> {
     await this.#children.crash(this.#children.get(id), { restart });
   }
@@ -184,6 +191,7 @@ export class Supervisor implements AsyncDisposable {
     await this.space.waitForPause(child.actor);
   }
 
+  /** Lets a paused child go on. */
   resume(id: string): void {
     this.space.resume(this.#children.get(id).actor);
   }
@@ -260,6 +268,7 @@ export class Supervisor implements AsyncDisposable {
     };
   }
 
+  /** The state of all children and the counters of all links. It asks no actor. */
   counters(): SupervisorCounters {
     return {
       children: this.#children.all.map(({ id, actor, incarnation, state }) => {

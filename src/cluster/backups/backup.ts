@@ -13,6 +13,7 @@ import type { Assembly } from '../assembly.js';
 
 export type { ExportedSnapshot };
 
+/** How long an export or an import may take. */
 export interface BackupOptions {
   /**
    * Whole ms > 0, default 60,000. The call ends after this time, or up to a second later if the

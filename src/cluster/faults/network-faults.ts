@@ -42,8 +42,11 @@ import { SlowMotion } from './slow-motion.js';
  * A network fault that is in force. Disposing it heals it and delivers the messages that it held.
  */
 export interface Fault extends Disposable {
+  /** What events and lists call it. */
   readonly name: string;
+  /** What it does. */
   readonly effect: FaultEffect;
+  /** False once it is healed. */
   readonly isInstalled: boolean;
   /** Heals it; `deliver: false` drops the messages that it held. */
   release(options?: ReleaseOptions): void;
@@ -57,7 +60,9 @@ export type FaultEffect =
 
 /** A message between two nodes that a partition or a rule holds back. */
 export interface HeldMessage {
+  /** The node that sent it. */
   readonly source: NodeId;
+  /** The node that it is for. */
   readonly destination: NodeId;
   /** The content of the message, decoded at each access. */
   readonly record: MessageRecord;
@@ -67,6 +72,7 @@ export interface HeldMessage {
 export interface SeenMessage extends HeldMessage {
   /** What rules call it: `append-entries`. */
   readonly kind: string;
+  /** Its size in bytes. */
   readonly byteLength: number;
   /** When it was sent, in monotonic ms. */
   readonly at: number;
@@ -78,6 +84,7 @@ export interface SeenMessage extends HeldMessage {
 export interface InjectedMessage extends MessageRecord {
   /** The node that the message claims to come from. */
   readonly source: NodeId;
+  /** The node that gets it. */
   readonly destination: NodeId;
 }
 

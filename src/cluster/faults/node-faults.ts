@@ -10,6 +10,7 @@ import type { NodeId } from '../../raft/index.js';
 import type { Assembly } from '../assembly.js';
 import { checkFaults, type DiskFaults } from './disk-faults.js';
 
+/** What follows a crash. */
 export interface CrashOptions {
   /** Whether the nodes restart by themselves. Default true. */
   readonly restart?: boolean;

@@ -9,6 +9,7 @@ import type { Network } from '../../network/network.js';
 import { decimal, type OptionTable } from '../../options.js';
 import type { ResolvedOptions } from '../options.js';
 
+/** How slow the cluster runs. */
 export interface SlowMotionOptions {
   /** How long a message needs from node to node. Ms from 0 to 60,000. */
   readonly hopMs: number;

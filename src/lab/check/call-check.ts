@@ -42,6 +42,7 @@ const clockOption: Option<Pick<Clock, 'nowMs'>> = {
 
 /** The result of a check. Calls are numbers in the given list. */
 export interface CallsResult {
+  /** Whether the calls are linearizable. */
   readonly verdict: Verdict;
   /** Which limit was met if the verdict is unknown. Absent then: no call is `ok`. */
   readonly exhausted: Exhausted | undefined;

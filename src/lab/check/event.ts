@@ -15,6 +15,10 @@ import { type StoreFields, wrongField } from './fields.js';
 import { formatJson, type Json, parseJson } from './json.js';
 
 export const eventTypes = ['invoke', 'ok', 'fail', 'info'] as const;
+/**
+ * An operation begins with `invoke`. It ends with `ok` if it was done, with `fail` if it was not,
+ * and with `info` if that is unknown.
+ */
 export type EventType = (typeof eventTypes)[number];
 
 export const operationNames = [
@@ -31,6 +35,7 @@ export const operationNames = [
   'lock',
   'unlock',
 ] as const;
+/** The operations that a history can have. */
 export type OperationName = (typeof operationNames)[number];
 
 /** The operations that treat a key as a register. A history may have no others. */
@@ -51,7 +56,9 @@ export interface HistoryEvent extends StoreFields {
    * unknown outcome. Default: `process N`.
    */
   readonly client?: string;
+  /** Whether the operation begins, or how it ends. */
   readonly type: EventType;
+  /** The operation. */
   readonly op: OperationName;
   /** The key, lease or lock; empty for an operation that has none. */
   readonly key: string;
@@ -64,6 +71,7 @@ export interface HistoryEvent extends StoreFields {
   readonly expected?: Json;
   /** Why it ended in fail or info. */
   readonly error?: string;
+  /** When it happened. */
   readonly time: Nanoseconds;
 }
 

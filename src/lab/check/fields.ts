@@ -6,20 +6,29 @@ import type { Json } from './json.js';
 
 /** Keys that begin with a prefix, or those between two ends; `{}` stands for all keys. */
 export interface SeenRange {
+  /** Keys that begin with this. */
   readonly prefix?: string;
+  /** Keys after this one. */
   readonly gt?: string;
+  /** Keys from this one on. */
   readonly gte?: string;
+  /** Keys before this one. */
   readonly lt?: string;
+  /** Keys up to this one. */
   readonly lte?: string;
 }
 
 /** A key as an answer shows it. What the answer does not tell is left out. */
 export interface SeenEntry {
+  /** The key. */
   readonly key: string;
   /** `null`: the key is absent, or was deleted. */
   readonly value?: Json;
+  /** How often the key was set since it was created. */
   readonly version?: number;
+  /** The revision that created the key. */
   readonly createRevision?: number;
+  /** The revision of the last change. */
   readonly revision?: number;
   /** `null`: none. */
   readonly leaseId?: string | null;
@@ -56,7 +65,9 @@ export interface StoreFields {
   readonly ttlMs?: number;
   /** Of the invocation of entries, count and watch. */
   readonly range?: SeenRange;
+  /** Of the invocation of a read of a range: the most entries. */
   readonly limit?: number;
+  /** Of the invocation of a read of a range: from the last key to the first one. */
   readonly reverse?: boolean;
   /** Of the invocation of watch: the changes after this revision. Without it: from now on. */
   readonly since?: number;

@@ -40,6 +40,7 @@ export const historyCheckOptions: OptionTable<CheckLimits & PoolOptions> = {
 export interface KeyResult {
   /** `undefined`: the whole store, because its keys cannot be judged one by one. */
   readonly key: string | undefined;
+  /** Whether its operations are linearizable. */
   readonly verdict: Verdict;
   /** Which limit was met if the verdict is unknown. */
   readonly exhausted: Exhausted | undefined;

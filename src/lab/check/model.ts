@@ -11,7 +11,9 @@ import { canonicalJson, type Json } from './json.js';
 
 /** A sequential object. The functions are pure: states are never changed in place. */
 export interface Model<State, Input, Output> {
+  /** What it is called, such as `register`. */
   readonly name: string;
+  /** The state before the first call. */
   readonly initial: State;
   /**
    * The state after an operation, or `undefined` if it cannot give this output in this state. If
@@ -24,11 +26,13 @@ export interface Model<State, Input, Output> {
 
 /** One call of an object, for `checkCalls`. */
 export interface Call<Input, Output> {
+  /** What was asked for. */
   readonly input: Input;
   /** The result; `undefined` if it is not known. */
   readonly output?: Output;
   /** As in a history. A call that failed had no effect and is ignored. */
   readonly outcome: 'ok' | 'fail' | 'info';
+  /** When it began. */
   readonly invokedAt: Nanoseconds;
   /** A call with the outcome info needs none. */
   readonly completedAt?: Nanoseconds | undefined;
@@ -36,8 +40,11 @@ export interface Call<Input, Output> {
 
 /** The input of a register: the operations of a history. */
 export interface RegisterInput {
+  /** The operation. */
   readonly op: RegisterName;
+  /** Of set and cas: the new value. */
   readonly value?: Json;
+  /** Of cas: the value that the key has to have. */
   readonly expected?: Json;
 }
 

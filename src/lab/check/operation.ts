@@ -18,8 +18,11 @@ import type { Json } from './json.js';
 
 /** One operation, from its invocation to its completion, if it has one. */
 export interface Operation {
+  /** The process that invoked it. */
   readonly process: number;
+  /** What was asked for. */
   readonly op: OperationName;
+  /** The key, lease or lock; empty for an operation that has none. */
   readonly key: string;
   /** Of set, cas and increment. */
   readonly value: Json | undefined;
@@ -29,11 +32,13 @@ export interface Operation {
   readonly outcome: 'ok' | 'fail' | 'info';
   /** Of an operation that ended ok: its value, as what get read, or whether delete found one. */
   readonly result: Json | undefined;
+  /** Why it ended in fail or info. */
   readonly error: string | undefined;
   /** The event that began it, with the fields of this operation. */
   readonly invocation: HistoryEvent;
   /** The event that ended it, if there is one. */
   readonly completion: HistoryEvent | undefined;
+  /** When it began. */
   readonly invokedAt: Nanoseconds;
   /** When it ended, also with info; `undefined` if it never did. */
   readonly completedAt: Nanoseconds | undefined;
@@ -86,7 +91,8 @@ export function pairEvents(events: readonly NumberedEvent[]): Operation[] {
 /**
  * Pairs events as they come, numbered as lines from 1.
  *
- * Throws `RAFT_INVALID_HISTORY` for an event that is not of the format, and as `pairEvents` does.
+ * Throws `RAFT_INVALID_HISTORY` for an event that is not of the format, or that does not fit the
+ * open operation of its process.
  */
 export function operationsOf(events: Iterable<HistoryEvent>): Operation[] {
   return pairEvents(

@@ -39,6 +39,10 @@ export interface SearchLimits {
   readonly stepsMax: number;
 }
 
+/**
+ * `illegal`: no order of the operations explains their results. `unknown`: the check met a limit,
+ * or there was nothing to check.
+ */
 export type Verdict = 'linearizable' | 'illegal' | 'unknown';
 
 /** Why a verdict is unknown. */

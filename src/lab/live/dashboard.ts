@@ -15,8 +15,9 @@ import { Broadcaster } from './broadcaster.js';
 import { Controls } from './controls.js';
 import { PageServer } from './server.js';
 
+/** Where the page is served, and when it records. */
 export interface DashboardOptions {
-  /** 0 to 65,535. Default 0: a free one. */
+  /** The port of the page; 0 is any free one. 0 to 65,535, default 0. */
   readonly port?: number;
   /**
    * Records also while no page is open, so that a page that opens later shows what has happened.

@@ -6,13 +6,17 @@ import { createHistogram } from 'node:perf_hooks';
 import { systemClock, type Timer } from '../../clock.js';
 import { CpuWait } from './cpu-wait.js';
 
+/** The slow turns of a node. */
 export interface LongTurns {
+  /** How long the longest turn took. */
   readonly longestMs: number;
   /** Turns that took longer than 10 ms. */
   readonly longTurns: number;
 }
 
+/** The turns of a node in one phase. */
 export interface TurnTimes extends LongTurns {
+  /** How many turns there were. */
   readonly turns: number;
   /** The same without the time in which the thread waited for a CPU. Only Linux has it. */
   readonly own?: LongTurns;
@@ -22,13 +26,17 @@ export interface TurnTimes extends LongTurns {
 
 /** One save of the state, in monotonic ms. */
 export interface Save {
+  /** When it began. */
   readonly beganMs: number;
+  /** When it ended. */
   readonly endedMs: number;
 }
 
 /** How long the turns were since the last question. */
 export interface TurnReport {
+  /** The turns while the node saved its state. */
   readonly saving: TurnTimes;
+  /** All other turns. */
   readonly otherwise: TurnTimes;
   /** The saves that have ended, oldest first; at most 1,000. */
   readonly saved: readonly Save[];

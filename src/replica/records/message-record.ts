@@ -20,12 +20,14 @@ import { decodeMessage, fieldsOf } from '../wire.js';
 /** What JSON can say. */
 export type RecordValue = null | boolean | number | string | readonly RecordValue[] | RecordFields;
 
+/** The fields of a message by name, as values that JSON can say. */
 export interface RecordFields {
   readonly [name: string]: RecordValue;
 }
 
 /** One message between nodes. */
 export interface MessageRecord {
+  /** The type of the message, as a `record` of `Cluster.held` shows it. */
   readonly type: string;
   /** Everything else, all of it plain. */
   readonly fields: RecordFields;

@@ -24,7 +24,7 @@ export interface DiskFaults {
   readonly silentMax?: number;
   /** A write or a sync takes `stallMs` longer. */
   readonly stallChance?: number;
-  /** Ms from 0 to a day; default 0. */
+  /** How long a stall takes, up to a day. Give it together with `stallChance`. */
   readonly stallMs?: number;
 }
 

@@ -17,7 +17,9 @@ import { webPage } from './web-page.js';
 
 /** A fault, or anything else that happened meanwhile. */
 export interface Band {
+  /** Its label on the page. */
   readonly name: string;
+  /** When it began. */
   readonly at: Nanoseconds;
   /** `undefined`: to the end. */
   readonly until?: Nanoseconds | undefined;
@@ -25,8 +27,11 @@ export interface Band {
 
 /** Who led the cluster in a term. */
 export interface PageLeader {
+  /** The name of the node. */
   readonly leader: string;
+  /** The term in which it led. */
   readonly term: number;
+  /** When it began to lead. */
   readonly at: Nanoseconds;
   /** `undefined`: to the end. */
   readonly until?: Nanoseconds | undefined;
@@ -36,8 +41,11 @@ export interface PageLeader {
 export interface PageHistory {
   /** The name on the page, such as the file. */
   readonly name: string;
+  /** What `checkHistory` resolved to. */
   readonly result: HistoryResult;
+  /** Faults to draw along the time axis. */
   readonly bands?: readonly Band[];
+  /** Leaders to draw along the time axis. */
   readonly leaders?: readonly PageLeader[];
 }
 
