@@ -33,7 +33,7 @@ export function verdictOf(history: readonly HistoryEvent[]): HistoryVerdict {
       const atMs = (Number(first.invokedAt) / 1e6).toFixed(3);
       const where = `of process ${first.process} at ${atMs} ms`;
       const why = reason === undefined ? '' : `: ${reason}`;
-      return { verdict, text: `no position for '${fullLabelOf(first)}' ${where}${why}` };
+      return { verdict, text: `no place for '${fullLabelOf(first)}' ${where}${why}` };
     }
     if (verdict === 'unknown') isDecided = false;
   }
