@@ -41,8 +41,7 @@ export type {
   WriteOptions,
   WriteResult,
 } from './api/store.js';
-export type { Client } from './client/client.js';
-export type { MachineClient } from './client/machine-client.js';
+export type { Client, MachineClient } from './client/client.js';
 export { type ConnectOptions, connect } from './client/open-clusters.js';
 export type { ClientPort } from './client/port.js';
 export type { BackupOptions, ExportedSnapshot } from './cluster/backups/backup.js';

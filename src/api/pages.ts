@@ -1,10 +1,18 @@
 /** Reads a range at one revision, page by page. */
-import type { Hold } from '../client/watches/history-holds.js';
 import type { CheckedRange, ReadCall } from './call-options.js';
 import { anyKey, keyBytes, spanOfKey } from './key-range.js';
 import type { KeySpan, Page, PageQuery } from './operation.js';
 
 export type ReadPage = (query: PageQuery, call: ReadCall) => Promise<Page>;
+
+/** Keeps history for one reader, until it is disposed. */
+export interface Hold extends Disposable {
+  /**
+   * The reader has learnt its revision, and now waits for the program. From now on the signals end
+   * the hold, too. So does the garbage collector, if the program drops the reader.
+   */
+  keep(revision: number, signals: readonly AbortSignal[]): void;
+}
 
 /** What a reader of several pages needs of its store. */
 export interface Holder {

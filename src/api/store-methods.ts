@@ -8,7 +8,6 @@
  * An engine may override any of them if it has a faster way.
  */
 
-import type { Hold } from '../client/watches/history-holds.js';
 import type { Clock } from '../clock.js';
 import { anyList, checkOption, type Option } from '../options.js';
 import { type AtomicEngine, AtomicWrite } from './atomic.js';
@@ -25,7 +24,7 @@ import { KeyLocks } from './key-locks.js';
 import { fieldsOfRange, keyBytes, keyText, spanOfKey, spanOfRange } from './key-range.js';
 import { Nesting } from './nesting.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from './operation.js';
-import { oneEntry, pagesOf } from './pages.js';
+import { type Hold, oneEntry, pagesOf } from './pages.js';
 import type * as api from './store.js';
 import type { Key, KeyRange, Value } from './store.js';
 import { runTransaction, type TransactionEngine } from './transaction.js';

@@ -9,7 +9,6 @@
  *     run        |--------|            carl is read at the end of this time
  */
 
-import type { Hold } from '../client/watches/history-holds.js';
 import { isRaftError } from '../errors.js';
 import { anyList, checkOption, invalidOption } from '../options.js';
 import type { CheckedCall, MethodOptions } from './call-options.js';
@@ -17,7 +16,7 @@ import { type Codec, checkValue } from './codec.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
 import { keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { StoreOperation } from './operation.js';
-import { type Holder, oneEntry, type ReadPage } from './pages.js';
+import { type Hold, type Holder, oneEntry, type ReadPage } from './pages.js';
 import type { Key, SetOptions, Transaction, Value } from './store.js';
 
 /** What a run needs of its store. */

@@ -1,20 +1,26 @@
 /** What all handles of one client share: its requests, and its view of the nodes' memory. */
+import { codecs } from '../api/codec.js';
+import type { EngineOptions } from '../api/store-methods.js';
 import { nextTick } from '../clock.js';
 import { ownerName } from '../protocol/frames.js';
 import { StoreReader } from '../store/reader.js';
 import { Batcher } from './batcher.js';
+import { MemoryReads } from './reads/memory-reads.js';
 import { Requests } from './requests.js';
 import { Routes } from './routes.js';
 import type { ClientSetup } from './setup.js';
 import { ClientWatches } from './watches/watches.js';
 
+/** The most checks, and the most writes, of one atomic write. */
+const operationsMax = 1_024;
+
 export interface ClientCore {
+  readonly engine: EngineOptions;
   readonly requests: Requests;
   readonly writes: Batcher;
   readonly reads: Batcher;
   readonly watches: ClientWatches;
-  /** Reads keys without a message. Absent where the memory of the nodes is out of reach. */
-  readonly reader: StoreReader | undefined;
+  readonly memory: MemoryReads;
   readonly routes: Routes;
   /** The names of the custom state machines. */
   readonly machines: readonly string[];
@@ -22,8 +28,6 @@ export interface ClientCore {
   readonly owner: string;
   /** The time of the store goes on in steps of this length. */
   readonly tickMs: number;
-  /** Reads without a message since the last one that asked the leader. */
-  looks: number;
   isStopped: boolean;
 }
 
@@ -39,17 +43,32 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const watches = new ClientWatches({ setup, requests, reader, readOptions });
   requests.background = watches;
   const batcher = (own: Batcher['options']): Batcher => new Batcher(requests, whenTickEnds, own);
+  const engine = engineOptionsOf(requests);
   return {
+    engine,
     requests,
     writes: batcher({ ...options, isRead: false }),
     reads: batcher(readOptions),
     watches,
-    reader,
+    memory: new MemoryReads(reader, engine),
     routes,
     machines,
     owner: ownerName(setup.run ?? '', actor.id, actor.space.incarnation(actor.id)),
     tickMs: setup.tickMs ?? 0,
-    looks: 0,
     isStopped: false,
+  };
+}
+
+function engineOptionsOf({ clock, limits }: Requests): EngineOptions {
+  return {
+    clock,
+    codec: codecs[limits.codec],
+    requestTimeoutMs: limits.requestTimeoutMs,
+    keyBytesMax: limits.keyBytesMax,
+    operationsMax,
+    // Only the size of a log entry limits it.
+    setManyMax: Number.POSITIVE_INFINITY,
+    hasEmptyKey: true,
+    hasSessions: true,
   };
 }

@@ -1,7 +1,7 @@
 /** Custom state machines, as a program talks to them. */
 
 import { codecs } from '../api/codec.js';
-import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
+import type { ReadOptions } from '../api/store.js';
 import { failureOf } from '../api/write-outcome.js';
 import { RaftError } from '../errors.js';
 import { op } from '../protocol/command.js';
@@ -9,25 +9,9 @@ import { EncodedValue, type Value } from '../protocol/value.js';
 import { type CommandAnswer, machineValue } from './answers.js';
 import type { BatchOptions } from './batch.js';
 import type { Batcher } from './batcher.js';
+import type { MachineClient } from './client.js';
 
-/** A custom state machine beside the store (`createCluster({ machines })`). */
-export interface MachineClient {
-  /**
-   * Sends a command to the machine, and resolves to its result.
-   *
-   * Linearizable and exactly once, as `set` is. Rejects as `set` does, except for errors about
-   * keys, and with `RAFT_MACHINE_FAILED`: the machine threw, and the command was not applied
-   * (`rejected`); or it was applied, but its result cannot be encoded (`unknown`).
-   */
-  submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;
-  /**
-   * Asks the machine; linearizable by default, as `get` is. Rejects as `get` does, and with
-   * `RAFT_MACHINE_FAILED` if the machine threw or if its answer cannot be encoded.
-   */
-  query(question: Value, options?: ReadOptions): Promise<Value>;
-}
-
-/** The machine at a place of the cluster. `terms` checks the options of a call. */
+/** The machine of this name. `batchOptionsOf` checks the options of a call. */
 export function machineClient(
   name: string,
   writes: Batcher,

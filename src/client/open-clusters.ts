@@ -13,7 +13,8 @@ import { limitClock } from '../clock.js';
 import { isRaftError } from '../errors.js';
 import { checkOption, group, invalidOption, type Option, optional, text } from '../options.js';
 import { type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../waiting.js';
-import { Client } from './client.js';
+import type { Client } from './client.js';
+import { EmbeddedClient } from './embedded-client.js';
 import { type ClientPort, openClient, portOption } from './port.js';
 
 /** Which cluster, and how long to wait until somebody creates it. */
@@ -63,7 +64,7 @@ interface OpenCluster {
 
 interface KnownCluster extends OpenCluster {
   /** The client of this thread. */
-  client?: Client | undefined;
+  client?: EmbeddedClient | undefined;
   opening?: Promise<void> | undefined;
   /** Why there is no client. */
   error?: unknown;
@@ -100,7 +101,7 @@ class OpenClusters {
   }
 
   /** Tells all threads about a cluster of this thread. `client` is the client of this thread. */
-  announce(cluster: OpenCluster & { readonly client: Client }): void {
+  announce(cluster: OpenCluster & { readonly client: EmbeddedClient }): void {
     this.join();
     this.#known.set(keyOf(cluster), { ...cluster });
     this.#tell();
@@ -117,15 +118,17 @@ class OpenClusters {
     this.#channel = undefined;
   }
 
-  async connect({ name, ...limit }: Wanted): Promise<Client> {
+  async connect({ name, ...limit }: Wanted): Promise<EmbeddedClient> {
     const example = name === undefined ? '' : `{ name: '${name}' }`;
     const what = `a createCluster(${example}) in any thread of this process`;
     const wait = { wake: (): void => {} };
     this.#waits.add(wait);
     try {
-      const look = (): Client | undefined => this.#find(name);
+      const look = (): EmbeddedClient | undefined => this.#find(name);
       const onChange = (wake: () => void): unknown => Object.assign(wait, { wake });
-      return new Client(await waitUntil({ clock: limitClock, what, look, onChange, ...limit }));
+      return new EmbeddedClient(
+        await waitUntil({ clock: limitClock, what, look, onChange, ...limit }),
+      );
     } finally {
       this.#waits.delete(wait);
       this.forget();
@@ -152,7 +155,7 @@ class OpenClusters {
   }
 
   /** The client of the cluster, once it is certain that no other cluster fits. */
-  #find(name: string | undefined): Client | undefined {
+  #find(name: string | undefined): EmbeddedClient | undefined {
     // A cluster may have closed while this thread was blocked.
     this.forget();
     this.join();

@@ -5,7 +5,7 @@ import { calendarMs } from '../clock.js';
 import { RaftError } from '../errors.js';
 import { MemberTable } from '../member-table.js';
 import type { Option } from '../options.js';
-import { Client } from './client.js';
+import { EmbeddedClient } from './embedded-client.js';
 import { FailureBoard } from './failure.js';
 import type { ClientOptions } from './options.js';
 import type { ClientSetup } from './setup.js';
@@ -22,13 +22,13 @@ export interface ClientPort extends Pick<ClientSetup, 'stores' | 'machines' | 'r
 }
 
 /** Opens the client of a port in this thread; `connect` says how it ends. */
-export async function openClient(clientPort: ClientPort): Promise<Client> {
+export async function openClient(clientPort: ClientPort): Promise<EmbeddedClient> {
   const { guest: port, failures, options, machines, run, tickMs } = clientPort;
   const members = new MemberTable(clientPort.members);
-  let client: Client | undefined;
+  let client: EmbeddedClient | undefined;
   const guest = await openGuest(port, (context) => {
     const stores = (context.data ?? clientPort.stores?.slice()) as SharedArrayBuffer[] | undefined;
-    const opened = new Client({
+    const opened = new EmbeddedClient({
       actor: context,
       clock: context.space.clock.forLimits,
       members,

@@ -1,5 +1,6 @@
 /** How `createCluster` starts the nodes, and what it does before and after. */
 import type { Client } from '../client/client.js';
+import type { EmbeddedClient } from '../client/embedded-client.js';
 import { openClusters } from '../client/open-clusters.js';
 import { openClient } from '../client/port.js';
 import { isRaftError } from '../errors.js';
@@ -45,7 +46,7 @@ export async function startParts(options: ResolvedOptions): Promise<ClusterParts
   const observer = new Observer(assembly);
   assembly.events.onAny((event) => publishEvent(options.name, event));
   openClusters().join();
-  let client: Client | undefined;
+  let client: EmbeddedClient | undefined;
   try {
     const port = assembly.openPort();
     [, client] = await Promise.all([assembly.start(), openClient(port)]);

@@ -14,7 +14,7 @@ import {
 } from '../../src/actor/mailbox/link.js';
 import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { type ActorId, allocateSpace, Space, supervisorId } from '../../src/actor/space.js';
-import { Client } from '../../src/client/client.js';
+import { EmbeddedClient } from '../../src/client/embedded-client.js';
 import { allocateFailures, FailureBoard } from '../../src/client/failure.js';
 import type { ClientOptions } from '../../src/client/options.js';
 import type { ClientActor } from '../../src/client/sender.js';
@@ -72,7 +72,7 @@ const clientActor: ActorId = 20;
 export class FakeCluster implements AsyncDisposable {
   readonly clock: ManualClock = new ManualClock();
   readonly machine: StateMachine;
-  readonly client: Client;
+  readonly client: EmbeddedClient;
   readonly nodes: readonly FakeNode[];
   /** Every request that arrived, in order. */
   readonly requests: Request[] = [];
@@ -117,7 +117,7 @@ export class FakeCluster implements AsyncDisposable {
     const members = createMemberTable(this.nodes);
     this.failures = new FailureBoard(allocateFailures(ids.length), members);
     this.fragmentBytesMax = options.fragmentBytesMax ?? 2 ** 15;
-    this.client = new Client({
+    this.client = new EmbeddedClient({
       actor,
       members,
       options: options.client ?? {},

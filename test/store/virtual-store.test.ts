@@ -1,7 +1,7 @@
 /** The same store under virtual time: the real client and the real nodes, on one thread. */
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
-import { Client } from '../../src/client/client.js';
+import { EmbeddedClient } from '../../src/client/embedded-client.js';
 import { SimulatedCluster } from '../../src/lab/sim/cluster.js';
 import { usualOptions } from '../client/simulated.js';
 import { testStore } from './suite.js';
@@ -37,7 +37,7 @@ const [client] = cluster.clients;
 if (client === undefined) throw new Error('the cluster has a client');
 
 testStore('virtual time', {
-  open: async () => new Client(client.store),
+  open: async () => new EmbeddedClient(client.store),
   supports: {
     peek: true,
     anyValue: true,

@@ -7,19 +7,11 @@
  */
 
 import { onAbort } from '../../api/call-deadline.js';
+import type { Hold } from '../../api/pages.js';
 import type { Clock, Timer } from '../../clock.js';
 import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
 import type { Routing } from '../routing.js';
 import type { ClientActor } from '../sender.js';
-
-/** Keeps history for one reader, until it is disposed. */
-export interface Hold extends Disposable {
-  /**
-   * The reader has learnt its revision, and now waits for the program. From now on the signals end
-   * the hold, too. So does the garbage collector, if the program drops the reader.
-   */
-  keep(revision: number, signals: readonly AbortSignal[]): void;
-}
 
 export interface HoldParts {
   readonly actor: ClientActor;

@@ -1,7 +1,7 @@
 /** A client of the simulator: the real one of the store, under virtual time. */
 
 import type { ActorId } from '../../actor/space.js';
-import { Client } from '../../client/client.js';
+import { EmbeddedClient } from '../../client/embedded-client.js';
 import type { Clock } from '../../clock.js';
 import type { MemberTable } from '../../member-table.js';
 import type { Prng } from '../../prng.js';
@@ -23,7 +23,7 @@ export class SimClient {
   readonly id: string;
   readonly actor: ActorId;
   /** It is closed while the thread is gone. The next thread has a new one. */
-  store: Client;
+  store: EmbeddedClient;
   readonly clock: Clock;
   readonly #world: ClientWorld;
   readonly #prng: Prng;
@@ -74,10 +74,10 @@ export class SimClient {
     }
   }
 
-  #connect(): Client {
+  #connect(): EmbeddedClient {
     const world = this.#world;
     const { setup, wiring } = world;
-    const client = new Client({
+    const client = new EmbeddedClient({
       actor: {
         id: this.actor,
         space: wiring.space,

@@ -5,7 +5,7 @@
 
 import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../../actor/space.js';
-import { Client } from '../../../client/client.js';
+import { EmbeddedClient } from '../../../client/embedded-client.js';
 import type { ClientLink } from '../../../client/sender.js';
 import type { Clock } from '../../../clock.js';
 import { isRaftError } from '../../../errors.js';
@@ -33,7 +33,7 @@ const noQuorumText = 'request timed out: no quorum or no leader';
 const inDoubtText = 'the leader was lost before it answered: the set may have been done or not';
 
 export class NodeClient {
-  readonly #store: Client;
+  readonly #store: EmbeddedClient;
   /** From the replica, not read yet. */
   #frames: Frame[] = [];
 
@@ -50,7 +50,7 @@ export class NodeClient {
         return true;
       },
     };
-    this.#store = new Client({
+    this.#store = new EmbeddedClient({
       actor: {
         id: actor,
         space: {

@@ -1,0 +1,83 @@
+/** Turns the keys, values and options of a call into the parts of its commands. */
+import type { CheckedSet } from '../api/call-options.js';
+import { type Codec, codecs } from '../api/codec.js';
+import { type KeyOptions, keyBytes } from '../api/key-range.js';
+import type { StoreOperation } from '../api/operation.js';
+import type { Key } from '../api/store.js';
+import type { BatchWriter } from '../protocol/batch-writer.js';
+import { anyRevision, op } from '../protocol/command.js';
+import { isWellFormed } from '../protocol/text.js';
+import { EncodedValue, type Value } from '../protocol/value.js';
+
+type SetOperation = Extract<StoreOperation, { kind: 'set' }> & { readonly ifRevision?: undefined };
+
+/** A key as it can be encoded. Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
+export function encodableKey(key: Key, options: KeyOptions): Key {
+  const isPlain = typeof key === 'string' && isWellFormed(key);
+  return isPlain ? key : keyBytes(key, options);
+}
+
+export class CommandEncoder {
+  readonly #codec: Codec;
+  readonly #keys: KeyOptions;
+  readonly #tickMs: number;
+
+  /** The time of the store goes on in steps of `tickMs`. */
+  constructor(options: KeyOptions & { readonly codec: Codec }, tickMs: number) {
+    this.#codec = options.codec;
+    this.#keys = options;
+    this.#tickMs = tickMs;
+  }
+
+  key(key: Key): Key {
+    return encodableKey(key, this.#keys);
+  }
+
+  /** The usual codec writes a value straight into the batch. */
+  value(value: Value | undefined): Value | undefined {
+    const codec = this.#codec;
+    if (codec === codecs.balsa || value === undefined) return value;
+    return new EncodedValue(codec.encode(value));
+  }
+
+  /** A number to add. Other programs write numbers as text. */
+  number(by: number): Value {
+    return this.#codec === codecs.balsa ? by : new EncodedValue(Buffer.from(`${by}`));
+  }
+
+  /** The arguments of a `set`, as `op.set` has them. */
+  setArguments({ ifRevision, leaseId, ttlMs }: CheckedSet | SetOperation): readonly number[] {
+    const wholeMs = this.ttlArguments(ttlMs)?.[0] ?? 0;
+    return [ifRevision ?? anyRevision, Number.parseInt(leaseId ?? '0', 16), wholeMs];
+  }
+
+  /** A tick is added, because the write may come just before the store's time goes on. */
+  ttlArguments(ttlMs: number | undefined): readonly number[] | undefined {
+    return ttlMs === undefined ? undefined : [ttlMs + this.#tickMs];
+  }
+
+  /** Writes the commands of an atomic write. False if they do not fit. */
+  addAtomic(writer: BatchWriter, operations: readonly StoreOperation[]): boolean {
+    return writer.add(op.atomic, '') && operations.every((one) => this.#addOperation(writer, one));
+  }
+
+  #addOperation(writer: BatchWriter, operation: StoreOperation): boolean {
+    switch (operation.kind) {
+      case 'check':
+        return writer.add(op.check, operation.key, undefined, [operation.revision]);
+      case 'set': {
+        const value = new EncodedValue(operation.value);
+        // Without arguments, more commands fit into an entry.
+        const isPlain = operation.ttlMs === undefined && operation.leaseId === undefined;
+        const numbers = isPlain ? undefined : this.setArguments(operation);
+        return writer.add(op.set, operation.key, value, numbers);
+      }
+      case 'delete':
+        return writer.addSpan(op.deleteSpan, operation.span);
+      case 'increment': {
+        const { key, by, ttlMs } = operation;
+        return writer.add(op.increment, key, this.number(by), this.ttlArguments(ttlMs));
+      }
+    }
+  }
+}

@@ -1,0 +1,25 @@
+/** `locks()`: asks a node for all locks, page by page, and sorts them as keys are sorted. */
+import type { LockInfo } from '../../api/store.js';
+import { op } from '../../protocol/command.js';
+import type { LockPage } from '../../store/leases/lock-table.js';
+import type { CommandAnswer } from '../answers.js';
+import type { BatchOptions } from '../batch.js';
+import type { Batcher } from '../batcher.js';
+
+export async function listLocks(reads: Batcher, options: BatchOptions): Promise<LockInfo[]> {
+  const pages: LockPage[] = [];
+  for (let next = 0; next > 0 || pages.length === 0; ) {
+    const answer = reads.add<CommandAnswer>(options, op.locks, '', undefined, [next]);
+    const page = JSON.parse((await answer).bytes.toString()) as LockPage;
+    pages.push(page);
+    next = page.next;
+  }
+  return pages
+    .flatMap(({ rows }) => rows)
+    .map(([name, token, waiters]) => ({
+      order: Buffer.from(name),
+      lock: { name, token, waiters },
+    }))
+    .sort((a, b) => a.order.compare(b.order))
+    .map(({ lock }) => lock);
+}

@@ -1,0 +1,151 @@
+/** Reads that ask a node, and may need several requests: many keys, or a page of a range. */
+import type { CheckedRead, ReadCall } from '../../api/call-options.js';
+import type { Codec } from '../../api/codec.js';
+import { anyKey, spanOf } from '../../api/key-range.js';
+import type { Page, PageQuery } from '../../api/operation.js';
+import type { Key } from '../../api/store.js';
+import type { BatchWriter } from '../../protocol/batch-writer.js';
+import { commandFlag, op } from '../../protocol/command.js';
+import { outcome } from '../../protocol/outcome.js';
+import { CommandAnswer, decode, entriesOf, type WholeRead } from '../answers.js';
+import type { BatchOptions } from '../batch.js';
+import type { ClientCore } from '../core.js';
+import { refuseRevision } from '../results.js';
+
+/** Keys that one part of a long `getMany` asks for. */
+const partKeysMax = 4_096;
+
+/** When a call began that needs several requests. Its time limit is for all of them. */
+export type Begun = Pick<BatchOptions, 'sinceMs'>;
+
+/** The options of the batch for a call. Throws if the client is closed. */
+type OptionsOf = (call: ReadCall & Begun) => BatchOptions;
+
+export class MessageReads {
+  readonly #core: ClientCore;
+  readonly #codec: Codec;
+  readonly #optionsOf: OptionsOf;
+
+  constructor(core: ClientCore, optionsOf: OptionsOf) {
+    this.#core = core;
+    this.#codec = core.engine.codec;
+    this.#optionsOf = optionsOf;
+  }
+
+  async getMany(list: readonly Key[], call: CheckedRead): Promise<unknown[]> {
+    const sinceMs = this.#core.requests.clock.nowMs();
+    const numbers = call.revision === 0 ? undefined : [call.revision];
+    const read = await this.#core.reads.addWhole<WholeRead>(this.#optionsOf(call), (writer) =>
+      list.every((key) => writer.add(op.get, key, undefined, numbers)),
+    );
+    const isWhole = read.answers.length === list.length;
+    if (isWhole) return this.#valuesOf(read.answers, list, call.revision);
+    // `compact` respects no hold. Then the read begins again, and at last asks for one long answer.
+    const long = { ...call, sinceMs };
+    const values = (await this.#getInParts(list, long)) ?? (await this.#getInParts(list, long));
+    return values ?? (await this.#getAtOnce(list, long));
+  }
+
+  /** Where log and store are, at least. */
+  now(call: ReadCall): Promise<WholeRead> {
+    return this.#core.reads.addWhole(this.#optionsOf(call), () => true);
+  }
+
+  async readPage(query: PageQuery, call: ReadCall): Promise<Page> {
+    // A count may take many parts. A scan of entries has a hold already.
+    using _hold =
+      query.what === 'count' ? this.#core.watches.holds.take(query.revision) : undefined;
+    const codec = this.#codec;
+    const isCount = query.what === 'count';
+    const flags =
+      (query.isReverse ? commandFlag.isReverse : 0) |
+      (query.what === 'keys' ? commandFlag.isKeysOnly : 0) |
+      (isCount ? commandFlag.isCount : 0);
+    let { start, end, revision } = query;
+    let count = 0;
+    for (;;) {
+      const limit = isCount ? Number.MAX_SAFE_INTEGER : query.limit;
+      const encode = (writer: BatchWriter): boolean =>
+        writer.addSpan(op.page, { start, end }, [limit, revision], flags);
+      const answer = await this.#askForPart(call, revision, (batchOptions) =>
+        this.#core.reads.addBy<CommandAnswer>(batchOptions, op.page, encode),
+      );
+      refuseRevision(answer, revision);
+      revision ||= answer.revision;
+      const hasMore = answer.outcome === outcome.done;
+      const entries = entriesOf(answer.bytes, codec, isCount ? 8 : 0);
+      if (isCount) count += answer.bytes.readDoubleLE();
+      // The last one only says where the next page begins.
+      const last = hasMore ? entries.pop() : undefined;
+      if (last === undefined || (!isCount && entries.length > 0)) {
+        return { revision, entries, hasMore, count };
+      }
+      // A part without entries: there are many deleted keys, or they are only counted.
+      const next = spanOf(last.key, anyKey);
+      if (query.isReverse) end = next.start;
+      else start = next.end ?? start;
+    }
+  }
+
+  /** Reads large values at one revision. `undefined` if `compact` has overtaken the read. */
+  async #getInParts(
+    list: readonly Key[],
+    call: CheckedRead & Begun,
+  ): Promise<unknown[] | undefined> {
+    using _hold = this.#core.watches.holds.take(call.revision);
+    const values: unknown[] = [];
+    for (let { revision } = call; values.length < list.length; ) {
+      const keys = list.slice(values.length, values.length + partKeysMax);
+      const numbers = revision === 0 ? undefined : [revision];
+      // As many keys as fit, and at least one.
+      const encode = (writer: BatchWriter): boolean =>
+        keys.findIndex((key) => !writer.add(op.get, key, undefined, numbers)) !== 0;
+      const read = await this.#askForPart(call, revision, (batchOptions) =>
+        this.#core.reads.addWhole<WholeRead>(batchOptions, encode),
+      );
+      if (call.revision === 0 && read.answers[0]?.outcome === outcome.compacted) return undefined;
+      values.push(...this.#valuesOf(read.answers, keys, revision));
+      revision ||= read.revision;
+    }
+    return values;
+  }
+
+  async #getAtOnce(list: readonly Key[], call: ReadCall & Begun): Promise<unknown[]> {
+    const { answers } = await this.#core.reads.addWhole<WholeRead>(
+      this.#optionsOf(call),
+      (writer) => writer.add(op.atomic, '') && list.every((key) => writer.add(op.get, key)),
+    );
+    return this.#valuesOf(answers.slice(1), list, 0);
+  }
+
+  #valuesOf(answers: WholeRead['answers'], keys: readonly Key[], revision: number): unknown[] {
+    return answers.map((answer, at) => {
+      refuseRevision(answer, revision);
+      const { bytes } = answer;
+      if (answer.outcome !== outcome.ok) return undefined;
+      return decode(this.#codec, keys[at] ?? '', { bytes, start: 0, end: bytes.length });
+    });
+  }
+
+  /**
+   * Asks for a part of a long read. A node may lack the revision of the earlier parts. If it lags,
+   * it has to catch up first. If it has caught up by a snapshot, the leader is asked instead.
+   */
+  async #askForPart<Read extends WholeRead | CommandAnswer>(
+    call: ReadCall & Begun,
+    revision: number,
+    send: (batchOptions: BatchOptions) => Promise<Read>,
+  ): Promise<Read> {
+    const { requests } = this.#core;
+    const ask = (other?: Partial<ReadCall>): Promise<Read> =>
+      send(this.#optionsOf({ ...call, ...other }));
+    const read = await ask();
+    const code = read instanceof CommandAnswer ? read.outcome : read.answers[0]?.outcome;
+    if (call.node !== undefined) return read;
+    if (code === outcome.future && revision <= requests.newestRevision) {
+      return await ask({ consistency: 'linearizable' });
+    }
+    if (code !== outcome.compacted) return read;
+    return await ask({ node: requests.routing.leaderId }).catch(() => read);
+  }
+}
