@@ -24,6 +24,13 @@ const ownChance = [
   'src/storage/directory/process-mark.ts',
 ];
 
+/** The one count, a checker that must not share its bugs, and partitions that cut nodes in half. */
+const ownMajority = [
+  'src/raft/quorum.ts',
+  'src/lab/sim/checks/invariants.ts',
+  'src/network/partition.ts',
+];
+
 /** Code that also runs under virtual time: it does all its work in the call. */
 const isPure = (path: string): boolean =>
   /^src\/(?:raft|network|storage|lab\/sim)\//.test(path) && path !== 'src/network/router.ts';
@@ -92,6 +99,11 @@ const held: readonly Held[] = [
     title: 'no two exported types share a name',
     rule: rules.typeNamesAreUnique(),
     where: (path) => /^(?:src|benchmarks|web)\/.*\.ts$/.test(path),
+  },
+  {
+    title: 'a majority is counted in one place',
+    rule: rules.noOwnMajority,
+    where: (path) => /^(?:src|benchmarks|web)\/.*\.ts$/.test(path) && !ownMajority.includes(path),
   },
   {
     title: 'a TODO names its issue',
@@ -283,6 +295,27 @@ test('a second exported type of one name is found', (t) => {
   t.is(count(rule, `type Role = 1;\nexport type { Role } from './ready.js';`), 0);
   t.is(count(rule, 'export type Role = 1;\nexport abstract class Roles {}'), 1);
   t.is(count(rule, 'export class Roles {}', 'web/history/roles.ts'), 1);
+});
+
+test('a second count of a majority is found, and other halves are let be', (t) => {
+  for (const text of [
+    'count > this.#nodes.length / 2',
+    'able.length > ids.length / 2',
+    'running.length <= count / 2',
+    'all.size / 2 < votes',
+    'Math.floor(size / 2) + 1',
+    'Math.ceil(size / 2) - 1',
+    'nodes >> 1',
+    '2 * refusals.length >= this.#names.length',
+    '2 * all.filter(isUp).length > scenario.nodes',
+    'votes.size * 2 > size',
+    'size < 2 * readable.length',
+  ]) {
+    t.is(count(rules.noOwnMajority, `const x = ${text};`), 1, text);
+  }
+  for (const text of ['events[events.length >> 1]', 'size / 2 ** 20', 'bytes > limit / 2']) {
+    t.is(count(rules.noOwnMajority, `const x = ${text};`), 0, text);
+  }
 });
 
 test('TODOs without an issue and paths of one machine are found', (t) => {

@@ -2,7 +2,14 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { createConfiguration } from '../../src/raft/configuration.js';
-import { hasQuorum, quorumValue, voteResult } from '../../src/raft/quorum.js';
+import {
+  hasQuorum,
+  hasQuorumOfBits,
+  majorityOf,
+  minorityOf,
+  quorumValue,
+  voteResult,
+} from '../../src/raft/quorum.js';
 
 const ids = Array.from({ length: 12 }, (_, i) => `n${i + 1}`);
 
@@ -110,4 +117,24 @@ test('two quorums of one configuration always share a voter', (t) => {
     }),
   );
   t.pass();
+});
+
+test('sets of bits have a quorum where lists of names have one, also in a joint configuration', (t) => {
+  const bitsOf = (some: readonly string[]): number =>
+    some.reduce((bits, id) => bits | (1 << ids.indexOf(id)), 0);
+  const outgoing = fc.oneof(fc.constant<string[]>([]), voters);
+
+  fc.assert(
+    fc.property(voters, outgoing, fc.subarray(ids), (incoming, leaving, present) => {
+      const configuration = createConfiguration({ voters: incoming, outgoing: leaving });
+      const expected = hasQuorum(configuration, (id) => present.includes(id));
+      t.is(hasQuorumOfBits(bitsOf(incoming), bitsOf(leaving), bitsOf(present)), expected);
+    }),
+  );
+  t.false(hasQuorumOfBits(0, 0, -1), 'no voters are no quorum');
+});
+
+test('a majority is more than half of the nodes, and a minority is what it can do without', (t) => {
+  t.deepEqual([1, 2, 3, 4, 5].map(majorityOf), [1, 2, 2, 3, 3]);
+  t.deepEqual([0, 1, 2, 3, 4, 5].map(minorityOf), [0, 0, 0, 1, 1, 2]);
 });

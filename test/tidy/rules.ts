@@ -243,3 +243,25 @@ export const noPromise: Rule = forbids(
   /\b(?:async|await|Promise)\b/,
   'no message may come in between a check and the write that it guards; return a value',
 );
+
+/** A number of things, as code spells it. */
+const amount = String.raw`(?:[\w.#]+\.(?:length|size)|[\w.#]*\b(?:count|size|nodes))\b`;
+const half = String.raw` (?:/ 2|>>>? 1)\b(?! \*)`;
+const comparison = ' [<>]=? ';
+
+/**
+ * The usual ways to write a majority: half of some nodes, or one amount against half of another.
+ */
+const majorities = [
+  String.raw`\b(?:nodes|members|voters|peers)(?:\.length|\.size)?${half}`,
+  `${amount}${half}\\)? [+-] 1\\b`,
+  `${comparison}(?:Math\\.\\w+\\()?${amount}${half}`,
+  `${amount}${half}\\)?${comparison}`,
+  `(?:\\b2 \\* [^;\\n]*\\.(?:length|size)|${amount} \\* 2)${comparison}${amount}`,
+  `${amount}${comparison}(?:2 \\* ${amount}|${amount} \\* 2)(?! [+*])`,
+];
+
+export const noOwnMajority: Rule = forbids(
+  new RegExp(majorities.join('|')),
+  'count in src/raft/quorum.ts, which also knows joint configurations and learners',
+);
