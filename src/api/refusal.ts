@@ -49,3 +49,7 @@ export function lockLost(name: string): RaftError {
     details: { outcome: 'rejected' },
   });
 }
+
+export function stopped(outcome: 'rejected' | 'unknown'): RaftError {
+  return new RaftError('RAFT_STOPPED', 'the client is closed', { details: { outcome } });
+}

@@ -16,7 +16,7 @@ import { checkValue } from '../api/codec.js';
 import { isRange, keyBytes, keyText, spanOf, watchedSpanOf } from '../api/key-range.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from '../api/operation.js';
 import type { Hold } from '../api/pages.js';
-import { notANumber, tryGet } from '../api/refusal.js';
+import { notANumber, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
@@ -33,7 +33,6 @@ import type { Client, ClientCounters, ImportStep, MachineClient } from './client
 import { clientName } from './client-name.js';
 import { CommandEncoder } from './command-encoder.js';
 import { type ClientCore, coreOf } from './core.js';
-import { stopped } from './failure.js';
 import { Holdings } from './leases/holdings.js';
 import { listLocks } from './leases/lock-list.js';
 import { Tickets } from './leases/tickets.js';

@@ -163,10 +163,6 @@ export function namesFull(): RaftError {
   );
 }
 
-export function stopped(outcome: 'rejected' | 'unknown'): RaftError {
-  return new RaftError('RAFT_STOPPED', 'the client is closed', { details: { outcome } });
-}
-
 function attemptsOf(batch: Batch): string {
   const { failedOutcome } = batch;
   const { attempts } = batch.delivery;

@@ -12,6 +12,7 @@
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import { onAbort } from '../api/call-deadline.js';
 import { type Codec, codecs } from '../api/codec.js';
+import { stopped } from '../api/refusal.js';
 import { failureOf, outcomeSaidBy, type Settle } from '../api/write-outcome.js';
 import { type Clock, systemClock, type Timer } from '../clock.js';
 import type { FailedOutcome } from '../errors.js';
@@ -37,7 +38,6 @@ import {
   noSpace,
   refusedForGood,
   sessionExpired,
-  stopped,
   timedOut,
 } from './failure.js';
 import { type ResolvedClientOptions, resolveClientOptions } from './options.js';

@@ -41,7 +41,7 @@ export const importTable: ImportTable = {
   storage: ['raft (types)', 'legacy', ...leaves],
   protocol: ['raft (types)', 'legacy', ...leaves],
   store: ['raft (types)', 'raft/quorum', 'legacy', 'protocol', ...leaves],
-  api: ['raft (types)', 'protocol', 'client (types)', 'waiting', ...leaves],
+  api: ['raft (types)', 'protocol', 'waiting', ...leaves],
   // A client reads keys in the memory of the nodes.
   client: [
     'raft (types)',
@@ -70,7 +70,7 @@ export const importTable: ImportTable = {
     'waiting',
     ...leaves,
   ],
-  etcd: ['protocol', 'api', 'client', 'actor', 'waiting', ...leaves],
+  etcd: ['protocol', 'api', 'actor', 'waiting', ...leaves],
   'open-store': ['cluster', 'api (types)', 'etcd', 'options'],
   index: [
     'open-store',

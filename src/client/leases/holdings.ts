@@ -7,7 +7,7 @@
  */
 
 import { CallDeadline } from '../../api/call-deadline.js';
-import { lockLost, notFree } from '../../api/refusal.js';
+import { lockLost, notFree, stopped } from '../../api/refusal.js';
 import type { Lease, Lock } from '../../api/store.js';
 import { failureOf } from '../../api/write-outcome.js';
 import type { Clock } from '../../clock.js';
@@ -18,7 +18,6 @@ import { EncodedValue } from '../../protocol/value.js';
 import type { CommandAnswer } from '../answers.js';
 import type { BatchOptions } from '../batch.js';
 import type { ClientCore } from '../core.js';
-import { stopped } from '../failure.js';
 import { Holding, ThreadLease, ThreadLock } from './lease.js';
 import type { Tickets } from './tickets.js';
 

@@ -1,7 +1,7 @@
 /** The watches of a client, and the history that its readers hold at the nodes. */
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { codecs } from '../../api/codec.js';
-import { compacted } from '../../api/refusal.js';
+import { compacted, stopped } from '../../api/refusal.js';
 import { nextTick } from '../../clock.js';
 import type { KeySpan } from '../../protocol/batch-writer.js';
 import { bufferOf } from '../../protocol/bytes.js';
@@ -12,7 +12,7 @@ import type { ReportHead } from '../../protocol/watch-message.js';
 import type { StoreReader } from '../../store/reader.js';
 import { Batch, type BatchOptions } from '../batch.js';
 import { traceReport } from '../batcher.js';
-import { majorityLost, nodeDown, stopped } from '../failure.js';
+import { majorityLost, nodeDown } from '../failure.js';
 import type { Background, Requests } from '../requests.js';
 import type { ClientSetup } from '../setup.js';
 import { Backlog, type BacklogMemory } from './backlog.js';

@@ -11,7 +11,7 @@
  */
 
 import type { CheckedCall } from '../../api/call-options.js';
-import { stopped } from '../../client/failure.js';
+import { stopped } from '../../api/refusal.js';
 import { type Clock, sleep } from '../../clock.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import { KeySpace } from '../key-space.js';
