@@ -35,7 +35,7 @@ const programs = [
   'src/cli/chistributed',
   'src/cli/balsa-node',
   'workers/check-history',
-  'workers/etcd-lines',
+  'workers/etcd-channels',
   'workers/load',
   'workers/mailbox-peer',
   'workers/run-script',

@@ -218,7 +218,7 @@ export const packageTable: PackageTable = {
     'src/lab/measure/',
     // Where the tsconfig.json of tsx is.
     'src/actor/supervisor/preloads.ts',
-    'src/etcd/transport/thread-line.ts',
+    'src/etcd/transport/thread-channel.ts',
     'src/legacy/format-1-lock.ts',
     'src/replica/node/cpu-wait.ts',
     'src/replica/node/node-script.ts',

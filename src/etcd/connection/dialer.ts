@@ -2,8 +2,9 @@
 import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
 import { invalidOption } from '../../options.js';
 import type { Certificates } from '../options.js';
-import { type GrpcLine, LocalLine, SwitchingLine } from '../transport/line.js';
+import { type GrpcChannel, LocalChannel } from '../transport/channel.js';
 import type { Target } from '../transport/protocol.js';
+import { SwitchingChannel } from '../transport/switching-channel.js';
 import type { GrpcPackage } from './grpc.js';
 
 const channelOptions = {
@@ -53,14 +54,14 @@ export class Dialer {
   }
 
   /** It connects with its first request. */
-  dial(): GrpcLine {
-    return new SwitchingLine(this.dialHere(), this.#target);
+  dial(): GrpcChannel {
+    return new SwitchingChannel(this.dialHere(), this.#target);
   }
 
   /** The same, always in this thread. */
-  dialHere(): LocalLine {
+  dialHere(): LocalChannel {
     const { address } = this.#target;
-    return new LocalLine(new this.#grpc.Client(address, this.#credentials, this.#options));
+    return new LocalChannel(new this.#grpc.Client(address, this.#credentials, this.#options));
   }
 }
 

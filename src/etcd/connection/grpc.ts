@@ -2,7 +2,7 @@
 import type * as Grpc from '@grpc/grpc-js';
 import { builtFile } from '../../built-file.js';
 import { RaftError } from '../../errors.js';
-import { chooseThread, needsThread } from '../transport/line.js';
+import { chooseThread, needsThread } from '../transport/switching-channel.js';
 
 export type GrpcPackage = typeof Grpc;
 

@@ -14,7 +14,7 @@ import {
   type ResponseOf,
 } from '../protobuf/messages.js';
 import { decode, encode } from '../protobuf/wire.js';
-import type { Ended, GrpcLine, GrpcStream } from '../transport/line.js';
+import type { Ended, GrpcChannel, GrpcStream } from '../transport/channel.js';
 import { WatchPool } from '../watches/watch-pool.js';
 import { Dialer } from './dialer.js';
 import type { GrpcPackage } from './grpc.js';
@@ -41,7 +41,7 @@ export class EtcdMember {
   readonly #clock: Clock;
   readonly #dialer: Dialer;
   readonly #calls = new Set<{ cancel(): void }>();
-  #client: GrpcLine;
+  #client: GrpcChannel;
   #dialedAtMs: number;
   #redialMs = redialMsMin;
   #isClosed = false;

@@ -9,13 +9,13 @@ export interface Target extends Pick<ResolvedEtcdOptions, 'credentials' | 'httpP
   readonly address: string;
 }
 
-/** Lines and requests have numbers from one series. */
-export type LineOrder =
+/** Channels and requests have numbers from one series. */
+export type ChannelOrder =
   | { readonly kind: 'dial'; readonly id: number; readonly target: Target }
   | {
       readonly kind: 'request';
       readonly id: number;
-      readonly line: number;
+      readonly channel: number;
       readonly path: string;
       readonly headers: Readonly<Record<string, string>>;
       readonly timeoutMs: number | undefined;
@@ -25,13 +25,13 @@ export type LineOrder =
   | { readonly kind: 'write'; readonly id: number; readonly bytes: Uint8Array }
   | { readonly kind: 'end' | 'cancel' | 'close'; readonly id: number };
 
-export type LineNews =
+export type ChannelNews =
   | { readonly kind: 'state'; readonly id: number; readonly isConnected: boolean }
   | { readonly kind: 'data'; readonly id: number; readonly bytes: Uint8Array }
-  | { readonly kind: 'over'; readonly id: number; readonly failure: LineFailure | undefined };
+  | { readonly kind: 'over'; readonly id: number; readonly failure: ChannelFailure | undefined };
 
 /** The parts of an error of grpc-js that the store reads. */
-export interface LineFailure {
+export interface ChannelFailure {
   readonly message: string;
   readonly code: number;
   readonly details: string;

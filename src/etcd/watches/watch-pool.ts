@@ -8,7 +8,7 @@ import type { Metadata } from '@grpc/grpc-js';
 import type { Clock, Timer } from '../../clock.js';
 import type { Dialer } from '../connection/dialer.js';
 import { type Given, methods } from '../protobuf/messages.js';
-import type { GrpcLine } from '../transport/line.js';
+import type { GrpcChannel } from '../transport/channel.js';
 import { WatchStream } from './watch-stream.js';
 
 /** Streams on one connection. HTTP/2 recommends that servers allow no fewer (RFC 9113 §6.5.2). */
@@ -26,9 +26,9 @@ const openingsPerTick = 50;
 export class WatchPool {
   readonly #clock: Clock;
   readonly #dialer: Dialer;
-  readonly #connections = new Map<GrpcLine, Set<WatchStream>>();
+  readonly #connections = new Map<GrpcChannel, Set<WatchStream>>();
   /** They take no new stream. */
-  readonly #retired = new WeakSet<GrpcLine>();
+  readonly #retired = new WeakSet<GrpcChannel>();
   #timer: Timer | undefined;
   /** Ticks that the present burst of new watches has been given. */
   #burstTicks = 0;
@@ -64,7 +64,7 @@ export class WatchPool {
     this.#timer = undefined;
   }
 
-  #withCapacity(): readonly [GrpcLine, Set<WatchStream>] {
+  #withCapacity(): readonly [GrpcChannel, Set<WatchStream>] {
     for (const [client, streams] of this.#connections) {
       if (streams.size < streamsMax && !this.#retired.has(client)) return [client, streams];
     }
@@ -91,7 +91,7 @@ export class WatchPool {
     this.#timer = all.length > 0 ? this.#nextTick() : undefined;
   }
 
-  #check(client: GrpcLine, streams: readonly WatchStream[]): void {
+  #check(client: GrpcChannel, streams: readonly WatchStream[]): void {
     for (const stream of streams) stream.tick();
     const asking = streams.filter(({ isAsking }) => isAsking);
     if (asking.some((stream) => stream.silentTicks >= patienceOf(stream))) {
@@ -105,7 +105,7 @@ export class WatchPool {
     for (const stream of silent.slice(0, pingsMax)) stream.ping();
   }
 
-  #drop(client: GrpcLine): void {
+  #drop(client: GrpcChannel): void {
     const failure = new Error('Deadline exceeded after a ping');
     for (const stream of this.#connections.get(client) ?? []) stream.end(failure);
     this.#connections.delete(client);

@@ -6,7 +6,7 @@
  */
 import type { Given, Received } from '../protobuf/messages.js';
 import { decode, encode } from '../protobuf/wire.js';
-import type { GrpcStream } from '../transport/line.js';
+import type { GrpcStream } from '../transport/channel.js';
 
 /** If more waits for the program, the stream ends. The watch opens another when it has read all. */
 const readAheadBytesMax = 4 * 2 ** 20;

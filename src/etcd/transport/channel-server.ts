@@ -2,43 +2,43 @@
 import { parentPort } from 'node:worker_threads';
 import { Dialer } from '../connection/dialer.js';
 import { type GrpcPackage, loadGrpc } from '../connection/grpc.js';
-import type { GrpcStream, LocalLine } from './line.js';
-import { bufferOf, type LineFailure, type LineNews, type LineOrder } from './protocol.js';
+import type { GrpcStream, LocalChannel } from './channel.js';
+import { bufferOf, type ChannelFailure, type ChannelNews, type ChannelOrder } from './protocol.js';
 
 /** Serves the parent thread, until that ends this one. */
-export async function serveLines(): Promise<void> {
-  const server = new LineServer(await loadGrpc(), (news) => parentPort?.postMessage(news));
-  parentPort?.on('message', (order: LineOrder) => server.obey(order));
+export async function serveChannels(): Promise<void> {
+  const server = new ChannelServer(await loadGrpc(), (news) => parentPort?.postMessage(news));
+  parentPort?.on('message', (order: ChannelOrder) => server.obey(order));
 }
 
-class LineServer {
+class ChannelServer {
   readonly #grpc: GrpcPackage;
-  readonly #tell: (news: LineNews) => void;
-  readonly #lines = new Map<number, LocalLine>();
+  readonly #tell: (news: ChannelNews) => void;
+  readonly #channels = new Map<number, LocalChannel>();
   readonly #requests = new Map<number, Partial<GrpcStream>>();
 
-  constructor(grpc: GrpcPackage, tell: (news: LineNews) => void) {
+  constructor(grpc: GrpcPackage, tell: (news: ChannelNews) => void) {
     this.#grpc = grpc;
     this.#tell = tell;
   }
 
-  obey(order: LineOrder): void {
+  obey(order: ChannelOrder): void {
     const { id } = order;
     if (order.kind === 'dial') this.#dial(order);
     else if (order.kind === 'request') this.#request(order);
     else if (order.kind === 'write') this.#requests.get(id)?.write?.(bufferOf(order.bytes));
     else if (order.kind !== 'close') this.#requests.get(id)?.[order.kind]?.();
     else {
-      this.#lines.get(id)?.close();
-      this.#lines.delete(id);
+      this.#channels.get(id)?.close();
+      this.#channels.delete(id);
     }
   }
 
-  #dial({ id, target }: Extract<LineOrder, { kind: 'dial' }>): void {
+  #dial({ id, target }: Extract<ChannelOrder, { kind: 'dial' }>): void {
     const { address, credentials: given, httpProxy } = target;
     const entries = Object.entries(given ?? {}).map(([name, pem]) => [name, pem && bufferOf(pem)]);
     const credentials = given && Object.fromEntries(entries);
-    this.#lines.set(id, new Dialer(this.#grpc, address, { credentials, httpProxy }).dialHere());
+    this.#channels.set(id, new Dialer(this.#grpc, address, { credentials, httpProxy }).dialHere());
     this.#watchState(id);
   }
 
@@ -48,15 +48,15 @@ class LineServer {
     channel?.watchConnectivityState(state, Number.POSITIVE_INFINITY, () => this.#watchState(id));
   }
 
-  #tellState(id: number): LocalLine | undefined {
-    const line = this.#lines.get(id);
-    if (line !== undefined) this.#tell({ kind: 'state', id, isConnected: line.isConnected });
-    return line;
+  #tellState(id: number): LocalChannel | undefined {
+    const channel = this.#channels.get(id);
+    if (channel !== undefined) this.#tell({ kind: 'state', id, isConnected: channel.isConnected });
+    return channel;
   }
 
-  #request(order: Extract<LineOrder, { kind: 'request' }>): void {
+  #request(order: Extract<ChannelOrder, { kind: 'request' }>): void {
     const { id, path, timeoutMs, bytes } = order;
-    const line = this.#lines.get(order.line) as LocalLine;
+    const channel = this.#channels.get(order.channel) as LocalChannel;
     const metadata = new this.#grpc.Metadata();
     for (const [name, value] of Object.entries(order.headers)) metadata.set(name, value);
     const request = { path, metadata, ...(timeoutMs !== undefined && { timeoutMs }) };
@@ -65,18 +65,18 @@ class LineServer {
       this.#tell({ kind: 'data', id, bytes: new Uint8Array(view) });
     const over = (error?: unknown): void => {
       if (!this.#requests.delete(id)) return;
-      this.#tellState(order.line);
+      this.#tellState(order.channel);
       this.#tell({ kind: 'over', id, failure: error ? failureOf(error) : undefined });
     };
     if (bytes === undefined) {
-      const stream = line.stream(request);
+      const stream = channel.stream(request);
       stream.on('data', data);
       stream.on('error', over);
       stream.on('end', () => over());
       this.#requests.set(id, stream);
       return;
     }
-    const call = line.call(request, bufferOf(bytes), (error, answer) => {
+    const call = channel.call(request, bufferOf(bytes), (error, answer) => {
       if (answer) data(answer);
       over(error);
     });
@@ -84,7 +84,7 @@ class LineServer {
   }
 }
 
-function failureOf(error: unknown): LineFailure {
-  const { message, code, details } = error as LineFailure;
+function failureOf(error: unknown): ChannelFailure {
+  const { message, code, details } = error as ChannelFailure;
   return { message, code, details };
 }

@@ -1,18 +1,18 @@
-/** A connection that lives in another thread (`line-server.ts`). All of them share one thread. */
+/** A connection that lives in another thread (`channel-server.ts`). All of them share one thread. */
 import { EventEmitter } from 'node:events';
 import { existsSync } from 'node:fs';
 import { Worker } from 'node:worker_threads';
 import { Preloads } from '../../actor/supervisor/preloads.js';
 import { entryFor } from '../../actor/supervisor/thread-entry.js';
 import { builtFile } from '../../built-file.js';
-import type { Ended, GrpcLine, GrpcRequest, GrpcStream } from './line.js';
-import { bufferOf, type LineNews, type LineOrder, type Target } from './protocol.js';
+import type { Ended, GrpcChannel, GrpcRequest, GrpcStream } from './channel.js';
+import { bufferOf, type ChannelNews, type ChannelOrder, type Target } from './protocol.js';
 
-const threadFile = 'workers/etcd-lines.js';
+const threadFile = 'workers/etcd-channels.js';
 
-/** It runs while a line is open, and keeps the process alive while a request is. */
-class LineThread {
-  readonly lines = new Map<number, ThreadLine>();
+/** It runs while a channel is open, and keeps the process alive while a request is. */
+class ChannelThread {
+  readonly channels = new Map<number, ThreadChannel>();
   readonly requests = new Map<number, EventEmitter>();
   readonly #worker: Worker;
 
@@ -20,22 +20,22 @@ class LineThread {
     const preloads = Preloads.ofThisThread();
     const inheritance = preloads.only(preloads.essential);
     this.#worker = new Worker(entryFor(builtFile(threadFile), inheritance), inheritance);
-    this.#worker.on('message', (news: LineNews) => this.#hear(news));
+    this.#worker.on('message', (news: ChannelNews) => this.#hear(news));
     this.#worker.on('error', (error) => this.#fail(error));
     this.#worker.unref();
   }
 
-  send(order: LineOrder): void {
+  send(order: ChannelOrder): void {
     this.#worker.postMessage(order);
     this.#adjust();
   }
 
-  #hear(news: LineNews): void {
+  #hear(news: ChannelNews): void {
     const request = this.requests.get(news.id);
     if (news.kind === 'data') request?.emit('data', bufferOf(news.bytes));
     else if (news.kind === 'state') {
-      const line = this.lines.get(news.id);
-      if (line !== undefined) line.isConnected = news.isConnected;
+      const channel = this.channels.get(news.id);
+      if (channel !== undefined) channel.isConnected = news.isConnected;
     } else {
       const { failure } = news;
       this.#end(news.id, failure && Object.assign(new Error(failure.message), failure));
@@ -52,14 +52,14 @@ class LineThread {
 
   #fail(error: Error): void {
     if (shared === this) shared = undefined;
-    for (const line of this.lines.values()) line.isConnected = false;
-    this.lines.clear();
+    for (const channel of this.channels.values()) channel.isConnected = false;
+    this.channels.clear();
     for (const id of [...this.requests.keys()]) this.#end(id, error);
   }
 
   #adjust(): void {
     if (this.requests.size > 0) this.#worker.ref();
-    else if (this.lines.size > 0) this.#worker.unref();
+    else if (this.channels.size > 0) this.#worker.unref();
     else {
       if (shared === this) shared = undefined;
       void this.#worker.terminate();
@@ -67,10 +67,10 @@ class LineThread {
   }
 }
 
-let shared: LineThread | undefined;
+let shared: ChannelThread | undefined;
 let lastId = 0;
 
-export class ThreadLine implements GrpcLine {
+export class ThreadChannel implements GrpcChannel {
   isConnected = false;
   readonly #target: Target;
   readonly #id = ++lastId;
@@ -99,15 +99,15 @@ export class ThreadLine implements GrpcLine {
   close(): void {
     this.#isClosed = true;
     this.isConnected = false;
-    if (shared?.lines.delete(this.#id)) shared.send({ kind: 'close', id: this.#id });
+    if (shared?.channels.delete(this.#id)) shared.send({ kind: 'close', id: this.#id });
   }
 
   #begin({ path, metadata, timeoutMs }: GrpcRequest, bytes: Buffer | undefined): GrpcStream {
-    shared ??= new LineThread();
-    const [thread, line, id] = [shared, this.#id, ++lastId];
-    if (!thread.lines.has(line)) {
-      thread.lines.set(line, this);
-      thread.send({ kind: 'dial', id: line, target: this.#target });
+    shared ??= new ChannelThread();
+    const [thread, channel, id] = [shared, this.#id, ++lastId];
+    if (!thread.channels.has(channel)) {
+      thread.channels.set(channel, this);
+      thread.send({ kind: 'dial', id: channel, target: this.#target });
     }
     const stream = Object.assign(new EventEmitter(), {
       write: (bytes: Buffer) => thread.send({ kind: 'write', id, bytes }),
@@ -116,8 +116,8 @@ export class ThreadLine implements GrpcLine {
     });
     thread.requests.set(id, stream);
     const headers = metadata.getMap() as Record<string, string>;
-    thread.send({ kind: 'request', id, line, path, headers, timeoutMs, bytes });
-    // A request after the close must not leave a line open.
+    thread.send({ kind: 'request', id, channel, path, headers, timeoutMs, bytes });
+    // A request after the close must not leave a channel open.
     if (this.#isClosed) this.close();
     return stream;
   }

@@ -1,0 +1,3 @@
+import { serveChannels } from '../src/etcd/transport/channel-server.js';
+
+await serveChannels();

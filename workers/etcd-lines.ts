@@ -1,3 +1,0 @@
-import { serveLines } from '../src/etcd/transport/line-server.js';
-
-await serveLines();
