@@ -1,5 +1,5 @@
 import test from 'ava';
-import { allocateFailures, FailureBoard } from '../src/client/failure.js';
+import { allocateFailures, FailureBoard } from '../src/client/failure-board.js';
 import { Routing } from '../src/client/routing.js';
 import { createMemberTable, MemberTable, publishMembership } from '../src/member-table.js';
 

@@ -6,7 +6,7 @@ import { RaftError } from '../errors.js';
 import { MemberTable } from '../member-table.js';
 import type { Option } from '../options.js';
 import { EmbeddedClient } from './embedded-client.js';
-import { FailureBoard } from './failure.js';
+import { FailureBoard } from './failure-board.js';
 import type { ClientOptions } from './options.js';
 import type { ClientSetup } from './setup.js';
 

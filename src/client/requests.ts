@@ -30,7 +30,6 @@ import { answerReads, answerRegistration, answerWrites, dropReads } from './answ
 import { type Batch, ClientRoute, Fragments, type LastWord } from './batch.js';
 import { BatchPool } from './batch-pool.js';
 import type { ClientCounters } from './client.js';
-import type { FailureBoard, NodeFailure } from './failure.js';
 import {
   majorityLost,
   namesFull,
@@ -40,6 +39,7 @@ import {
   sessionExpired,
   timedOut,
 } from './failure.js';
+import type { FailureBoard, NodeFailure } from './failure-board.js';
 import { type ResolvedClientOptions, resolveClientOptions } from './options.js';
 import { Routing } from './routing.js';
 import { type ClientActor, Sender, type SenderReport } from './sender.js';

@@ -8,7 +8,7 @@ import { Supervisor } from '../actor/supervisor/supervisor.js';
 import type { SupervisorEvent } from '../actor/supervisor/supervisor-event.js';
 import type { CodecName } from '../api/codec.js';
 import { calendarOffset } from '../client/calendar.js';
-import { FailureBoard } from '../client/failure.js';
+import { FailureBoard } from '../client/failure-board.js';
 import type { ClientPort } from '../client/port.js';
 import { type Clock, calendarMs, systemClock } from '../clock.js';
 import { type ErrorRecord, RaftError, unpackError } from '../errors.js';

@@ -15,7 +15,7 @@ import {
 import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { type ActorId, allocateSpace, Space, supervisorId } from '../../src/actor/space.js';
 import { EmbeddedClient } from '../../src/client/embedded-client.js';
-import { allocateFailures, FailureBoard } from '../../src/client/failure.js';
+import { allocateFailures, FailureBoard } from '../../src/client/failure-board.js';
 import type { ClientOptions } from '../../src/client/options.js';
 import type { ClientActor } from '../../src/client/sender.js';
 import { createMemberTable, type Member } from '../../src/member-table.js';
