@@ -1,12 +1,12 @@
 /**
- * Transactions of one client that touch the same keys take turns, so that none of them works with
- * values that another one is about to change.
+ * Key locks: transactions of one client that touch the same keys run one after the other, so that
+ * none of them works with values that another one is about to change.
  *
  *     ann   held by T1   T2 and T3 wait
  *     bob   held by T1   T4 waits
  *
- * This is a short cut and no lock: whatever a transaction has read is checked when it commits. So
- * nobody waits for long, and who would wait in a circle goes on at once. When a turn ends, the next
+ * The locks only save repeats: whatever a transaction has read is checked when it commits. So
+ * nobody waits for long, and who would wait in a circle goes on at once. With a lock, the next
  * transaction gets what the last one knows of the key, and need not ask the store.
  */
 import type { Clock, Timer } from '../clock.js';
@@ -35,13 +35,13 @@ function newest(a: Observation | undefined, b: Observation | undefined): Observa
   return (a?.seenAt ?? 0) > (b?.seenAt ?? 0) ? a : b;
 }
 
-interface Line {
+interface KeyLock {
   readonly key: string;
   holder: KeyLocker;
   readonly waiting: Waiting[];
   /** The newest that any of them knows. */
   observation: Observation | undefined;
-  /** Ends the turn of a holder that takes too long. */
+  /** Takes the lock from a holder that takes too long. */
   timer: Timer | undefined;
 }
 
@@ -53,24 +53,24 @@ interface Waiting {
 /** A transaction holds a key at most this long while others wait for it. */
 const holdMsMax = 1_000;
 
-/** The lines of one client. */
+/** The locked keys of one client. */
 export class KeyLocks {
   readonly clock: Clock;
-  readonly lines: Map<string, Line> = new Map();
+  readonly byKey: Map<string, KeyLock> = new Map();
 
   constructor(clock: Clock) {
     this.clock = clock;
   }
 }
 
-/** The turns of one transaction. */
+/** Takes and holds the locks of one transaction. */
 export class KeyLocker {
   readonly #locks: KeyLocks;
   readonly #held = new Set<string>();
-  /** At most one line, so a circle is found by going from holder to holder. */
-  #waitsFor: Line | undefined;
+  /** At most one lock, so a circle is found by going from holder to holder. */
+  #waitsFor: KeyLock | undefined;
   #wait: Promise<void> | undefined;
-  /** What it has told, and what it was told by those whose turns it took over. */
+  /** What it has told, and what it was told by those whose locks it took over. */
   readonly #told = new Map<string, Observation>();
   readonly #heard = new Map<string, Observation>();
   isOver = false;
@@ -82,10 +82,10 @@ export class KeyLocker {
   /** Waits for the key, and resolves to what is known of it. */
   async take(key: string): Promise<Observation | undefined> {
     for (;;) {
-      const { lines } = this.#locks;
-      const line = lines.get(key);
-      if (line === undefined && !this.isOver) {
-        lines.set(key, {
+      const { byKey } = this.#locks;
+      const lock = byKey.get(key);
+      if (lock === undefined && !this.isOver) {
+        byKey.set(key, {
           key,
           holder: this,
           waiting: [],
@@ -94,9 +94,9 @@ export class KeyLocker {
         });
         this.#held.add(key);
       }
-      if (line === undefined || this.isOver || this.#isInCircle(line)) break;
+      if (lock === undefined || this.isOver || this.#isInCircle(lock)) break;
       if (this.#waitsFor === undefined) {
-        await this.#join(line);
+        await this.#join(lock);
         break;
       }
       await this.#wait;
@@ -106,31 +106,31 @@ export class KeyLocker {
 
   /** What others have told of the key since then. */
   latest(key: string): Observation | undefined {
-    return this.#locks.lines.get(key)?.observation;
+    return this.#locks.byKey.get(key)?.observation;
   }
 
-  /** Tells the others who wait for the key, or will have a turn after this one. */
+  /** Tells the others who wait for the key, or will lock it after this one. */
   tell(key: string, observation: Observation): void {
     this.#told.set(key, observation);
-    const line = this.#locks.lines.get(key);
-    if (line) line.observation = newest(line.observation, observation);
+    const lock = this.#locks.byKey.get(key);
+    if (lock) lock.observation = newest(lock.observation, observation);
   }
 
   /** It did not and will not change the key: all who wait for it may go on together. */
   share(key: string): void {
-    const line = this.#release(key);
-    if (line === undefined) return;
-    this.#locks.lines.delete(key);
-    line.timer?.[Symbol.dispose]();
-    for (const waiting of line.waiting) this.#letGo(waiting);
+    const lock = this.#release(key);
+    if (lock === undefined) return;
+    this.#locks.byKey.delete(key);
+    lock.timer?.[Symbol.dispose]();
+    for (const waiting of lock.waiting) this.#letGo(waiting);
   }
 
-  /** Ends all its turns. */
+  /** Releases all its locks. */
   end(): void {
     this.isOver = true;
     for (const key of this.#held) {
-      const line = this.#release(key);
-      if (line) this.#pass(line);
+      const lock = this.#release(key);
+      if (lock) this.#pass(lock);
     }
     // Who still waits finds out that it is too late.
     for (const waiting of this.#waitsFor?.waiting ?? []) {
@@ -138,19 +138,19 @@ export class KeyLocker {
     }
   }
 
-  #isInCircle(line: Line): boolean {
-    for (let at: Line | undefined = line; at; at = at.holder.#waitsFor) {
+  #isInCircle(lock: KeyLock): boolean {
+    for (let at: KeyLock | undefined = lock; at; at = at.holder.#waitsFor) {
       if (at.holder === this) return true;
     }
     return false;
   }
 
-  #join(line: Line): Promise<void> {
-    this.#waitsFor = line;
+  #join(lock: KeyLock): Promise<void> {
+    this.#waitsFor = lock;
     this.#wait = new Promise((go) => {
-      line.waiting.push({ locker: this, go });
+      lock.waiting.push({ locker: this, go });
     });
-    this.#limit(line);
+    this.#limit(lock);
     return this.#wait;
   }
 
@@ -160,30 +160,30 @@ export class KeyLocker {
     go();
   }
 
-  /** The line of a key that it holds. It may have lost it, because it took too long. */
-  #release(key: string): Line | undefined {
+  /** The lock of a key that it holds. It may have lost it, because it took too long. */
+  #release(key: string): KeyLock | undefined {
     this.#held.delete(key);
-    const line = this.#locks.lines.get(key);
-    return line?.holder === this ? line : undefined;
+    const lock = this.#locks.byKey.get(key);
+    return lock?.holder === this ? lock : undefined;
   }
 
-  #pass(line: Line): void {
-    line.timer?.[Symbol.dispose]();
-    line.timer = undefined;
-    let next = line.waiting.shift();
-    while (next?.locker.isOver) next = line.waiting.shift();
+  #pass(lock: KeyLock): void {
+    lock.timer?.[Symbol.dispose]();
+    lock.timer = undefined;
+    let next = lock.waiting.shift();
+    while (next?.locker.isOver) next = lock.waiting.shift();
     if (next === undefined) {
-      this.#locks.lines.delete(line.key);
+      this.#locks.byKey.delete(lock.key);
       return;
     }
-    line.holder = next.locker;
-    next.locker.#held.add(line.key);
+    lock.holder = next.locker;
+    next.locker.#held.add(lock.key);
     this.#letGo(next);
-    if (line.waiting.length > 0) this.#limit(line);
+    if (lock.waiting.length > 0) this.#limit(lock);
   }
 
-  #limit(line: Line): void {
-    const end = (): void => line.holder.#pass(line);
-    line.timer ??= this.#locks.clock.setTimer(holdMsMax, end, { keepsAlive: false });
+  #limit(lock: KeyLock): void {
+    const end = (): void => lock.holder.#pass(lock);
+    lock.timer ??= this.#locks.clock.setTimer(holdMsMax, end, { keepsAlive: false });
   }
 }

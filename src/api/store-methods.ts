@@ -54,7 +54,7 @@ interface Common extends EngineOptions {
 const readsMax = 256;
 
 export abstract class StoreMethods implements api.Store {
-  /** The terms of the engine, and the options of the methods. */
+  /** The options of the engine, and what its handles share. */
   protected readonly common: Common;
   /**
    * The engine aborts it when it closes, with `RAFT_STOPPED` as the reason. This ends transactions
@@ -63,7 +63,7 @@ export abstract class StoreMethods implements api.Store {
   protected readonly closing: AbortController = new AbortController();
   readonly #engine: TransactionEngine;
 
-  /** A handle of another store takes over its terms. */
+  /** A handle of another store shares all that with it. */
   constructor(origin: EngineOptions | StoreMethods) {
     this.common =
       'common' in origin

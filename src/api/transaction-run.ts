@@ -40,7 +40,7 @@ export interface Known {
 export class TransactionRun implements Transaction {
   readonly reads: Map<string, Observation> = new Map();
   readonly writes: Map<string, StoreOperation> = new Map();
-  /** The store itself has answered since the transaction began, and not only another one's turn. */
+  /** The store itself has answered since the transaction began, and not only a key lock. */
   isProven = true;
   /** The history that the run needs is forgotten. */
   isOutdated = false;

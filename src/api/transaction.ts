@@ -1,7 +1,7 @@
 /**
  * Runs code that reads and writes, as if nobody else used the store meanwhile.
  *
- *     take turns ──> run the code ──> commit, if what it read is unchanged ──> done
+ *     lock keys ───> run the code ──> commit, if what it read is unchanged ──> done
  *                        ^                               │
  *                        └── with the current values ────┘
  */

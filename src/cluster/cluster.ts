@@ -25,7 +25,7 @@ import type { Fault, HeldMessage, InjectedMessage, SeenMessage } from './faults/
 import { type CrashOptions, NodeFaults } from './faults/node-faults.js';
 import { type SlowMotionOptions, slowMotionOptions } from './faults/slow-motion.js';
 import { transferLeadership } from './leadership-transfer.js';
-import type { Observer } from './observer.js';
+import type { ClusterObserver } from './observer.js';
 import { type ClusterParts, openWith, startParts } from './opening.js';
 import type { ClusterOptions, ResolvedOptions } from './options.js';
 import { prometheusText } from './prometheus.js';
@@ -61,7 +61,7 @@ export async function createCluster(options: ClusterOptions = {}): Promise<Clust
 export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposable {
   readonly #assembly: Assembly;
   readonly #client: Client;
-  readonly #observer: Observer;
+  readonly #observer: ClusterObserver;
   readonly #waits: Waits;
   readonly #nodeFaults: NodeFaults;
   /** What the last call of `slowMotion` returned. */

@@ -4,12 +4,12 @@ import { checkOptions } from '../options.js';
 import type { NodeId, TransferResult } from '../raft/index.js';
 import { type WaitOptions, waitOptions } from '../waiting.js';
 import type { Assembly } from './assembly.js';
-import type { Observer } from './observer.js';
+import type { ClusterObserver } from './observer.js';
 import type { Waits } from './waits.js';
 
 interface TransferParts {
   readonly assembly: Assembly;
-  readonly observer: Observer;
+  readonly observer: ClusterObserver;
   readonly waits: Waits;
 }
 

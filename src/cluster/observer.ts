@@ -22,7 +22,7 @@ import type {
 
 export const logLength: Option<number> = whole({ min: 1, max: 1_000, default: 20 });
 
-export class Observer {
+export class ClusterObserver {
   readonly #assembly: Assembly;
 
   constructor(assembly: Assembly) {

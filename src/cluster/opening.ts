@@ -13,19 +13,19 @@ import { Assembly } from './assembly.js';
 import { orNothing } from './directories/stored-codec.js';
 import { withStoredNodes } from './directories/stored-nodes.js';
 import { publishEvent } from './event.js';
-import { Observer } from './observer.js';
+import { ClusterObserver } from './observer.js';
 import { type ClusterOptions, type ResolvedOptions, resolveOptions } from './options.js';
 
 /** What a running cluster is made of. */
 export interface ClusterParts {
   readonly assembly: Assembly;
-  readonly observer: Observer;
+  readonly observer: ClusterObserver;
   /** The client on the thread of the cluster. */
   readonly client: Client;
 }
 
 /** `open` starts the cluster. A node that cannot serve is reported as a warning of the process. */
-export async function openWith<T extends Pick<Observer, 'status'>>(
+export async function openWith<T extends Pick<ClusterObserver, 'status'>>(
   given: ClusterOptions,
   open: (options: ResolvedOptions) => Promise<T>,
 ): Promise<T> {
@@ -43,7 +43,7 @@ export async function openWith<T extends Pick<Observer, 'status'>>(
 /** Starts the nodes and the client. If it rejects, nothing is left behind. */
 export async function startParts(options: ResolvedOptions): Promise<ClusterParts> {
   const assembly: Assembly = new Assembly(options, () => observer.status().leaderId);
-  const observer = new Observer(assembly);
+  const observer = new ClusterObserver(assembly);
   assembly.events.onAny((event) => publishEvent(options.name, event));
   openClusters().join();
   let client: EmbeddedClient | undefined;

@@ -15,7 +15,7 @@ import {
 import type { NodeId } from '../raft/index.js';
 import { timedOut, type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../waiting.js';
 import type { Assembly } from './assembly.js';
-import type { Observer } from './observer.js';
+import type { ClusterObserver } from './observer.js';
 import type { Inspection, NodeStatus } from './status.js';
 
 /** Which leader to wait for, and how long. */
@@ -42,7 +42,7 @@ export const appliedOptions: OptionTable<
 const logIndex = whole({ min: 0 });
 
 type WaitAssembly = Pick<Assembly, 'clock' | 'closing' | 'members'>;
-type WaitObserver = Pick<Observer, 'status' | 'inspect'>;
+type WaitObserver = Pick<ClusterObserver, 'status' | 'inspect'>;
 
 export class Waits {
   readonly #assembly: WaitAssembly;

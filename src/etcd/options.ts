@@ -40,9 +40,9 @@ export interface EtcdOptions {
   /** Time limit of a call that states none, and of `openStore`. Whole ms > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
   /**
-   * Marks each write, so that it can be repeated without being done twice, and `error.settle()` can
-   * find out what happened. Without marks a write has an unknown outcome if its member is lost. A
-   * write takes longer with them; docs/benchmarks.md has figures. Default false.
+   * Gives each write an idempotency key, so that it can be repeated without being done twice, and
+   * `error.settle()` can find out what happened. Without one, a write has an unknown outcome if its
+   * member is lost. With one, it takes longer; docs/benchmarks.md has figures. Default false.
    */
   readonly exactlyOnce?: boolean;
   /**

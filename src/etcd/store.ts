@@ -78,7 +78,7 @@ export class EtcdStore extends StoreMethods {
       codec: codecs[codec],
       requestTimeoutMs,
       keyBytesMax,
-      // The mark of a write takes a place in each list.
+      // The idempotency key of a write takes one operation in each list.
       operationsMax: exactlyOnce ? operationsMax - 1 : operationsMax,
     });
     this.#connection = connection;
@@ -143,7 +143,7 @@ export class EtcdStore extends StoreMethods {
     return { ...resultOf(written), deleted, existed: deleted > 0 };
   }
 
-  /** etcd cannot add. So increments of one key by this client take turns, instead of racing. */
+  /** etcd cannot add. So increments of one key by this client lock the key, instead of racing. */
   async increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
     const { clock, keyLocks } = this.common;
     const { ttlMs, ...call } = checkOption(this.common.options.increment, '', options);

@@ -1,4 +1,4 @@
-/** What a conversation with the fake cluster needs: a beginning, fates for its writes, a record. */
+/** What a conversation with the fake cluster needs: a beginning, reactions to writes, a record. */
 import {
   FakeCluster,
   type FakeClusterOptions,
@@ -7,7 +7,7 @@ import {
   serialsOf,
 } from './fake-cluster.js';
 
-/** The first writes meet these fates, in order; then all is well. Registrations always are. */
+/** The first writes get these reactions, in order; then all is well. Registrations always are. */
 export function reactions(cluster: FakeCluster, ...first: readonly Reaction[]): void {
   const left = [...first];
   cluster.reaction = (request) => (isRegistration(request) ? 'answer' : (left.shift() ?? 'answer'));

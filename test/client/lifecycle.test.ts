@@ -154,7 +154,7 @@ test('close settles everything that is under way, and says what is known of it',
   t.is(cluster.client.counters.pendingCalls, 0);
 });
 
-test('closing gives the room back once, and may be repeated', async (t) => {
+test('closing gives the actor back once, and may be repeated', async (t) => {
   const cluster = new FakeCluster();
   t.false(cluster.hasLeft);
 

@@ -20,7 +20,7 @@ function settled(cluster: FakeCluster, { error }: Watched<unknown>) {
   return ended(cluster, (error as RaftError).settle());
 }
 
-/** Every write meets this fate. Reads and registrations are answered. */
+/** Every write gets this reaction. Reads and registrations are answered. */
 function allWrites(cluster: FakeCluster, reaction: Reaction): void {
   cluster.reaction = (request) =>
     request.kind === 'write' && !isRegistration(request) ? reaction : 'answer';

@@ -155,8 +155,8 @@ test('a watch at a node goes on when that node gets a snapshot of the leader', a
   using cluster = new Simulated({}, { ...log, keptAnswerBytes: 16 * mebi });
   await cluster.run(cluster.writer.set('k', 0));
   const node = cluster.leaderId === 'n1' ? 'n2' : 'n1';
-  const life = cluster.nodes.find(({ id }) => id === node)?.booted;
-  const before = life?.machine.records;
+  const booted = cluster.nodes.find(({ id }) => id === node)?.booted;
+  const before = booted?.machine.records;
   const watch = cluster.reader.watch('k', { node });
   const cut = cluster.partition({ kind: 'isolate', nodes: node }, {});
 
@@ -165,7 +165,7 @@ test('a watch at a node goes on when that node gets a snapshot of the leader', a
   cut[Symbol.dispose]();
 
   t.deepEqual(await cluster.run(valuesOf(watch, 1)), [1]);
-  t.true(life?.machine.records !== before);
+  t.true(booted?.machine.records !== before);
 });
 
 test('however a watch ends, it leaves nothing in the client or in any node', async (t) => {

@@ -100,7 +100,7 @@ withEtcd('a waiter whose key was deleted does not get the lock', async (t) => {
   t.is(await second, 'RAFT_LEASE_ENDED');
 });
 
-withEtcd('a lock key whose answer is lost is put once, and keeps its place', async (t) => {
+withEtcd('a lock key whose answer is lost is put once, and keeps its position', async (t) => {
   const relay = await Relay.before(t, (await etcd()).addresses);
   const store = await open(t, {}, relay.url);
   const { revision } = await store.atomic().commit();
@@ -124,14 +124,14 @@ sizedWithEtcd(
     const direct = await open(t);
     const first = await direct.lock('l', long);
     const tokens: number[] = [];
-    const turns = Array.from({ length: count }, async (_, at) => {
+    const holders = Array.from({ length: count }, async (_, at) => {
       await using lock = await (stores[at % 2] as EtcdStore).lock('l', long);
       tokens.push(lock.token);
     });
     await waitersAre(direct, 'l', count);
 
     await first.release();
-    await Promise.all(turns);
+    await Promise.all(holders);
 
     t.deepEqual(
       tokens,
@@ -146,13 +146,13 @@ soakWithEtcd('a single waiter at the end of a long line does not read it', async
   const relay = await Relay.before(t, (await etcd()).addresses);
   const [many, single] = [await open(t), await open(t, {}, relay.url)];
   const first = await many.lock('l', long);
-  const turns = Array.from({ length: 300 }, async () => (await many.lock('l', long)).release());
+  const holders = Array.from({ length: 300 }, async () => (await many.lock('l', long)).release());
   await waitersAre(many, 'l', 300);
   const last = single.lock('l', long);
   await waitersAre(many, 'l', 301);
 
   await first.release();
-  await Promise.all([...turns, last]);
+  await Promise.all([...holders, last]);
 
   t.true(relay.answerBytes < 10_000, `${relay.answerBytes} bytes`);
 });

@@ -10,7 +10,7 @@ const write = /^(?:Put|Txn|DeleteRange)$/;
 const notDone = { done: false, revision: undefined };
 const unknown = { details: { outcome: 'unknown' } };
 const rejected = { details: { outcome: 'rejected' } };
-const marked = { exactlyOnce: true };
+const idempotent = { exactlyOnce: true };
 
 /** An empty store behind a proxy, and the same store without it. */
 async function stage(t: ExecutionContext, options: EtcdOptions = {}) {
@@ -69,8 +69,8 @@ withEtcd(
   },
 );
 
-withEtcd('a marked write is done once and settled, whatever a proxy says', async (t) => {
-  const { relay, store, direct } = await stage(t, marked);
+withEtcd('an idempotent write is done once and settled, whatever a proxy says', async (t) => {
+  const { relay, store, direct } = await stage(t, idempotent);
 
   for (const [at, forgery] of forgeries.entries()) {
     void relay.next(write, after(forgery));
@@ -112,8 +112,8 @@ withEtcd('a read is repeated after an error of a gateway, and rejected after oth
   t.like(await t.throwsAsync(store.get('a')), rejected);
 });
 
-withEtcd('the reason of a signal neither decides an outcome nor frees a mark', async (t) => {
-  const { relay, store, direct } = await stage(t, marked);
+withEtcd('the reason of a signal neither decides an outcome nor frees its key', async (t) => {
+  const { relay, store, direct } = await stage(t, idempotent);
   const controller = new AbortController();
   const holding = relay.next(write, (one) => one.hold());
   const failing = t.throwsAsync<RaftError>(store.set('late', 1, { signal: controller.signal }));
@@ -132,7 +132,7 @@ withEtcd('the reason of a signal neither decides an outcome nor frees a mark', a
 });
 
 withEtcd('a write that is aborted before it is sent does not settle as another', async (t) => {
-  const { store } = await stage(t, marked);
+  const { store } = await stage(t, idempotent);
   const settle = async () => ({ done: true, revision: 7 });
   const reason = new RaftError('RAFT_TIMEOUT', 'other', {
     details: { outcome: 'unknown' },
@@ -156,7 +156,7 @@ withEtcd('a write that is aborted before it is sent does not settle as another',
 });
 
 withEtcd('a write that was settled as not done never lands, and stays settled', async (t) => {
-  const { relay, store, direct } = await stage(t, marked);
+  const { relay, store, direct } = await stage(t, idempotent);
   const holding = relay.next(write, (one) => one.hold().finally(() => refuse(one)));
   const error = await t.throwsAsync<RaftError>(store.set('late', 1));
 
@@ -169,7 +169,7 @@ withEtcd('a write that was settled as not done never lands, and stays settled', 
 });
 
 withEtcd('a condition that has failed on a repeat stops the first attempt, too', async (t) => {
-  const { relay, store, direct } = await stage(t, marked);
+  const { relay, store, direct } = await stage(t, idempotent);
   const holding = relay.next(write, (one) => one.hold().finally(() => drop(one)));
 
   t.false((await store.cas('a', 1, 2)).succeeded);
@@ -179,8 +179,8 @@ withEtcd('a condition that has failed on a repeat stops the first attempt, too',
   t.is(await direct.get('a'), 1);
 });
 
-withEtcd('a marked write that a proxy sends twice is done once, and says so', async (t) => {
-  const { relay, store, direct } = await stage(t, marked);
+withEtcd('an idempotent write that a proxy sends twice is done once, and says so', async (t) => {
+  const { relay, store, direct } = await stage(t, idempotent);
   void relay.next(write, (one) => one.passTwice());
 
   const { succeeded, revision } = await store.cas('a', undefined, 1);
@@ -192,7 +192,7 @@ withEtcd('a marked write that a proxy sends twice is done once, and says so', as
 withEtcd(
   'a delete that was done is not called rejected if its keys cannot be counted',
   async (t) => {
-    const { relay, store } = await stage(t, marked);
+    const { relay, store } = await stage(t, idempotent);
     const { revision } = await store.set('a', 1);
     void relay.next(write, after(drop));
     void relay.next(/Range/, (one) => one.fail(7, 'etcdserver: permission denied'));
@@ -205,7 +205,7 @@ withEtcd(
 );
 
 withEtcd('a settle that fails says unknown, and can be repeated', async (t) => {
-  const { relay, store } = await stage(t, marked);
+  const { relay, store } = await stage(t, idempotent);
   void relay.next(write, after(refuse));
   const error = await t.throwsAsync<RaftError>(store.set('a', 1));
   void relay.next(/Range/, refuse);
@@ -217,7 +217,7 @@ withEtcd('a settle that fails says unknown, and can be repeated', async (t) => {
 });
 
 withEtcd('a write in doubt stays so if its repeat finds that a lease has ended', async (t) => {
-  const { relay, store } = await stage(t, marked);
+  const { relay, store } = await stage(t, idempotent);
   void relay.next(write, drop);
 
   const error = await t.throwsAsync<RaftError>(store.set('a', 1, { leaseId: 'abc' }));
@@ -226,8 +226,8 @@ withEtcd('a write in doubt stays so if its repeat finds that a lease has ended',
   t.deepEqual(await error.settle(), notDone);
 });
 
-withEtcd('when the marks have ended, writes go on and settle does not guess', async (t) => {
-  const { members, relay, store } = await stage(t, marked);
+withEtcd('after idempotency keys end, writes go on and settle does not guess', async (t) => {
+  const { members, relay, store } = await stage(t, idempotent);
   await Promise.all([store.set('a', 1), store.set('b', 1)]);
   void relay.next(write, after(refuse));
   const error = await t.throwsAsync<RaftError>(store.set('b', 2));
@@ -253,12 +253,12 @@ withEtcd('closing a lease and compacting are writes, too', async (t) => {
 });
 
 withEtcd('first writes ask for one lease, and the signal of one aborts no other', async (t) => {
-  const { relay, store } = await stage(t, marked);
+  const { relay, store } = await stage(t, idempotent);
 
   await Promise.all(['a', 'b', 'c'].map((key) => store.set(key, 1)));
 
   t.is(relay.methods.filter((method) => method === 'LeaseGrant').length, 1);
-  const other = await stage(t, marked);
+  const other = await stage(t, idempotent);
   const writes = [
     other.store.set('a', 1, { signal: AbortSignal.abort() }),
     other.store.set('b', 1),
@@ -270,7 +270,7 @@ const small = etcdOfFile({ size: 1, flags: [...quickEtcd.flags, '--quota-backend
 
 withEtcd('an etcd that runs full leaves outcomes unknown, and settle finds them out', async (t) => {
   await using store = await openStore(urlOf(await small()), {
-    ...marked,
+    ...idempotent,
     requestTimeoutMs: 60_000,
   });
   const fill = async (name: number): Promise<readonly [string, RaftError]> => {

@@ -13,7 +13,7 @@ type Request = EtcdSpan & { readonly limit: number; readonly sortOrder?: number 
 async function readBackwards(given: readonly string[], limit: number) {
   const keys = [...new Set(given)].sort();
   const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');
-  const placeOf = (bytes: Uint8Array): number => {
+  const positionOf = (bytes: Uint8Array): number => {
     const wanted = text(bytes);
     let [low, high] = [0, keys.length];
     while (low < high) {
@@ -25,7 +25,7 @@ async function readBackwards(given: readonly string[], limit: number) {
   };
   const cost = { loaded: 0, requests: 0 };
   const range = async (_: string, request: Request) => {
-    const all = keys.slice(placeOf(request.key), placeOf(request.rangeEnd));
+    const all = keys.slice(positionOf(request.key), positionOf(request.rangeEnd));
     cost.requests += 1;
     cost.loaded += request.sortOrder ? all.length : Math.min(all.length, request.limit);
     const page = (request.sortOrder ? all.reverse() : all).slice(0, request.limit);

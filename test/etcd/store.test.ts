@@ -1,4 +1,4 @@
-/** A real etcd with three members is a store, whatever its codec, with marks and without. */
+/** A real etcd with three members is a store, whatever its codec, with exactlyOnce and without. */
 import test from 'ava';
 import { systemClock } from '../../src/clock.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
@@ -18,7 +18,7 @@ testStore('etcd', {
   register,
 });
 
-// The mark of a write takes a revision, and a place among the operations.
+// The idempotency key of a write takes a revision, and one of the operations.
 testStore('etcd, json, exactly once', {
   open: async () => {
     return await openEtcdStore(urlOf(await etcd()), {

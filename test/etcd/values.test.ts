@@ -12,7 +12,7 @@ async function putBytes(key: string, hex: string): Promise<void> {
 
 for (const exactlyOnce of [false, true]) {
   const open = async () => await openStore(urlOf(await etcd()), { ...patient, exactlyOnce });
-  const how = exactlyOnce ? 'with marks' : 'without marks';
+  const how = exactlyOnce ? 'with exactlyOnce' : 'without exactlyOnce';
 
   withEtcd(`cas matches a value in the encoding of an earlier release, ${how}`, async (t) => {
     await using store = await open();

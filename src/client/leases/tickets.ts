@@ -1,5 +1,5 @@
 /**
- * The leases of a thread, and its places in the lines of locks. Each has a ticket: a number by
+ * The leases of a thread, and its positions in the lines of locks. Each has a ticket: a number by
  * which the thread can end it, even if the answer to its opening was lost.
  *
  *     open ──> waiting ──> held ──> ended        the leader tells of each step, unasked
@@ -30,7 +30,7 @@ const askMs = { waiting: 1_000, holding: 5_000 } as const;
 /** Tickets in one question. It fits into the smallest entry. */
 const askedMax = 128;
 
-/** A place in the line of a lock. */
+/** A position in the line of a lock. */
 interface Position {
   /** 0 until a node has confirmed it. */
   token: number;

@@ -28,10 +28,10 @@ export interface BacklogMemory {
   readonly reader: EntryReader;
 }
 
-/** Bytes of the objects around a report, and of the place of a change in a backlog. */
+/** Bytes of the objects around a report, and of the slot of a change in a backlog. */
 const reportBytes = 64;
-const placeBytes = 8;
-/** A backlog closes the gap at its front when that has so many places, and half of all. */
+const slotBytes = 8;
+/** A backlog closes the gap at its front when that has so many slots, and half of all. */
 const emptyMin = 1_024;
 const keptBytesMax = 2 ** 12;
 const nothing = { bytes: Buffer.alloc(0), start: 0, end: 0 };
@@ -42,7 +42,7 @@ export class Backlog {
   readonly #memory: BacklogMemory;
   #changes: (ReportedChange | undefined)[] = [];
   #first = 0;
-  /** The changes before this place are those of whole revisions. */
+  /** The changes before this position are those of whole revisions. */
   #whole = 0;
 
   constructor(memory: BacklogMemory) {
@@ -114,8 +114,8 @@ export class Backlog {
 
   /** A change comes or goes. Its report counts once, however many changes a backlog has in it. */
   #count({ report }: ReportedChange, neighbour: ReportedChange | undefined, sign: 1 | -1): void {
-    this.byteLength += sign * placeBytes;
-    this.#memory.byteLength += sign * placeBytes;
+    this.byteLength += sign * slotBytes;
+    this.#memory.byteLength += sign * slotBytes;
     if (neighbour?.report === report) return;
     const bytes = sign * (report.bytes.length + reportBytes);
     this.byteLength += bytes;

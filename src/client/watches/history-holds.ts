@@ -50,7 +50,7 @@ export class Holds {
   #body: Buffer = bodyOf(none, []);
   #keptFrom = none;
   #serial = 0;
-  /** The life of each node that surely has `#body`. */
+  /** The incarnation of each node that surely has `#body`. */
   readonly #told: number[] = [];
   #timer: { readonly timer: Timer; readonly delayMs: number } | undefined;
   #isClosed = false;

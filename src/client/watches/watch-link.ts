@@ -1,4 +1,4 @@
-/** Tells one life of one node which watches a table has, and finds out whether the node answers. */
+/** Tells one incarnation of a node which watches a table has, and finds out whether it answers. */
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { Clock } from '../../clock.js';
 import { clientFrame } from '../../protocol/frames.js';
@@ -65,7 +65,7 @@ export class WatchLink {
     this.#channel = new OrderedChannel({ send: this.#send, partBytesMax, topic: owner.topic });
   }
 
-  /** Whether the life of the node that it was made for goes on. */
+  /** Whether the incarnation of the node that it was made for goes on. */
   get isAlive(): boolean {
     const { routing } = this.#parts;
     return routing.isAlive(this.slot) && routing.incarnation(this.slot) === this.#incarnation;

@@ -136,7 +136,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
     for (const link of this.#links.values()) {
       if (link.isAlive) continue;
       this.#drop(link);
-      // A watch at one node ends with that life of the node.
+      // A watch at one node ends with that incarnation of the node.
       if (this.#pin !== undefined) this.#failAll();
     }
     if (this.#watches.size === 0) return;

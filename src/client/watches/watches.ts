@@ -34,7 +34,7 @@ export interface WatchesParts {
   readonly setup: ClientSetup;
   readonly requests: Requests;
   readonly reader: StoreReader | undefined;
-  /** The terms of a read. A watch fails in the same words. */
+  /** The options of a read. A watch fails in the same words. */
   readonly readOptions: BatchOptions;
 }
 

@@ -18,9 +18,9 @@ import { answerIn } from '../failure.js';
 import { revokeLease } from './lease.js';
 
 const checkDigits = 7;
-const endingCall = { timeoutMs: 5_000, signal: undefined, node: undefined };
+const revokeCall = { timeoutMs: 5_000, signal: undefined, node: undefined };
 /** Leases that are ended at the same time, and that wait for it. Any more end by themselves. */
-const endingMax = 128;
+const revokingMax = 128;
 const waitingMax = 10_000;
 
 export class TtlLeases {
@@ -28,7 +28,7 @@ export class TtlLeases {
   isInUse = false;
   readonly #connection: Connection;
   readonly #prng: Prng;
-  readonly #semaphore = new Semaphore(endingMax);
+  readonly #semaphore = new Semaphore(revokingMax);
   readonly #revoking = new Map<LeaseId, Promise<void>>();
 
   constructor(connection: Connection) {
@@ -77,7 +77,7 @@ export class TtlLeases {
   async #end(id: LeaseId, before: Promise<void> | undefined): Promise<void> {
     await before;
     const request = { id, withKeys: true };
-    const { ttl, key } = await this.#connection.call('leaseTimeToLive', request, endingCall);
+    const { ttl, key } = await this.#connection.call('leaseTimeToLive', request, revokeCall);
     if (ttl >= 0 && key.length === 0) await revokeLease(this.#connection, id);
   }
 }

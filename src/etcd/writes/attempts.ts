@@ -56,7 +56,7 @@ export class WriteAttempts {
   }
 }
 
-/** Runs a write, and passes each of its errors through its fate. */
+/** Runs a write, and gives each of its errors the outcome of its attempts. */
 export async function withAttempts<T>(write: (attempts: WriteAttempts) => Promise<T>): Promise<T> {
   const attempts = new WriteAttempts();
   try {

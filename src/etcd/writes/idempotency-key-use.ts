@@ -1,8 +1,8 @@
 /**
- * One use of a mark by one write: finds out what has happened, and then frees the mark.
+ * One use of an idempotency key by one write: finds out what has happened, and then frees the key.
  *
- * A mark is free only when no attempt with it can land any more. That is so if etcd has answered
- * them all, or if the mark has changed. Otherwise the mark is claimed: it gets a value, unless it
+ * A key is free only when no attempt with it can land any more. That is so if etcd has answered
+ * them all, or if the key has changed. Otherwise the key is claimed: it gets a value, unless it
  * has changed. Then the write can never happen.
  */
 import type { CheckedCall } from '../../api/call-options.js';
@@ -30,7 +30,7 @@ export interface IdempotencySession {
 }
 
 const settleCall = { timeoutMs: 5_000, signal: undefined, node: undefined };
-/** The value of a mark whose write was not done and never will be. */
+/** The value of a key whose write was not done and never will be. */
 const claim = Buffer.from('claimed');
 const notDone: Settled = { done: false, revision: undefined };
 
@@ -38,7 +38,7 @@ export class IdempotencyKeyUse {
   readonly #connection: Connection;
   readonly #idempotencyKey: IdempotencyKey;
   readonly #attempts: WriteAttempts;
-  /** It stays once it has resolved, because the mark then speaks of other writes. */
+  /** It stays once it has resolved, because the key then speaks of other writes. */
   #settling: Promise<Settled> | undefined;
 
   constructor(connection: Connection, idempotencyKey: IdempotencyKey, attempts: WriteAttempts) {
@@ -47,7 +47,7 @@ export class IdempotencyKeyUse {
     this.#attempts = attempts;
   }
 
-  /** Gives the mark to the next write. `revision`: the one that it has in etcd. */
+  /** Gives the key to the next write. `revision`: the one that it has in etcd. */
   free(revision: number): void {
     const { key, session } = this.#idempotencyKey;
     session.free.push({ key, session, revision });
@@ -63,7 +63,7 @@ export class IdempotencyKeyUse {
     return this.#settling;
   }
 
-  /** Whether etcd still has the lease of the mark. */
+  /** Whether etcd still has the lease of the key. */
   async isAlive(call: CheckedCall): Promise<boolean> {
     const { id } = this.#idempotencyKey.session.lease;
     return (await this.#connection.call('leaseTimeToLive', { id }, call)).ttl > 0;
@@ -75,7 +75,7 @@ export class IdempotencyKeyUse {
     const [found] = (await this.#connection.call('range', { key }, remaining())).kvs;
     if ((found?.modRevision ?? 0) !== revision) return this.#toldBy(found);
     if (!this.#attempts.mayLand) {
-      // A mark that has ended with its lease looks like one that was never set.
+      // A key that has ended with its lease looks like one that was never set.
       if (found === undefined && !(await this.isAlive(remaining()))) throw forgotten();
       this.free(revision);
       return notDone;
@@ -95,7 +95,7 @@ export class IdempotencyKeyUse {
     return notDone;
   }
 
-  /** What a mark says that has changed. */
+  /** What the key says, once it has changed. */
   #toldBy(found: Received<'KeyValue'> | undefined): Settled {
     if (found === undefined || found.modRevision <= this.#idempotencyKey.revision)
       throw forgotten();

@@ -1,15 +1,15 @@
 /**
  * Writes that etcd does once, however often they are sent.
  *
- * Each write also sets a mark: a key of its own, which no other write under way uses. The write
- * requires that the mark has not changed since its last use.
+ * Each write also sets an idempotency key, which no other write under way uses. The write requires
+ * that this key has not changed since its last use.
  *
- *     if   mark is at revision 7, and the conditions of the write hold
- *     then write, and set the mark       now it is at revision 9: a repeat finds that, and stops
- *     else read the mark
+ *     if   the key is at revision 7, and the conditions of the write hold
+ *     then write, and set the key        now it is at revision 9: a repeat finds that, and stops
+ *     else read the key
  *
- * All marks hang on one lease. When it ends, so do they, and writes that are still under way fail
- * because the lease is gone. `mark-use.ts` settles a write, and says when its mark is free again.
+ * All these keys share one lease. When it ends, so do they, and writes that are still under way
+ * fail because the lease is gone. `idempotency-key-use.ts` settles a write, and frees its key.
  */
 import type { CheckedCall } from '../../api/call-options.js';
 import { sleep } from '../../clock.js';
@@ -26,7 +26,7 @@ import {
   type IdempotencySession,
 } from './idempotency-key-use.js';
 
-/** How long the marks outlive a program that ends without closing its store. */
+/** How long the keys outlive a program that ends without closing its store. */
 const sessionTtlMs = 60_000;
 
 /** The answer to a write. If it was lost, only the revision of the write is known. */
@@ -48,7 +48,7 @@ export class IdempotencyKeys {
     this.#space = space;
   }
 
-  /** Does a transaction once. `rest` gives the call with the time that is left for it. */
+  /** Does a transaction once. `remaining` gives the call with the time that is left for it. */
   async write(
     transaction: EtcdTransaction,
     remaining: () => CheckedCall,
@@ -107,7 +107,7 @@ export class IdempotencyKeys {
     return this.#session;
   }
 
-  /** Resolves to `undefined` if nothing was done, and the mark is of no use any more. */
+  /** Resolves to `undefined` if nothing was done, and the key is of no use any more. */
   async #writeWith(
     idempotencyKey: IdempotencyKey,
     { compare, success, failure }: EtcdTransaction,
@@ -153,7 +153,7 @@ export class IdempotencyKeys {
       if (settled.revision)
         return { succeeded: true, revision: settled.revision, responses: undefined };
     } else if (foundRevision < idempotencyKey.revision) {
-      // The lease has ended, or etcd was restored. The other marks are no better.
+      // The lease has ended, or etcd was restored. The other keys are no better.
       session.free.length = 0;
       return undefined;
     } else {

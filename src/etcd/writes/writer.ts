@@ -98,7 +98,7 @@ export class Writer {
     const success = transaction.success.map((one) => askingForOld(one, ttlLeases));
     const asking = { ...transaction, success };
     const answer =
-      (await this.#sendMarked(asking, remaining, attempts)) ??
+      (await this.#sendOnce(asking, remaining, attempts)) ??
       (await this.#sendUnmarked(asking, remaining(), attempts));
     if (answer.succeeded) attempts.done(answer.revision);
     else attempts.notDone();
@@ -109,8 +109,8 @@ export class Writer {
     return answer;
   }
 
-  /** Resolves to `undefined` if the transaction has to go without a mark. */
-  async #sendMarked(
+  /** Resolves to `undefined` if the transaction has to go without an idempotency key. */
+  async #sendOnce(
     transaction: EtcdTransaction,
     remaining: () => CheckedCall,
     attempts: WriteAttempts,
@@ -121,7 +121,7 @@ export class Writer {
     try {
       return await idempotencyKeys.write(transaction, remaining, attempts);
     } catch (error) {
-      // An etcd that is full takes no mark, but it must be possible to empty it.
+      // An etcd that is full accepts no idempotency key, but it must be possible to empty it.
       if (answerIn(error) !== 'full' || success.some(({ put }) => put)) throw error;
       const revision = attempts.isInDoubt ? (await attempts.settle?.())?.revision : undefined;
       if (revision) return { succeeded: true, revision, responses: undefined };
@@ -158,7 +158,7 @@ export class Writer {
   /** Repeats the write as long as somebody else is faster to change what it increments. */
   async #write(
     operations: readonly StoreOperation[],
-    { leases, remaining, known, attempts }: WriteTerms,
+    { leases, remaining, known, attempts }: WriteContext,
   ): Promise<Written> {
     const { space } = this.#parts;
     const checks = operations.filter((one) => one.kind === 'check');
@@ -261,7 +261,7 @@ function askingForOld(operation: Given<'RequestOp'>, { isInUse }: TtlLeases): Gi
   return operation;
 }
 
-interface WriteTerms {
+interface WriteContext {
   readonly leases: Leases;
   /** The call with the time that is left for it. */
   readonly remaining: () => CheckedCall;
