@@ -1,6 +1,6 @@
 import test from 'ava';
-import { allocateFailures, FailureBoard } from '../src/client/failure-board.js';
-import { Routing } from '../src/client/routing.js';
+import { allocateFailures, FailureBoard } from '../src/client/routing/failure-board.js';
+import { Routing } from '../src/client/routing/routing.js';
 import { createMemberTable, MemberTable, publishMembership } from '../src/member-table.js';
 
 const n1 = { id: 'n1', actor: 11, slot: 0 };

@@ -4,10 +4,10 @@ import type { EngineOptions } from '../api/store-methods.js';
 import { nextTick } from '../clock.js';
 import { ownerName } from '../protocol/frames.js';
 import { StoreReader } from '../store/reader.js';
-import { Batcher } from './batcher.js';
+import { Batcher } from './batches/batcher.js';
+import { Requests } from './batches/requests.js';
 import { MemoryReads } from './reads/memory-reads.js';
-import { Requests } from './requests.js';
-import { Routes } from './routes.js';
+import { Routes } from './routing/routes.js';
 import type { ClientSetup } from './setup.js';
 import { ClientWatches } from './watches/watches.js';
 

@@ -6,7 +6,7 @@
  *
  *     get() ── a look into the leader's memory, or a message if that is not possible
  *
- * A `set` passes `batcher.ts`, `requests.ts` and `sender.ts`, and comes back through `answers.ts`.
+ * A `set` passes `Batcher`, `Requests` and `Sender`, and comes back through `batches/answers.ts`.
  * A client lives in one thread, which can be any thread; `connect` (open-clusters.ts) opens it.
  */
 import { inspect } from 'node:util';
@@ -25,9 +25,9 @@ import { op } from '../protocol/command.js';
 import { numberAt } from '../protocol/number.js';
 import { outcome } from '../protocol/outcome.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
-import { type CommandAnswer, setResultOf } from './answers.js';
-import type { BatchOptions } from './batch.js';
-import type { Batcher } from './batcher.js';
+import { type CommandAnswer, setResultOf } from './batches/answers.js';
+import type { BatchOptions } from './batches/batch.js';
+import type { Batcher } from './batches/batcher.js';
 import { CalendarWatch } from './calendar.js';
 import type { Client, ClientCounters, ImportStep, MachineClient } from './client.js';
 import { clientName } from './client-name.js';

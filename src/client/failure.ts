@@ -4,8 +4,8 @@
  */
 
 import { type ErrorCode, RaftError, unpackError } from '../errors.js';
-import type { Batch, LastWord } from './batch.js';
-import type { NodeFailure } from './failure-board.js';
+import type { Batch, LastWord } from './batches/batch.js';
+import type { NodeFailure } from './routing/failure-board.js';
 
 type NoSpace = 'disk-full' | 'memory-full';
 

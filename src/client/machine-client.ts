@@ -6,9 +6,9 @@ import { failureOf } from '../api/write-outcome.js';
 import { RaftError } from '../errors.js';
 import { op } from '../protocol/command.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
-import { type CommandAnswer, machineValue } from './answers.js';
-import type { BatchOptions } from './batch.js';
-import type { Batcher } from './batcher.js';
+import { type CommandAnswer, machineValue } from './batches/answers.js';
+import type { BatchOptions } from './batches/batch.js';
+import type { Batcher } from './batches/batcher.js';
 import type { MachineClient } from './client.js';
 
 /** The machine of this name. `batchOptionsOf` checks the options of a call. */

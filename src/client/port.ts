@@ -6,8 +6,8 @@ import { RaftError } from '../errors.js';
 import { MemberTable } from '../member-table.js';
 import type { Option } from '../options.js';
 import { EmbeddedClient } from './embedded-client.js';
-import { FailureBoard } from './failure-board.js';
 import type { ClientOptions } from './options.js';
+import { FailureBoard } from './routing/failure-board.js';
 import type { ClientSetup } from './setup.js';
 
 /** Plain data: any thread of the process may open clients with it, as many as it likes. */

@@ -5,7 +5,7 @@ import type { CommitResult, StoreOperation } from '../api/operation.js';
 import { compacted, leaseEnded, notANumber, notYet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import { outcome } from '../protocol/outcome.js';
-import { CommandAnswer, entriesOf, entryThere } from './answers.js';
+import { CommandAnswer, entriesOf, entryThere } from './batches/answers.js';
 
 /** A `set` gets a bare answer only if its lease has ended. */
 export async function unlessEnded(result: Promise<unknown>, leaseId = ''): Promise<api.SetResult> {

@@ -1,9 +1,9 @@
 /** What the host of a client provides: a thread of a live cluster, the simulator, or a test. */
 import type { Clock } from '../clock.js';
 import type { MemberTable } from '../member-table.js';
-import type { FailureBoard } from './failure-board.js';
+import type { ClientActor } from './batches/sender.js';
 import type { ClientOptions } from './options.js';
-import type { ClientActor } from './sender.js';
+import type { FailureBoard } from './routing/failure-board.js';
 
 export interface ClientSetup {
   readonly actor: ClientActor;

@@ -4,7 +4,7 @@
  */
 
 import { clientName } from '../client/client-name.js';
-import { allocateFailures } from '../client/failure-board.js';
+import { allocateFailures } from '../client/routing/failure-board.js';
 import { createMemberTable, type MemberRow, type MemberTable } from '../member-table.js';
 import { unknownNode } from '../options.js';
 import type { NodeId } from '../raft/index.js';

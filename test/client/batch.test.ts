@@ -1,5 +1,5 @@
 import test from 'ava';
-import { BatchPool } from '../../src/client/batch-pool.js';
+import { BatchPool } from '../../src/client/batches/batch-pool.js';
 
 test('a pool reuses at most 64 buffers, and none of another size', (t) => {
   const pool = new BatchPool();

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { allocateFailures, FailureBoard } from '../../src/client/failure-board.js';
+import { allocateFailures, FailureBoard } from '../../src/client/routing/failure-board.js';
 import { createMemberTable } from '../../src/member-table.js';
 import { reactions, ready, writes } from './conversation.js';
 import type { FakeCluster } from './fake-cluster.js';

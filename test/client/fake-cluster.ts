@@ -14,10 +14,10 @@ import {
 } from '../../src/actor/mailbox/link.js';
 import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { type ActorId, allocateSpace, Space, supervisorId } from '../../src/actor/space.js';
+import type { ClientActor } from '../../src/client/batches/sender.js';
 import { EmbeddedClient } from '../../src/client/embedded-client.js';
-import { allocateFailures, FailureBoard } from '../../src/client/failure-board.js';
 import type { ClientOptions } from '../../src/client/options.js';
-import type { ClientActor } from '../../src/client/sender.js';
+import { allocateFailures, FailureBoard } from '../../src/client/routing/failure-board.js';
 import { createMemberTable, type Member } from '../../src/member-table.js';
 import { viewOf } from '../../src/protocol/bytes.js';
 import { batchField } from '../../src/protocol/command.js';

@@ -144,7 +144,7 @@ export const clients: readonly Exhibit[] = [
     seen: 'etcd-io/etcd #18424',
     edits: [
       {
-        file: 'client/sender.js',
+        file: 'client/batches/sender.js',
         find: 'if (wantsSerials(batch))\n                fresh.push(batch);\n            else if',
         replace:
           'if (!batch.options.isRead && batch.registers === undefined) ' +
@@ -191,12 +191,12 @@ export const clients: readonly Exhibit[] = [
     seen: 'openraft 43dd8b6f; Jepsen, again and again',
     edits: [
       {
-        file: 'client/sender.js',
+        file: 'client/batches/sender.js',
         find: "if (reason !== 'in-doubt')\n            clearDoubt(batch);",
         replace: 'clearDoubt(batch);',
       },
       {
-        file: 'client/sender.js',
+        file: 'client/batches/sender.js',
         find: 'if (!delivery.isDetoured)\n        delivery.doubts.refused();',
         replace: "while (delivery.doubts.outcome === 'unknown') delivery.doubts.refused();",
       },

@@ -125,14 +125,16 @@ export const outcomes: readonly Exhibit[] = [
     pitfall: 50,
     title: '`settle()` says not done when the nodes have forgotten the answer',
     seen: 'every table of results that forgets',
-    edits: [{ file: 'client/settlement.js', find: 'throw sessionExpired(batch);', replace: '' }],
+    edits: [
+      { file: 'client/batches/settlement.js', find: 'throw sessionExpired(batch);', replace: '' },
+    ],
   },
   {
     id: 'empty-delete-not-done',
     pitfall: 50,
     title: '`settle()` says not done for a delete that has succeeded and found no key',
     seen: release,
-    edits: [{ file: 'client/settlement.js', find: 'outcome.absent,', replace: '' }],
+    edits: [{ file: 'client/batches/settlement.js', find: 'outcome.absent,', replace: '' }],
   },
   {
     id: 'named-write-twice',

@@ -1,7 +1,7 @@
 /** Payloads for tests, written as a client writes them, and the answers to them. */
 
 import { codecs } from '../../src/api/codec.js';
-import { entriesOf } from '../../src/client/answers.js';
+import { entriesOf } from '../../src/client/batches/answers.js';
 import { AnswerReader } from '../../src/protocol/answer.js';
 import { type BatchLimits, BatchWriter } from '../../src/protocol/batch-writer.js';
 import { type ByteRange, viewOf } from '../../src/protocol/bytes.js';

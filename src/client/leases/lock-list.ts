@@ -2,9 +2,9 @@
 import type { LockInfo } from '../../api/store.js';
 import { op } from '../../protocol/command.js';
 import type { LockPage } from '../../store/leases/lock-table.js';
-import type { CommandAnswer } from '../answers.js';
-import type { BatchOptions } from '../batch.js';
-import type { Batcher } from '../batcher.js';
+import type { CommandAnswer } from '../batches/answers.js';
+import type { BatchOptions } from '../batches/batch.js';
+import type { Batcher } from '../batches/batcher.js';
 
 export async function listLocks(reads: Batcher, options: BatchOptions): Promise<LockInfo[]> {
   const pages: LockPage[] = [];

@@ -19,7 +19,7 @@ import {
   type TicketUpdate,
   ticketState,
 } from '../../protocol/ticket.js';
-import type { CommandAnswer } from '../answers.js';
+import type { CommandAnswer } from '../batches/answers.js';
 import type { ClientCore } from '../core.js';
 
 /** After this time a request that must not be lost is made again. */

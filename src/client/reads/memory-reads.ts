@@ -7,7 +7,7 @@ import { isOneEntry } from '../../api/pages.js';
 import type { Key } from '../../api/store.js';
 import { writeUtf8 } from '../../protocol/text.js';
 import { isAbsent, isUnreadable, type StoreReader } from '../../store/reader.js';
-import { decode, leaseName } from '../answers.js';
+import { decode, leaseName } from '../batches/answers.js';
 import { encodableKey } from '../command-encoder.js';
 
 /** What `value` returns if the memory of the leader cannot be read now. */

@@ -7,8 +7,8 @@ import type { Key } from '../../api/store.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { commandFlag, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
-import { CommandAnswer, decode, entriesOf, type WholeRead } from '../answers.js';
-import type { BatchOptions } from '../batch.js';
+import { CommandAnswer, decode, entriesOf, type WholeRead } from '../batches/answers.js';
+import type { BatchOptions } from '../batches/batch.js';
 import type { ClientCore } from '../core.js';
 import { refuseRevision } from '../results.js';
 

@@ -6,7 +6,7 @@
 import type { Codec } from '../../api/codec.js';
 import type { Change, RevisionChanges } from '../../api/store.js';
 import type { EntryReader } from '../../protocol/entry.js';
-import { entryAt } from '../answers.js';
+import { entryAt } from '../batches/answers.js';
 
 /** A report of a node. */
 export interface SharedReport {

@@ -10,8 +10,8 @@ import { onAbort } from '../../api/call-deadline.js';
 import type { Hold } from '../../api/pages.js';
 import type { Clock, Timer } from '../../clock.js';
 import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
-import type { Routing } from '../routing.js';
-import type { ClientActor } from '../sender.js';
+import type { ClientActor } from '../batches/sender.js';
+import type { Routing } from '../routing/routing.js';
 
 export interface HoldParts {
   readonly actor: ClientActor;

@@ -4,8 +4,8 @@ import type { Clock } from '../../clock.js';
 import { clientFrame } from '../../protocol/frames.js';
 import { OrderedChannel } from '../../protocol/ordered-channel.js';
 import { encodeRequest, rowBytes, type WatchRow } from '../../protocol/watch-message.js';
-import type { Routing } from '../routing.js';
-import type { ClientActor } from '../sender.js';
+import type { ClientActor } from '../batches/sender.js';
+import type { Routing } from '../routing/routing.js';
 import type { ClientWatch } from './watch.js';
 
 export interface LinkParts {

@@ -5,8 +5,8 @@
 
 import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../../actor/space.js';
+import type { ClientLink } from '../../../client/batches/sender.js';
 import { EmbeddedClient } from '../../../client/embedded-client.js';
-import type { ClientLink } from '../../../client/sender.js';
 import type { Clock } from '../../../clock.js';
 import { isRaftError } from '../../../errors.js';
 import { createMemberTable, type Member } from '../../../member-table.js';

@@ -13,13 +13,13 @@
  * bytes and the same serial numbers, and is applied once (dissertation §6.3).
  */
 
-import { Attempts } from '../api/write-outcome.js';
-import type { FailedOutcome } from '../errors.js';
-import type { Prng } from '../prng.js';
-import { BatchWriter } from '../protocol/batch-writer.js';
-import { batchHeaderBytes } from '../protocol/command.js';
-import type { Consistency, RefusalReason } from '../protocol/frames.js';
-import type { NodeId } from '../raft/index.js';
+import { Attempts } from '../../api/write-outcome.js';
+import type { FailedOutcome } from '../../errors.js';
+import type { Prng } from '../../prng.js';
+import { BatchWriter } from '../../protocol/batch-writer.js';
+import { batchHeaderBytes } from '../../protocol/command.js';
+import type { Consistency, RefusalReason } from '../../protocol/frames.js';
+import type { NodeId } from '../../raft/index.js';
 
 export type Resolve = (value: unknown) => void;
 export type Reject = (reason: unknown) => void;

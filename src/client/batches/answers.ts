@@ -5,14 +5,14 @@
  * themselves what it means.
  */
 
-import { type Codec, codecs } from '../api/codec.js';
-import { keyText } from '../api/key-range.js';
-import type { Key, LeaseId, SetResult, StoreEntry } from '../api/store.js';
-import { unreadableAt } from '../api/stored-value.js';
-import { RaftError } from '../errors.js';
-import { invalidOption } from '../options.js';
-import type { AnswerReader } from '../protocol/answer.js';
-import type { ByteRange } from '../protocol/bytes.js';
+import { type Codec, codecs } from '../../api/codec.js';
+import { keyText } from '../../api/key-range.js';
+import type { Key, LeaseId, SetResult, StoreEntry } from '../../api/store.js';
+import { unreadableAt } from '../../api/stored-value.js';
+import { RaftError } from '../../errors.js';
+import { invalidOption } from '../../options.js';
+import type { AnswerReader } from '../../protocol/answer.js';
+import type { ByteRange } from '../../protocol/bytes.js';
 import {
   BatchReader,
   batchAlignment,
@@ -20,13 +20,13 @@ import {
   batchHeaderBytes,
   op,
   roundUp,
-} from '../protocol/command.js';
-import { EntryReader, isLeftOut } from '../protocol/entry.js';
-import { readHeaderBytes } from '../protocol/frames.js';
-import { type Outcome, outcome, outcomeName } from '../protocol/outcome.js';
-import { decodeValue, type Value } from '../protocol/value.js';
+} from '../../protocol/command.js';
+import { EntryReader, isLeftOut } from '../../protocol/entry.js';
+import { readHeaderBytes } from '../../protocol/frames.js';
+import { type Outcome, outcome, outcomeName } from '../../protocol/outcome.js';
+import { decodeValue, type Value } from '../../protocol/value.js';
+import { machineThrew, refusedForGood, resultLost, sessionExpired, storeFull } from '../failure.js';
 import type { Batch } from './batch.js';
-import { machineThrew, refusedForGood, resultLost, sessionExpired, storeFull } from './failure.js';
 
 /** How a command ended. */
 export class CommandAnswer {

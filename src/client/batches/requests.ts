@@ -9,27 +9,24 @@
  * deadline, an abort, the end of the client. When and where it is sent is left to the `Sender`.
  */
 
-import type { Frame } from '../actor/mailbox/mailbox.js';
-import { onAbort } from '../api/call-deadline.js';
-import { type Codec, codecs } from '../api/codec.js';
-import { stopped } from '../api/refusal.js';
-import { failureOf, outcomeSaidBy, type Settle } from '../api/write-outcome.js';
-import { type Clock, systemClock, type Timer } from '../clock.js';
-import type { FailedOutcome } from '../errors.js';
-import { Prng } from '../prng.js';
-import { AnswerReader } from '../protocol/answer.js';
-import type { ByteRange } from '../protocol/bytes.js';
+import type { Frame } from '../../actor/mailbox/mailbox.js';
+import { onAbort } from '../../api/call-deadline.js';
+import { type Codec, codecs } from '../../api/codec.js';
+import { stopped } from '../../api/refusal.js';
+import { failureOf, outcomeSaidBy, type Settle } from '../../api/write-outcome.js';
+import { type Clock, systemClock, type Timer } from '../../clock.js';
+import type { FailedOutcome } from '../../errors.js';
+import { Prng } from '../../prng.js';
+import { AnswerReader } from '../../protocol/answer.js';
+import type { ByteRange } from '../../protocol/bytes.js';
 import {
   clientFrame,
   leaderHintBytes,
   partHeaderBytes,
   refusalBytes,
   refusalReason,
-} from '../protocol/frames.js';
-import { answerReads, answerRegistration, answerWrites, dropReads } from './answers.js';
-import { type Batch, ClientRoute, Fragments, type LastWord } from './batch.js';
-import { BatchPool } from './batch-pool.js';
-import type { ClientCounters } from './client.js';
+} from '../../protocol/frames.js';
+import type { ClientCounters } from '../client.js';
 import {
   majorityLost,
   namesFull,
@@ -38,13 +35,16 @@ import {
   refusedForGood,
   sessionExpired,
   timedOut,
-} from './failure.js';
-import type { FailureBoard, NodeFailure } from './failure-board.js';
-import { type ResolvedClientOptions, resolveClientOptions } from './options.js';
-import { Routing } from './routing.js';
+} from '../failure.js';
+import { type ResolvedClientOptions, resolveClientOptions } from '../options.js';
+import type { FailureBoard, NodeFailure } from '../routing/failure-board.js';
+import { Routing } from '../routing/routing.js';
+import type { ClientSetup } from '../setup.js';
+import { answerReads, answerRegistration, answerWrites, dropReads } from './answers.js';
+import { type Batch, ClientRoute, Fragments, type LastWord } from './batch.js';
+import { BatchPool } from './batch-pool.js';
 import { type ClientActor, Sender, type SenderReport } from './sender.js';
 import { type ClaimSender, settleCall } from './settlement.js';
-import type { ClientSetup } from './setup.js';
 
 /** What a client does beside its calls: watches, and holds of the history. */
 export interface Background {

@@ -9,14 +9,16 @@
  * and never calls `Requests`: what that has to know is in the reports that `send` and `pumpAll`
  * return.
  */
-import type { Lane, Refusal } from '../actor/mailbox/link.js';
-import type { Mailbox } from '../actor/mailbox/mailbox.js';
-import type { ActorId, Space } from '../actor/space.js';
-import type { Clock } from '../clock.js';
-import type { Prng } from '../prng.js';
-import { bytesIn, viewOf } from '../protocol/bytes.js';
-import { op, stampBatch } from '../protocol/command.js';
-import { clientFrame, type RefusalReason, readHeaderBytes } from '../protocol/frames.js';
+import type { Lane, Refusal } from '../../actor/mailbox/link.js';
+import type { Mailbox } from '../../actor/mailbox/mailbox.js';
+import type { ActorId, Space } from '../../actor/space.js';
+import type { Clock } from '../../clock.js';
+import type { Prng } from '../../prng.js';
+import { bytesIn, viewOf } from '../../protocol/bytes.js';
+import { op, stampBatch } from '../../protocol/command.js';
+import { clientFrame, type RefusalReason, readHeaderBytes } from '../../protocol/frames.js';
+import { nodeDown, tooLarge } from '../failure.js';
+import type { Routing } from '../routing/routing.js';
 import {
   type Batch,
   batchOfOne,
@@ -26,8 +28,6 @@ import {
   unstamped,
   type WaitingBatches,
 } from './batch.js';
-import { nodeDown, tooLarge } from './failure.js';
-import type { Routing } from './routing.js';
 
 /** What a client needs from the actor that it lives in. */
 export interface ClientActor {

@@ -1,7 +1,7 @@
 /** The routes of a client: to the leader or to one node, and for a named session or for none. */
-import { unknownNode } from '../options.js';
-import type { ClientRoute } from './batch.js';
-import type { Requests } from './requests.js';
+import { unknownNode } from '../../options.js';
+import type { ClientRoute } from '../batches/batch.js';
+import type { Requests } from '../batches/requests.js';
 
 /**
  * Routes of named sessions that are kept. A program may name a session for each order. A name that

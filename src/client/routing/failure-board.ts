@@ -1,7 +1,7 @@
 /** The nodes that have failed for good, in memory that all clients share. */
-import type { MemberTable } from '../member-table.js';
-import type { NodeId } from '../raft/index.js';
-import { hasQuorum } from '../raft/quorum.js';
+import type { MemberTable } from '../../member-table.js';
+import type { NodeId } from '../../raft/index.js';
+import { hasQuorum } from '../../raft/quorum.js';
 
 /** Why a node stays down. */
 export interface NodeFailure {

@@ -5,13 +5,13 @@
  * answer. If not, they never will do it, even if it still arrives.
  */
 
-import { failureOf } from '../api/write-outcome.js';
-import type { Settled } from '../errors.js';
-import { op } from '../protocol/command.js';
-import { outcome } from '../protocol/outcome.js';
+import { failureOf } from '../../api/write-outcome.js';
+import type { Settled } from '../../errors.js';
+import { op } from '../../protocol/command.js';
+import { outcome } from '../../protocol/outcome.js';
+import { sessionExpired } from '../failure.js';
 import type { CommandAnswer } from './answers.js';
 import { type Batch, batchOfOne } from './batch.js';
-import { sessionExpired } from './failure.js';
 
 /** What a claim needs of its client. */
 export interface ClaimSender {

@@ -7,18 +7,18 @@
  * when a call has other options. So batches leave in the order of their calls.
  */
 import { tracingChannel } from 'node:diagnostics_channel';
-import { keyText } from '../api/key-range.js';
-import { stopped } from '../api/refusal.js';
-import type { Key } from '../api/store.js';
-import { failureOf } from '../api/write-outcome.js';
-import { invalidOption } from '../options.js';
-import { BatchWriter } from '../protocol/batch-writer.js';
-import { batchHeaderBytes, op, opName } from '../protocol/command.js';
-import { commandsMaxOf } from '../protocol/custom-machine.js';
-import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
-import type { Value } from '../protocol/value.js';
+import { keyText } from '../../api/key-range.js';
+import { stopped } from '../../api/refusal.js';
+import type { Key } from '../../api/store.js';
+import { failureOf } from '../../api/write-outcome.js';
+import { invalidOption } from '../../options.js';
+import { BatchWriter } from '../../protocol/batch-writer.js';
+import { batchHeaderBytes, op, opName } from '../../protocol/command.js';
+import { commandsMaxOf } from '../../protocol/custom-machine.js';
+import { consistencyCode, readHeaderBytes } from '../../protocol/frames.js';
+import type { Value } from '../../protocol/value.js';
+import { overloaded, tooLarge } from '../failure.js';
 import { Batch, type BatchOptions, type Reject, type Resolve, unstamped } from './batch.js';
-import { overloaded, tooLarge } from './failure.js';
 import type { Requests } from './requests.js';
 
 // The executor runs within `new Promise`. One executor for all saves a closure for each call.

@@ -7,9 +7,9 @@
  * reached.
  */
 
-import type { ActorId, Space } from '../actor/space.js';
-import type { Member, MemberTable } from '../member-table.js';
-import { noActor } from '../protocol/frames.js';
+import type { ActorId, Space } from '../../actor/space.js';
+import type { Member, MemberTable } from '../../member-table.js';
+import { noActor } from '../../protocol/frames.js';
 
 /** A node that did not answer gets no requests for this long. Then one batch tries it again. */
 const suspectMs = 1_000;
