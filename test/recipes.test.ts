@@ -10,6 +10,7 @@ import test, { type ExecutionContext } from 'ava';
 import { createCluster, type Store } from '../src/index.js';
 import { directoryOf } from './directory.js';
 import { exampleFiles } from './markdown.js';
+import { soak } from './soak.js';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const recipes = readFileSync(join(root, 'docs/guide/recipes.md'), 'utf8');
@@ -67,7 +68,7 @@ test('every example that is a file has a test that runs it', (t) => {
   ]);
 });
 
-test.serial('the HTTP server keeps a session over a restart, and ends at SIGTERM', async (t) => {
+soak('the HTTP server keeps a session over a restart, and ends at SIGTERM', async (t) => {
   const project = projectOf(t);
   const first = await serve(t, project);
   const response = await first.visit();
@@ -81,7 +82,7 @@ test.serial('the HTTP server keeps a session over a restart, and ends at SIGTERM
   t.is(await second.stop(), 0);
 });
 
-test.serial('the pool counts every visit, and ends with the error of a job', async (t) => {
+soak('the pool counts every visit, and ends with the error of a job', async (t) => {
   const project = projectOf(t);
   t.is(await node(project, 'main.mjs'), 'hits/ 2\nhits/about 1\n');
 
@@ -90,7 +91,7 @@ test.serial('the pool counts every visit, and ends with the error of a job', asy
   await t.throwsAsync(node(project, 'main.mjs'), { code: 1, message: /no way/ });
 });
 
-test.serial('the test suite passes under ava', async (t) => {
+soak('the test suite passes under ava', async (t) => {
   const ava = join(root, 'node_modules/.bin/ava');
 
   t.regex(await node(projectOf(t), ava, 'bank.test.mjs'), /1 test passed/);

@@ -13,7 +13,7 @@ async function filled(): Promise<Simulated> {
   return cluster;
 }
 
-test('gets that travel together are answered a few at a time, each with its value', async (t) => {
+soak('gets that travel together are answered a few at a time, each with its value', async (t) => {
   using cluster = await filled();
   const { reader } = cluster;
   const { attempts } = reader.counters;
@@ -98,7 +98,7 @@ test('a thread with many locks finds the one that was broken while it heard noth
   );
 });
 
-test('a request that fits still does when its keys are asked for at a revision', async (t) => {
+soak('a request that fits still does when its keys are asked for at a revision', async (t) => {
   using cluster = await filled();
   const absent = Array.from({ length: 220 }, (_, at) => `${at}`);
 

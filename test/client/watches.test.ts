@@ -16,7 +16,7 @@ async function valuesOf(watch: AsyncIterator<RevisionChanges>, count: number): P
   return values;
 }
 
-test('a watch that keeps reading gets a burst that is longer than the history', async (t) => {
+soak('a watch that keeps reading gets a burst that is longer than the history', async (t) => {
   using cluster = new Simulated({ historyBytes: 64 * kibi });
   const values = valuesOf(cluster.reader.watch({ prefix: 'item/' }), 12);
 

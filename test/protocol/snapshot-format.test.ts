@@ -120,7 +120,7 @@ function isSnapshotOfItsMoment(before: Step[], after: Step[]): void {
 test('a snapshot is the state at its beginning, whatever is applied between its pieces', (t) => {
   const property = fc.property(steps, steps, isSnapshotOfItsMoment);
 
-  t.notThrows(() => fc.assert(property, { numRuns: times(100, 1_000) }));
+  t.notThrows(() => fc.assert(property, { numRuns: times(20, 1_000) }));
 });
 
 test('a digest in the middle of a snapshot leaves the snapshot as it is', (t) => {

@@ -5,7 +5,7 @@
  */
 import test from 'ava';
 import fc from 'fast-check';
-import { sized, times } from '../soak.js';
+import { sized, soak, times } from '../soak.js';
 import { TestNetwork } from './harness/network.js';
 import {
   type Outcome,
@@ -149,7 +149,7 @@ test('the histories are worth something: commits, reads, many terms', (t) => {
   t.true(readsServed > 100, `${readsServed} reads`);
 });
 
-test('after any faulty run all converge without a write (openraft liveness.rs)', (t) => {
+soak('after any faulty run all converge without a write (openraft liveness.rs)', (t) => {
   for (let seed = 0; seed < 20; seed += 1) {
     const outcome: Outcome = runTurmoil({
       seed: 8500 + seed,
@@ -174,40 +174,43 @@ test('after any faulty run all converge without a write (openraft liveness.rs)',
   }
 });
 
-test('a connected majority is enough, the others cut off or dead (tigerbeetle random core)', (t) => {
-  for (let seed = 0; seed < 20; seed += 1) {
-    const { net } = runTurmoil({
-      seed: 8700 + seed,
-      size: 5,
-      steps: 100,
-      faultRates: { loss: 0.2, duplication: 0.1, reorder: 0.2 },
-      crash: 0.05,
-      cut: 0.2,
-    });
-    net.heal();
-    const all = [...net.nodes.values()];
-    const core = all.filter(({ id }) => net.prng.next() < 0.7 || id > 'n3').slice(0, 3);
-    while (core.length < 3) core.push(...all.filter((node) => !core.includes(node)).slice(0, 1));
-    for (const node of all) {
-      if (core.includes(node)) {
-        if (!node.isRunning) node.restart();
-      } else if (net.prng.next() < 0.5) {
-        node.crash();
-      } else {
-        net.isolate(node.id);
+soak(
+  'a connected majority is enough, the others cut off or dead (tigerbeetle random core)',
+  (t) => {
+    for (let seed = 0; seed < 20; seed += 1) {
+      const { net } = runTurmoil({
+        seed: 8700 + seed,
+        size: 5,
+        steps: 100,
+        faultRates: { loss: 0.2, duplication: 0.1, reorder: 0.2 },
+        crash: 0.05,
+        cut: 0.2,
+      });
+      net.heal();
+      const all = [...net.nodes.values()];
+      const core = all.filter(({ id }) => net.prng.next() < 0.7 || id > 'n3').slice(0, 3);
+      while (core.length < 3) core.push(...all.filter((node) => !core.includes(node)).slice(0, 1));
+      for (const node of all) {
+        if (core.includes(node)) {
+          if (!node.isRunning) node.restart();
+        } else if (net.prng.next() < 0.5) {
+          node.crash();
+        } else {
+          net.isolate(node.id);
+        }
       }
+
+      const leads = () => core.find(({ raft }) => raft.role === 'leader');
+      net.until(() => leads() !== undefined && core.includes(net.leader ?? net.node('n1')), 120);
+      const head = leads();
+      if (head === undefined) return t.fail();
+      net.propose(head.id, 'finished');
+      net.tick(6);
+
+      for (const node of core) t.is(node.texts.at(-1), 'finished', `seed ${seed}, ${node.id}`);
     }
-
-    const leads = () => core.find(({ raft }) => raft.role === 'leader');
-    net.until(() => leads() !== undefined && core.includes(net.leader ?? net.node('n1')), 120);
-    const head = leads();
-    if (head === undefined) return t.fail();
-    net.propose(head.id, 'finished');
-    net.tick(6);
-
-    for (const node of core) t.is(node.texts.at(-1), 'finished', `seed ${seed}, ${node.id}`);
-  }
-});
+  },
+);
 
 test('the tail of a deposed leader never appears (MIT raft TestRejoin3B), 20 seeds', (t) => {
   for (let seed = 0; seed < 20; seed += 1) {

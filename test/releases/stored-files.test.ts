@@ -6,6 +6,7 @@ import test from 'ava';
 import { type ClusterOptions, createCluster } from '../../src/index.js';
 import { lockDirectory } from '../../src/storage/directory/directory-lock.js';
 import { damageLog } from '../directory.js';
+import { soak } from '../soak.js';
 import { bytesIn, contentsOf, listMachine, unpack } from './fixtures/stored.js';
 
 const machine = { stateMachine: listMachine };
@@ -61,7 +62,7 @@ test.serial('a cas finds the values that the first release has stored', async (t
   t.is(await cluster.get('undefined 1'), 'was missing');
 });
 
-test.serial('a lost node does not hinder the upgrade, and stays down', async (t) => {
+soak('a lost node does not hinder the upgrade, and stays down', async (t) => {
   const { dataDir, expected } = unpack(t, '015d181-killed');
   rmSync(join(dataDir, 'n2'), { recursive: true });
 
@@ -71,7 +72,7 @@ test.serial('a lost node does not hinder the upgrade, and stays down', async (t)
   await t.throwsAsync(cluster.restart('n2'), { code: 'RAFT_STORAGE_LOST' });
 });
 
-test.serial('a node with a damaged log gets the upgraded log of the others', async (t) => {
+soak('a node with a damaged log gets the upgraded log of the others', async (t) => {
   const { dataDir, expected } = unpack(t, '015d181-killed');
   damageLog(join(dataDir, 'n3'));
 
@@ -81,7 +82,7 @@ test.serial('a node with a damaged log gets the upgraded log of the others', asy
   t.deepEqual(await contentsOf(cluster), expected);
 });
 
-test.serial('a node that was away during the upgrade joins the running cluster', async (t) => {
+soak('a node that was away during the upgrade joins the running cluster', async (t) => {
   const { folder, dataDir, expected } = unpack(t, '015d181-killed');
   renameSync(join(dataDir, 'n1'), join(folder, 'away'));
   await using cluster = await createCluster({ dataDir });
@@ -136,24 +137,21 @@ test.serial('without a majority of sound nodes nothing is upgraded', async (t) =
   t.deepEqual(bytesIn(dataDir), before);
 });
 
-test.serial(
-  'a directory that the first release holds is not upgraded until it lets go',
-  async (t) => {
-    const { dataDir, expected } = unpack(t, '015d181-closed');
-    const lock = join(dataDir, 'n2', 'holder-7.lock');
-    writeFileSync(lock, JSON.stringify({ host: hostname(), pid: process.pid }));
-    const before = bytesIn(dataDir);
+soak('a directory that the first release holds is not upgraded until it lets go', async (t) => {
+  const { dataDir, expected } = unpack(t, '015d181-closed');
+  const lock = join(dataDir, 'n2', 'holder-7.lock');
+  writeFileSync(lock, JSON.stringify({ host: hostname(), pid: process.pid }));
+  const before = bytesIn(dataDir);
 
-    await t.throwsAsync(createCluster({ dataDir }), { code: 'RAFT_STORAGE_LOCKED' });
-    t.deepEqual(bytesIn(dataDir), before);
+  await t.throwsAsync(createCluster({ dataDir }), { code: 'RAFT_STORAGE_LOCKED' });
+  t.deepEqual(bytesIn(dataDir), before);
 
-    writeFileSync(lock, '');
-    {
-      using _own = await lockDirectory(join(dataDir, 'n2'));
-      const next = readFileSync(join(dataDir, 'n2', 'holder-8.lock'), 'utf8');
-      t.like(JSON.parse(next), { host: hostname(), pid: process.pid });
-    }
-    await using cluster = await createCluster({ dataDir });
-    t.deepEqual(await contentsOf(cluster), expected);
-  },
-);
+  writeFileSync(lock, '');
+  {
+    using _own = await lockDirectory(join(dataDir, 'n2'));
+    const next = readFileSync(join(dataDir, 'n2', 'holder-8.lock'), 'utf8');
+    t.like(JSON.parse(next), { host: hostname(), pid: process.pid });
+  }
+  await using cluster = await createCluster({ dataDir });
+  t.deepEqual(await contentsOf(cluster), expected);
+});

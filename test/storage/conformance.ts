@@ -8,7 +8,7 @@ import test, { type ExecutionContext } from 'ava';
 import fc from 'fast-check';
 import type { Storage } from '../../src/storage/index.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
-import { times } from '../soak.js';
+import { sized, times } from '../soak.js';
 import { makeEntry, observe, perform, StorageModel, steps } from './model.js';
 
 /** The least that the place under test must hold. It may hold more. */
@@ -450,7 +450,7 @@ function testLimits(name: string, create: CreatePlace): void {
 }
 
 function testAgainstModel(name: string, create: CreatePlace): void {
-  test(`${name}: any steps and restarts leave what a plain array would hold`, (t) => {
+  sized(`${name}: any steps and restarts leave what a plain array would hold`, (t) => {
     const property = fc.property(steps, fc.nat(7), (list, restartEvery) => {
       const place = create(tight);
       const model = new StorageModel();
@@ -462,6 +462,6 @@ function testAgainstModel(name: string, create: CreatePlace): void {
       }
       t.deepEqual(observe(place.open()), model.observe());
     });
-    t.notThrows(() => fc.assert(property, { numRuns: times(75, 300) }));
+    t.notThrows(() => fc.assert(property, { numRuns: times(20, 300) }));
   });
 }

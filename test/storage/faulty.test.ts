@@ -8,7 +8,7 @@ import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { Prng } from '../../src/prng.js';
 import { type DiskFaults, FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
-import { times } from '../soak.js';
+import { sized, soak, times } from '../soak.js';
 import { testConformance } from './conformance.js';
 import {
   endlessStorage,
@@ -110,11 +110,12 @@ const kinds: readonly [string, DiskFaults][] = [
   ['all that is loud', { errorChance: 0.01, fullChance: 0.01, stallChance: 0.1 }],
 ];
 
-const numRuns = times(60, 400);
+const numRuns = times(100, 400);
 const enough = numRuns / 20;
 
 for (const [name, faults] of kinds) {
-  test(`${name}: what was acknowledged is found again, or its loss is reported`, (t) => {
+  const register = name === 'EIO' || name === 'flipped bits' ? sized : soak;
+  register(`${name}: what was acknowledged is found again, or its loss is reported`, (t) => {
     const counts = { failed: 0, corrupt: 0, sound: 0 };
     const property = fc.property(steps, fc.nat(), (list, seed) => {
       const disk = new SimulatedDisk();

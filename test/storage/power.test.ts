@@ -122,8 +122,8 @@ for (const survival of ['none', 'all', 'some'] as const) {
       },
     );
 
-    t.notThrows(() => fc.assert(property, { numRuns: times(20, 60) }));
-    t.true(cutsSeen > times(300, 1_000), `${cutsSeen} cuts`);
+    t.notThrows(() => fc.assert(property, { numRuns: times(8, 60) }));
+    t.true(cutsSeen > times(20, 1_000), `${cutsSeen} cuts`);
   });
 }
 

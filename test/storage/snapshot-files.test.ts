@@ -5,6 +5,7 @@ import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { openFileStorage, type Storage, verifyLog } from '../../src/storage/index.js';
 import { snapshotPath } from '../../src/storage/snapshot/snapshot-files.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
+import { times } from '../soak.js';
 import { makeEntry } from './model.js';
 
 const options = {
@@ -82,7 +83,7 @@ test('a snapshot with a bit flipped anywhere is not believed (pitfall 38)', (t) 
     flipped.damage(newest, at, 1 << bit);
     return beginning(flipped) === (isChecked(at) ? '20 with 20' : '30 with 30');
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 1_000 }));
+  t.notThrows(() => fc.assert(property, { numRuns: times(200, 1_000) }));
 });
 
 test('the snapshot of another directory is not believed, and is named', (t) => {

@@ -67,7 +67,7 @@ sized('records hold what a Map held after each revision, whatever is done in whi
     }
   });
 
-  t.notThrows(() => fc.assert(property, { numRuns: times(8, 150), includeErrorInReport: true }));
+  t.notThrows(() => fc.assert(property, { numRuns: times(4, 150), includeErrorInReport: true }));
 });
 
 test('keys that differ in one bit, in their length or in their last byte are different keys', (t) => {

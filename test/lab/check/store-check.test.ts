@@ -208,7 +208,7 @@ sized(
   'the check agrees with one that tries every order, on small histories that may be wrong',
   (t) => {
     const counts = { agreed: 0, illegal: 0, missed: 0 };
-    for (let seed = 0; seed < times(1_000, 20_000); seed += 1) {
+    for (let seed = 0; seed < times(400, 20_000); seed += 1) {
       const prng = new Prng(seed);
       const shape = {
         processes: prng.int(2, 4),
