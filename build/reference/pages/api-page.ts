@@ -1,7 +1,15 @@
 /** A page of functions and types. */
 import { limitTables } from '../options/tables.js';
 import type { Declaration, Inheritance } from '../types/model.js';
-import { entriesOf, isOptions, type Layout, membersBelow, type Page } from './layout.js';
+import {
+  entriesOf,
+  isDeprecated,
+  isOptions,
+  type Layout,
+  leftovers,
+  membersBelow,
+  type Page,
+} from './layout.js';
 import { Links } from './links.js';
 import { anchorOf, blocks, code, heading, list } from './markdown.js';
 import {
@@ -27,8 +35,8 @@ export function apiPage(page: Page, layout: Layout, report: Writer['report']): s
     linked(page.introduction, links),
     prose(opening, links),
     list([
-      ...chapters.map((chapter) => contentsLine(/^## (.*)/.exec(chapter)?.[1] ?? '', [])),
-      ...sections.map(({ title, items }) => contentsLine(title, items)),
+      ...chapters.map((chapter) => contentsLine(/^## (.*)/.exec(chapter)?.[1] ?? '', [], links)),
+      ...sections.map(({ title, items }) => contentsLine(title, items, links)),
     ]),
     chapters.map((chapter) => prose(chapter, links)),
     sections.flatMap(({ title, introduction = '', items }) => [
@@ -45,15 +53,11 @@ export function apiPage(page: Page, layout: Layout, report: Writer['report']): s
   );
 }
 
-/** A section with its items. Those of the last one are too many, and are reached by links. */
-function contentsLine(title: string, items: readonly Item[]): string {
-  const names = items.map((item) => {
-    return `[${code((item.member ?? item.declaration).name)}](#${anchorOf(titleOf(item))})`;
-  });
+/** A section with its items. Those that the outline does not name are reached by other links. */
+function contentsLine(title: string, items: readonly Item[], links: Links): string {
   const section = `[${title}](#${anchorOf(title)})`;
-  return title === 'Other types' || items.length === 0
-    ? section
-    : `${section}: ${names.join(', ')}`;
+  if (items.length === 0 || leftovers.includes(title)) return section;
+  return `${section}: ${items.map((item) => links.item(item)).join(', ')}`;
 }
 
 interface Place {
@@ -68,7 +72,7 @@ function declarationBody(declaration: Declaration, place: Place, writer: Writer)
   const fields = members.filter((member) => member.signature === undefined);
   const methods = members.filter((member) => member.signature !== undefined);
   return blocks(
-    type.length > 0 ? list([`Type: ${writer.links.type(type)}`]) : '',
+    type.length > 0 && !isDeprecated(declaration) ? list([`Type: ${writer.links.type(type)}`]) : '',
     described(declaration, writer),
     notesOn(declaration, place).join(' '),
     isOptions(declaration)

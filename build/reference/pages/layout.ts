@@ -9,7 +9,7 @@ export interface Section extends Omit<SectionOutline, 'items'> {
 }
 
 export interface Page extends Omit<PageOutline, 'sections'> {
-  /** The last one has the types that the outline does not name. */
+  /** The last ones have the types that the outline does not name. */
   readonly sections: readonly Section[];
 }
 
@@ -18,12 +18,18 @@ export interface Layout {
   readonly pages: readonly Page[];
 }
 
+/** The titles of the sections that end each page. */
+export const leftovers: readonly string[] = ['Other types', 'Deprecated names'];
+
 export function layOut(library: Library): Layout {
   const pages = outline.map((page): Page => {
     const sections = page.sections.map((section) => {
       return { ...section, items: section.items.map((path) => itemAt(path, page, library)) };
     });
-    return { ...page, sections: [...sections, { title: 'Other types', items: [] }] };
+    return {
+      ...page,
+      sections: [...sections, ...leftovers.map((title) => ({ title, items: [] }))],
+    };
   });
   const layout = { library, pages };
   const placed = new Set(itemsOf(pages).flatMap((one) => (one.member ? [] : one.declaration.key)));
@@ -32,7 +38,7 @@ export function layOut(library: Library): Layout {
     placed.add(key);
     const declaration = library.declarations.get(key) as Declaration;
     const home = homeOf(declaration, page, layout);
-    home.sections.at(-1)?.items.push({ declaration });
+    home.sections.at(isDeprecated(declaration) ? -1 : -2)?.items.push({ declaration });
     follow({ declaration }, home);
   };
   const follow = (item: Item, page: Page): void => {
@@ -44,8 +50,8 @@ export function layOut(library: Library): Layout {
   for (const page of pages) {
     for (const key of library.entries.get(page.entry)?.exports.values() ?? []) place(key, page);
   }
-  for (const { sections } of pages) {
-    sections.at(-1)?.items.sort((a, b) => (a.declaration.name < b.declaration.name ? -1 : 1));
+  for (const { items } of pages.flatMap(({ sections }) => sections.slice(-leftovers.length))) {
+    items.sort((a, b) => (a.declaration.name < b.declaration.name ? -1 : 1));
   }
   return layout;
 }
@@ -64,6 +70,10 @@ export function itemsOf(pages: readonly Page[]): Item[] {
 export function entriesOf({ key }: Declaration, { entries }: Library): string[] {
   const exporters = [...entries].filter(([, { exports }]) => [...exports.values()].includes(key));
   return exporters.map(([name]) => name);
+}
+
+export function isDeprecated({ doc }: Declaration): boolean {
+  return doc.startsWith('@deprecated');
 }
 
 /** Whether a program writes objects of this type to configure something. */

@@ -1,32 +1,36 @@
 /** The links of one page to the types and methods of all pages. */
 import { plainText, type TypeText } from '../types/model.js';
-import { itemsOf, type Layout, membersBelow, type Page } from './layout.js';
+import { type Layout, membersBelow, type Page } from './layout.js';
 import { anchorOf, code } from './markdown.js';
 import { type Item, receiverOf, titleOf } from './titles.js';
+
+/** Bars, commas and spaces beside a link stay outside of the code span. */
+const joints = /^( \| | & |,? ?)(.*?)( \| | & | ?)$/;
 
 export class Links {
   readonly #byKey = new Map<string, string>();
   readonly #byName = new Map<string, string>();
 
+  /** `here` is the page that the links stand on, unless it has no types. */
   constructor(layout: Layout, here: Page | undefined) {
     // Two entries may export one name. The page's own entry comes last, so it wins.
-    const isOwn = (page: Page): number => Number(page.entry === here?.entry);
+    const isOwn = (page: Page): number => Number(page.entry === (here?.entry ?? 'balsa'));
     for (const page of layout.pages.toSorted((a, b) => isOwn(a) - isOwn(b))) {
-      const targetOf = (item: Item): string =>
-        `${page === here ? '' : page.file}#${anchorOf(titleOf(item))}`;
-      for (const item of itemsOf([page])) {
+      for (const [item, anchor] of anchorsOf(page, layout)) {
+        const target = `${page === here ? '' : page.file}#${anchor}`;
         const { declaration, member } = item;
-        const methods = membersBelow(declaration, layout).filter(({ signature }) => signature);
-        for (const one of member ? [member] : methods) {
-          const target = targetOf({ declaration, member: one });
-          this.#byName.set(`${declaration.name}.${one.name}`, target);
-          this.#byName.set(`${receiverOf(declaration)}.${one.name}`, target);
-        }
-        if (member !== undefined) continue;
-        this.#byKey.set(declaration.key, targetOf(item));
-        if (isOwn(page)) this.#byName.set(declaration.name, targetOf(item));
+        this.#byKey.set(keyOf(item), target);
+        if (member !== undefined) {
+          this.#byName.set(`${declaration.name}.${member.name}`, target);
+          this.#byName.set(`${receiverOf(declaration)}.${member.name}`, target);
+        } else if (isOwn(page)) this.#byName.set(declaration.name, target);
       }
     }
+  }
+
+  /** The name of an item, as a link to its heading. */
+  item(item: Item): string {
+    return `[${code((item.member ?? item.declaration).name)}](${this.#byKey.get(keyOf(item))})`;
   }
 
   /** Where a name in a docstring leads: `Store`, `Store.get` or `store.get()`. */
@@ -36,16 +40,39 @@ export class Links {
 
   /** A type, with a link at each name that has a heading. */
   type(type: TypeText): string {
+    if (type.every((piece) => typeof piece === 'string')) return code(plainText(type));
     const pieces = type.map((piece) => {
-      if (typeof piece === 'string') {
-        const [, before = '', text = '', after = ''] =
-          /^( \| | & |,? ?)(.*?)( \| | & | ?)$/.exec(piece) ?? [];
-        return text === '' ? piece : `${before}${code(text)}${after}`;
-      }
-      return `[${code(piece.name)}](${this.#byKey.get(piece.key)})`;
+      if (typeof piece !== 'string') return `[${code(piece.name)}](${this.#byKey.get(piece.key)})`;
+      const [, before = '', text = '', after = ''] = joints.exec(piece) ?? [];
+      return text === '' ? piece : `${before}${code(text)}${after}`;
     });
-    return type.some((piece) => typeof piece !== 'string')
-      ? pieces.join('')
-      : code(plainText(type));
+    return pieces.join('');
+  }
+}
+
+function keyOf({ declaration, member }: Item): string {
+  return member ? `${declaration.key}.${member.name}` : declaration.key;
+}
+
+/** `cluster.status()` and `ClusterStatus` would have one anchor. GitHub numbers the later ones. */
+function* anchorsOf(page: Page, layout: Layout): Generator<readonly [Item, string]> {
+  const counts = new Map<string, number>();
+  const next = (title: string): string => {
+    const anchor = anchorOf(title);
+    const count = counts.get(anchor) ?? 0;
+    counts.set(anchor, count + 1);
+    return count === 0 ? anchor : `${anchor}-${count}`;
+  };
+  next(page.title);
+  for (const { title, items } of page.sections) {
+    next(title);
+    for (const item of items) {
+      yield [item, next(titleOf(item))];
+      const { declaration } = item;
+      for (const member of item.member ? [] : membersBelow(declaration, layout)) {
+        if (member.signature)
+          yield [{ declaration, member }, next(titleOf({ declaration, member }))];
+      }
+    }
   }
 }

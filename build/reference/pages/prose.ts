@@ -19,7 +19,9 @@ export function prose(doc: string, links: Links): string {
 
 function paragraph(text: string, links: Links): string {
   if (text.startsWith('    ')) return fenced('text', text.replace(/^ {4}/gm, ''));
-  return linked(escaped(text.replace(/\n(?!- |\d\. )\s*/g, ' ')), links);
+  const lines = text.replace(/\n(?!- |\d\. )\s*/g, ' ');
+  // A pointer into the source is of no use to a reader of the package.
+  return linked(escaped(lines.replace(/ \((?:see )?`[\w/-]+\.ts`\)/g, '')), links);
 }
 
 /** Links error codes, the names of types, and other pages. */
