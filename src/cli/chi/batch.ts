@@ -23,7 +23,7 @@ const options = {
     }),
   ),
   timeout: setting('seconds for one run', decimal({ min: 0.1, max: 86_400, default: 120 })),
-  seed: setting('of run 1 of each script; run n adds n - 1', optional(clusterSeed)),
+  seed: setting('the seed of run 1 of each script; run n adds n - 1', optional(clusterSeed)),
   virtualTime: setting('simulate the nodes on one thread; a run takes milliseconds', flag(false)),
   transcripts: setting('store the output of every run', optional(text('a folder'))),
   junit: setting("write a report in JUnit's XML", optional(text('a file'))),

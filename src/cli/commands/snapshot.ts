@@ -37,7 +37,7 @@ const exportCommand = define({
     'write. If another process runs it, the file has the newest state that a node has saved. ' +
     'That process can export all of it: cluster.exportSnapshot(file).',
   words: { '<file>': 'the file to write or to replace' },
-  options: { dataDir: setting('of the cluster', text('a directory')) },
+  options: { dataDir: setting('where the cluster has its data', text('a directory')) },
   run: async ({ dataDir }, { stdout }, file: string) => {
     stdout.write(`${await exportFrom(dataDir, file)}\n`);
   },
@@ -52,7 +52,7 @@ const importCommand = define({
     '--replace, a closed cluster in the directory gets that state, and loses its own.',
   words: { '<file>': 'a file that was exported' },
   options: {
-    dataDir: setting('of the new cluster; it may be missing', text('a directory')),
+    dataDir: setting('where the new cluster gets its data; it may be missing', text('a directory')),
     nodes: setting('nodes of the new cluster', clusterSize),
     replace: setting(
       'replace the state of a cluster that is there; it keeps its nodes',

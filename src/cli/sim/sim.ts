@@ -36,7 +36,7 @@ const seedRange: Option<SeedRange> = {
 };
 
 const options = {
-  seeds: setting(`by default ${freshSeeds} new ones`, optional(seedRange)),
+  seeds: setting(`the seeds to run, by default ${freshSeeds} new ones`, optional(seedRange)),
   parallel: setting(
     'threads',
     whole({

@@ -44,9 +44,9 @@ const options = {
   clients: setting('clients, each with one call at a time', whole({ min: 1, max: 64, default: 8 })),
   seconds: setting('how long the faults go on', decimal({ min: 0.1, max: 86_400, default: 10 })),
   nemesis: setting(
-    'faults',
+    'the faults to inject, by default all',
     optional<readonly NemesisName[]>({
-      expected: 'all (the default), none, or a list with commas; see below',
+      expected: 'all, none, or a list with commas; see below',
       accept: (names, option) => parseNemesis(option, String(names)),
     }),
   ),
