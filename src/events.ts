@@ -51,8 +51,8 @@ export interface EventSource<E extends TaggedEvent> {
   /**
    * Resolves to the next event of `kind`.
    *
-   * Rejects with the reason of `signal` when aborted, with the reason of `close` when the source
-   * ends first, with what `when` throws, and with `RAFT_INVALID_OPTION`. Leaves no listener behind,
+   * Rejects with the reason of `signal` when aborted, with `RAFT_STOPPED` when a cluster closes
+   * first, with what `when` throws, and with `RAFT_INVALID_OPTION`. Leaves no listener behind,
    * however it ends.
    */
   once<K extends E['kind']>(kind: K, options?: OnceOptions<EventOf<E, K>>): Promise<EventOf<E, K>>;

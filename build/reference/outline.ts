@@ -5,7 +5,6 @@
 
 export interface SectionOutline {
   readonly title: string;
-  readonly introduction?: string;
   /** Functions, types and members, such as `Store.get`. */
   readonly items: readonly string[];
 }
@@ -29,9 +28,9 @@ export interface PageOutline extends PageHead {
 }
 
 /** `names` are words. One that begins with a dot is a member of `type`. */
-function section(title: string, type: string, names: string, introduction = ''): SectionOutline {
+function section(title: string, type: string, names: string): SectionOutline {
   const items = names.split(' ').map((name) => (name.startsWith('.') ? type + name : name));
-  return { title, introduction, items };
+  return { title, items };
 }
 
 const store: PageOutline = {
@@ -40,7 +39,8 @@ const store: PageOutline = {
   summary: 'Reads, writes, transactions, watches, leases and locks',
   introduction:
     'The methods of the key-value store. A `Cluster` and a `Client` have all of them, and so ' +
-    'does what `openStore` resolves to.',
+    'does what `openStore` resolves to. The [guide](../guide/README.md) shows them at work, and ' +
+    '[Outcomes](../guide/outcomes.md) says what a write that failed may have done.',
   entry: 'balsa',
   sections: [
     section('The store', 'Store', 'Store .close'),
@@ -76,7 +76,8 @@ const cluster: PageOutline = {
     section(
       'Status and metrics',
       'Cluster',
-      '.status .metrics .prometheus .traffic .inspect .log .leases .turns .toString',
+      '.status ClusterStatus NodeStatus .metrics ClusterMetrics NodeMetrics .prometheus .traffic ' +
+        '.inspect .log .leases .turns .toString',
     ),
     section('Backups', 'Cluster', '.exportSnapshot .importSnapshot'),
     section(
@@ -115,7 +116,8 @@ const events: PageOutline = {
   summary: 'What a cluster reports, and how to listen',
   introduction:
     'A `Cluster` reports what happens to its nodes. The diagnostics channel `balsa:event` gets ' +
-    'the same events as `{ cluster, event }`, and `NODE_DEBUG=balsa` prints them.',
+    'the same events as `{ cluster, event }`, and `NODE_DEBUG=balsa` prints them. ' +
+    '[Monitoring](../operations/monitoring.md) says which ones need attention.',
   entry: 'balsa',
   unfolded: ['ClusterEvent'],
   sections: [
@@ -128,11 +130,17 @@ const faults: PageOutline = {
   file: 'faults.md',
   title: 'Faults',
   summary: 'Crashes, pauses, partitions, bad links, failing disks, slow motion',
-  introduction: 'The methods of a `Cluster` that inject faults into its nodes, network and disks.',
+  introduction:
+    'The methods of a `Cluster` that inject faults into its nodes, network and disks. ' +
+    '[The laboratory](../lab/faults.md) shows them at work. A frame is one message on a link.',
   entry: 'balsa',
   unfolded: ['PartitionShape', 'Effect', 'Distribution'],
   sections: [
-    section('Nodes', 'Cluster', 'Selector .crash CrashOptions .restart .pause .resume'),
+    section(
+      'Nodes',
+      'Cluster',
+      'Selector SelectorRole .crash CrashOptions .restart .pause .resume',
+    ),
     section('Partitions', 'Cluster', '.partition .isolate PartitionOptions PartitionShape'),
     section('Links', 'Cluster', '.link LinkOptions .rule Rule Effect Distribution'),
     section('Healing', 'Cluster', '.heal .faults Fault ReleaseOptions'),
@@ -163,15 +171,11 @@ const actor: PageOutline = {
   entry: 'balsa/actor',
   hasEntryDoc: true,
   sections: [
-    section('Supervising', '', 'Supervisor SupervisorOptions Backoff ChildSpec Child'),
+    section('Supervising', '', 'Supervisor SupervisorOptions Backoff RingOptions ChildSpec Child'),
     section('Actors with messages', '', 'messageActor Handlers actorRef Messenger AskOptions'),
-    section(
-      'Actors with frames',
-      '',
-      'runActor ActorContext Behavior Frame LinkWriter RingOptions',
-    ),
+    section('Actors with frames', '', 'runActor ActorContext Behavior Mailbox Frame LinkWriter'),
     section('Guests', '', 'openGuest Guest'),
-    section('Events', '', 'SupervisorEvent ChildEvent LinkEvent DownReason'),
+    section('Events', '', 'SupervisorEvent ChildEvent ChildNews LinkEvent DownReason'),
   ],
 };
 

@@ -148,7 +148,7 @@ export interface ClusterOptions {
   /** How often a node that dies is restarted. */
   readonly restart?: RestartOptions;
   /**
-   * A directory in which each incarnation of a node leaves an input log of all its input. The
+   * A directory in which each incarnation of a node leaves a log of all its input. The
    * command `balsa sim playback` plays it back. This costs a write for every turn of a node, and
    * works for key-value stores in memory only. Default: no input logs.
    */

@@ -85,9 +85,9 @@ export type Between = 'nodes' | 'everyone' | Direction | readonly Link[];
 
 /** Links by their ends. A cluster refuses a `from` or `to` that is `undefined` or an empty list. */
 export interface Direction {
-  /** Default: 'nodes'. */
+  /** The ends that send. Default: 'nodes'. */
   readonly from?: Ends;
-  /** Default: 'nodes'. */
+  /** The ends that receive. Default: 'nodes'. */
   readonly to?: Ends;
   /** Also the links of the opposite direction. Default: false. */
   readonly bothWays?: boolean;

@@ -20,15 +20,7 @@ import {
   type Type,
   type Symbol as TypeSymbol,
 } from 'typescript/unstable/sync';
-
-/** The source of each entry of the package, by the name that programs import. */
-const entries: Readonly<Record<string, string>> = {
-  balsa: 'src/index',
-  'balsa/actor': 'src/actor/index',
-  'balsa/chaos': 'src/lab/index',
-  'balsa/dashboard': 'src/lab/live/index',
-  'balsa/raft': 'src/raft/index',
-};
+import { entryFiles } from '../../build/reference/types/library.js';
 
 /** Programs pass these on, and do not look inside. */
 const opaque = ['ClientPort', 'GuestPort'];
@@ -42,7 +34,7 @@ export async function libraryNames(root: string, listed: readonly string[]): Pro
     const snapshot = api.updateSnapshot({ openProjects: [join(root, 'tsconfig.json')] });
     const [{ program, checker }] = snapshot.getProjects() as [Project];
     const roots: (readonly [path: string, type: Type])[] = [];
-    for (const [entry, file] of Object.entries(entries)) {
+    for (const [entry, file] of Object.entries(entryFiles)) {
       const values = await import(pathToFileURL(join(root, 'dist', `${file}.js`)).href);
       const source = program.getSourceFile(join(root, `${file}.ts`));
       const module = source && checker.getSymbolAtLocation(source);

@@ -15,6 +15,7 @@ export interface OptionRow {
   readonly problems: readonly string[];
 }
 
+/** A number, a size, a boolean or a word in quotes. */
 const literal =
   /`?'?(\d(?:[\d,.]*\d)?(?: [KMG]iB)?|true|false|Infinity|(?<=[`'])[\w-]+(?=[`']))'?`?/.source;
 const statedLiteral = new RegExp(`\\b[Dd]efault:? ${literal}`);
@@ -24,9 +25,11 @@ const onlyLiteral = new RegExp(
 );
 /** 'Default: the leader.' */
 const statedWords = /(?:(?<=\.)\s+Default|^Default|([,;]) default):? ((?:[^.]|\.\S)+)\.(?= |$)/;
+const kind = '(?:(?:A whole|Whole) (?:ms|number)|[Mm]s|From)?';
+const start = '(?:>=? |from |(?=\\d))';
+const amount = '[\\d,]+(?: [KMG]iB)?';
 /** 'Whole ms > 0.' and '1 to 9.' */
-const onlyRange =
-  /(?<=^|\. )(?:(?:A whole|Whole) (?:ms|number)|[Mm]s|From)? ?(?:>=? |from |(?=\d))[\d,]+(?: [KMG]iB)?(?: to [\d,]+(?: [KMG]iB)?)?\.(?: |$)/;
+const onlyRange = new RegExp(`(?<=^|\\. )${kind} ?${start}${amount}(?: to ${amount})?\\.(?: |$)`);
 
 export function optionRow(option: Member, limits: Limits | undefined): OptionRow {
   const doc = option.doc.replace(/(?<!\n)\n(?!\n|- )\s*/g, ' ');

@@ -20,7 +20,9 @@ export function rangeInWords(name: string, expected: string): string | undefined
   const hasEnd = max !== undefined && max.replaceAll(',', '') !== `${Number.MAX_SAFE_INTEGER}`;
   const open = min === undefined ? from : `${from} or more`;
   const range = hasEnd ? `${from} to ${end(max)}`.replace(/ (\w+)( to \S+ \1)$/, '$2') : open;
-  return `${range}${isWhole ? '' : ', with fractions'}${other === 'Infinity' ? ', or `Infinity`' : ''}`;
+  // The type of the option names the distribution.
+  const otherwise = other === undefined || other === 'a distribution' ? '' : `, or ${other}`;
+  return `${range}${isWhole ? '' : ', with fractions'}${otherwise}`;
 }
 
 /** 'one of a, b' as '`a`, `b`'. `undefined` if it is no choice of words. */
@@ -53,5 +55,5 @@ function amount(name: string, value: number): string {
     return value === 1 ? '1 byte' : `${digits(value / factor)} ${unit}`;
   }
   if (/(?:^m|M)s(?:Max)?$|^delay$/.test(name)) return `${digits(value)} ms`;
-  return digits(value);
+  return /^(?:seconds|timeout|warmup)$/.test(name) ? `${digits(value)} s` : digits(value);
 }

@@ -39,9 +39,8 @@ export function apiPage(page: Page, layout: Layout, report: Writer['report']): s
       ...sections.map(({ title, items }) => contentsLine(title, items, links)),
     ]),
     chapters.map((chapter) => prose(chapter, links)),
-    sections.flatMap(({ title, introduction = '', items }) => [
+    sections.flatMap(({ title, items }) => [
       heading(2, title),
-      linked(introduction, links),
       ...items.map((item) => {
         const writer = { links, report, path: item.declaration.name };
         const body = item.member
@@ -117,7 +116,8 @@ function notesOn(declaration: Declaration, { page, layout: { library } }: Place)
 
 function inheritanceLine(inherited: readonly Inheritance[], { links }: Writer): string {
   const parts = inherited.map(({ from, names }) => {
-    return `${names.length > 8 ? 'the members' : names.map(code).join(', ')} of ${links.type([from])}`;
+    const some = names.length > 8 ? 'the members' : names.map(code).join(', ');
+    return `${some} of ${links.type([from])}`;
   });
   return parts.length === 0 ? '' : `It also has ${parts.join(', and ')}.`;
 }

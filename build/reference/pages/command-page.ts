@@ -73,7 +73,7 @@ function sectionsOf(command: Command, writer: CommandWriter): string[] {
         const help = flag instanceof ValueFlag ? flag.setting.help : flag.description;
         const [rest, stated] = splitDefault(help);
         const standard =
-          defaultOf(flag) ?? stated ?? (flag.isBoolean() || flag.negate ? '' : 'none');
+          defaultOf(flag) ?? stated ?? (flag.isBoolean() || flag.negate ? '' : 'not set');
         return [code(flag.flags), acceptedBy(flag), standard, text(rest, flag.flags)];
       }),
     ),
@@ -136,6 +136,7 @@ function helpBlock(paragraph: string, links: Links): string {
     return table(['Exit code', 'Meaning'], rows);
   }
   if (/^Examples?:$/.test(title)) return fenced('sh', body);
+  if (body.startsWith('balsa ')) return blocks(withFlags(title), fenced('sh', body));
   if (!title.endsWith(':') || !lines[0]?.startsWith('  ')) return sentence(paragraph, links);
   return blocks(
     withFlags(title),
@@ -171,7 +172,7 @@ function sentence(help: string, links: Links, isCapital = true): string {
   const line = help.replace(/\s*\n\s*/g, ' ').replace(/[^.?:]$/, '$&.');
   const text = isCapital
     ? line.replace(
-        /^(?!balsa|etcd|ms\b)[a-z]+\b(?![.:/])/,
+        /^(?!balsa|etcd|ms\b)[a-z]+\b(?![.:/]\S)/,
         (word) => word[0]?.toUpperCase() + word.slice(1),
       )
     : line;

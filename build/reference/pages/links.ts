@@ -2,7 +2,7 @@
 import { plainText, type TypeText } from '../types/model.js';
 import { type Layout, membersBelow, type Page } from './layout.js';
 import { anchorOf, code } from './markdown.js';
-import { type Item, receiverOf, titleOf } from './titles.js';
+import { type Item, receiverOf, tagOf, titleOf } from './titles.js';
 
 /** Bars, commas and spaces beside a link stay outside of the code span. */
 const joints = /^( \| | & |,? ?)(.*?)( \| | & | ?)$/;
@@ -69,6 +69,7 @@ function* anchorsOf(page: Page, layout: Layout): Generator<readonly [Item, strin
     for (const item of items) {
       yield [item, next(titleOf(item))];
       const { declaration } = item;
+      if (page.unfolded?.includes(declaration.name)) declaration.variants.map(tagOf).forEach(next);
       for (const member of item.member ? [] : membersBelow(declaration, layout)) {
         if (member.signature)
           yield [{ declaration, member }, next(titleOf({ declaration, member }))];

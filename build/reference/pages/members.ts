@@ -47,7 +47,10 @@ export function callBody(signature: Signature, docstring: Documented, writer: Wr
   const isVoid = ['', 'void'].includes(plainText(result));
   return blocks(
     list([
-      ...parameters.map((one) => `${code(labelOf(one))}: ${links.type(one.type)}`),
+      ...parameters.map((one) => {
+        const otherwise = one.standard ? `; default ${code(one.standard)}` : '';
+        return `${code(labelOf(one))}: ${links.type(one.type)}${otherwise}`;
+      }),
       ...(isVoid ? [] : [`Returns ${links.type(result)}`]),
       ...(typeParameters === '' ? [] : [`Generic: ${code(typeParameters)}`]),
     ]),

@@ -1,5 +1,12 @@
 /** The headings of functions, types and members. */
-import type { Declaration, Member, Signature } from '../types/model.js';
+import {
+  type Declaration,
+  isTag,
+  type Member,
+  plainText,
+  type Signature,
+  type Variant,
+} from '../types/model.js';
 import { code } from './markdown.js';
 
 /** What has a heading: a declaration, or one of its members. */
@@ -27,6 +34,11 @@ export function titleOf({ declaration, member }: Item): string {
 
 export function receiverOf({ name }: Declaration): string {
   return receivers[name] ?? name.replace(/^./, (letter) => letter.toLowerCase());
+}
+
+/** Such as `'drop'`. */
+export function tagOf({ fields }: Variant): string {
+  return code(plainText(fields.find(isTag)?.type ?? []));
 }
 
 /** Such as `get(key, options?)`. */

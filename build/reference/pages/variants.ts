@@ -4,7 +4,7 @@ import { isTag, type Member, plainText, type Variant } from '../types/model.js';
 import { blocks, code, heading, list, table } from './markdown.js';
 import { described, optionCells, type Writer, within } from './members.js';
 import { prose } from './prose.js';
-import { labelOf } from './titles.js';
+import { labelOf, tagOf } from './titles.js';
 
 export function variantTable(variants: readonly Variant[], writer: Writer): string {
   const rows = variants.map(({ doc, type, fields }) => {
@@ -30,7 +30,7 @@ export function variantSections(variants: readonly Variant[], writer: Writer): s
     const tag = fields.find(isTag) as Member;
     const inner = within(writer, wordOf(tag));
     const lines = fields.filter((one) => one !== tag).map((field) => fieldLine(field, inner));
-    return blocks(heading(4, code(plainText(tag.type))), described(variant, inner), list(lines));
+    return blocks(heading(4, tagOf(variant)), described(variant, inner), list(lines));
   });
 }
 

@@ -14,7 +14,7 @@ import type { Declaration, Entry, Library, TypeName } from './model.js';
 import { docOfFile, typeParametersOf } from './syntax.js';
 
 /** The source of each entry of the package, by the name that programs import. */
-const entryFiles: Readonly<Record<string, string>> = {
+export const entryFiles: Readonly<Record<string, string>> = {
   balsa: 'src/index',
   'balsa/actor': 'src/actor/index',
   'balsa/chaos': 'src/lab/index',

@@ -70,7 +70,10 @@ export function signatureOf(node: Declared, compiler: Compiler): Signature {
   };
 }
 
-function memberOf(node: Declared, compiler: Compiler): Member {
+function memberOf(node: Declared, given: Compiler): Member {
+  // A type that only a deprecated member names is not worth a heading.
+  const isDeprecated = docBefore(node).startsWith('@deprecated');
+  const compiler = isDeprecated ? { ...given, resolve: () => undefined } : given;
   const isParameter = node.kind === SyntaxKind.Parameter;
   const name = node.name && isIdentifier(node.name) ? node.name.text : nameByType(node);
   const mark = isParameter ? (node.questionToken ?? node.initializer) : node.postfixToken;
@@ -83,7 +86,9 @@ function memberOf(node: Declared, compiler: Compiler): Member {
     return { ...head, type: [], fields: [], signature: signatureOf(node, compiler) };
   }
   const type = node.type ? typeTextOf(node.type, compiler.resolve) : inferredType(node, compiler);
-  return { ...head, type, fields: fieldsIn(node.type, compiler) };
+  // `{}` only makes the options optional.
+  const standard = isParameter ? node.initializer?.getText().replace('{}', '') : undefined;
+  return { ...head, type, standard, fields: fieldsIn(node.type, compiler) };
 }
 
 /** A parameter that is taken apart has no name. A `DownNotice` is called `notice`. */

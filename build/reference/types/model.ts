@@ -30,6 +30,8 @@ export interface Member extends Documented {
   readonly isOptional: boolean;
   /** Empty for a method. */
   readonly type: TypeText;
+  /** What holds for a parameter that is left out, as the source has it. */
+  readonly standard?: string | undefined;
   /** Only a method has one. */
   readonly signature?: Signature;
   /** The fields of an object type that is written in place, if they have docstrings. */
