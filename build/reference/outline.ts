@@ -117,7 +117,7 @@ const events: PageOutline = {
   introduction:
     'A `Cluster` reports what happens to its nodes. The diagnostics channel `balsa:event` gets ' +
     'the same events as `{ cluster, event }`, and `NODE_DEBUG=balsa` prints them. ' +
-    '[Monitoring](../operations/monitoring.md) says which ones need attention.',
+    '[Monitoring](../operations/monitoring.md) has more ways to see into a cluster.',
   entry: 'balsa',
   unfolded: ['ClusterEvent'],
   sections: [
