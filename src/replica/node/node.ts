@@ -22,11 +22,15 @@ import type { Storage } from '../../storage/storage.js';
 import { storageFailure } from '../../storage/storage-error.js';
 import { MachineHost } from '../../store/machine-host.js';
 import type { Work } from '../../store/work.js';
-import { type BootedReplica, bootReplica, type ReplicaRecord } from '../boot.js';
+import { bootReplica, type Incarnation, type ReplicaRecord } from '../boot.js';
 import type { Exchange } from '../channel.js';
 import { GaugeBoard } from '../gauges.js';
-import { contentsOf, InputLog } from '../input-log/input-log.js';
-import { inputLogName, openInputLogFile } from '../input-log/input-log-file.js';
+import {
+  bootWithInputLog,
+  type InputLogDestination,
+  type LoggedReplica,
+  notRecordable,
+} from '../input-log/logged-boot.js';
 import { type LogTail, tailOf } from '../log-tail.js';
 import {
   type ExportedSnapshot,
@@ -58,12 +62,6 @@ export interface NodeRecord extends ReplicaRecord, StorageRecord {
   readonly machines: Readonly<Record<string, string>>;
   /** Where the store keeps its keys. */
   readonly memory: SharedArrayBuffer;
-}
-
-export interface InputLogDestination {
-  readonly directory: string;
-  /** What all input logs of one cluster have in common. */
-  readonly run: string;
 }
 
 /** What a node tells its supervisor when role, leader or term changed. */
@@ -147,8 +145,7 @@ function mustRefuse(error: unknown): boolean {
 class Node implements Behavior {
   readonly #context: ActorContext<NodeRecord>;
   readonly #names: MachineNames;
-  readonly #booted: BootedReplica;
-  readonly #inputLog: InputLog | undefined;
+  readonly #booted: LoggedReplica;
   readonly #board: GaugeBoard;
   readonly #time: Timekeeper;
   readonly #opened: OpenedStorage;
@@ -171,7 +168,6 @@ class Node implements Behavior {
       context.wake();
     });
     this.#opened = opened;
-    this.#inputLog = openInputLog(context);
     this.#booted = this.#boot(opened.storage, members, machines);
     this.#board = new GaugeBoard(gauges, members);
     // Until now the gauges show the previous life, which may have led.
@@ -221,7 +217,7 @@ class Node implements Behavior {
     if (this.#late.length > 0) for (const work of this.#late.splice(0)) work();
     const time = this.#time.turn(() => mailbox.drain(this.#receive));
     mailbox.release();
-    this.#inputLog?.turn(time, this.#booted);
+    this.#booted.inputLog?.turn(time, this.#booted);
     this.#board.write(this.#booted.replica.gauges);
     return time.hasMore;
   }
@@ -229,7 +225,7 @@ class Node implements Behavior {
   readonly #receive = (frame: Frame): void => {
     if (this.#context.messenger.accept(frame)) return;
     const { lateTicks } = this.#time;
-    this.#inputLog?.frame(frame, lateTicks);
+    this.#booted.inputLog?.frame(frame, lateTicks);
     this.#booted.replica.receive(frame, lateTicks);
   };
 
@@ -257,13 +253,13 @@ class Node implements Behavior {
     },
     transferLeadership: (to: string) => {
       const result = this.#booted.raft.transferLeadership(to);
-      this.#inputLog?.call({ kind: 'transfer', to });
+      this.#booted.inputLog?.call({ kind: 'transfer', to });
       this.#context.wake();
       return result;
     },
     leaderEnded: (term: number, campaigns: boolean) => {
       this.#booted.raft.leaderEnded(term, { campaigns });
-      this.#inputLog?.call({ kind: 'leader-ended', term, campaigns });
+      this.#booted.inputLog?.call({ kind: 'leader-ended', term, campaigns });
       this.#context.wake();
     },
   };
@@ -271,12 +267,12 @@ class Node implements Behavior {
   linkAttached(peer: number): void {
     const incarnation = this.#context.space.incarnation(peer);
     this.#booted.replica.attachClient(peer, incarnation);
-    this.#inputLog?.call({ kind: 'attach', peer, incarnation });
+    this.#booted.inputLog?.call({ kind: 'attach', peer, incarnation });
   }
 
   linkDetached(peer: number): void {
     this.#booted.replica.detachClient(peer);
-    this.#inputLog?.call({ kind: 'detach', peer });
+    this.#booted.inputLog?.call({ kind: 'detach', peer });
   }
 
   async close(): Promise<void> {
@@ -286,7 +282,7 @@ class Node implements Behavior {
     if (this.#isAbandoned) return;
     try {
       this.#booted.replica.close();
-      this.#inputLog?.end();
+      this.#booted.inputLog?.end();
       await this.#opened.queue?.flush();
     } catch (error) {
       if (this.#isAbandoned) return;
@@ -361,48 +357,33 @@ class Node implements Behavior {
     this.#refused = new RefusedNode(this.#context, packRefusal(error));
   }
 
-  #boot(storage: Storage, members: MemberTable, machines: Machines): BootedReplica {
+  #boot(storage: Storage, members: MemberTable, machines: Machines): LoggedReplica {
     const { data, incarnation, mailbox, space } = this.#context;
     const clients = Array.from(
       this.#context.peers(),
       (peer) => [peer, space.incarnation(peer)] as const,
     );
-    const image = this.#inputLog && contentsOf(storage);
-    const { logBytesMax, entryBytesMax, entriesMax, snapshotBytesMax } = storage.usage;
-    const sizes = { logBytesMax, entryBytesMax, entriesMax, snapshotBytesMax };
     const exchange: Exchange = {
       channel: (to) => this.#context.link(to),
       hold: (source) => mailbox.hold(source),
       unhold: (source) => mailbox.unhold(source),
       wake: (to) => this.#context.space.ring(to),
     };
-    const booted = bootReplica(data, {
+    const own: Incarnation = {
       members,
       incarnation,
       nowMs: () => space.clock.nowMs(),
       storage,
-      exchange: this.#inputLog?.exchange(exchange) ?? exchange,
+      exchange,
       clients,
       onLeadership: (leadership) => this.#announce(leadership),
       onWarning: (notice) => this.#context.tell(actorRef<ClusterHandlers>(supervisorId), notice),
       onDurable: () => this.#context.wake(),
       machines: new Map(Array.from(machines, ([at, machine]) => [at, new MachineHost(machine)])),
       memory: data.memory,
-    });
-    if (image === undefined) return booted;
-    const { self, seed, raft, store, limits, tickMs, calendarOffsetMs = 0 } = data;
-    const nodes = members.all.map(({ id, actor }) => ({ id, actor }));
-    const common = { self, members: nodes, seed, raft, store, limits };
-    const record = {
-      ...common,
-      tickMs,
-      calendarOffsetMs,
-      startedAtMs: booted.startedAtMs,
-      run: data.run,
     };
-    const run = data.recordTo?.run ?? '';
-    this.#inputLog?.begin({ run, record, incarnation, clients, sizes, image });
-    return booted;
+    const { recordTo } = data;
+    return recordTo ? bootWithInputLog(data, own, recordTo) : bootReplica(data, own);
   }
 
   #announce(leadership: NonNullable<Ready['leadership']>): void {
@@ -410,17 +391,4 @@ class Node implements Behavior {
     const notice: LeadershipNotice = { kind: 'leadership', nodeId, ...leadership };
     this.#context.tell(actorRef<ClusterHandlers>(supervisorId), notice);
   }
-}
-
-function openInputLog({ data, incarnation }: ActorContext<NodeRecord>): InputLog | undefined {
-  if (data.recordTo === undefined) return undefined;
-  const write = openInputLogFile(data.recordTo.directory, inputLogName(data.self.id, incarnation));
-  return new InputLog(write, () => systemClock.nowMs());
-}
-
-/** Input logs do not record exports. An export can delay a checkpoint, so playback would differ. */
-function notRecordable(): RaftError {
-  return new RaftError('RAFT_INVALID_OPTION', 'a cluster with input logs exports no snapshots', {
-    details: { option: 'recordTo' },
-  });
 }

@@ -1,0 +1,47 @@
+/** Boots a replica whose input is logged, and writes the first record of that log. */
+import { systemClock } from '../../clock.js';
+import { RaftError } from '../../errors.js';
+import { type BootedReplica, bootReplica, type Incarnation, type ReplicaRecord } from '../boot.js';
+import { contentsOf, InputLog } from './input-log.js';
+import { inputLogName, openInputLogFile } from './input-log-file.js';
+
+export interface InputLogDestination {
+  readonly directory: string;
+  /** What all input logs of one cluster have in common. */
+  readonly run: string;
+}
+
+export interface LoggedReplica extends BootedReplica {
+  /** The node must tell it of each frame, turn and call. Absent: nothing is logged. */
+  readonly inputLog?: InputLog;
+}
+
+/** As `bootReplica`. */
+export function bootWithInputLog(
+  record: ReplicaRecord,
+  own: Incarnation,
+  { directory, run }: InputLogDestination,
+): LoggedReplica {
+  const { self, seed, raft, store, limits, tickMs, calendarOffsetMs = 0 } = record;
+  const { incarnation, storage } = own;
+  const write = openInputLogFile(directory, inputLogName(self.id, incarnation));
+  const inputLog = new InputLog(write, () => systemClock.nowMs());
+  const clients = [...own.clients];
+  const image = contentsOf(storage);
+  const { logBytesMax, entryBytesMax, entriesMax, snapshotBytesMax } = storage.usage;
+  const sizes = { logBytesMax, entryBytesMax, entriesMax, snapshotBytesMax };
+  const exchange = inputLog.exchange(own.exchange);
+  const booted = bootReplica(record, { ...own, clients, exchange });
+  const members = own.members.all.map(({ id, actor }) => ({ id, actor }));
+  const time = { tickMs, calendarOffsetMs, startedAtMs: booted.startedAtMs, run: record.run };
+  const logged = { self, members, seed, raft, store, limits, ...time };
+  inputLog.begin({ run, record: logged, incarnation, clients, sizes, image });
+  return { ...booted, inputLog };
+}
+
+/** Input logs do not record exports. An export can delay a checkpoint, so playback would differ. */
+export function notRecordable(): RaftError {
+  return new RaftError('RAFT_INVALID_OPTION', 'a cluster with input logs exports no snapshots', {
+    details: { option: 'recordTo' },
+  });
+}
