@@ -33,7 +33,7 @@ const lastResorts: readonly number[] = [op.deleteSpan, op.register];
 
 export class Admission {
   readonly #options: ReplicaOptions;
-  readonly #room: UsageMonitor;
+  readonly #usage: UsageMonitor;
   readonly #checkpoint: Checkpoint;
   readonly #reader = new BatchReader();
   #creditBytes = 0;
@@ -43,9 +43,9 @@ export class Admission {
   #wanted: number = storeBytesDefault;
   #handoverTick = 0;
 
-  constructor(options: ReplicaOptions, room: UsageMonitor, checkpoint: Checkpoint) {
+  constructor(options: ReplicaOptions, usage: UsageMonitor, checkpoint: Checkpoint) {
     this.#options = options;
-    this.#room = room;
+    this.#usage = usage;
     this.#checkpoint = checkpoint;
   }
 
@@ -60,13 +60,13 @@ export class Admission {
     if (this.#creditBytes > 0 && this.#creditTick === ticks) return batch;
     this.#creditBytes = 0;
     this.#creditTick = ticks;
-    this.#room.look();
+    this.#usage.look();
     this.#chooseLimit();
-    const lack = this.#room.isAmple ? shortage.none : this.#lack();
+    const lack = this.#usage.isAmple ? shortage.none : this.#lack();
     const wanted = unstoredBytes + byteLength;
     if (lack === shortage.none && this.#checkpoint.hasSpaceFor(wanted + creditBytes, 'add')) {
       // A full store must notice at once that leases or locks have ended.
-      this.#creditBytes = this.#room.usedRatio < 0.9 ? creditBytes : 0;
+      this.#creditBytes = this.#usage.usedRatio < 0.9 ? creditBytes : 0;
       return batch;
     }
     if (lack === shortage.none && this.#checkpoint.hasSpaceFor(wanted, 'add')) return batch;
@@ -93,7 +93,7 @@ export class Admission {
   /** The state machine counts keys and values. The leader takes all else off their limit. */
   #chooseLimit(): void {
     const { machine } = this.#options;
-    const { storeBytesMax } = this.#room;
+    const { storeBytesMax } = this.#usage;
     const stepBytes = Math.ceil(storeBytesMax / limitSteps);
     const otherBytes = machine.byteLength - machine.records.byteLength;
     this.#wanted = Math.max(0, storeBytesMax - stepBytes * Math.floor(otherBytes / stepBytes));
@@ -106,7 +106,7 @@ export class Admission {
   #lack(): Shortage {
     const { raft, self } = this.#options;
     const ids = [self.id, ...raft.heardPeers];
-    const lacks = ids.map((id) => this.#room.shortageOf(id));
+    const lacks = ids.map((id) => this.#usage.shortageOf(id));
     const [own = shortage.none] = lacks;
     if (lacks.includes(shortage.memory)) return shortage.memory;
     const able = ids.filter((_, at) => lacks[at] === shortage.none);
@@ -116,7 +116,7 @@ export class Admission {
     }
     if (lacks.includes(shortage.relief)) return shortage.relief;
     if (!lacks.includes(shortage.disk)) return shortage.none;
-    return this.#room.hasJustRecovered ? shortage.relief : shortage.disk;
+    return this.#usage.hasJustRecovered ? shortage.relief : shortage.disk;
   }
 
   #handOver([successor = '']: readonly string[]): void {

@@ -17,7 +17,7 @@ const stepsMax = 2_048;
 /** A snapshot that is coming in: it is stored, and becomes the state. */
 interface Coming {
   readonly sink: SnapshotSink;
-  readonly intake: SnapshotReader;
+  readonly reader: SnapshotReader;
 }
 
 export class Applier {
@@ -29,7 +29,7 @@ export class Applier {
   #lastApplied: number;
   /** The length of the entry that is being applied. */
   #entryBytes = 0;
-  /** Since this life of the node began. */
+  /** Since this incarnation of the node began. */
   commandsApplied = 0;
 
   constructor(parts: ReplicaParts, checkpoint: Checkpoint, proposals: Proposals, replies: Replies) {
@@ -96,7 +96,7 @@ export class Applier {
     if (offset === 0) {
       this.#coming = {
         sink: storage.beginSnapshot({ index, term }),
-        intake: readerForInstall(this.#parts),
+        reader: readerForInstall(this.#parts),
       };
     }
     const coming = this.#coming;
@@ -104,14 +104,14 @@ export class Applier {
       this.#refuseInstall();
       return;
     }
-    coming.intake.write(bytes);
+    coming.reader.write(bytes);
     if (!isLast) return;
     if (coming.sink.finish() !== 'ok') {
       this.#refuseInstall();
       return;
     }
     this.#coming = undefined;
-    coming.intake.finish();
+    coming.reader.finish();
     this.#lastApplied = index;
     this.#checkpoint.forget();
     raft.installed(index, term);

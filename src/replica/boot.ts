@@ -15,7 +15,7 @@ import { Replica } from './replica.js';
 import { restoreSnapshot } from './snapshots/snapshot-reader.js';
 import type { UsageOptions } from './usage-warning.js';
 
-/** What stays the same in all lives of a node. Structured-cloneable. */
+/** What stays the same in all incarnations of a node. Structured-cloneable. */
 export interface ReplicaRecord {
   readonly self: Member;
   readonly seed: number | string;
@@ -25,7 +25,7 @@ export interface ReplicaRecord {
   readonly shortages?: UsageOptions['shortages'];
   /** The unit of the core's timers, in ms. */
   readonly tickMs: number;
-  /** When this life began, on the monotonic clock that all nodes of the run share. */
+  /** When this incarnation began, on the monotonic clock that all nodes of the run share. */
   readonly startedAtMs: number;
   /** The calendar minus that clock when the run began. Default 0. */
   readonly calendarOffsetMs?: number;
@@ -35,17 +35,17 @@ export interface ReplicaRecord {
   readonly isOneProcess?: boolean;
 }
 
-/** What belongs to one life. */
+/** What belongs to one incarnation. */
 export interface Incarnation extends Pick<ReplicaOptions, 'onLeadership' | 'onDurable'> {
   readonly onWarning?: UsageOptions['onWarning'];
   /** From 1. */
   readonly incarnation: number;
-  /** Reads that clock. If it is given, the life begins when the state has been restored. */
+  /** Reads that clock. If it is given, the incarnation begins when the state has been restored. */
   readonly nowMs?: () => number;
   readonly members: MemberTable;
   readonly storage: Storage;
   readonly exchange: Exchange;
-  /** Actors that are connected already, with their lives; nodes among them are left out. */
+  /** Actors that are connected already, with their incarnations; nodes among them are left out. */
   readonly clients: Iterable<readonly [actor: ActorId, incarnation: number]>;
   /** The custom state machines. Default: none. */
   readonly machines?: StoreParts['machines'];
@@ -62,15 +62,15 @@ export interface BootedReplica {
 }
 
 /** Restores the state machine and the core from storage, and joins them. */
-export function bootReplica(record: ReplicaRecord, life: Incarnation): BootedReplica {
+export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedReplica {
   const { self, limits } = record;
-  const { members, storage, exchange, onLeadership, onDurable } = life;
-  const { machines, memory } = life;
+  const { members, storage, exchange, onLeadership, onDurable } = own;
+  const { machines, memory } = own;
   const machine = new StateMachine(record.store, { memory, ...(machines && { machines }) });
   if (storage.log.snapshotIndex > 0) restoreSnapshot(storage, machine);
   machine.promisedTerm = storage.log.hardState.currentTerm;
-  const raft = createCore(record, life);
-  const startedAtMs = life.nowMs?.() ?? record.startedAtMs;
+  const raft = createCore(record, own);
+  const startedAtMs = own.nowMs?.() ?? record.startedAtMs;
   const replica = new Replica({
     self,
     members,
@@ -80,14 +80,14 @@ export function bootReplica(record: ReplicaRecord, life: Incarnation): BootedRep
     exchange,
     limits,
     clock: { ...record, startedAtMs },
-    room: { shortages: record.shortages, onWarning: life.onWarning },
+    usage: { shortages: record.shortages, onWarning: own.onWarning },
     onLeadership,
     onDurable,
   });
-  for (const [actor, incarnation] of life.clients) {
+  for (const [actor, incarnation] of own.clients) {
     replica.attachClient(actor, incarnation);
     const isClient = members.withActor(actor) === undefined;
-    if (isClient && life.incarnation > 1) replica.watches.askForHolds(actor);
+    if (isClient && own.incarnation > 1) replica.watches.askForHolds(actor);
   }
   return { raft, machine, replica, startedAtMs };
 }
@@ -113,7 +113,8 @@ function createCore(
       ...(baseTerm === undefined ? {} : { baseTerm }),
     },
     incarnation,
-    // Before its first life here the node may have promised a leader something. That one is gone.
+    // Before its first incarnation here the node may have promised a leader something. That one is
+    // gone.
     ...(isOneProcess && incarnation === 1 ? { mayHavePromised: false } : {}),
     drawElectionTicks: (min, max) => prng.int(min, max),
   });

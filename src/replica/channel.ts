@@ -14,7 +14,7 @@ export interface Channel {
   readonly refusal: Refusal;
   /**
    * False when there is no room or nobody at the other end; then nothing was begun. With
-   * `incarnation` the frame is only for that life of the receiver.
+   * `incarnation` the frame is only for that incarnation of the receiver.
    */
   begin(
     lane: Lane,

@@ -1,10 +1,10 @@
 /**
- * First copies: a network may double a request, and a node accepts only the first copy.
+ * A network may double a request, and a node accepts only the first copy.
  *
  * A refusal promises that a write was not done. If two copies were accepted, one could be refused
- * while the other becomes part of the log. Ids ascend in each life of a sender, and a sliding
- * window remembers which have arrived, as in RFC 4303 (§3.4.3). A request older than the window is
- * ignored, too: its sender gets no answer, and so knows that the outcome is open.
+ * while the other becomes part of the log. Ids ascend in each incarnation of a sender, and a
+ * sliding window remembers which have arrived, as in RFC 4303 (§3.4.3). A request older than the
+ * window is ignored, too: its sender gets no answer, and so knows that the outcome is open.
  */
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ActorId } from '../actor/space.js';

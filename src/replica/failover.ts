@@ -1,4 +1,4 @@
-/** Who succeeds a leader whose thread has ended. */
+/** Failover: who campaigns at once when the thread of the leader has ended. */
 import type { NodeId } from '../raft/index.js';
 
 interface Candidate {

@@ -24,8 +24,8 @@ const batchesMax = 1_000;
 export function tailOf(log: StoredLog, entriesMax: number): LogTail {
   const first = Math.max(log.firstIndex, log.lastIndex - entriesMax + 1);
   const reader = new BatchReader();
-  const entries = Array.from({ length: log.lastIndex - first + 1 }, (_, place) => {
-    const index = first + place;
+  const entries = Array.from({ length: log.lastIndex - first + 1 }, (_, position) => {
+    const index = first + position;
     return { term: log.termAt(index) ?? 0, text: entryText(log.payload(index), reader) };
   });
   return { first, entries };

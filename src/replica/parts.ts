@@ -35,7 +35,7 @@ export interface ReplicaOptions extends ReplicaParts {
   readonly self: Member;
   readonly members: MemberTable;
   readonly exchange: Exchange;
-  readonly room?: UsageOptions;
+  readonly usage?: UsageOptions;
   readonly clock: Omit<LeaseExpiryOptions, 'machine'>;
   /** Called when role, leader or term changed. */
   readonly onLeadership: (leadership: NonNullable<Ready['leadership']>) => void;

@@ -13,14 +13,14 @@ export interface ProposerParts extends ReplicaParts {
   readonly proposals: Proposals;
   readonly replies: Replies;
   readonly checkpoint: Checkpoint;
-  readonly keeper: LeaseExpiry;
+  readonly expiry: LeaseExpiry;
   readonly admission: Admission;
   /** Stores and sends what was proposed. */
   readonly pump: () => void;
 }
 
 export class Proposer {
-  /** Entries since this life of the node began. */
+  /** Entries since this incarnation of the node began. */
   proposed = 0;
   /** Whether a batch of the leader itself found no room in this term. */
   wasRefused = false;
@@ -36,7 +36,7 @@ export class Proposer {
   reset(): void {
     this.#hasClock = false;
     this.wasRefused = false;
-    this.#parts.keeper.look();
+    this.#parts.expiry.look();
   }
 
   /** The batch of a client becomes part of the next entry, if there is room for its data. */
@@ -60,18 +60,18 @@ export class Proposer {
   }
 
   #add(batch: ByteRange, origin: Origin): void {
-    const { proposals, replies, keeper, raft } = this.#parts;
+    const { proposals, replies, expiry, raft } = this.#parts;
     if (!this.#hasClock) this.#addClock();
     const refusal = this.#makeSpace(batch.end - batch.start);
     if (refusal !== undefined && !this.#hasClock) this.#refuse([origin], refusal);
-    else if (!proposals.add(batch, origin, keeper.timeMs(raft.ticks))) {
+    else if (!proposals.add(batch, origin, expiry.timeMs(raft.ticks))) {
       replies.refuse(origin, 'malformed');
     }
   }
 
   /** Gathers what the leader has to do for leases and deadlines. */
-  keepLeases(): void {
-    const batch = this.#parts.keeper.batch(this.#parts.raft.ticks);
+  expireLeases(): void {
+    const batch = this.#parts.expiry.batch(this.#parts.raft.ticks);
     if (batch !== undefined) this.#add(batch, nobody);
   }
 
@@ -93,8 +93,8 @@ export class Proposer {
 
   /** Nothing is gathered at this point: the term is new, or the last entry was refused. */
   #addClock(): void {
-    const { proposals, keeper, raft } = this.#parts;
-    const batch = keeper.clockBatch(raft.ticks);
+    const { proposals, expiry, raft } = this.#parts;
+    const batch = expiry.clockBatch(raft.ticks);
     this.#makeSpace(batch.end - batch.start);
     this.#hasClock = proposals.add(batch, nobody, 0);
     this.#parts.admission.forgetLimit();

@@ -58,18 +58,18 @@ export class Replica {
   readonly watches: Watches;
   readonly #wakes: Wakes;
   readonly #checkpoint: Checkpoint;
-  readonly #room: UsageMonitor;
+  readonly #usage: UsageMonitor;
   readonly #applier: Applier;
   readonly #leases: LeaseExpiry;
   readonly #proposer: Proposer;
-  readonly #lockNews: LockNotifier;
+  readonly #lockNotifier: LockNotifier;
   readonly #source: MessageSource;
   /** Ticks that `receive` has given to the core. The next `tick` must not count them again. */
   #lateTicks = 0;
   /** Time has passed since the last flush. */
   #passed: TickOptions | undefined;
   /** The next tick prepares something for later, or follows a write to storage. */
-  #hasChores = true;
+  #needsMaintenance = true;
   /**
    * This turn stored one small entry. A follower then skips applying, unless the turn has a tick,
    * read or watch. The next tick catches up. This costs less, and delays no acknowledgement.
@@ -107,7 +107,7 @@ export class Replica {
     this.watches = new Watches(options, this.#replies);
     this.#wakes = new Wakes(options);
     this.#checkpoint = new Checkpoint(options);
-    this.#room = new UsageMonitor(options, this.#checkpoint);
+    this.#usage = new UsageMonitor(options, this.#checkpoint);
     this.#applier = new Applier(options, this.#checkpoint, this.#proposals, this.#replies);
     this.#leases = new LeaseExpiry({ ...options.clock, machine: options.machine });
     this.#proposer = new Proposer({
@@ -115,13 +115,13 @@ export class Replica {
       proposals: this.#proposals,
       replies: this.#replies,
       checkpoint: this.#checkpoint,
-      keeper: this.#leases,
-      admission: new Admission(options, this.#room, this.#checkpoint),
+      expiry: this.#leases,
+      admission: new Admission(options, this.#usage, this.#checkpoint),
       pump: () => this.#pump(),
     });
-    this.#lockNews = new LockNotifier(this.#replies, options.clock.run);
+    this.#lockNotifier = new LockNotifier(this.#replies, options.clock.run);
     options.machine.onLockUpdate = (ticket, state) => {
-      if (this.#isLeader) this.#lockNews.add(ticket, state);
+      if (this.#isLeader) this.#lockNotifier.add(ticket, state);
     };
     const partBytesMax = Math.min(snapshotPartBytes, limits.entryBytesMax);
     this.#source = {
@@ -174,10 +174,10 @@ export class Replica {
     this.#passed = options;
   }
 
-  /** After how many ticks this node needs a turn without a frame. Infinity: it rests. */
+  /** After how many ticks this node needs a turn without a frame. Infinity: it is quiescent. */
   get dueTicks(): number {
     const waiting = this.#forwards.size + this.#reads.pending + this.#replies.size;
-    if (this.#hasChores || waiting > 0 || this.#wakes.areDue) return 1;
+    if (this.#needsMaintenance || waiting > 0 || this.#wakes.areDue) return 1;
     const { ticks, dueTicks } = this.#raft;
     return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
   }
@@ -188,7 +188,7 @@ export class Replica {
     const isUrgent = this.#isLeader || this.#passed !== undefined || isRead;
     if (this.#passed !== undefined) this.#keepTime(this.#passed);
     const { machine } = this.#options;
-    if (this.#hasCaughtUp && !machine.isBusy) this.#proposer.keepLeases();
+    if (this.#hasCaughtUp && !machine.isBusy) this.#proposer.expireLeases();
     this.#proposer.propose();
     this.#reads.ask(this.#raft.ticks);
     this.#pump();
@@ -196,16 +196,16 @@ export class Replica {
     this.#checkpoint.noteStored();
     const hasMore = this.#applier.apply(this.#isTrickling && !isUrgent);
     this.#isTrickling = false;
-    const hasRest = !machine.isBusy && this.#useState();
+    const hasStateWork = !machine.isBusy && this.#useState();
     const hasChanges = this.watches.serve(machine.isBusy);
     this.#pump();
     if (this.#replies.size > 0) this.#replies.flush();
-    return hasMore || hasRest || hasChanges || this.#raft.hasReady();
+    return hasMore || hasStateWork || hasChanges || this.#raft.hasReady();
   }
 
   /** Queues an export. The caller must make sure that `flush` runs soon. */
-  queueExport(order: ExportJob): void {
-    this.#checkpoint.queueExport(order);
+  queueExport(job: ExportJob): void {
+    this.#checkpoint.queueExport(job);
   }
 
   /** Cancels the exports to this file. */
@@ -247,8 +247,8 @@ export class Replica {
       firstLogIndex: this.#storage.log.firstIndex,
       replicatedByAll: this.#raft.replicatedByAll,
       logBytes: usage.logBytes,
-      storeBytes: this.#room.storeBytes,
-      usedRatio: this.#room.usedRatio,
+      storeBytes: this.#usage.storeBytes,
+      usedRatio: this.#usage.usedRatio,
       commandsApplied: this.#applier.commandsApplied,
       entriesProposed: this.#proposer.proposed,
       readsServed: this.#reads.served,
@@ -264,7 +264,7 @@ export class Replica {
   /** Does a piece of what makes the next start short; true when there is more. */
   prepareClose(): boolean {
     if (this.#options.machine.isBusy) return false;
-    return this.#checkpoint.hasten(this.#applier.lastApplied);
+    return this.#checkpoint.stepBeforeClose(this.#applier.lastApplied);
   }
 
   /** Settles everybody who waits: this node is about to stop. */
@@ -293,7 +293,7 @@ export class Replica {
     const mayWait = !this.#isLeader && this.#raft.ticks < this.#patientUntil;
     const isHeld = isEarly || this.#leases.isLate || (mayWait && this.#leases.isBehind);
     const hasReads = !isHeld && this.#reads.serve(lastApplied);
-    this.#lockNews.send();
+    this.#lockNotifier.send();
     return isSaving || hasReads || (isEarly && !hadCaughtUp);
   }
 
@@ -317,8 +317,8 @@ export class Replica {
     this.#forwards.giveUpOlderThan(oldest);
     this.#reads.giveUpOlderThan(oldest);
     this.#checkpoint.trim();
-    this.#hasChores = this.#storage.maintain();
-    if (this.#room.look()) this.#hasChores = true;
+    this.#needsMaintenance = this.#storage.maintain();
+    if (this.#usage.look()) this.#needsMaintenance = true;
   }
 
   #receiveFromNode(frame: Frame, from: NodeId): void {
@@ -391,7 +391,7 @@ export class Replica {
   }
 
   #persist({ hardState, entries }: Ready): void {
-    if (hardState || entries.length > 0) this.#hasChores = true;
+    if (hardState || entries.length > 0) this.#needsMaintenance = true;
     if (entries.length === 1 && areSmall(entries)) this.#isTrickling = true;
     if (hardState) {
       // Before anybody hears of a vote: readers of the old leader's store must see that it may end.

@@ -20,8 +20,8 @@ import type { Exchange } from './channel.js';
 export interface Origin {
   readonly actor: ActorId;
   /**
-   * The life of the actor that asked; 0 for any. Each life numbers its requests from 1, so an
-   * answer to an earlier life could be taken for the answer to another request.
+   * The incarnation of the actor that asked; 0 for any. Each incarnation numbers its requests from
+   * 1, so an answer to an earlier incarnation could be taken for the answer to another request.
    */
   readonly incarnation: number;
   readonly requestId: number;

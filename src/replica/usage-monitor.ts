@@ -35,25 +35,25 @@ export class UsageMonitor {
   readonly #options: ReplicaOptions;
   readonly #checkpoint: Checkpoint;
   readonly #shortages: Int32Array;
-  readonly #place: number;
+  readonly #slot: number;
   readonly #warned = new Set<Resource>();
   /** The tick from which a disk that is still short counts as full. */
   #fullAtTick: number | undefined;
   #recoveredAtTick = 0;
 
   constructor(options: ReplicaOptions, checkpoint: Checkpoint) {
-    const { members, self, limits, room: { shortages } = {} } = options;
+    const { members, self, limits, usage: { shortages } = {} } = options;
     this.#options = options;
     this.#checkpoint = checkpoint;
     this.storeBytesMax = limits.storeBytesMax ?? storeBytesDefault;
     this.#shortages = new Int32Array(shortages ?? new ArrayBuffer(4 * members.slotCount));
-    this.#place = members.slotOf(self.id);
+    this.#slot = members.slotOf(self.id);
     this.look();
   }
 
   shortageOf(nodeId: NodeId): Shortage {
-    const place = this.#options.members.slotOf(nodeId);
-    return Atomics.load(this.#shortages, place) as Shortage;
+    const slot = this.#options.members.slotOf(nodeId);
+    return Atomics.load(this.#shortages, slot) as Shortage;
   }
 
   /** Whether its disk was short a moment ago. The other nodes may be about to make room, too. */
@@ -82,7 +82,7 @@ export class UsageMonitor {
     this.usedRatio = Math.max(memory, disk, bytes, keys);
     this.#checkpoint.isShortOfDisk = disk >= 1;
     const ofDisk = this.#diskShortage(disk);
-    Atomics.store(this.#shortages, this.#place, memory >= 1 ? shortage.memory : ofDisk);
+    Atomics.store(this.#shortages, this.#slot, memory >= 1 ? shortage.memory : ofDisk);
     if (this.usedRatio >= warningRatio || this.#warned.size > 0) {
       this.#warn('memory', memory);
       this.#warn('disk', disk);
@@ -135,7 +135,7 @@ export class UsageMonitor {
     if (usedRatio < calmRatio) this.#warned.delete(resource);
     if (usedRatio < warningRatio || this.#warned.has(resource)) return;
     this.#warned.add(resource);
-    const { room, self } = this.#options;
-    room?.onWarning?.({ kind: 'store-nearly-full', nodeId: self.id, resource, usedRatio });
+    const { usage, self } = this.#options;
+    usage?.onWarning?.({ kind: 'store-nearly-full', nodeId: self.id, resource, usedRatio });
   }
 }

@@ -31,7 +31,9 @@ import type { Channel } from './channel.js';
 const kinds = Object.keys(messageFields) as readonly MessageKind[];
 
 /** The frame kind of each message; kinds from 64 on belong to clients (protocol/frames.ts). */
-export const messageCode: Readonly<Record<MessageKind, number>> = byKind((_, place) => place + 1);
+export const messageCode: Readonly<Record<MessageKind, number>> = byKind(
+  (_, position) => position + 1,
+);
 
 /** A field of a message that travels as a number. */
 interface Field {
@@ -45,8 +47,8 @@ export const fieldsOf: Readonly<Record<MessageKind, readonly Field[]>> = byKind(
   return Object.entries(fields).map(([name, type]) => ({ name, type }));
 });
 
-function byKind<T>(of: (kind: MessageKind, place: number) => T): Record<MessageKind, T> {
-  const entries = kinds.map((kind, place) => [kind, of(kind, place)]);
+function byKind<T>(of: (kind: MessageKind, position: number) => T): Record<MessageKind, T> {
+  const entries = kinds.map((kind, position) => [kind, of(kind, position)]);
   return Object.fromEntries(entries) as Record<MessageKind, T>;
 }
 

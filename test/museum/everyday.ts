@@ -192,10 +192,10 @@ export const everyday: readonly Exhibit[] = [
     edits: [
       {
         file: 'replica/replica.js',
-        find: 'const hasRest = !machine.isBusy && this.#useState();',
+        find: 'const hasStateWork = !machine.isBusy && this.#useState();',
         replace:
           'if (machine.isBusy) this.#reads.serve(this.lastApplied); ' +
-          'const hasRest = !machine.isBusy && this.#useState();',
+          'const hasStateWork = !machine.isBusy && this.#useState();',
       },
     ],
   },

@@ -143,7 +143,7 @@ export const storage: readonly Exhibit[] = [
     edits: [
       {
         file: 'replica/applier.js',
-        find: 'coming.intake.finish();',
+        find: 'coming.reader.finish();',
         replace: '',
       },
     ],

@@ -30,7 +30,7 @@ const limits: ReplicaLimits = {
   patienceTicks: 1,
 };
 
-test('an order whose snapshot is overtaken gets the next one, as it then stands', async (t) => {
+test('an export job whose snapshot is overtaken gets the next one, as it then stands', async (t) => {
   const storage = openMemoryStorage(createMemory({}));
   const machine = new StateMachine();
   for (let index = 1; index <= 40; index += 1) {
@@ -41,10 +41,10 @@ test('an order whose snapshot is overtaken gets the next one, as it then stands'
   const disk = new SimulatedDisk();
   disk.makeDirectory('/out');
   const place = { path: '/out/backup', partPath: '/out/backup.part', minIndex: 39 };
-  const order = new ExportJob(disk, { machines: {} }, place);
+  const job = new ExportJob(disk, { machines: {} }, place);
 
   t.false(checkpoint.step(40), 'nobody wants a snapshot yet');
-  checkpoint.queueExport(order);
+  checkpoint.queueExport(job);
   t.false(checkpoint.step(38), 'what is wanted was not applied yet');
   checkpoint.note(limits.checkpointBytes);
   t.true(checkpoint.step(40));
@@ -55,7 +55,7 @@ test('an order whose snapshot is overtaken gets the next one, as it then stands'
   checkpoint.note(limits.checkpointBytes);
   while (checkpoint.step(41));
 
-  t.is((await order.done).index, 41);
+  t.is((await job.done).index, 41);
   t.is(storage.log.snapshotIndex, 41);
   using reader = new BackupReader(disk, place.path);
   t.true(Buffer.from(snapshotOf(machine)).equals(reader.read(0, reader.byteLength)));
@@ -72,21 +72,21 @@ function exporting(snapshotBytesMax = 2 ** 20) {
   disk.makeDirectory('/out');
   const queue = (name: string): ExportJob => {
     const place = { path: `/out/${name}`, partPath: `/out/${name}.part`, minIndex: 1 };
-    const order = new ExportJob(disk, { machines: {} }, place);
-    checkpoint.queueExport(order);
-    return order;
+    const job = new ExportJob(disk, { machines: {} }, place);
+    checkpoint.queueExport(job);
+    return job;
   };
-  return { storage, checkpoint, queue, order: queue('first') };
+  return { storage, checkpoint, queue, job: queue('first') };
 }
 
-test('an order that comes while the state is saved gets the next snapshot, without a further word', async (t) => {
-  const { checkpoint, queue, order } = exporting();
+test('an export job that comes while the state is saved gets the next snapshot, without a further word', async (t) => {
+  const { checkpoint, queue, job } = exporting();
   t.true(checkpoint.step(1));
 
-  const orders = [order, queue('second')];
+  const jobs = [job, queue('second')];
   while (checkpoint.step(1));
 
-  t.deepEqual(await Promise.all(orders.map(async ({ done }) => (await done).index)), [1, 1]);
+  t.deepEqual(await Promise.all(jobs.map(async ({ done }) => (await done).index)), [1, 1]);
 });
 
 test('a checkpoint that becomes due during an export is taken right after it', (t) => {
@@ -105,29 +105,29 @@ test('a node that closes during an export still saves its state', (t) => {
   checkpoint.note(2 ** 20);
   t.true(checkpoint.step(1));
 
-  while (checkpoint.hasten(1));
+  while (checkpoint.stepBeforeClose(1));
 
   t.is(storage.log.snapshotIndex, 1);
 });
 
 test('an export begins again when the node installs a snapshot', async (t) => {
-  const { storage, checkpoint, order } = exporting();
+  const { storage, checkpoint, job } = exporting();
   t.true(checkpoint.step(1));
 
   storage.append([makeEntry(2, 1, 8)]);
   checkpoint.forget();
   while (checkpoint.step(2));
 
-  t.is((await order.done).index, 2);
+  t.is((await job.done).index, 2);
 });
 
 test('an export goes on where the checkpoint beside it finds no room', async (t) => {
-  const { storage, checkpoint, order } = exporting(2 ** 16);
+  const { storage, checkpoint, job } = exporting(2 ** 16);
   checkpoint.note(limits.checkpointBytes);
 
   while (checkpoint.step(1));
 
-  t.true((await order.done).byteLength > 100_000);
+  t.true((await job.done).byteLength > 100_000);
   t.is(storage.log.snapshotIndex, 0);
 });
 

@@ -3,10 +3,10 @@ import fc from 'fast-check';
 import type { Frame } from '../../src/actor/mailbox/mailbox.js';
 import { DuplicateFilter } from '../../src/replica/duplicate-filter.js';
 
-function request(id: number, { source = 7, life = 1 } = {}): Frame {
+function request(id: number, { source = 7, incarnation = 1 } = {}): Frame {
   return {
     source,
-    sourceIncarnation: life,
+    sourceIncarnation: incarnation,
     destination: 1,
     kind: 0,
     lane: 'bulk',
@@ -23,11 +23,11 @@ test('of any requests in nearly any order, each is taken in once', (t) => {
   t.notThrows(() =>
     fc.assert(
       fc.property(start, sent, (first, steps) => {
-        const copies = new DuplicateFilter();
+        const filter = new DuplicateFilter();
         const seen = new Set<number>();
         for (const step of steps) {
           const id = ((first + step - 1) % (2 ** 31 - 1)) + 1;
-          if (copies.isFirst(request(id)) === seen.has(id)) throw new Error(`request ${id}`);
+          if (filter.isFirst(request(id)) === seen.has(id)) throw new Error(`request ${id}`);
           seen.add(id);
         }
       }),
@@ -36,30 +36,30 @@ test('of any requests in nearly any order, each is taken in once', (t) => {
 });
 
 test('what comes too late to tell is passed over', (t) => {
-  const copies = new DuplicateFilter();
+  const filter = new DuplicateFilter();
 
-  t.true(copies.isFirst(request(1)));
-  t.true(copies.isFirst(request(10_000)));
+  t.true(filter.isFirst(request(1)));
+  t.true(filter.isFirst(request(10_000)));
 
-  t.false(copies.isFirst(request(2)));
-  t.true(copies.isFirst(request(9_000)));
-  t.false(copies.isFirst(request(9_000)));
+  t.false(filter.isFirst(request(2)));
+  t.true(filter.isFirst(request(9_000)));
+  t.false(filter.isFirst(request(9_000)));
 });
 
-test('senders, and the lives of one, count for themselves', (t) => {
-  const copies = new DuplicateFilter();
-  copies.isFirst(request(5));
+test('senders, and the incarnations of one, count for themselves', (t) => {
+  const filter = new DuplicateFilter();
+  filter.isFirst(request(5));
 
-  t.true(copies.isFirst(request(5, { source: 8 })));
-  t.true(copies.isFirst(request(5, { life: 2 })));
-  t.false(copies.isFirst(request(5, { life: 2 })));
-  copies.forget(7);
-  t.true(copies.isFirst(request(5, { life: 2 })));
+  t.true(filter.isFirst(request(5, { source: 8 })));
+  t.true(filter.isFirst(request(5, { incarnation: 2 })));
+  t.false(filter.isFirst(request(5, { incarnation: 2 })));
+  filter.forget(7);
+  t.true(filter.isFirst(request(5, { incarnation: 2 })));
 });
 
 test('requests without an id are all taken in', (t) => {
-  const copies = new DuplicateFilter();
+  const filter = new DuplicateFilter();
 
-  t.true(copies.isFirst(request(0)));
-  t.true(copies.isFirst(request(0)));
+  t.true(filter.isFirst(request(0)));
+  t.true(filter.isFirst(request(0)));
 });

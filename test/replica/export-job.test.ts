@@ -16,8 +16,8 @@ function diskWithDirectory(): SimulatedDisk {
 }
 
 /** Writes what stays the same under every name. */
-function write(order: ExportJob, fill: number, pieces = 3): void {
-  for (let piece = 0; piece < pieces; piece += 1) order.write(new Uint8Array(2 ** 20).fill(fill));
+function write(job: ExportJob, fill: number, pieces = 3): void {
+  for (let piece = 0; piece < pieces; piece += 1) job.write(new Uint8Array(2 ** 20).fill(fill));
 }
 
 function read(fs: FileSystem): Buffer {
@@ -27,15 +27,15 @@ function read(fs: FileSystem): Buffer {
 
 test('a snapshot that came to nothing is begun anew, and only the later one is in the file', async (t) => {
   const disk = diskWithDirectory();
-  const order = new ExportJob(disk, description, options);
+  const job = new ExportJob(disk, description, options);
 
-  order.begin({ index: 5, term: 1 });
-  write(order, 1);
-  order.begin({ index: 9, term: 2 });
-  write(order, 2, 2);
-  order.finish({ index: 9, term: 2 });
+  job.begin({ index: 5, term: 1 });
+  write(job, 1);
+  job.begin({ index: 9, term: 2 });
+  write(job, 2, 2);
+  job.finish({ index: 9, term: 2 });
 
-  t.deepEqual(await order.done, { index: 9, byteLength: 2 ** 21 });
+  t.deepEqual(await job.done, { index: 9, byteLength: 2 ** 21 });
   t.true(read(disk).every((byte) => byte === 2));
   t.deepEqual(disk.list('/out'), ['backup']);
 });
@@ -47,32 +47,32 @@ test('a full disk leaves nothing behind, and what was there before', async (t) =
   write(before, 7, 1);
   before.finish({ index: 1, term: 1 });
   const faulty = new FaultyFileSystem(disk, () => {});
-  const order = new ExportJob(faulty, description, options);
+  const job = new ExportJob(faulty, description, options);
 
-  order.begin({ index: 5, term: 1 });
-  write(order, 1);
+  job.begin({ index: 5, term: 1 });
+  write(job, 1);
   faulty.faults = { fullChance: 1 };
-  write(order, 1);
+  write(job, 1);
   faulty.faults = {};
-  write(order, 1);
-  order.finish({ index: 5, term: 1 });
+  write(job, 1);
+  job.finish({ index: 5, term: 1 });
 
-  await t.throwsAsync(order.done, { code: 'RAFT_STORAGE_FAILED', message: /ENOSPC|space/ });
+  await t.throwsAsync(job.done, { code: 'RAFT_STORAGE_FAILED', message: /ENOSPC|space/ });
   t.deepEqual(disk.list('/out'), ['backup']);
   t.true(read(disk).every((byte) => byte === 7));
 });
 
-test('an order that is cancelled leaves nothing behind, and ends once', async (t) => {
+test('an export job that is cancelled leaves nothing behind, and ends once', async (t) => {
   const disk = diskWithDirectory();
-  const order = new ExportJob(disk, description, options);
-  order.begin({ index: 5, term: 1 });
-  write(order, 1);
+  const job = new ExportJob(disk, description, options);
+  job.begin({ index: 5, term: 1 });
+  write(job, 1);
 
-  order.fail(new Error('enough'));
-  order.fail(new Error('more than enough'));
-  write(order, 1);
-  order.finish({ index: 5, term: 1 });
+  job.fail(new Error('enough'));
+  job.fail(new Error('more than enough'));
+  write(job, 1);
+  job.finish({ index: 5, term: 1 });
 
-  await t.throwsAsync(order.done, { message: 'enough' });
+  await t.throwsAsync(job.done, { message: 'enough' });
   t.deepEqual(disk.list('/out'), []);
 });

@@ -13,7 +13,7 @@ function inDoubt(): { fleet: Fleet; leader: FleetNode; follower: FleetNode } {
   return { fleet, leader, follower };
 }
 
-test('a node is not given the answer to what it forwarded in an earlier life', (t) => {
+test('a node is not given the answer to what it forwarded in an earlier incarnation', (t) => {
   const { fleet, leader, follower } = inDoubt();
   const before = leader.raft.lastLogIndex;
 

@@ -225,7 +225,7 @@ for (const { patienceTicks, cause } of [
   });
 }
 
-test('pitfall 32: every node, and every life of a node, draws timeouts of its own', (t) => {
+test('pitfall 32: every node, and every incarnation of a node, draws timeouts of its own', (t) => {
   const roundsToCampaign = (fleet: Fleet, { id, replica }: FleetNode): number => {
     let rounds = 0;
     fleet.isolate(id);
@@ -236,7 +236,7 @@ test('pitfall 32: every node, and every life of a node, draws timeouts of its ow
     return rounds;
   };
   const alone = new Fleet({ size: 1 });
-  const lives = Array.from({ length: 8 }, () => {
+  const incarnations = Array.from({ length: 8 }, () => {
     alone.crash('n1');
     alone.restart('n1');
     return roundsToCampaign(alone, alone.node('n1'));
@@ -246,7 +246,7 @@ test('pitfall 32: every node, and every life of a node, draws timeouts of its ow
     return roundsToCampaign(fleet, fleet.nodes[at] as FleetNode);
   });
 
-  t.true(new Set(lives).size > 2, `${lives}`);
+  t.true(new Set(incarnations).size > 2, `${incarnations}`);
   t.true(new Set(nodes).size > 2, `${nodes}`);
 });
 

@@ -2,30 +2,30 @@ import test from 'ava';
 import { TurnMeter } from '../../src/replica/node/turn-meter.js';
 
 test('turns that save are counted apart, each with the longest and the long ones', (t) => {
-  const watch = new TurnMeter();
-  t.teardown(() => watch.close());
+  const meter = new TurnMeter();
+  t.teardown(() => meter.close());
 
-  watch.note(3, false);
-  watch.note(20, true);
-  watch.note(5, true);
-  watch.note(10, false);
+  meter.note(3, false);
+  meter.note(20, true);
+  meter.note(5, true);
+  meter.note(10, false);
 
-  t.like(watch.take(), {
+  t.like(meter.take(), {
     saving: { turns: 2, longestMs: 20, longTurns: 1 },
     otherwise: { turns: 2, longestMs: 10, longTurns: 0 },
   });
-  t.is(watch.take().otherwise.turns, 0, 'each call tells what is new');
+  t.is(meter.take().otherwise.turns, 0, 'each call tells what is new');
 });
 
 test('a save lasts from its first turn to its last, and is reported once', (t) => {
-  const watch = new TurnMeter();
-  t.teardown(() => watch.close());
+  const meter = new TurnMeter();
+  t.teardown(() => meter.close());
 
-  watch.note(20, true);
-  const { saved, savingSinceMs } = watch.take();
-  watch.note(5, true);
-  watch.note(1, false);
-  const after = watch.take();
+  meter.note(20, true);
+  const { saved, savingSinceMs } = meter.take();
+  meter.note(5, true);
+  meter.note(1, false);
+  const after = meter.take();
 
   t.deepEqual(saved, []);
   t.deepEqual(
@@ -34,17 +34,17 @@ test('a save lasts from its first turn to its last, and is reported once', (t) =
   );
   t.true(after.saved.every(({ beganMs, endedMs }) => endedMs - beganMs > 19.9));
   t.is(after.savingSinceMs, undefined);
-  t.deepEqual(watch.take().saved, []);
+  t.deepEqual(meter.take().saved, []);
 });
 
 test.serial('a turn that saves and blocks the thread is a delay of the saving time', async (t) => {
-  const watch = new TurnMeter();
-  t.teardown(() => watch.close());
+  const meter = new TurnMeter();
+  t.teardown(() => meter.close());
 
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30);
-  watch.note(30, true);
+  meter.note(30, true);
   // The timer of the watch was set first, so it fires first.
   await new Promise((resolve) => setTimeout(resolve, 1));
 
-  t.true(watch.take().saving.loopDelayMs.max >= 28);
+  t.true(meter.take().saving.loopDelayMs.max >= 28);
 });

@@ -53,9 +53,9 @@ export async function exportSnapshot(
     const minIndex = await parts.client.readIndex(limit());
     const leader = await parts.waitForLeader(limit());
     const { codec } = parts.assembly;
-    const order = { ...paths, minIndex, codec, givenUp: new SharedArrayBuffer(4) };
+    const job = { ...paths, minIndex, codec, givenUp: new SharedArrayBuffer(4) };
     try {
-      return await orderAt(parts, leader, order, limit());
+      return await exportAt(parts, leader, job, limit());
     } catch (error) {
       if (nodeFileSystem.exists(paths.partPath)) nodeFileSystem.remove(paths.partPath);
       signal?.throwIfAborted();
@@ -83,10 +83,10 @@ function isDeath(error: unknown): boolean {
   return isRaftError(error, 'RAFT_NODE_DOWN') || isRaftError(error, 'RAFT_CONTROL_FAILED');
 }
 
-async function orderAt(
+async function exportAt(
   { assembly }: BackupParts,
   nodeId: NodeId,
-  order: ExportJobOptions & { readonly givenUp: SharedArrayBuffer },
+  job: ExportJobOptions & { readonly givenUp: SharedArrayBuffer },
   { timeoutMs, signal }: Limit,
 ): Promise<ExportedSnapshot> {
   signal?.throwIfAborted();
@@ -95,15 +95,15 @@ async function orderAt(
   const abandoned = new AbortController();
   let patience: Disposable | undefined;
   const cancel = (): void => {
-    Atomics.store(new Int32Array(order.givenUp), 0, 1);
-    void child.call('cancelExport', [order.partPath]).catch(() => undefined);
+    Atomics.store(new Int32Array(job.givenUp), 0, 1);
+    void child.call('cancelExport', [job.partPath]).catch(() => undefined);
     patience ??= limitClock.setTimer(cancelMsMax, () => abandoned.abort(timedOut(nodeId)));
   };
   using _timer = limitClock.setTimer(timeoutMs, cancel);
   signal?.addEventListener('abort', cancel);
   try {
     const options = { signal: abandoned.signal };
-    return (await child.call('exportSnapshot', [order], options)) as ExportedSnapshot;
+    return (await child.call('exportSnapshot', [job], options)) as ExportedSnapshot;
   } finally {
     patience?.[Symbol.dispose]();
     signal?.removeEventListener('abort', cancel);

@@ -15,7 +15,7 @@ import { ownerOf } from '../../protocol/frames.js';
 import type { StateMachine } from '../../store/state-machine.js';
 
 /** A leader may hear of a client so much later than it gets the client's first command. */
-const newsMs = 1_000;
+const noticeDelayMs = 1_000;
 /** Threads that one batch ends. It fits into the smallest entry. */
 const ownersMax = 16;
 /** More than a command without its key needs, and than the header of its batch. */
@@ -25,7 +25,10 @@ export interface LeaseExpiryOptions {
   readonly machine: StateMachine;
   /** Names this run of the cluster. Threads of other runs are gone. */
   readonly run: string;
-  /** When this life of the node began, on the monotonic clock that all nodes of the run share. */
+  /**
+   * When this incarnation of the node began, on the monotonic clock that all nodes of the run
+   * share.
+   */
   readonly startedAtMs: number;
   /** The calendar minus that clock when the run began. Default 0. */
   readonly calendarOffsetMs?: number;
@@ -42,13 +45,13 @@ export class LeaseExpiry {
   /** Whether a thread may have ended since the owners were looked at. */
   #mayBeOrphaned = true;
   #ownersAdded = 0;
-  /** The newest life of each client that this node has heard of. */
+  /** The newest incarnation of each client that this node has heard of. */
   readonly #clients = new Map<
     ActorId,
     { readonly incarnation: number; readonly isOver: boolean }
   >();
   /** Threads that it has not heard of, and the tick at which each is given up. */
-  #strange = new Map<string, number>();
+  #unknown = new Map<string, number>();
   /** Threads whose end it has proposed. */
   #ended = new Set<string>();
   #nextLook = Number.POSITIVE_INFINITY;
@@ -57,7 +60,7 @@ export class LeaseExpiry {
     this.#options = options;
   }
 
-  /** The time that the leader writes into the log, `ticks` after its life began. */
+  /** The time that the leader writes into the log, `ticks` after its incarnation began. */
   timeMs(ticks: number): number {
     return this.#options.startedAtMs + ticks * this.#options.tickMs;
   }
@@ -89,7 +92,7 @@ export class LeaseExpiry {
     this.#mayBeOrphaned = true;
   }
 
-  /** Whether this life of a client is known to have ended. */
+  /** Whether this incarnation of a client is known to have ended. */
   hasLeft(actor: ActorId, incarnation: number): boolean {
     const client = this.#clients.get(actor);
     if (client === undefined) return false;
@@ -98,7 +101,7 @@ export class LeaseExpiry {
     );
   }
 
-  /** This node leads from now on, or a batch of this keeper was refused. */
+  /** This node leads from now on, or a batch from here was refused. */
   look(): void {
     this.#mayBeOrphaned = true;
     this.#ended.clear();
@@ -134,8 +137,8 @@ export class LeaseExpiry {
 
   /** A batch with a command for each key. */
   #batchOf(code: number, keys: readonly string[], args?: readonly number[]): ByteRange {
-    const room = keys.reduce((sum, key) => sum + commandBytes + Buffer.byteLength(key), 0);
-    const bytes = Buffer.alloc(commandBytes + room);
+    const commandsBytes = keys.reduce((sum, key) => sum + commandBytes + Buffer.byteLength(key), 0);
+    const bytes = Buffer.alloc(commandBytes + commandsBytes);
     this.#writer.reset(bytes);
     for (const key of keys) this.#writer.add(code, key, undefined, args);
     const end = this.#writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
@@ -151,10 +154,10 @@ export class LeaseExpiry {
   /** Threads that have ended, and still have leases. */
   #orphans(ticks: number): string[] {
     const { leases } = this.#options.machine;
-    const [strange, ended] = [this.#strange, this.#ended];
+    const [unknown, ended] = [this.#unknown, this.#ended];
     // A late command may have given a lease to a thread whose end was applied.
     if (leases.ownersAdded !== this.#ownersAdded) ended.clear();
-    this.#strange = new Map();
+    this.#unknown = new Map();
     this.#ended = new Set();
     this.#nextLook = Number.POSITIVE_INFINITY;
     this.#mayBeOrphaned = false;
@@ -162,7 +165,7 @@ export class LeaseExpiry {
     const orphans: string[] = [];
     for (const owner of leases.owners) {
       if (!ended.has(owner)) {
-        if (!this.#hasEnded(owner, ticks, strange)) continue;
+        if (!this.#hasEnded(owner, ticks, unknown)) continue;
         this.#mayBeOrphaned ||= orphans.length === ownersMax;
         if (orphans.length === ownersMax) continue;
         orphans.push(owner);
@@ -172,16 +175,16 @@ export class LeaseExpiry {
     return orphans;
   }
 
-  #hasEnded(owner: string, ticks: number, strange: ReadonlyMap<string, number>): boolean {
+  #hasEnded(owner: string, ticks: number, unknown: ReadonlyMap<string, number>): boolean {
     const { ownersRun, actor, incarnation } = ownerOf(owner);
     const client = ownersRun === this.#options.run ? this.#clients.get(actor) : undefined;
     if (client !== undefined && client.incarnation >= incarnation) {
       return client.isOver || client.incarnation !== incarnation;
     }
-    // The news of a client goes another way than its commands, and may be slower.
-    const end = strange.get(owner) ?? ticks + Math.ceil(newsMs / this.#options.tickMs);
+    // The notice of a new client goes another way than its commands, and may be slower.
+    const end = unknown.get(owner) ?? ticks + Math.ceil(noticeDelayMs / this.#options.tickMs);
     if (ticks >= end) return true;
-    this.#strange.set(owner, end);
+    this.#unknown.set(owner, end);
     this.#nextLook = Math.min(this.#nextLook, end);
     return false;
   }

@@ -7,8 +7,8 @@ import { type TicketState, type TicketUpdate, writeTicketUpdates } from '../../p
 import type { TicketRow } from '../../store/leases/lease-row.js';
 import type { Replies } from '../replies.js';
 
-/** News in one frame. It fits into the smallest entry, and so into every ring. */
-const newsMax = 128;
+/** Updates in one frame. They fit into the smallest entry, and so into every ring. */
+const updatesMax = 128;
 
 export class LockNotifier {
   readonly #replies: Replies;
@@ -21,19 +21,19 @@ export class LockNotifier {
   }
 
   add({ owner, ticket = 0, token }: TicketRow, state: TicketState): void {
-    const news = this.#byOwner.get(owner) ?? [];
-    news.push({ ticket, token, state });
-    this.#byOwner.set(owner, news);
+    const updates = this.#byOwner.get(owner) ?? [];
+    updates.push({ ticket, token, state });
+    this.#byOwner.set(owner, updates);
   }
 
   /** Call it when readers see what the last holder has written. */
   send(): void {
     if (this.#byOwner.size === 0) return;
-    for (const [owner, news] of this.#byOwner) {
+    for (const [owner, updates] of this.#byOwner) {
       const { ownersRun, actor, incarnation } = ownerOf(owner);
       if (ownersRun !== this.#run) continue;
-      for (let at = 0; at < news.length; at += newsMax) {
-        const body = writeTicketUpdates(news.slice(at, at + newsMax));
+      for (let at = 0; at < updates.length; at += updatesMax) {
+        const body = writeTicketUpdates(updates.slice(at, at + updatesMax));
         const origin = { actor, incarnation, requestId: 0 };
         this.#replies.send(origin, 'control', clientFrame.lockNews, body);
       }

@@ -56,9 +56,9 @@ export interface NodeRecord extends ReplicaRecord, StorageRecord {
   readonly gauges: SharedArrayBuffer;
   /** The cluster is new, and this node is the one that campaigns at once. */
   readonly isFirst?: boolean;
-  /** Where an input log of each life goes. Default: none is made. */
+  /** Where an input log of each incarnation goes. Default: none is made. */
   readonly recordTo?: InputLogDestination;
-  /** The URLs of the modules with custom state machines, by their place in the cluster. */
+  /** The URLs of the modules with custom state machines, by their slot in the cluster. */
   readonly machines: Readonly<Record<string, string>>;
   /** Where the store keeps its keys. */
   readonly memory: SharedArrayBuffer;
@@ -92,7 +92,7 @@ export interface NodeControl {
   /** Why the node does not serve, if its storage or its state machine could not be opened. */
   refusal(): ErrorRecord | undefined;
   /** Writes the state to a file; rejects with `RAFT_STORAGE_FAILED`. */
-  exportSnapshot(order: ExportJobOptions): Promise<ExportedSnapshot>;
+  exportSnapshot(options: ExportJobOptions): Promise<ExportedSnapshot>;
   /** Gives up the file that goes to this path: nobody waits for it. */
   cancelExport(partPath: string): void;
   /** Makes the disk of this node fail like this from now on; false if it has none. */
@@ -110,21 +110,22 @@ export async function startNode(context: ActorContext<NodeRecord>): Promise<Beha
   if (isShared && storage.kind === 'file') await readAhead(storage.options.directory);
   const urls = Object.entries(context.data.machines);
   if (urls.length === 0) return openNode(context, new Map());
-  const loading = urls.map(async ([place, url]) => [place, await loadMachine(url)] as const);
+  const loading = urls.map(async ([slot, url]) => [slot, await loadMachine(url)] as const);
   return Promise.all(loading).then(
     (machines) => openNode(context, new Map(machines)),
     (error: unknown) => new RefusedNode(context, packRefusal(error)),
   );
 }
 
-/** The custom state machines of a node, by their place in the cluster. */
+/** The custom state machines of a node, by their slot in the cluster. */
 type Machines = ReadonlyMap<string, Machine>;
 
 /**
  * A node whose storage or state machine cannot be opened lives on to say so, and does nothing else.
  */
 function openNode(context: ActorContext<NodeRecord>, machines: Machines): Behavior {
-  // A node on a shared thread can be killed while it starts. Its next life may own the storage now.
+  // A node on a shared thread can be killed while it starts. Its next incarnation may own the
+  // storage now.
   if (context.space.incarnation(context.id) !== context.incarnation) return { turn: () => false };
   try {
     return new Node(context, machines);
@@ -154,7 +155,7 @@ class Node implements Behavior {
   /** On a shared thread, each running export has a queue. The key is its `partPath`. */
   readonly #exports = new Map<string, QueuedFileSystem>();
   #isAbandoned = false;
-  #watch: TurnMeter | undefined;
+  #meter: TurnMeter | undefined;
   /** Takes over when the storage or a custom state machine has failed. */
   #refused: RefusedNode | undefined;
 
@@ -170,7 +171,7 @@ class Node implements Behavior {
     this.#opened = opened;
     this.#booted = this.#boot(opened.storage, members, machines);
     this.#board = new GaugeBoard(gauges, members);
-    // Until now the gauges show the previous life, which may have led.
+    // Until now the gauges show the previous incarnation, which may have led.
     this.#board.write(this.#booted.replica.gauges);
     const { replica, startedAtMs: sinceMs } = this.#booted;
     const { space } = context;
@@ -190,7 +191,7 @@ class Node implements Behavior {
   turn(): boolean {
     if (this.#refused) return this.#refused.turn();
     try {
-      return this.#watch === undefined ? this.#work() : this.#workWatched(this.#watch);
+      return this.#meter === undefined ? this.#work() : this.#workMetered(this.#meter);
     } catch (error) {
       if (!mustRefuse(error)) throw error;
       this.#refuse(error);
@@ -202,13 +203,13 @@ class Node implements Behavior {
     return this.#refused ? Number.POSITIVE_INFINITY : this.#time.dueMs();
   }
 
-  #workWatched(watch: TurnMeter): boolean {
+  #workMetered(meter: TurnMeter): boolean {
     const { replica } = this.#booted;
     const wasSaving = replica.isSaving;
-    watch.begin();
+    meter.begin();
     const beganMs = systemClock.nowMs();
     const hasMore = this.#work();
-    watch.note(systemClock.nowMs() - beganMs, wasSaving || replica.isSaving);
+    meter.note(systemClock.nowMs() - beganMs, wasSaving || replica.isSaving);
     return hasMore;
   }
 
@@ -234,8 +235,8 @@ class Node implements Behavior {
     leases: () => this.#inPieces(this.#booted.machine.timesLeft()),
     logTail: (entriesMax: number) => tailOf(this.#opened.storage.log, entriesMax),
     turns: () => {
-      this.#watch ??= new TurnMeter();
-      return this.#watch.take();
+      this.#meter ??= new TurnMeter();
+      return this.#meter.take();
     },
     refusal: () => undefined,
     failDisk: (faults: DiskFaults) => {
@@ -276,7 +277,7 @@ class Node implements Behavior {
   }
 
   async close(): Promise<void> {
-    this.#watch?.close();
+    this.#meter?.close();
     if (this.#refused !== undefined) return;
     if (this.#opened.disk !== undefined) await this.#saveState();
     if (this.#isAbandoned) return;
@@ -293,7 +294,7 @@ class Node implements Behavior {
   }
 
   async abandon(): Promise<void> {
-    this.#watch?.close();
+    this.#meter?.close();
     this.#isAbandoned = true;
     const queues = [this.#opened.queue, ...this.#exports.values()];
     const reason = nodeDown(this.#context.data.self.id);
@@ -317,12 +318,12 @@ class Node implements Behavior {
     if (recordTo !== undefined) throw notRecordable();
     const queue = isShared ? new QueuedFileSystem() : undefined;
     if (queue) this.#exports.set(options.partPath, queue);
-    const words = { machines: this.#names, codec: options.codec };
-    const order = new ExportJob(queue ?? nodeFileSystem, words, options);
-    this.#booted.replica.queueExport(order);
+    const description = { machines: this.#names, codec: options.codec };
+    const job = new ExportJob(queue ?? nodeFileSystem, description, options);
+    this.#booted.replica.queueExport(job);
     this.#context.wake();
     try {
-      return await order.done.finally(() => queue?.flush());
+      return await job.done.finally(() => queue?.flush());
     } catch (error) {
       throw storageFailure(error, 'exporting a snapshot', options.path);
     } finally {
@@ -335,7 +336,7 @@ class Node implements Behavior {
     this.#booted.replica.cancelExport(partPath, reason);
   }
 
-  /** The next life reads a saved state; what is only in the log it has to apply again. */
+  /** The next incarnation reads a saved state; what is only in the log it has to apply again. */
   async #saveState(): Promise<void> {
     const endMs = systemClock.nowMs() + savingMsMax;
     try {

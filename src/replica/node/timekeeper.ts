@@ -1,7 +1,7 @@
 /**
  * The time of a node: how much has passed, and when the node needs a turn even if no frame comes.
  *
- * It is the same on a thread and in the simulator. So is the decision to rest: a node sleeps
+ * It is the same on a thread and in the simulator. So is the decision to quiesce: a node sleeps
  * without a deadline if its core wants none and nobody waits (`raft/quiescence.ts`).
  */
 
@@ -59,8 +59,8 @@ export class Timekeeper {
   }
 
   /**
-   * When the node needs its next turn, in ms of its clock. Infinity: it rests. Call this only when
-   * the node can be woken, because somebody may begin to wait at once.
+   * When the node needs its next turn, in ms of its clock. Infinity: it is quiescent. Call this
+   * only when the node can be woken, because somebody may begin to wait at once.
    */
   dueMs(): number {
     const { replica, space, self, members } = this.#options;

@@ -48,7 +48,7 @@ const longMs = 10;
 const savesMax = 1_000;
 const resolutionMs = 1;
 
-/** While it is open, a timer wakes the thread every ms, even if the cluster rests. */
+/** While it is open, a timer wakes the thread every ms, even if the cluster is quiescent. */
 export class TurnMeter {
   readonly #saving = new Times();
   readonly #otherwise = new Times();

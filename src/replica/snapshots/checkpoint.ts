@@ -32,8 +32,8 @@ interface Saving {
   readonly term: number;
   /** Undefined if this is only an export. An export must work when the node's disk is full. */
   sink: SnapshotSink | undefined;
-  readonly image: StateSnapshot;
-  readonly orders: readonly ExportJob[];
+  readonly snapshot: StateSnapshot;
+  readonly jobs: readonly ExportJob[];
   /** The value of `#bytesSince` when saving began. */
   readonly bytesBefore: number;
   /** The bytes of the log when saving began, and those that the snapshot will probably have. */
@@ -43,7 +43,7 @@ interface Saving {
 }
 
 /** A log of this size is read and applied in a few ms. */
-const hastenBytes = 2 ** 20;
+const closingBytesMin = 2 ** 20;
 /** Most pieces that one turn saves: each takes up to a few ms. */
 const piecesMax = 4;
 /** What a snapshot takes on a disk beside its keys, if its sessions are few. */
@@ -60,11 +60,11 @@ export class Checkpoint {
   isShortOfDisk = false;
   readonly #parts: ReplicaParts;
   /** What of the log proposals may fill: all but the reserve. */
-  readonly #room: { readonly bytes: number; readonly entries: number };
+  readonly #capacity: { readonly bytes: number; readonly entries: number };
   #bytesSince = 0;
   #entriesSince = 0;
   #saving: Saving | undefined;
-  #orders: ExportJob[] = [];
+  #jobs: ExportJob[] = [];
   /** Bytes that a follower has accepted in this turn. They are not stored yet. */
   #unstoredBytes = 0;
   /** The same, as they will be on a disk. */
@@ -83,7 +83,7 @@ export class Checkpoint {
     const { logBytesMax, entriesMax } = parts.storage.usage;
     const { entryBytesMax } = parts.limits;
     const reserve = reserves.add;
-    this.#room = {
+    this.#capacity = {
       bytes: Math.max(entryBytesMax, logBytesMax - reserve.entryBytes * entryBytesMax),
       entries: Math.max(1, entriesMax - reserve.entries),
     };
@@ -120,9 +120,9 @@ export class Checkpoint {
    */
   #isOutrun(logBytes: number): boolean {
     const saving = this.#saving;
-    if (saving?.sink === undefined || saving.expectedBytes < this.#room.bytes / 2) return false;
+    if (saving?.sink === undefined || saving.expectedBytes < this.#capacity.bytes / 2) return false;
     const share = 0.1 + (0.9 * saving.byteLength) / saving.expectedBytes;
-    return logBytes - saving.logBytes > share * (this.#room.bytes - saving.logBytes);
+    return logBytes - saving.logBytes > share * (this.#capacity.bytes - saving.logBytes);
   }
 
   /** About how long a snapshot of the present state would be. */
@@ -175,16 +175,16 @@ export class Checkpoint {
   }
 
   /** Queues an export. It starts once `minIndex` is applied. */
-  queueExport(order: ExportJob): void {
-    this.#orders.push(order);
+  queueExport(job: ExportJob): void {
+    this.#jobs.push(job);
   }
 
-  /** Nobody waits any longer for these orders. */
-  cancelExports(reason: Error, isMeant: (order: ExportJob) => boolean = () => true): void {
-    for (const order of [...this.#orders, ...(this.#saving?.orders ?? [])]) {
-      if (isMeant(order)) order.fail(reason);
+  /** Nobody waits any longer for these exports. */
+  cancelExports(reason: Error, isMeant: (job: ExportJob) => boolean = () => true): void {
+    for (const job of [...this.#jobs, ...(this.#saving?.jobs ?? [])]) {
+      if (isMeant(job)) job.fail(reason);
     }
-    this.#orders = this.#orders.filter((order) => !isMeant(order));
+    this.#jobs = this.#jobs.filter((job) => !isMeant(job));
   }
 
   /** Does a piece of the work that is due at `lastApplied`; true when there is more. */
@@ -193,32 +193,32 @@ export class Checkpoint {
     // A snapshot on its way to a follower is kept while newer ones are taken. If each of them made
     // the transfer start again, a follower of a node with a short log might never catch up.
     storage.snapshots.keep(raft.transfer);
-    if (this.#saving === undefined && (this.#isDue() || this.#isOrdered(lastApplied))) {
+    if (this.#saving === undefined && (this.#isDue() || this.#isExportDue(lastApplied))) {
       this.#begin(lastApplied, this.#isDue() ? 'checkpoint' : 'export');
     }
     if (this.#saving === undefined) return false;
     if (this.#write(this.#saving)) return true;
     // Asks for another turn if an export or a checkpoint is now due.
-    return this.#isOrdered(lastApplied) || this.#isDue();
+    return this.#isExportDue(lastApplied) || this.#isDue();
   }
 
   /**
    * As `step`, but without waiting until a checkpoint is due: for a node that is about to close, so
-   * that its next life need not apply a long log.
+   * that its next incarnation need not apply a long log.
    */
-  hasten(lastApplied: number): boolean {
-    if (this.#saving === undefined && this.#isWorthHastening()) {
+  stepBeforeClose(lastApplied: number): boolean {
+    if (this.#saving === undefined && this.#isWorthSavingAtClose()) {
       this.#begin(lastApplied, 'checkpoint');
     }
     if (this.#saving === undefined) return false;
-    if (this.#write(this.#saving) || this.#isWorthHastening()) return true;
+    if (this.#write(this.#saving) || this.#isWorthSavingAtClose()) return true;
     this.#trimTo(this.#parts.storage.disk?.isScarce ? lastApplied : 0);
     return false;
   }
 
-  #isWorthHastening(): boolean {
+  #isWorthSavingAtClose(): boolean {
     if (this.#hasFailed && this.#entriesSinceTry === 0) return false;
-    const isLong = this.#bytesSince >= hastenBytes && this.#fitsOnDisk();
+    const isLong = this.#bytesSince >= closingBytesMin && this.#fitsOnDisk();
     return isLong || (this.isShortOfDisk && this.#wouldRelieve());
   }
 
@@ -244,9 +244,9 @@ export class Checkpoint {
 
   #trailingIndex(): number {
     const { raft, storage } = this.#parts;
-    const room = this.#room;
-    const byCount = storage.log.lastIndex - Math.floor(room.entries / 4);
-    return Math.max(raft.indexLeaving(Math.floor(room.bytes / 4)), byCount);
+    const capacity = this.#capacity;
+    const byCount = storage.log.lastIndex - Math.floor(capacity.entries / 4);
+    return Math.max(raft.indexLeaving(Math.floor(capacity.bytes / 4)), byCount);
   }
 
   /** A follower that gets a snapshot needs the entries behind it next; kept while there is room. */
@@ -257,9 +257,9 @@ export class Checkpoint {
 
   get #isCrowded(): boolean {
     const { storage } = this.#parts;
-    const room = this.#room;
+    const capacity = this.#capacity;
     const { logBytes, entries } = storage.usage;
-    return logBytes > room.bytes / 2 || entries > room.entries / 2;
+    return logBytes > capacity.bytes / 2 || entries > capacity.entries / 2;
   }
 
   #isDue(): boolean {
@@ -308,19 +308,20 @@ export class Checkpoint {
    */
   #isLogLong(): boolean {
     const { raft, storage, limits } = this.#parts;
-    const room = this.#room;
-    const relieves = this.#bytesSince >= room.bytes / 8 || this.#entriesSince >= room.entries / 8;
+    const capacity = this.#capacity;
+    const relieves =
+      this.#bytesSince >= capacity.bytes / 8 || this.#entriesSince >= capacity.entries / 8;
     if (!relieves && this.#bytesSince < limits.checkpointBytes) return false;
-    const patience = Math.min(2 * storage.usage.snapshotBytes, room.bytes / 4);
+    const intervalBytes = Math.min(2 * storage.usage.snapshotBytes, capacity.bytes / 4);
     const isDue =
-      this.#bytesSince >= Math.max(limits.checkpointBytes, patience) ||
-      this.#entriesSince >= room.entries / 4;
+      this.#bytesSince >= Math.max(limits.checkpointBytes, intervalBytes) ||
+      this.#entriesSince >= capacity.entries / 4;
     // While a snapshot is under way to a follower, a new one needs room beside it.
     return this.#isCrowded ? relieves : isDue && raft.transfer === undefined;
   }
 
-  #isOrdered(lastApplied: number): boolean {
-    for (const { options } of this.#orders) if (options.minIndex <= lastApplied) return true;
+  #isExportDue(lastApplied: number): boolean {
+    for (const { options } of this.#jobs) if (options.minIndex <= lastApplied) return true;
     return false;
   }
 
@@ -333,38 +334,38 @@ export class Checkpoint {
       this.#mustMeasure = false;
       this.#peakBytes = 0;
     }
-    const orders = this.#orders.filter(({ options }) => options.minIndex <= index);
-    this.#orders = this.#orders.filter((order) => !orders.includes(order));
+    const jobs = this.#jobs.filter(({ options }) => options.minIndex <= index);
+    this.#jobs = this.#jobs.filter((job) => !jobs.includes(job));
     const { logBytes, snapshotBytesMax } = storage.usage;
     const bytesMax = Math.min(snapshotBytesMax, limits.storeBytesMax ?? snapshotBytesMax);
     // A disk that is short of room gets no old changes.
-    const image = machine.snapshot(sink && this.isShortOfDisk ? 0 : bytesMax);
+    const snapshot = machine.snapshot(sink && this.isShortOfDisk ? 0 : bytesMax);
     const sizes = { logBytes, expectedBytes: this.snapshotBytes, byteLength: 0 };
-    this.#saving = { index, term, sink, image, orders, bytesBefore: this.#bytesSince, ...sizes };
-    for (const order of orders) order.begin({ index, term });
+    this.#saving = { index, term, sink, snapshot, jobs, bytesBefore: this.#bytesSince, ...sizes };
+    for (const job of jobs) job.begin({ index, term });
   }
 
   #write(saving: Saving): boolean {
-    const { image } = saving;
+    const { snapshot } = saving;
     if (saving.sink?.isAbandoned) return this.#giveUp();
     const appliedBytes = this.#bytesSince - saving.bytesBefore;
     // Saves as many bytes as were applied meanwhile: else the log could fill up before the end.
     for (let pieces = 1; ; pieces += 1) {
-      const piece = image.next();
+      const piece = snapshot.next();
       if (piece === undefined) break;
       saving.byteLength += piece.byteLength;
       // Without room the state is not saved. Nothing is lost: the log keeps it. Exports go on.
       if (saving.sink?.write(piece) === 'full') {
         saving.sink = undefined;
         this.#conclude(saving, 'full');
-        if (saving.orders.length === 0) return this.#end();
+        if (saving.jobs.length === 0) return this.#end();
       }
-      for (const order of saving.orders) order.write(piece);
+      for (const job of saving.jobs) job.write(piece);
       if (saving.byteLength >= appliedBytes || pieces === piecesMax) return true;
     }
-    const { index, term, orders, sink } = saving;
+    const { index, term, jobs, sink } = saving;
     if (sink !== undefined) this.#conclude(saving, sink.finish());
-    for (const order of orders) order.finish({ index, term });
+    for (const job of jobs) job.finish({ index, term });
     this.#end();
     this.trim();
     return false;
@@ -380,14 +381,14 @@ export class Checkpoint {
     raft.snapshotTaken(index, term);
   }
 
-  /** Another snapshot has taken the place of this one. Its orders get the next one. */
+  /** Another snapshot has taken the place of this one. Its exports get the next one. */
   #giveUp(): false {
-    this.#orders.push(...(this.#saving?.orders ?? []));
+    this.#jobs.push(...(this.#saving?.jobs ?? []));
     return this.#end();
   }
 
   #end(): false {
-    this.#saving?.image.close();
+    this.#saving?.snapshot.close();
     this.#saving = undefined;
     return false;
   }

@@ -1,4 +1,4 @@
-/** An order for a backup: a node writes a snapshot to a file. */
+/** An export job: a node writes a snapshot to a file. */
 import { RaftError } from '../../errors.js';
 import type { BackupDescription } from '../../storage/descriptions.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
@@ -25,7 +25,7 @@ export interface ExportJobOptions extends FilePaths {
 }
 
 /**
- * Writes the pieces of a snapshot. A failure here ends only the order, and the node goes on.
+ * Writes the pieces of a snapshot. A failure here ends only the job, and the node goes on.
  * Settles `done` once.
  */
 export class ExportJob {
@@ -67,7 +67,7 @@ export class ExportJob {
     this.#resolve({ index, byteLength: this.#writer?.byteLength ?? 0 });
   }
 
-  /** Ends the order and leaves no file behind. May be repeated; after the end it does nothing. */
+  /** Ends the job and leaves no file behind. May be repeated; after the end it does nothing. */
   fail(reason: Error): void {
     if (this.#isSettled) return;
     this.#isSettled = true;

@@ -12,15 +12,15 @@ const restoreBytes = 2 ** 20;
 export function restoreSnapshot(storage: Storage, machine: StateMachine): void {
   const { snapshotIndex: index, snapshotTerm: term } = storage.log;
   const name = { index, term };
-  const intake = machine.restore();
+  const reader = machine.restore();
   for (let offset = 0, isLast = false; !isLast; ) {
     const part = storage.snapshots.part(name, offset, restoreBytes);
     if (part === undefined) throw new Error(`the snapshot of entry ${name.index} is not there`);
-    intake.write(part.bytes);
+    reader.write(part.bytes);
     offset += part.bytes.byteLength;
     isLast = part.isLast;
   }
-  intake.finish();
+  reader.finish();
 }
 
 /**
@@ -32,18 +32,18 @@ export function restoreSnapshot(storage: Storage, machine: StateMachine): void {
  */
 export function readerForInstall({ machine, storage }: ReplicaParts): SnapshotReader {
   const { memory } = machine.records;
-  let intake: SnapshotReader | undefined = machine.restore();
+  let reader: SnapshotReader | undefined = machine.restore();
   return {
     write: (bytes) => {
-      if (intake !== undefined && memory.wideBytes < memory.shared.maxByteLength / 3) {
+      if (reader !== undefined && memory.wideBytes < memory.shared.maxByteLength / 3) {
         // Beginning anew frees what has arrived.
         machine.restore();
-        intake = undefined;
+        reader = undefined;
       }
-      intake?.write(bytes);
+      reader?.write(bytes);
     },
     finish: () => {
-      if (intake !== undefined) return intake.finish();
+      if (reader !== undefined) return reader.finish();
       const empty = new StateMachine({}, { memory: reserveStoreMemory(2 ** 20) });
       const clearing = machine.restore();
       clearing.write(bytesOf(empty.snapshot()));

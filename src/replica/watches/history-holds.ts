@@ -32,7 +32,7 @@ export class HistoryHolds {
     return holds.filter((one) => one.lowerBound < none || one.revisions.length > 0).length;
   }
 
-  /** The client may have readers that an earlier life of this node knew. */
+  /** The client may have readers that an earlier incarnation of this node knew. */
   expect(actor: ActorId, history: History): void {
     this.#clients.set(actor, { serial: 0, lowerBound: none, revisions: [history.available] });
     this.#update(history);

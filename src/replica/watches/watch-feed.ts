@@ -1,5 +1,6 @@
 /**
- * The watches of one client at one node, and the place in the history up to which they are served.
+ * The watches of one client at one node, and the position in the history up to which they are
+ * served.
  *
  *     history   ……………│…………………………│……………………│
  *                 rewindTo     position      end
@@ -8,8 +9,8 @@
  * and the others skip what they have had.
  *
  * A feed sends while it serves and its client confirms. Otherwise it stays where it is, until the
- * history wants to forget that place. Then it moves on, and notes which watches miss a change. So a
- * watch whose range is quiet misses nothing, however long its client is silent.
+ * history wants to forget that position. Then it moves on, and notes which watches miss a change.
+ * So a watch whose range is quiet misses nothing, however long its client is silent.
  */
 import type { OrderedChannel } from '../../protocol/ordered-channel.js';
 import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
@@ -183,10 +184,10 @@ export class WatchFeed {
     return this.#report;
   }
 
-  #post(history: History, news: Omit<ReportHead, 'lastId' | 'oldest' | 'lagBytesMax'>): void {
+  #post(history: History, head: Omit<ReportHead, 'lastId' | 'oldest' | 'lagBytesMax'>): void {
     const report = this.#openReport();
     const { available: oldest, lagBytesMax } = history;
-    const { isMilestone, isAtEnd, isReset, covered } = news;
+    const { isMilestone, isAtEnd, isReset, covered } = head;
     const lastId = this.#admittedId;
     writeReportHead(report, {
       isMilestone,

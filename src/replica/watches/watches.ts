@@ -3,7 +3,7 @@
  *
  *     history ──each new change──> index ──the watches of its key──> their feeds ──> reports
  *
- * Feeds that stand at the same place read the history together. So a change is looked up once,
+ * Feeds that stand at the same position read the history together. So a change is looked up once,
  * however many clients have watches.
  */
 import type { Frame } from '../../actor/mailbox/mailbox.js';
