@@ -52,7 +52,7 @@ const prefetchedMax = 2048;
 const keyHeadBytes = 12;
 
 /** The keys between two positions. It gets shorter as they are taken. */
-export interface KeyRange {
+export interface KeyCursor {
   readonly start: KeyPosition;
   readonly end: KeyPosition;
 }
@@ -242,7 +242,7 @@ export class Records {
   }
 
   /** The keys of a span: from the key of a command up to its value, or to the last key. */
-  rangeOf({ bytes, flags, keyStart, keyEnd, valueEnd }: BatchReader): KeyRange {
+  rangeOf({ bytes, flags, keyStart, keyEnd, valueEnd }: BatchReader): KeyCursor {
     const isOpen = (flags & commandFlag.isOpen) !== 0;
     return {
       start: this.#seek(bytes, keyStart, keyEnd),
@@ -251,22 +251,22 @@ export class Records {
   }
 
   /** The keys that are not less than this one. */
-  from(text: Buffer): KeyRange {
+  from(text: Buffer): KeyCursor {
     return { start: this.#seek(text, 0, text.length), end: this.#order.end };
   }
 
   /** All keys. */
-  get all(): KeyRange {
+  get all(): KeyCursor {
     return { start: this.#order.start, end: this.#order.end };
   }
 
   /** Takes the first key; 0 if there is none. */
-  next({ start, end }: KeyRange): Address {
+  next({ start, end }: KeyCursor): Address {
     return isBefore(start, end) ? this.#order.next(start) : 0;
   }
 
   /** Takes the last key; 0 if there is none. */
-  previous({ start, end }: KeyRange): Address {
+  previous({ start, end }: KeyCursor): Address {
     return isBefore(start, end) ? this.#order.previous(end) : 0;
   }
 
