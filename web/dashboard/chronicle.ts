@@ -19,7 +19,7 @@ interface Span {
   to: number;
 }
 
-export interface Trouble extends Span {
+export interface FaultSpan extends Span {
   readonly text: string;
 }
 
@@ -37,13 +37,13 @@ const badness = { ok: 0, fail: 1, info: 2 };
 export class Chronicle {
   readonly #reigns = new Reigns();
   readonly reigns: readonly Reign[] = this.#reigns.all;
-  readonly troubles: Trouble[] = [];
+  readonly faults: FaultSpan[] = [];
   readonly happenings: Happening[] = [];
   /** The worst that calls came to, by `callsBinMs` of the recording. */
   readonly calls = new Map<number, CallEvent['outcome']>();
   /** For the charts: time in s, calls per second, and two latencies. */
   readonly load: [number[], number[], (number | null)[], (number | null)[]] = [[], [], [], []];
-  readonly #troubleOf = new Map<string, Trouble>();
+  readonly #faultOf = new Map<string, FaultSpan>();
 
   add(events: readonly RecordedEvent[]): void {
     for (const event of events) this.#add(event);
@@ -53,7 +53,7 @@ export class Chronicle {
     const { at } = event;
     switch (event.kind) {
       case 'node':
-        this.#crown(event, at);
+        this.#noteRole(event, at);
         break;
       case 'election':
         this.happenings.push({ at, text: electionText(event), kind: 'election' });
@@ -61,13 +61,13 @@ export class Chronicle {
       case 'fault': {
         const text = event.isOver ? `Over: ${event.text}` : event.text;
         this.happenings.push({ at, text, kind: 'fault' });
-        const before = this.#troubleOf.get(event.fault);
+        const before = this.#faultOf.get(event.fault);
         if (before !== undefined) before.to = at;
-        this.#troubleOf.delete(event.fault);
+        this.#faultOf.delete(event.fault);
         if (event.isOver) break;
-        const trouble = { from: at, to: Number.POSITIVE_INFINITY, text: event.text };
-        this.#troubleOf.set(event.fault, trouble);
-        this.troubles.push(trouble);
+        const fault = { from: at, to: Number.POSITIVE_INFINITY, text: event.text };
+        this.#faultOf.set(event.fault, fault);
+        this.faults.push(fault);
         break;
       }
       case 'call':
@@ -98,7 +98,7 @@ export class Chronicle {
   }
 
   /** A reign lasts for as long as the node itself believes that it leads. */
-  #crown({ id, term, role, state }: NodeEvent, at: number): void {
+  #noteRole({ id, term, role, state }: NodeEvent, at: number): void {
     const leads = role === 'leader' && (state === 'running' || state === 'paused');
     if (leads) this.#reigns.lead(id, term, at);
     else this.#reigns.end(id, at);

@@ -18,14 +18,14 @@ export class Controls {
   #scene: Scene | undefined;
   /** By the name of the fault. */
   readonly #faults = new Map<string, HTMLElement>();
-  readonly #events: ControlListeners;
+  readonly #listeners: ControlListeners;
 
-  constructor(events: ControlListeners) {
-    this.#events = events;
+  constructor(listeners: ControlListeners) {
+    this.#listeners = listeners;
     for (const [id, orderOf] of Object.entries(this.#orders())) {
       element(id).addEventListener('click', () => {
         // With `disabled` the button would lose the focus at each election.
-        if (element(id).getAttribute('aria-disabled') !== 'true') events.order(orderOf());
+        if (element(id).getAttribute('aria-disabled') !== 'true') listeners.order(orderOf());
       });
     }
   }
@@ -34,7 +34,7 @@ export class Controls {
   open(nodes: readonly string[]): void {
     const peers = nodes.map((name) => {
       const button = makeButton(name, () => {
-        this.#events.choose(pair(this.#choice[0], name));
+        this.#listeners.choose(pair(this.#choice[0], name));
         // This button is hidden now.
         element('link-cut').focus();
       });
@@ -111,7 +111,7 @@ export class Controls {
     for (const [fault, { text }] of faults) {
       if (this.#faults.has(fault)) continue;
       const line = make('li', text);
-      const heal = makeButton('Heal', () => this.#events.order({ order: 'heal', fault }));
+      const heal = makeButton('Heal', () => this.#listeners.order({ order: 'heal', fault }));
       heal.className = 'for-live';
       heal.setAttribute('aria-label', `Heal: ${text}`);
       line.append(heal);

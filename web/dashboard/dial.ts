@@ -9,7 +9,7 @@ const hops = [0, 50, 100, 250, 500, 1_000, 2_000];
 /** How many times slower than it happened a recording is shown. */
 const slownesses = [0.1, 1, 2, 5, 10, 100, 1_000];
 
-export interface DialEvents {
+export interface DialListeners {
   readonly pace: (hopMs: number) => void;
   readonly slow: (times: number) => void;
 }
@@ -18,13 +18,13 @@ export class Dial {
   #isLive = false;
   readonly #input = element<HTMLInputElement>('dial');
 
-  constructor({ pace, slow }: DialEvents) {
+  constructor({ pace, slow }: DialListeners) {
     this.#input.max = String(hops.length - 1);
     this.#input.addEventListener('input', () => this.#tell());
     this.#input.addEventListener('change', () => {
-      const place = Number(this.#input.value);
-      if (this.#isLive) pace(hops[place] ?? 0);
-      else slow(slownesses[place] ?? 1);
+      const position = Number(this.#input.value);
+      if (this.#isLive) pace(hops[position] ?? 0);
+      else slow(slownesses[position] ?? 1);
     });
   }
 
@@ -33,18 +33,20 @@ export class Dial {
    */
   show(isLive: boolean, { hopMs, slowness }: { hopMs: number; slowness: number }): void {
     this.#isLive = isLive;
-    // Nobody wants a knob that moves in the hand.
+    // Nobody wants a knob that moves while it is dragged.
     if (this.#input.matches(':active')) return;
-    const place = isLive
+    const position = isLive
       ? hops.findLastIndex((each) => each <= hopMs)
       : slownesses.findLastIndex((each) => each <= slowness);
-    this.#input.value = String(Math.max(0, place));
+    this.#input.value = String(Math.max(0, position));
     this.#tell();
   }
 
   #tell(): void {
-    const place = Number(this.#input.value);
-    const text = this.#isLive ? hopText(hops[place] ?? 0) : slownessText(slownesses[place] ?? 1);
+    const position = Number(this.#input.value);
+    const text = this.#isLive
+      ? hopText(hops[position] ?? 0)
+      : slownessText(slownesses[position] ?? 1);
     put(element('speed'), text);
     this.#input.setAttribute('aria-valuetext', text);
   }

@@ -75,19 +75,26 @@ export class LinkPainter {
       const until = message.until ?? message.at + hopMs;
       const share = isStill ? 0.5 : (at - message.at) / (until - message.at || 1);
       const isLost = message.until === null && (isStill || share > 0.4);
-      const place = between(lane.begin, lane.end, Math.max(0, Math.min(1, share)));
-      return { name: isLost ? 'lost' : message.type, from: message.from, place, isLost, message };
+      const position = between(lane.begin, lane.end, Math.max(0, Math.min(1, share)));
+      return {
+        name: isLost ? 'lost' : message.type,
+        from: message.from,
+        position,
+        isLost,
+        message,
+      };
     });
     // A node often says the same to all others. One name is enough then.
     const named = new Map(marks.map((mark) => [`${mark.name} ${mark.from}`, mark]));
     if (named.size <= namesMax) {
-      for (const { name, place } of named.values()) this.#drawName(name, place);
+      for (const { name, position } of named.values()) this.#drawName(name, position);
     }
-    for (const { message, place, isLost } of marks) this.#drawMark(message.type, place, isLost);
+    for (const { message, position, isLost } of marks)
+      this.#drawMark(message.type, position, isLost);
   }
 
   /** The line that a person draws, and the links that it will cut. */
-  drawKnife(line: readonly Point[], crossed: readonly (readonly [string, string])[]): void {
+  drawStroke(line: readonly Point[], crossed: readonly (readonly [string, string])[]): void {
     const { pen, use } = this.#brush;
     use('bad');
     pen.lineWidth = 3;
@@ -186,7 +193,7 @@ export class LinkPainter {
   }
 
   #isFree({ left, width, y }: NamePlace): boolean {
-    const isOnNode = [...this.#shape.places.values()].some((node) => {
+    const isOnNode = [...this.#shape.positions.values()].some((node) => {
       const nearest = Math.max(left, Math.min(left + width, node.x));
       return Math.hypot(node.x - nearest, node.y - y) < this.#shape.radius + 10;
     });

@@ -31,7 +31,7 @@ export class LogPainter {
   readonly #brush: Brush;
   readonly #scene: Pick<Scene, 'nodes' | 'logs'>;
   readonly #measures: Measures;
-  readonly #judge: LogEvent | undefined;
+  readonly #reference: LogEvent | undefined;
   #left = 0;
   #cellWidth = cellWidthMin;
   /** The indexes that are seen. */
@@ -41,7 +41,7 @@ export class LogPainter {
     this.#brush = brush;
     this.#scene = scene;
     this.#measures = measures;
-    this.#judge = judgeOf(scene);
+    this.#reference = referenceOf(scene);
   }
 
   draw(names: readonly string[], hasNames: boolean): void {
@@ -49,13 +49,13 @@ export class LogPainter {
     this.#left = hasNames ? nameWidth : 0;
     const count = Math.max(1, Math.floor((width - this.#left) / cellWidthMin));
     this.#cellWidth = (width - this.#left) / count;
-    this.#columns = columnsOf([...this.#scene.logs.values()], this.#judge, count);
+    this.#columns = columnsOf([...this.#scene.logs.values()], this.#reference, count);
     const { pen, use, write } = this.#brush;
     for (const [column, index] of this.#columns.entries()) {
       const x = this.#xOf(column);
       use('faint');
       const text = index.toLocaleString('en');
-      write(text, { x: x + 7, y: headHeight / 2, room: this.#cellWidth - 8, size: 11 });
+      write(text, { x: x + 7, y: headHeight / 2, space: this.#cellWidth - 8, size: 11 });
       if (column === 0 || this.#columns[column - 1] === index - 1) continue;
       // Entries were left out.
       pen.setLineDash([2, 4]);
@@ -66,7 +66,7 @@ export class LogPainter {
     for (const [number, name] of names.entries()) {
       const top = headHeight + number * rowHeight;
       use('ink');
-      if (hasNames) write(name, { x: 0, y: top + rowHeight / 2, room: nameWidth - 4 });
+      if (hasNames) write(name, { x: 0, y: top + rowHeight / 2, space: nameWidth - 4 });
       this.#drawRow(name, top);
     }
   }
@@ -102,12 +102,12 @@ export class LogPainter {
     const entry = entryOf(logs.get(name), index);
     if (entry === undefined) return undefined;
     const { commitIndex = 0, lastApplied = 0 } = nodes.get(name) ?? {};
-    const judged = entryOf(this.#judge, index);
+    const expected = entryOf(this.#reference, index);
     return {
       entry,
       isCommitted: index <= commitIndex,
       isApplied: index <= lastApplied,
-      isConflict: isConflict(entry, judged),
+      isConflict: isConflict(entry, expected),
     };
   }
 
@@ -136,22 +136,22 @@ export class LogPainter {
     pen.setLineDash([]);
     use(`${colour}-ink`);
     if (isApplied) pen.fillRect(x + 6, y + height - 4, width - 12, 2);
-    write(String(entry.term), { x: x + 7, y: y + 10, room: width - 22, size: 12 });
+    write(String(entry.term), { x: x + 7, y: y + 10, space: width - 22, size: 12 });
     if (isConflict) this.#drawConflict(x + width - 15, y + 10);
     use('ink');
     const text = entry.text.replace(/^set /, '');
-    write(text, { x: x + 7, y: y + 22.5, room: width - 12, size: 10 });
+    write(text, { x: x + 7, y: y + 22.5, space: width - 12, size: 10 });
   }
 
   #drawConflict(x: number, y: number): void {
     const { use, write } = this.#brush;
     use('bad');
-    write('≠', { x, y, room: 12, size: 14 });
+    write('≠', { x, y, space: 12, size: 14 });
   }
 }
 
 /** The log that others have to agree with: the leader's, or else the one that would win. */
-function judgeOf({ nodes, logs }: Pick<Scene, 'nodes' | 'logs'>): LogEvent | undefined {
+function referenceOf({ nodes, logs }: Pick<Scene, 'nodes' | 'logs'>): LogEvent | undefined {
   const [leader] = leadersOf(nodes);
   if (leader !== undefined) return logs.get(leader.id);
   const lastTerm = (log: LogEvent): number => log.entries.at(-1)?.term ?? 0;
@@ -160,16 +160,16 @@ function judgeOf({ nodes, logs }: Pick<Scene, 'nodes' | 'logs'>): LogEvent | und
 
 type DatedLog = LogEvent & { readonly at: number };
 
-/** The newest indexes. If a log has parted from the others earlier, that place is shown, too. */
+/** The newest indexes. If a log has parted from the others earlier, that position is shown, too. */
 function columnsOf(
   logs: readonly DatedLog[],
-  judge: LogEvent | undefined,
+  reference: LogEvent | undefined,
   count: number,
 ): readonly number[] {
   const end = Math.max(0, ...logs.map(endOf));
   const newest = Math.max(0, ...logs.map(({ at }) => at));
   const partings = logs
-    .map((log) => partingOf(log, judge, newest))
+    .map((log) => partingOf(log, reference, newest))
     .filter((at) => at !== undefined);
   const parting = Math.max(1, Math.min(...partings, end) - 1);
   const early = Math.min(3, Math.floor(count / 2));
@@ -178,17 +178,21 @@ function columnsOf(
 }
 
 /** The first index at which a log is not like the leader's, unless it is only a moment behind. */
-function partingOf(log: DatedLog, judge: LogEvent | undefined, newest: number): number | undefined {
-  if (judge === undefined) return undefined;
-  const shared = Math.min(endOf(log), endOf(judge));
+function partingOf(
+  log: DatedLog,
+  reference: LogEvent | undefined,
+  newest: number,
+): number | undefined {
+  if (reference === undefined) return undefined;
+  const shared = Math.min(endOf(log), endOf(reference));
   let index = shared;
-  while (isConflict(entryOf(log, index), entryOf(judge, index))) index -= 1;
-  const isBehind = endOf(log) < endOf(judge) && newest - log.at > behindMs;
+  while (isConflict(entryOf(log, index), entryOf(reference, index))) index -= 1;
+  const isBehind = endOf(log) < endOf(reference) && newest - log.at > behindMs;
   return index < shared || isBehind ? index + 1 : undefined;
 }
 
-function isConflict(entry: LogEntry | undefined, judged: LogEntry | undefined): boolean {
-  return entry !== undefined && judged !== undefined && entry.term !== judged.term;
+function isConflict(entry: LogEntry | undefined, expected: LogEntry | undefined): boolean {
+  return entry !== undefined && expected !== undefined && entry.term !== expected.term;
 }
 
 function indexes(first: number, count: number): number[] {

@@ -5,10 +5,10 @@ import { element } from './elements.js';
 import { Surface } from './surface.js';
 
 /** In pixels from the top. */
-const reignTop = 2;
-const reignHeight = 22;
-const troubleTop = 28;
-const troubleHeight = 14;
+const leaderTop = 2;
+const leaderHeight = 22;
+const faultTop = 28;
+const faultHeight = 14;
 const callsTop = 46;
 const callsHeight = 8;
 
@@ -22,8 +22,8 @@ export class Overview {
   #drawn = '';
 
   draw(chronicle: Chronicle, { from, to }: Window): void {
-    const { reigns, troubles, happenings, calls } = chronicle;
-    const counts = [reigns.length, troubles.length, happenings.length, calls.size];
+    const { reigns, faults, happenings, calls } = chronicle;
+    const counts = [reigns.length, faults.length, happenings.length, calls.size];
     // A live recording becomes longer all the time. The strip follows it in steps of a pixel.
     const { width, version } = this.#surface;
     const drawn = [version, ...counts, Math.floor(Math.log1p(to - from) * width), from].join(' ');
@@ -35,51 +35,56 @@ export class Overview {
       return Math.max(0, Math.min(1, (at - from) / (to - from || 1))) * width;
     };
     drawReigns(brush, chronicle, xOf);
-    drawTroubles(brush, chronicle, xOf);
+    drawFaults(brush, chronicle, xOf);
     drawCalls(brush, chronicle, xOf);
   }
 }
 
-type Place = (at: number) => number;
+type Position = (at: number) => number;
 
 function drawReigns(
   { pen, use, write }: Brush,
   { reigns, happenings }: Chronicle,
-  xOf: Place,
+  xOf: Position,
 ): void {
   for (const [number, { id, term, from, to }] of reigns.entries()) {
     const [left, right] = [xOf(from), xOf(to)];
     // Of an older leader that does not know yet, the lower edge stays in sight.
     const isSecond = reigns.slice(0, number).some((before) => before.to > from);
-    const height = isSecond ? reignHeight - 6 : reignHeight;
+    const height = isSecond ? leaderHeight - 6 : leaderHeight;
     use(`term-${term % 6}`);
-    pen.fillRect(left, reignTop, Math.max(1, right - left - 1), height);
+    pen.fillRect(left, leaderTop, Math.max(1, right - left - 1), height);
     use(`term-${term % 6}-ink`);
-    pen.fillRect(left, reignTop, 2, height);
+    pen.fillRect(left, leaderTop, 2, height);
     const text = `${id} · term ${term}`;
-    write(text, { x: left + 7, y: reignTop + height / 2 + 0.5, room: right - left - 12, size: 11 });
+    write(text, {
+      x: left + 7,
+      y: leaderTop + height / 2 + 0.5,
+      space: right - left - 12,
+      size: 11,
+    });
   }
   use('faint');
   for (const { at, kind } of happenings) {
-    if (kind === 'election') pen.fillRect(xOf(at), reignTop + reignHeight, 1, 4);
+    if (kind === 'election') pen.fillRect(xOf(at), leaderTop + leaderHeight, 1, 4);
   }
 }
 
-function drawTroubles({ pen, use, write }: Brush, { troubles }: Chronicle, xOf: Place): void {
+function drawFaults({ pen, use, write }: Brush, { faults }: Chronicle, xOf: Position): void {
   let free = 0;
-  for (const { text, from, to } of troubles) {
+  for (const { text, from, to } of faults) {
     const [left, right] = [xOf(from), xOf(to)];
     use('band');
-    pen.fillRect(left, troubleTop, Math.max(2, right - left), troubleHeight);
+    pen.fillRect(left, faultTop, Math.max(2, right - left), faultHeight);
     use('band-ink');
-    pen.fillRect(left, troubleTop, 1.5, troubleHeight);
+    pen.fillRect(left, faultTop, 1.5, faultHeight);
     const x = left + 6;
     if (right - x < 30 || x < free) continue;
-    free = x + 8 + write(text, { x, y: troubleTop + 7.5, room: right - x - 4, size: 10 });
+    free = x + 8 + write(text, { x, y: faultTop + 7.5, space: right - x - 4, size: 10 });
   }
 }
 
-function drawCalls({ pen, use }: Brush, { calls }: Chronicle, xOf: Place): void {
+function drawCalls({ pen, use }: Brush, { calls }: Chronicle, xOf: Position): void {
   for (const outcome of ['ok', 'fail', 'info'] as const) {
     use(outcome === 'ok' ? 'done' : outcome === 'fail' ? 'bad' : 'unknown');
     const height = outcome === 'ok' ? callsHeight / 2 : callsHeight;

@@ -5,6 +5,7 @@ import type { Order, OrderResult, PageData } from '../../src/lab/recording/live.
 import type { RecordedEvent } from '../../src/lab/recording/recording.js';
 import { Projector, type Scene } from '../../src/lab/recording/scene.js';
 import { Chronicle, verdictText } from './chronicle.js';
+import { Connection } from './connection.js';
 import { Controls } from './controls.js';
 import { Dial } from './dial.js';
 import { element, put } from './elements.js';
@@ -15,7 +16,6 @@ import { Playhead } from './playhead.js';
 import { Prompt } from './prompt.js';
 import { readRecording, saveRecording } from './recording-file.js';
 import { type Choice, Ring } from './ring.js';
-import { ServerLine } from './server-line.js';
 import { momentText, Story } from './story.js';
 
 /** The page remembers the last five minutes of a live cluster, and up to one more. */
@@ -37,7 +37,7 @@ let verdictBefore: Scene['verdict'] | 'none' = 'none';
 let isConnected = false;
 let toldAt = Number.NEGATIVE_INFINITY;
 
-const connection = given.isLive ? new ServerLine({ hear, tell: tellConnection }) : undefined;
+const connection = given.isLive ? new Connection({ hear, tell: tellConnection }) : undefined;
 const cut = (links: readonly (readonly [string, string])[]): void => {
   for (const between of links) order({ order: 'link', between, fault: 'cut' });
 };

@@ -16,10 +16,10 @@ const blank = document.documentElement.cloneNode(true) as HTMLElement;
 /** Saves the page itself with a recording in it. The file needs no server and no network. */
 export function saveRecording(recording: Recording): void {
   const copy = blank.cloneNode(true) as HTMLElement;
-  const place = copy.querySelector('#data');
+  const slot = copy.querySelector('#data');
   const content: PageData = { recording, isLive: false };
   // Nothing in the recording may end its element.
-  if (place) place.textContent = JSON.stringify(content).replace(/</g, '\\u003c');
+  if (slot) slot.textContent = JSON.stringify(content).replace(/</g, '\\u003c');
   const title = copy.querySelector('title');
   if (title) title.textContent = recording.title;
   const text = `<!doctype html>\n${copy.outerHTML}\n`;

@@ -20,20 +20,20 @@ export class RingShape {
   readonly width: number;
   /** Of a node. */
   readonly radius: number;
-  readonly places: ReadonlyMap<string, Point>;
+  readonly positions: ReadonlyMap<string, Point>;
   readonly lanes: readonly RingLane[];
 
   constructor(nodes: readonly string[], { width, height }: { width: number; height: number }) {
     this.width = width;
-    const room = Math.min(width, height);
-    this.radius = Math.max(24, Math.min(52, room / (nodes.length < 6 ? 8 : 10)));
+    const space = Math.min(width, height);
+    this.radius = Math.max(24, Math.min(52, space / (nodes.length < 6 ? 8 : 10)));
     const angles = nodes.map((_, number) => (2 * Math.PI * number) / nodes.length - Math.PI / 2);
     const [left, right] = ends(angles.map(Math.cos));
     const [top, bottom] = ends(angles.map(Math.sin));
     // A ring that is a little wider or higher than round uses the room better.
     const [across, down] = [width, height].map((size) => size / 2 - this.radius - 8) as Pair;
     const [stretch, rise] = [(2 * across) / (right - left), (2 * down) / (bottom - top)];
-    this.places = new Map(
+    this.positions = new Map(
       nodes.map((name, number) => {
         const angle = angles[number] ?? 0;
         const x = Math.min(stretch, rise * 1.25) * (Math.cos(angle) - (left + right) / 2);
@@ -59,24 +59,24 @@ export class RingShape {
   linksAcross(a: Point, b: Point): (readonly [string, string])[] {
     return this.lanes
       .filter(({ from, to }) => from < to)
-      .filter(({ from, to }) => isCrossing([a, b], [this.#placeOf(from), this.#placeOf(to)]))
+      .filter(({ from, to }) => isCrossing([a, b], [this.#positionOf(from), this.#positionOf(to)]))
       .map(({ from, to }) => pair(from, to));
   }
 
   #laneOf(from: string, to: string): RingLane {
-    const [a, b] = [this.#placeOf(from), this.#placeOf(to)];
+    const [a, b] = [this.#positionOf(from), this.#positionOf(to)];
     const length = Math.hypot(b.x - a.x, b.y - a.y) || 1;
     const [x, y] = [(b.x - a.x) / length, (b.y - a.y) / length];
     const edge = this.radius + 7;
-    const place = (along: number): Point => ({
+    const position = (along: number): Point => ({
       x: a.x + x * along - y * besideMiddle,
       y: a.y + y * along + x * besideMiddle,
     });
-    return { from, to, begin: place(edge), end: place(length - edge) };
+    return { from, to, begin: position(edge), end: position(length - edge) };
   }
 
-  #placeOf(name: string): Point {
-    return this.places.get(name) ?? { x: 0, y: 0 };
+  #positionOf(name: string): Point {
+    return this.positions.get(name) ?? { x: 0, y: 0 };
   }
 }
 

@@ -11,7 +11,7 @@ import { Surface } from './surface.js';
 /** A node, or the link between two. */
 export type Choice = readonly [string] | readonly [string, string];
 
-export interface RingEvents {
+export interface RingListeners {
   readonly choose: (choice: Choice) => void;
   /** A line was drawn across these links. `undefined` if the recording cannot be changed. */
   readonly cut: (links: readonly (readonly [string, string])[]) => void;
@@ -25,22 +25,22 @@ export class Ring {
   /** The version of the canvas that the shape is made for. */
   #version = -1;
   /** The line that is being drawn. */
-  #knife: Point[] | undefined;
+  #stroke: Point[] | undefined;
   #pointed: readonly [string, string] | undefined;
   readonly #view = element('ring');
   readonly #surface = new Surface(this.#view);
   readonly #buttons = new Map<string, HTMLButtonElement>();
   readonly #shown = new Map<string, NodeEvent | undefined>();
-  readonly #events: RingEvents;
+  readonly #listeners: RingListeners;
   readonly #isStill = window.matchMedia('(prefers-reduced-motion: reduce)');
 
-  constructor(events: RingEvents) {
-    this.#events = events;
+  constructor(listeners: RingListeners) {
+    this.#listeners = listeners;
     this.#view.addEventListener('pointerdown', (event) => this.#press(event));
     this.#view.addEventListener('pointermove', (event) => this.#drag(event));
     this.#view.addEventListener('pointerup', (event) => this.#release(event));
     this.#view.addEventListener('pointercancel', () => {
-      this.#knife = undefined;
+      this.#stroke = undefined;
     });
   }
 
@@ -55,7 +55,7 @@ export class Ring {
       const button = make('button', '', 'node');
       button.type = 'button';
       button.append(make('b', name), make('span'), make('span'));
-      button.addEventListener('click', () => this.#events.choose([name]));
+      button.addEventListener('click', () => this.#listeners.choose([name]));
       this.#buttons.set(name, button);
       this.#view.append(button);
     }
@@ -70,7 +70,7 @@ export class Ring {
 
   /** `rate`: how fast the recording is shown. */
   draw(scene: Scene, { rate, screenMs }: { rate: number; screenMs: number }): void {
-    if (this.#version !== this.#surface.version) this.#place();
+    if (this.#version !== this.#surface.version) this.#layOut();
     for (const name of this.#nodes) this.#tell(name, scene.nodes.get(name));
     const brush = this.#surface.clear();
     if (brush === undefined) return;
@@ -80,15 +80,15 @@ export class Ring {
     const marks = scene.messages.filter((message) => isSlowEnough(message, rate));
     if (marks.length > 0) painter.drawMessages(marks, scene, isStill);
     else painter.drawTraffic(scene.traffic, isStill ? 0 : screenMs);
-    if (this.#knife) painter.drawKnife(this.#knife, this.#crossed());
+    if (this.#stroke) painter.drawStroke(this.#stroke, this.#crossed());
   }
 
-  #place(): void {
+  #layOut(): void {
     this.#version = this.#surface.version;
     this.#shape = new RingShape(this.#nodes, this.#surface);
-    const { radius, places } = this.#shape;
+    const { radius, positions } = this.#shape;
     this.#view.style.setProperty('--radius', `${radius}px`);
-    for (const [name, { x, y }] of places) {
+    for (const [name, { x, y }] of positions) {
       const button = this.#buttons.get(name);
       button?.style.setProperty('translate', `${x - radius}px ${y - radius}px`);
     }
@@ -113,33 +113,33 @@ export class Ring {
 
   #press(event: PointerEvent): void {
     if ((event.target as HTMLElement).closest('button')) return;
-    this.#knife = [this.#spotOf(event)];
+    this.#stroke = [this.#spotOf(event)];
     this.#view.setPointerCapture(event.pointerId);
   }
 
   #drag(event: PointerEvent): void {
     const spot = this.#spotOf(event);
-    if (this.#knife && this.canCut) this.#knife.push(spot);
-    this.#pointed = this.#knife ? undefined : this.#shape.linkAt(spot);
+    if (this.#stroke && this.canCut) this.#stroke.push(spot);
+    this.#pointed = this.#stroke ? undefined : this.#shape.linkAt(spot);
     this.#view.classList.toggle('pointed', this.#pointed !== undefined);
   }
 
   #release(event: PointerEvent): void {
-    const [begin] = this.#knife ?? [];
+    const [begin] = this.#stroke ?? [];
     const end = this.#spotOf(event);
     if (begin === undefined) return;
     const crossed = this.#crossed();
-    this.#knife = undefined;
+    this.#stroke = undefined;
     const link = this.#shape.linkAt(end);
-    if (Math.hypot(end.x - begin.x, end.y - begin.y) < 5 && link) this.#events.choose(link);
-    else if (crossed.length > 0) this.#events.cut(crossed);
+    if (Math.hypot(end.x - begin.x, end.y - begin.y) < 5 && link) this.#listeners.choose(link);
+    else if (crossed.length > 0) this.#listeners.cut(crossed);
   }
 
   #crossed(): readonly (readonly [string, string])[] {
-    const knife = this.#knife ?? [];
+    const stroke = this.#stroke ?? [];
     const crossed = new Map<string, readonly [string, string]>();
-    for (const [number, point] of knife.entries()) {
-      const before = knife[number - 1];
+    for (const [number, point] of stroke.entries()) {
+      const before = stroke[number - 1];
       if (before === undefined) continue;
       for (const link of this.#shape.linksAcross(before, point)) crossed.set(link.join(' '), link);
     }

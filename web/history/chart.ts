@@ -63,8 +63,8 @@ export class Chart {
     return axisHeight + this.#lanes.height + 4;
   }
 
-  /** The place on the axis below a pixel; `undefined` beside the axis. */
-  placeAt(x: number): number | undefined {
+  /** The position on the axis below a pixel; `undefined` beside the axis. */
+  positionAt(x: number): number | undefined {
     if (x < this.#gutter) return undefined;
     return this.from + ((x - this.#gutter) / this.#across) * (this.to - this.from);
   }
@@ -72,11 +72,11 @@ export class Chart {
   /** The bar at a pixel; of two that touch, the one that was invoked last. */
   barAt({ x, y }: Position): Bar | undefined {
     const row = Math.floor((y - this.#head + this.scroll) / rowHeight);
-    const place = this.placeAt(x);
-    if (place === undefined || y < this.#head) return undefined;
+    const position = this.positionAt(x);
+    if (position === undefined || y < this.#head) return undefined;
     const slack = (3 * (this.to - this.from)) / this.#across;
     return this.timeline.rows[row]?.bars.findLast(
-      ({ begin, end }) => begin - slack <= place && place <= end + slack,
+      ({ begin, end }) => begin - slack <= position && position <= end + slack,
     );
   }
 
@@ -90,10 +90,13 @@ export class Chart {
     this.draw();
   }
 
-  /** Makes what is seen longer or shorter around the place below a pixel. */
+  /** Makes what is seen longer or shorter around the position below a pixel. */
   zoom(factor: number, x: number): void {
-    const place = this.placeAt(Math.max(this.#gutter, x)) ?? 0;
-    this.moveTo(place - (place - this.from) * factor, place + (this.to - place) * factor);
+    const position = this.positionAt(Math.max(this.#gutter, x)) ?? 0;
+    this.moveTo(
+      position - (position - this.from) * factor,
+      position + (this.to - position) * factor,
+    );
   }
 
   /** Moves the axis and the rows with the pointer. */
@@ -149,14 +152,14 @@ export class Chart {
     this.#drawEffects(brush);
     pen.restore();
     this.#drawNames(brush);
-    const xOf = (place: number): number => this.#xOf(place);
+    const xOf = (position: number): number => this.#xOf(position);
     this.#lanes.draw(brush, { top: axisHeight, left: this.#gutter, right: width, xOf });
     this.#drawLaneNames(brush);
     this.#drawAxis(brush);
   }
 
-  #xOf(place: number): number {
-    return this.#gutter + ((place - this.from) / (this.to - this.from)) * this.#across;
+  #xOf(position: number): number {
+    return this.#gutter + ((position - this.from) / (this.to - this.from)) * this.#across;
   }
 
   #topOf(row: number): number {
@@ -216,10 +219,10 @@ export class Chart {
       pen.stroke();
     }
     const x = Math.max(left, this.#gutter) + 6;
-    const room = Math.min(right, this.#width) - x - 6;
-    if (room < 14) return;
+    const space = Math.min(right, this.#width) - x - 6;
+    if (space < 14) return;
     use(`${kind}-ink`);
-    write(label, { x, y: top + barHeight / 2 + 0.5, room });
+    write(label, { x, y: top + barHeight / 2 + 0.5, space });
   }
 
   #drawEffects({ pen, use }: Brush): void {
@@ -229,8 +232,9 @@ export class Chart {
     const drawn = rows.map(() => -1);
     use('dot');
     for (const { row, effect } of order) {
-      if (effect === undefined || effect.place < this.from || effect.place > this.to) continue;
-      const [x, y] = [this.#xOf(effect.place), this.#topOf(row) + rowHeight - 5];
+      if (effect === undefined || effect.position < this.from || effect.position > this.to)
+        continue;
+      const [x, y] = [this.#xOf(effect.position), this.#topOf(row) + rowHeight - 5];
       if (y < this.#head || y > this.#height) continue;
       if (isDense && Math.floor(x) === drawn[row]) continue;
       drawn[row] = Math.floor(x);
@@ -249,27 +253,27 @@ export class Chart {
     const power = 10 ** Math.floor(Math.log10(rough));
     const step = power * ([1, 2, 5].find((by) => by * power >= rough) ?? 10);
     const textOf = this.#tickText(step);
-    for (let place = Math.ceil(this.from / step) * step; place <= this.to; place += step) {
-      const x = Math.round(this.#xOf(place));
+    for (let position = Math.ceil(this.from / step) * step; position <= this.to; position += step) {
+      const x = Math.round(this.#xOf(position));
       use('line');
       pen.fillRect(x, axisHeight - 6, 1, 6);
-      const room = this.#width - x - 4;
+      const space = this.#width - x - 4;
       use('faint');
-      if (measure(textOf(place), 11) > room) continue;
-      write(textOf(place), { x: x + 4, y: axisHeight / 2, room, size: 11 });
+      if (measure(textOf(position), 11) > space) continue;
+      write(textOf(position), { x: x + 4, y: axisHeight / 2, space, size: 11 });
     }
   }
 
   /** All ticks have one unit, and as many digits as tell one from the next. */
-  #tickText(step: number): (place: number) => string {
+  #tickText(step: number): (position: number) => string {
     const { time } = this.timeline.scale;
     const [first, last] = [time(this.from), time(this.to)];
     const largest = Math.max(Math.abs(first), Math.abs(last));
     const [unit, name] = largest >= 1e6 ? [1e6, 's'] : largest >= 1e3 ? [1e3, 'ms'] : [1, 'µs'];
     const apart = ((last - first) * step) / (this.to - this.from) || 1;
     const digits = Math.min(9, Math.max(0, Math.ceil(-Math.log10(apart / unit) - 1e-9)));
-    return (place) => {
-      const shown = (time(place) / unit).toFixed(digits);
+    return (position) => {
+      const shown = (time(position) / unit).toFixed(digits);
       return `${Number(shown) === 0 ? '0' : shown} ${name}`;
     };
   }
@@ -281,7 +285,7 @@ export class Chart {
   #drawLaneNames({ use, write }: Brush): void {
     use('faint');
     for (const [lane, name] of this.#laneNames.entries()) {
-      write(name, { x: margin, y: axisHeight + (lane + 0.5) * laneHeight, room: this.#gutter });
+      write(name, { x: margin, y: axisHeight + (lane + 0.5) * laneHeight, space: this.#gutter });
     }
   }
 
@@ -289,7 +293,7 @@ export class Chart {
     use('faint');
     for (const [row, { client }] of this.timeline.rows.entries()) {
       const y = this.#topOf(row) + rowHeight / 2;
-      if (y > this.#head) write(client, { x: margin, y, room: this.#gutter - 16 });
+      if (y > this.#head) write(client, { x: margin, y, space: this.#gutter - 16 });
     }
   }
 }

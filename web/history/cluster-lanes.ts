@@ -13,7 +13,7 @@ export interface LaneBox {
   /** Names stand to the left of it. */
   readonly left: number;
   readonly right: number;
-  readonly xOf: (place: number) => number;
+  readonly xOf: (position: number) => number;
 }
 
 export class ClusterLanes {
@@ -48,8 +48,8 @@ export class ClusterLanes {
       pen.fillRect(from, y + 2, Math.max(2, to - from - 1), laneHeight - 4);
       use(`term-${term % 6}-ink`);
       pen.fillRect(from, y + 2, 2, laneHeight - 4);
-      const room = to - from - 10;
-      if (room > 8) write(`term ${term}`, { x: from + 6, y: y + 9.5, room, size: fontSize });
+      const space = to - from - 10;
+      if (space > 8) write(`term ${term}`, { x: from + 6, y: y + 9.5, space, size: fontSize });
     }
   }
 
@@ -71,7 +71,7 @@ export class ClusterLanes {
       pen.fillRect(from, y + 2, Math.max(2, to - from), laneHeight - 4);
       use('band-ink');
       pen.fillRect(from, y + 2, 2, laneHeight - 4);
-      write(name, { x: x + 6, y: y + 9.5, room: right - x - 6, size: fontSize });
+      write(name, { x: x + 6, y: y + 9.5, space: right - x - 6, size: fontSize });
     }
   }
 }

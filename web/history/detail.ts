@@ -52,10 +52,10 @@ export function storyOf(timeline: Timeline): readonly string[] {
     .map((fact) => `${fact.name} (${timesText(fact)})`);
 }
 
-/** Who leads at a place of the axis, and what is wrong with the cluster. */
-export function clusterDetail(place: number, timeline: Timeline): Detail | undefined {
+/** Who leads at a position of the axis, and what is wrong with the cluster. */
+export function clusterDetail(position: number, timeline: Timeline): Detail | undefined {
   const [first, ...others] = factsOf(timeline).filter(({ begin, end }) => {
-    return begin <= place && place <= end;
+    return begin <= position && position <= end;
   });
   if (first === undefined) return undefined;
   const lines = others.length === 0 ? [timesText(first)] : others.map(({ name }) => name);

@@ -92,9 +92,9 @@ function respace(): void {
   isEven = !isEven;
   element('even').setAttribute('aria-pressed', String(isEven));
   chart.timeline = timelineOf(key, isEven);
-  const { place, end } = chart.timeline.scale;
+  const { position, end } = chart.timeline.scale;
   if (share >= 1) chart.whole();
-  else chart.moveTo(place(middle) - (share * end) / 2, place(middle) + (share * end) / 2);
+  else chart.moveTo(position(middle) - (share * end) / 2, position(middle) + (share * end) / 2);
 }
 
 function tell(told: Detail | undefined, { clientX: x, clientY: y }: MouseEvent): void {
@@ -120,8 +120,8 @@ function tell(told: Detail | undefined, { clientX: x, clientY: y }: MouseEvent):
 function tellUnder(event: MouseEvent): void {
   const spot = spotOf(event);
   const bar = chart.barAt(spot);
-  const place = chart.placeAt(spot.x);
-  const cluster = place === undefined ? undefined : clusterDetail(place, chart.timeline);
+  const position = chart.positionAt(spot.x);
+  const cluster = position === undefined ? undefined : clusterDetail(position, chart.timeline);
   tell(bar ? operationDetail(bar, key, chart.timeline) : cluster, event);
 }
 

@@ -1,10 +1,10 @@
 /** Where everything of one key lies on the page: bars in rows, and when they take effect. */
 import type { PageKey, PageOperation } from '../../src/lab/check/page/page-key.js';
 
-/** The axis. Places are numbers from 0 to `end`. */
+/** The axis. Positions are numbers from 0 to `end`. */
 interface Scale {
-  readonly place: (time: number) => number;
-  readonly time: (place: number) => number;
+  readonly position: (time: number) => number;
+  readonly time: (position: number) => number;
   readonly end: number;
 }
 
@@ -17,10 +17,14 @@ export interface Bar {
   /** There is no place for it in the linearization. */
   readonly isStuck: boolean;
   /** When it takes effect; `undefined` if it does not have to. */
-  effect?: { readonly place: number; readonly number: number; readonly values: [string, string] };
+  effect?: {
+    readonly position: number;
+    readonly number: number;
+    readonly values: [string, string];
+  };
 }
 
-/** Something that lasted: its times, and its places on the axis. */
+/** Something that lasted: its times, and its positions on the axis. */
 interface Span {
   readonly begun: number;
   readonly until: number | null;
@@ -57,8 +61,8 @@ export function timelineOf(key: PageKey, isEven: boolean): Timeline {
   const stuck = new Set(key.stuck);
   const bars = key.operations.map((operation, number): Bar => {
     const [client, invoked, done] = operation;
-    const begin = scale.place(invoked);
-    const end = done === null ? scale.end : scale.place(done);
+    const begin = scale.position(invoked);
+    const end = done === null ? scale.end : scale.position(done);
     return { operation, row: rowOf.get(client) ?? 0, begin, end, isStuck: stuck.has(number) };
   });
   for (const bar of bars) {
@@ -71,8 +75,8 @@ export function timelineOf(key: PageKey, isEven: boolean): Timeline {
   const order = key.linearization.flatMap((number) => bars[number] ?? []);
   takeEffect(order, scale.end);
   const spanOf = (begun: number, until: number | null): Span => {
-    const end = until === null ? scale.end : scale.place(until);
-    return { begun, until, begin: scale.place(begun), end };
+    const end = until === null ? scale.end : scale.position(until);
+    return { begun, until, begin: scale.position(begun), end };
   };
   const bands = key.bands.map(([name, ...times]) => ({ name, ...spanOf(...times) }));
   const reigns = key.reigns.map(([leader, term, ...times]) => {
@@ -92,7 +96,7 @@ function realScale({ operations, bands, reigns }: PageKey): Scale {
   for (const [, invoked, done] of operations) last = Math.max(last, invoked, done ?? 0);
   for (const [, begun, until] of bands) last = Math.max(last, begun, until ?? 0);
   for (const [, , begun, until] of reigns) last = Math.max(last, begun, until ?? 0);
-  return { place: (time) => time, time: (place) => place, end: last * 1.02 };
+  return { position: (time) => time, time: (position) => position, end: last * 1.02 };
 }
 
 /** Beginnings and ends stand at equal distances, in the order of their times. */
@@ -100,8 +104,8 @@ function evenScale({ operations }: PageKey): Scale {
   const times = operations.flatMap(([, invoked, done]) => [invoked, done ?? invoked]);
   const moments = [...new Set(times)].sort((a, b) => a - b);
   const last = moments.length - 1;
-  const at = (place: number): number => moments[Math.min(Math.max(0, place), last)] ?? 0;
-  const place = (time: number): number => {
+  const at = (position: number): number => moments[Math.min(Math.max(0, position), last)] ?? 0;
+  const position = (time: number): number => {
     if (time < at(0)) return -0.5;
     if (time > at(last)) return last + 0.5;
     let [low, high] = [0, last];
@@ -116,29 +120,29 @@ function evenScale({ operations }: PageKey): Scale {
     const low = Math.min(Math.max(0, Math.floor(from)), last);
     return at(low) + Math.min(1, Math.max(0, from - low)) * (at(low + 1) - at(low));
   };
-  return { place, time, end: last + 1 };
+  return { position, time, end: last + 1 };
 }
 
 /** Each operation takes effect as early as it can after the one before. */
 function takeEffect(order: readonly Bar[], end: number): void {
   const latest = latestOf(order, end);
-  let place = Number.NEGATIVE_INFINITY;
-  const places = order.map(({ begin }) => {
-    place = Math.max(place, begin);
-    return place;
+  let position = Number.NEGATIVE_INFINITY;
+  const positions = order.map(({ begin }) => {
+    position = Math.max(position, begin);
+    return position;
   });
   let value = 'absent';
   for (let first = 0; first < order.length; ) {
-    const begin = places[first] ?? 0;
+    const begin = positions[first] ?? 0;
     let after = first + 1;
-    while (places[after] === begin) after += 1;
+    while (positions[after] === begin) after += 1;
     // Effects of one moment are spread out, so that their order can be seen.
-    let room = begin;
+    let space = begin;
     for (const [step, bar] of order.slice(first, after).entries()) {
-      const most = Math.min(places[after] ?? end, latest[first + step] ?? end);
-      room += Math.max(0, most - room) / (after - first - step + 1);
+      const most = Math.min(positions[after] ?? end, latest[first + step] ?? end);
+      space += Math.max(0, most - space) / (after - first - step + 1);
       const left = bar.operation[7] ?? value;
-      bar.effect = { place: room, number: first + step + 1, values: [value, left] };
+      bar.effect = { position: space, number: first + step + 1, values: [value, left] };
       value = left;
     }
     first = after;

@@ -5,7 +5,7 @@ interface Spot {
   /** Of the middle of the line. */
   readonly y: number;
   /** A longer text is cut. */
-  readonly room: number;
+  readonly space: number;
   /** Of the font, in pixels. Default 12. */
   readonly size?: number;
 }
@@ -37,12 +37,12 @@ export class Brush {
   };
 
   /** Writes as much of a text as there is room for; how wide that is. */
-  readonly write = (text: string, { x, y, room, size = 12 }: Spot): number => {
+  readonly write = (text: string, { x, y, space, size = 12 }: Spot): number => {
     const width = this.measure(text, size);
-    const length = Math.floor((text.length * room) / width) - 1;
-    if (width <= room) this.pen.fillText(text, x, y);
+    const length = Math.floor((text.length * space) / width) - 1;
+    if (width <= space) this.pen.fillText(text, x, y);
     else if (length > 0) this.pen.fillText(`${text.slice(0, length)}…`, x, y);
-    return Math.min(room, width);
+    return Math.min(space, width);
   };
 
   /** A canvas does not know the variables of the page, but its style does. */

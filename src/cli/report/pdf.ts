@@ -15,7 +15,7 @@ const names = [
 ];
 
 /** Where browsers are that are not on the path. */
-const places = [
+const usualPaths = [
   '/Applications/Google Chrome.app/Contents/MacOS/Google Chrome',
   '/Applications/Chromium.app/Contents/MacOS/Chromium',
   'C:\\Program Files\\Google\\Chrome\\Application\\chrome.exe',
@@ -59,7 +59,7 @@ export async function writePdf(
 
 function findBrowser(path: string): string | undefined {
   const onPath = path.split(delimiter).flatMap((folder) => names.map((name) => join(folder, name)));
-  return [...onPath, ...places].find((file) => {
+  return [...onPath, ...usualPaths].find((file) => {
     try {
       accessSync(file, constants.X_OK);
       return true;

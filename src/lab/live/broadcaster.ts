@@ -82,7 +82,7 @@ export class Broadcaster implements Disposable {
 
   #add(events: readonly RecordedEvent[]): void {
     const { endsAt } = this.#recording;
-    // An event that was added by hand may be newer than those of the recorder.
+    // An event that the controls have added may be newer than those of the recorder.
     const inOrder = events.map((event) => (event.at < endsAt ? { ...event, at: endsAt } : event));
     this.#recording.add(inOrder);
     for (const viewer of this.#viewers) viewer(inOrder);

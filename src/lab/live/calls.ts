@@ -79,8 +79,8 @@ export class CallWatch implements Disposable {
     // It began before anybody watched.
     if (begunMs === undefined) return;
     const endedMs = systemClock.nowMs();
-    const place = this.#count % latenciesMax;
-    this.#latencies[place] = endedMs - begunMs;
+    const position = this.#count % latenciesMax;
+    this.#latencies[position] = endedMs - begunMs;
     this.#count += 1;
     if (this.#ended.length < shownMax) this.#ended.push({ call, begunMs, endedMs });
   };

@@ -35,7 +35,7 @@ interface Call {
   readonly rest: string;
 }
 
-type Verb = (call: Call) => Promise<string> | string;
+type Command = (call: Call) => Promise<string> | string;
 
 export class Console implements Disposable {
   readonly #cluster: Cluster;
@@ -51,11 +51,11 @@ export class Console implements Disposable {
   /** Resolves to the answer. Rejects with `RAFT_INVALID_OPTION`, and as the call does. */
   async run(node: string, line: string): Promise<string> {
     const [, name = '', argumentText = ''] = /^\s*(\S*)\s*(.*?)\s*$/s.exec(line) ?? [];
-    const verb = Object.hasOwn(this.#verbs, name) ? this.#verbs[name] : undefined;
-    if (verb === undefined) throw unknown(`there is no '${name}'; the commands are\n${help}`);
+    const command = Object.hasOwn(this.#commands, name) ? this.#commands[name] : undefined;
+    if (command === undefined) throw unknown(`there is no '${name}'; the commands are\n${help}`);
     const [word = ''] = /^(?:"(?:[^"\\]|\\.)*"|\S+)/.exec(argumentText) ?? [];
     const rest = argumentText.slice(word.length).trim();
-    return await verb({ node, key: word.startsWith('"') ? parseKey(word) : word, rest });
+    return await command({ node, key: word.startsWith('"') ? parseKey(word) : word, rest });
   }
 
   /** Ends all watches. */
@@ -65,7 +65,7 @@ export class Console implements Disposable {
     this.#watched.clear();
   }
 
-  readonly #verbs: Readonly<Record<string, Verb>> = {
+  readonly #commands: Readonly<Record<string, Command>> = {
     help: () => help,
     get: async ({ node, key }) => {
       const value = await this.#cluster.get(named(key), { node, timeoutMs });

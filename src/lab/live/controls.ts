@@ -63,7 +63,7 @@ export class Controls implements AsyncDisposable {
   }
 
   /** Takes back everything that was ordered here. The cluster goes on as it was. */
-  async letGo(): Promise<void> {
+  async undo(): Promise<void> {
     this.#console[Symbol.dispose]();
     this.#slowMotion?.[Symbol.dispose]();
     this.#slowMotion = undefined;
@@ -75,7 +75,7 @@ export class Controls implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#ending.abort();
-    await this.letGo();
+    await this.undo();
   }
 
   #do(order: Order): Promise<string> | string {

@@ -1,4 +1,4 @@
-/** The live page of a cluster: its recording, and a hand that can hurt and heal it. */
+/** The live page of a cluster: its recording, and controls that can hurt and heal it. */
 import type { Cluster } from '../../cluster/cluster.js';
 import {
   checkOptions,
@@ -72,7 +72,7 @@ export async function dashboard(
   const data: PageData = { recording: { title, nodes: cluster.nodes, events: [] }, isLive: true };
   const broadcaster = new Broadcaster(cluster, {
     isAlwaysRecording,
-    onEmpty: () => void controls.letGo(),
+    onEmpty: () => void controls.undo(),
   });
   const controls = new Controls(cluster, broadcaster);
   const server = await PageServer.open({

@@ -178,8 +178,8 @@ class Recorder implements Disposable {
     const seconds = (now.atMs - before.atMs) / 1_000;
     if (seconds <= 0) return;
     const at = this.#now;
-    const links = now.traffic.flatMap(({ source: from, destination: to, messages }, place) => {
-      const sent = messages - (before.traffic[place]?.messages ?? 0);
+    const links = now.traffic.flatMap(({ source: from, destination: to, messages }, position) => {
+      const sent = messages - (before.traffic[position]?.messages ?? 0);
       return sent > 0 ? { from, to, perSecond: Math.round(sent / seconds) } : [];
     });
     this.#tellUnlessIdle('traffic', links.length > 0, { kind: 'traffic', at, links });

@@ -55,18 +55,18 @@ const loadEveryMs = 250;
 
 /** Throughput and latency of calls, which are in the order of their ends. */
 export function loadEvents(calls: readonly (CallEvent & At)[]): (LoadEvent & At)[] {
-  const placeOf = ({ at }: At): number => Math.ceil(at / loadEveryMs);
-  const groups = groupBy(calls, placeOf);
+  const slotOf = ({ at }: At): number => Math.ceil(at / loadEveryMs);
+  const groups = groupBy(calls, slotOf);
   const [first, last] = [calls[0], calls.at(-1)];
   if (first === undefined || last === undefined) return [];
-  return Array.from({ length: placeOf(last) - placeOf(first) + 1 }, (_, number) => {
-    const place = placeOf(first) + number;
-    const group = groups.get(place) ?? [];
+  return Array.from({ length: slotOf(last) - slotOf(first) + 1 }, (_, number) => {
+    const slot = slotOf(first) + number;
+    const group = groups.get(slot) ?? [];
     const latencies = group.map(({ at, begunAt }) => at - begunAt).sort((a, b) => a - b);
     const share = (part: number): number | null =>
       latencies[Math.floor(part * latencies.length)] ?? null;
     return {
-      at: place * loadEveryMs,
+      at: slot * loadEveryMs,
       kind: 'load',
       callsPerSecond: group.length * (1_000 / loadEveryMs),
       p50Ms: share(0.5),

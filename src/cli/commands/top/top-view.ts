@@ -61,7 +61,7 @@ export class TopView {
   /** No line is longer than the terminal is wide, and all fit above `footer`. */
   lines({ columns, rows }: TopSize, colours: Colours, footer: readonly string[] = []): string[] {
     const { scene } = this;
-    const room = Math.max(0, rows - footer.length);
+    const space = Math.max(0, rows - footer.length);
     const upper: (readonly Part[])[] = [
       [[headline(scene, this.#nodes.length), colours.bold]],
       ...wrapped(subline(scene).split(' '), { columns }).map((line): Part[] => [
@@ -74,10 +74,10 @@ export class TopView {
       [],
     ];
     const happenings = this.#happenings
-      .slice(-Math.max(0, room - upper.length))
+      .slice(-Math.max(0, space - upper.length))
       .reverse()
       .map(({ at, text }): Part[] => [[`${(at / 1_000).toFixed(1).padStart(7)} s  `], [text]]);
-    const shown = [...upper, ...(room > upper.length ? happenings : [])].slice(0, room);
+    const shown = [...upper, ...(space > upper.length ? happenings : [])].slice(0, space);
     return [...shown.map((line) => painted(line, columns)), ...footer];
   }
 
@@ -119,8 +119,8 @@ const widths = [-6, -16, 6, 9, 9, 9];
 
 /** Words stand to the left, and numbers to the right. */
 function row(cells: readonly string[]): string {
-  const padded = cells.map((cell, place) => {
-    const width = widths[place] ?? 0;
+  const padded = cells.map((cell, position) => {
+    const width = widths[position] ?? 0;
     return width < 0 ? cell.padEnd(-width) : cell.padStart(width);
   });
   return padded.join('');
@@ -178,10 +178,10 @@ export function wrapped(
 
 /** Cuts a line to the width before it is painted: colours have no width. */
 function painted(parts: readonly Part[], columns: number): string {
-  let room = columns;
+  let space = columns;
   const texts = parts.map(([text, paint]) => {
-    const shown = text.length <= room ? text : `${text.slice(0, Math.max(0, room - 1))}…`;
-    room = Math.max(0, room - text.length);
+    const shown = text.length <= space ? text : `${text.slice(0, Math.max(0, space - 1))}…`;
+    space = Math.max(0, space - text.length);
     return paint === undefined || shown === '' ? shown : paint(shown);
   });
   return texts.join('').trimEnd();

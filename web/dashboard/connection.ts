@@ -1,9 +1,11 @@
-/** The line to the server of a live cluster. `src/lab/recording/live.ts` says how they talk. */
+/**
+ * The connection to the server of a live cluster. `src/lab/recording/live.ts` says how they talk.
+ */
 
 import type { Order, OrderResult } from '../../src/lab/recording/live.js';
 import type { RecordedEvent } from '../../src/lab/recording/recording.js';
 
-export interface ConnectionEvents {
+export interface ConnectionListeners {
   /** `isNew`: these are all events that the server remembers, and older ones are void. */
   readonly hear: (events: readonly RecordedEvent[], isNew: boolean) => void;
   readonly tell: (isConnected: boolean) => void;
@@ -11,12 +13,12 @@ export interface ConnectionEvents {
 
 const retryMs = 1_000;
 
-export class ServerLine {
+export class Connection {
   #source: EventSource | undefined;
-  readonly #events: ConnectionEvents;
+  readonly #listeners: ConnectionListeners;
 
-  constructor(events: ConnectionEvents) {
-    this.#events = events;
+  constructor(listeners: ConnectionListeners) {
+    this.#listeners = listeners;
     this.#connect();
   }
 
@@ -45,14 +47,14 @@ export class ServerLine {
     let isNew = true;
     source.addEventListener('open', () => {
       isNew = true;
-      this.#events.tell(true);
+      this.#listeners.tell(true);
     });
     source.addEventListener('message', ({ data }: MessageEvent<string>) => {
-      this.#events.hear(JSON.parse(data) as readonly RecordedEvent[], isNew);
+      this.#listeners.hear(JSON.parse(data) as readonly RecordedEvent[], isNew);
       isNew = false;
     });
     source.addEventListener('error', () => {
-      this.#events.tell(false);
+      this.#listeners.tell(false);
       // A browser tries again after a lost connection, but not after a refusal.
       if (source.readyState !== EventSource.CLOSED || source !== this.#source) return;
       setTimeout(() => {
