@@ -56,7 +56,7 @@ export const reportCommand: CommandMaker = define({
   name: 'report',
   summary: 'test and measure everything, and write a report as HTML and PDF',
   description:
-    'Tests the store under each kind of fault, runs the scripts of the course, and measures ' +
+    'Tests the store under each kind of fault, runs scripted scenarios, and measures ' +
     'elections, downtime, throughput and latency. Writes a report with a summary, plots, and ' +
     'the command of each figure. The PDF is printed by Chromium or Chrome, if one is installed.',
   words: { '[chapters...]': `some of ${Object.keys(experiments).join(', ')} (default: all)` },

@@ -1,5 +1,6 @@
-/** The scripts of the course, and what they print. */
+/** The example scripts for chistributed, and what they print. */
 import { readFile } from 'node:fs/promises';
+import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { builtFile } from '../../built-file.js';
 import { seconds } from '../../format/figures.js';
@@ -14,7 +15,6 @@ import {
   verdictMarkup,
 } from './chapter.js';
 
-const folder = 'examples/chistributed';
 /** Scripts wait most of the time. */
 const parallel = 4;
 const limitSeconds = 300;
@@ -22,7 +22,8 @@ const limitSeconds = 300;
 export async function scripts(laboratory: Laboratory): Promise<Chapter> {
   const { effort, seed, signal, tell, origin } = laboratory;
   const { findScripts, runBatch } = await import('../chi/batch-run.js');
-  const found = await findScripts(fileURLToPath(builtFile(`../${folder}`)));
+  const folder = fileURLToPath(builtFile('../examples/chistributed'));
+  const found = await findScripts(folder);
   const virtualTime = !effort.hasLiveScripts;
   const flags = { repeat: 1, parallel, timeout: limitSeconds, transcripts: undefined };
   let done = 0;
@@ -48,16 +49,17 @@ export async function scripts(laboratory: Laboratory): Promise<Chapter> {
     ]),
   });
   const time = virtualTime ? ' --virtual-time' : '';
-  const command = `balsa chi batch ${folder} --seed ${seed}${time}`;
+  const command = `balsa chi batch ${typedPath(folder)} --seed ${seed}${time}`;
   return {
-    title: 'Scripts of the course',
+    title: 'Scripted scenarios',
     figure: `${passed} of ${runs.length}`,
-    sentence: 'scripts of the course print exactly what they should.',
+    sentence: 'scripts that write, read and split the network print exactly what they should.',
     isWell: passed === runs.length,
     body: markup`${prose(
-      'A course on distributed systems tests its projects with scripts for the simulator ' +
-        '`chistributed`. They start nodes, write and read keys, and cut nodes off from the ' +
-        'others. balsa runs the same scripts. Their output is compared letter by letter.',
+      '`chistributed` is a simulator with which a course on distributed systems at the ' +
+        'University of Chicago tests the projects of its students. Its scripts start nodes, ' +
+        'write and read keys, and cut nodes off from the others. balsa runs such scripts, and ' +
+        'those below come with it. Their output is compared letter by letter.',
     )}${figureOf(overview, origin, [command])}`,
     appendix: {
       title: 'Transcripts of the scripts',
@@ -66,6 +68,15 @@ export async function scripts(laboratory: Laboratory): Promise<Chapter> {
       )}`,
     },
   };
+}
+
+/**
+ * The folder as it is typed where the report was made: in a project that has balsa installed, it is
+ * under `node_modules`.
+ */
+function typedPath(folder: string): string {
+  const path = relative(process.cwd(), folder) || '.';
+  return /^[\w@+./\\:-]+$/.test(path) ? path : `"${path}"`;
 }
 
 /** The comment at the beginning of a script, and the lines that follow. */

@@ -24,8 +24,9 @@ export async function reelection(laboratory: Laboratory): Promise<Chapter> {
   const about =
     'Eight nodes have a leader. Then some of them are cut off from the others, always with the ' +
     'leader among them. The others notice it after a while, and vote. If the votes are split, ' +
-    'the term ends without a leader, and they vote again. Students of a course on distributed ' +
-    'systems have made this experiment with their own nodes. Fewer terms are better.';
+    'the term ends without a leader, and they vote again. Fewer terms are better. For ' +
+    'comparison, students of a university course on distributed systems have made this ' +
+    'experiment with their own Raft. Their nodes, marked `course` here, needed 3 to 13 terms.';
   const asked = { about, examples, runs: 1 };
   const { plots, body } = await measure(reelectionBenchmark, asked, laboratory);
   const terms = marksOf(plots[0], 'this cluster');
@@ -33,7 +34,8 @@ export async function reelection(laboratory: Laboratory): Promise<Chapter> {
   return {
     title: 'A new leader',
     figure: most === 1 ? '1 term' : `${count(most)} terms`,
-    sentence: 'until a node leads again. The nodes of the course needed 3 to 13.',
+    sentence:
+      'until a node leads again after the leader is cut off. A term is one round of voting.',
     isWell: true,
     body,
   };
