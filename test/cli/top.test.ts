@@ -56,13 +56,23 @@ test('balsa top shows nodes, links, load and what has happened', (t) => {
     'n1    * leader             2        8        7        6       -   1,234     cut',
     'n2    x down               2        8        7        6       0       -       0',
     'n3      follower           2        8        7        6     cut       0       -',
+    'A term is the time from one election to the next.',
     '',
     '100 calls a second, median 0.50 ms, p99 230 ms',
-    '▅█',
+    'calls a second over time: ▅█ peak 100',
     '',
     '    1.5 s  n3 is cut off from n1',
     '    1.0 s  n1 leads term 2',
   ]);
+});
+
+test('a role that few know is explained while a node has it', (t) => {
+  const view = viewOf([...recording, { ...node('n3', { role: 'pre-candidate' }), at: 2_000 }]);
+
+  t.regex(
+    view.lines(size, colours).join('\n'),
+    /^A pre-candidate hears no leader, .* election\.$/m,
+  );
 });
 
 test('the picture fits the terminal, and its last lines are always the keys', (t) => {

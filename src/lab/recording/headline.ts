@@ -18,17 +18,26 @@ export function headline({ nodes }: Scene, count: number): string {
 }
 
 /** What is not as it should be, or else how far the cluster is. */
-export function subline({ nodes, faults }: Scene): string {
-  const [, ...deposed] = leadersOf(nodes);
+export function subline(scene: Scene): string {
+  const { nodes, faults } = scene;
   const wrong = [...faults.values()].map(({ text }) => text);
-  const others = deposed.map(({ id, term }) => `${id} still believes that it leads term ${term}`);
-  const sentences = [...others, ...wrong.slice(0, 2)].map((text) => `${text}.`);
+  const sentences = [deposedText(scene), ...wrong.slice(0, 2).map((text) => `${text}.`)].filter(
+    (text) => text !== '',
+  );
   if (wrong.length === 3) sentences.push('1 more fault.');
   if (wrong.length > 3) sentences.push(`${wrong.length - 2} more faults.`);
   const committed = Math.max(0, ...[...nodes.values()].map(({ commitIndex }) => commitIndex));
   const isOne = committed === 1;
   const progress = `${entriesText(committed)} ${isOne ? 'is' : 'are'} committed.`;
   return sentences.length === 0 ? progress : sentences.join(' ');
+}
+
+/** A sentence for each leader that does not know of its successor. Empty if there is none. */
+export function deposedText({ nodes }: Scene): string {
+  const [, ...deposed] = leadersOf(nodes);
+  return deposed
+    .map(({ id, term }) => `${id} still believes that it leads term ${term}.`)
+    .join(' ');
 }
 
 /** `1 entry`, `1,200 entries`. */
@@ -47,6 +56,17 @@ export function leadersOf(nodes: Scene['nodes']): readonly NodeEvent[] {
 export function conditionOf({ state, role }: NodeEvent): string {
   return state === 'running' ? role : state;
 }
+
+/** For those who do not know Raft. */
+export const termExplained = 'A term is the time from one election to the next.';
+
+/** What each role means, as the rest of a sentence that begins with its name. */
+export const rolesExplained: Readonly<Record<NodeEvent['role'], string>> = {
+  leader: 'orders all writes, and sends them to the others',
+  follower: 'copies the log of the leader',
+  'pre-candidate': 'hears no leader, and asks whether it could win an election',
+  candidate: 'has begun a new term, and asks for votes',
+};
 
 export function electionText({ id, term, step }: ElectionEvent): string {
   if (step === 'campaigned') return `${id} asks for votes in term ${term}`;

@@ -1,6 +1,13 @@
 /** What `balsa top` shows, as lines of text. The events of a recording go in. */
 import { ms } from '../../../format/figures.js';
-import { conditionOf, electionText, headline, subline } from '../../../lab/recording/headline.js';
+import {
+  conditionOf,
+  electionText,
+  headline,
+  rolesExplained,
+  subline,
+  termExplained,
+} from '../../../lab/recording/headline.js';
 import type { NodeEvent, RecordedEvent } from '../../../lab/recording/recording.js';
 import { Projector, type Scene } from '../../../lab/recording/scene.js';
 import type { Output } from '../../terminal/terminal.js';
@@ -18,7 +25,7 @@ type Part = readonly [text: string, paint?: ((text: string) => string) | undefin
 /** Only the present is shown. So a long recording is cut to its end. */
 const eventsMax = 5_000;
 const happeningsMax = 50;
-const loadsMax = 60;
+const loadsMax = 40;
 
 /** Marks for those who see no colours. */
 const marks: Readonly<Record<string, string>> = {
@@ -69,6 +76,7 @@ export class TopView {
       ]),
       [],
       ...this.#table(scene, columns, colours),
+      ...explanations(scene).map((line): Part[] => [[line, colours.dim]]),
       [],
       ...loadLines(scene, this.#loads),
       [],
@@ -133,12 +141,20 @@ function paintOf({ role, state }: NodeEvent, colours: Colours): Part[1] {
   return role === 'follower' ? undefined : colours.yellow;
 }
 
+/** What a term is, and what the nodes do that are in an election. */
+function explanations({ nodes }: Scene): string[] {
+  const conditions = [...nodes.values()].map(conditionOf);
+  const roles = (['pre-candidate', 'candidate'] as const).filter((one) => conditions.includes(one));
+  return [termExplained, ...roles.map((role) => `A ${role} ${rolesExplained[role]}.`)];
+}
+
 function loadLines({ load }: Scene, loads: readonly number[]): Part[][] {
   if (load === undefined) return [[['no calls yet']]];
   const { callsPerSecond, p50Ms, p99Ms } = load;
   const time = (value: number | null): string => (value === null ? '-' : ms(value));
   const latency = `median ${time(p50Ms)}, p99 ${time(p99Ms)}`;
-  return [[[`${count(callsPerSecond)} calls a second, ${latency}`]], [[sparkline(loads)]]];
+  const history = `calls a second over time: ${sparkline(loads)} peak ${count(Math.max(...loads))}`;
+  return [[[`${count(callsPerSecond)} calls a second, ${latency}`]], [[history]]];
 }
 
 const bars = '▁▂▃▄▅▆▇█';

@@ -6,7 +6,7 @@ import { clusterSeed, clusterSize } from '../../../cluster/options.js';
 import { Broadcaster } from '../../../lab/live/broadcaster.js';
 import { Controls } from '../../../lab/live/controls.js';
 import { leadersOf } from '../../../lab/recording/headline.js';
-import type { Order } from '../../../lab/recording/live.js';
+import type { Order, OrderResult } from '../../../lab/recording/live.js';
 import type { Scene } from '../../../lab/recording/scene.js';
 import { optional } from '../../../options.js';
 import { setting } from '../../../setting.js';
@@ -60,7 +60,7 @@ const patienceMs = 60_000;
 const paper = { columns: 120, rows: 60 };
 const drawEveryMs = 200;
 
-type Orders = (order: Order) => Promise<{ readonly text: string }>;
+type Orders = (order: Order) => Promise<OrderResult>;
 
 function isAtWork({ nodes, load }: Scene): boolean {
   return leadersOf(nodes).length > 0 && (load?.callsPerSecond ?? 0) > 0;
@@ -71,18 +71,20 @@ async function show(view: TopView, carryOut: Orders, terminal: Terminal): Promis
   const { stdout, signal } = terminal;
   const quitting = new AbortController();
   const ending = AbortSignal.any([signal, quitting.signal]);
-  let answer = '';
+  let refusal = '';
   const draw = (): void => {
     const { columns } = screen.size;
     const keys = wrapped(help, { columns, gap: '   ' }).map(stdout.colours.dim);
-    const footer = [answer.slice(0, columns), ...keys];
+    const footer = [refusal.slice(0, columns), ...keys];
     screen.draw(view.lines(screen.size, stdout.colours, footer));
   };
   const press = async (key: string): Promise<void> => {
     if (key === 'q') quitting.abort();
     const order = orderOf(key, view.scene);
     if (order === undefined) return;
-    answer = (await carryOut(order)).text;
+    const { isDone, text } = await carryOut(order);
+    // What was done shows in the table and among the events.
+    refusal = isDone ? '' : text;
     if (!ending.aborted) draw();
   };
   using screen = new Screen({ onKey: (key) => void press(key), onResize: draw });
@@ -93,12 +95,12 @@ async function show(view: TopView, carryOut: Orders, terminal: Terminal): Promis
 }
 
 const help = [
-  'k kill the leader',
+  'k crash the leader',
   'p cut it off',
-  's stop it',
-  '1-9 kill or start a node',
+  's pause it',
+  '1-9 crash or restart a node',
   'h heal',
-  'c check',
+  'c check linearizability',
   'q quit',
 ];
 
