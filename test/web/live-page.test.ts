@@ -1,8 +1,10 @@
-/** The page of a live cluster, with its server. The page has the real nodes in its hands. */
+/** The page of a live cluster, with its server. The page controls real nodes. */
 import type { ExecutionContext } from 'ava';
-import type { Page } from 'playwright-core';
+import type { Locator, Page } from 'playwright-core';
 import type { Cluster } from '../../src/index.js';
 import { dashboard } from '../../src/lab/live/index.js';
+import { lineWith, start } from '../cli/balsa.js';
+import { directoryOf } from '../directory.js';
 import { steadyCluster } from '../lab/live/steady-cluster.js';
 import { pageOfFile, withBrowser } from './browser.js';
 
@@ -19,6 +21,33 @@ async function openLive(t: ExecutionContext): Promise<{ cluster: Cluster; page: 
   return { cluster, page };
 }
 
+/** The page of `balsa dashboard`, as a person first sees it. */
+async function openCommand(t: ExecutionContext, words: readonly string[]): Promise<Page> {
+  const running = start(['dashboard', ...words]);
+  t.teardown(async () => {
+    running.process.kill('SIGINT');
+    await running.ended;
+  });
+  const [url = ''] = /http:\S+/.exec(await lineWith(running, 'See the cluster at ')) ?? [];
+  const page = await open(t, { viewport: { width: 1366, height: 768 } });
+  await page.goto(url);
+  await page.getByRole('heading', { name: /^n\d leads term \d+\.$/ }).waitFor();
+  return page;
+}
+
+/** The names of the parts that are not wholly in sight above the timeline, without scrolling. */
+async function outOfSight(page: Page, parts: Readonly<Record<string, Locator>>): Promise<string[]> {
+  await page.evaluate('scrollTo(0, 0)');
+  const fold = (await page.locator('footer').boundingBox())?.y ?? 0;
+  const edge = page.viewportSize()?.width ?? 0;
+  const names: string[] = [];
+  for (const [name, part] of Object.entries(parts)) {
+    const box = await part.boundingBox();
+    if (box === null || box.y + box.height > fold || box.x + box.width > edge) names.push(name);
+  }
+  return names;
+}
+
 function press(page: Page, name: string): Promise<void> {
   return page.getByRole('button', { name, exact: true }).click();
 }
@@ -30,6 +59,63 @@ const cutPixels = `(() => {
   const isRed = (_, at) => at % 4 === 0 && data[at] > 190 && data[at + 1] < 90;
   return data.filter(isRed).length;
 })()`;
+
+for (const { words, heights } of [
+  // The bars of a browser leave 650 pixels of a screen that has 768.
+  { words: [], heights: [768, 650] },
+  { words: ['--nodes', '5'], heights: [768] },
+]) {
+  const command = ['balsa dashboard', ...words].join(' ');
+  withBrowser(`${command} starts with clients at work, and fits 1366×768`, async (t) => {
+    const page = await openCommand(t, words);
+    await page.locator('#calls').filter({ hasNotText: /^0$/ }).waitFor();
+    await press(page, 'Crash the leader');
+    await press(page, 'Is it linearizable?');
+    await page.locator('#verdict.linearizable').waitFor();
+    const buttons = [
+      ...['Crash the leader', 'Isolate the leader', 'Heal everything', 'Let it lead', 'Run'],
+      ...['Stop clients', 'Is it linearizable?'],
+    ].map((name) => [name, page.getByRole('button', { name, exact: true })] as const);
+    const parts = {
+      ...Object.fromEntries(buttons),
+      verdict: page.locator('#verdict'),
+      logs: page.locator('#logs'),
+      'the third line of What happened': page.locator('#events li').nth(2),
+    };
+
+    for (const height of heights) {
+      await page.setViewportSize({ width: 1366, height });
+      t.deepEqual(await outOfSight(page, parts), [], `at a height of ${height}`);
+    }
+  });
+}
+
+withBrowser('with a data directory there are disks to hurt, and no clients unasked', async (t) => {
+  const page = await openCommand(t, ['--data-dir', directoryOf(t)]);
+
+  await page.getByRole('textbox', { name: 'Command' }).fill('keys');
+  await press(page, 'Run');
+
+  await page.getByRole('log').getByText('there are none').waitFor();
+  t.true(await page.getByRole('button', { name: 'Start clients' }).isVisible());
+  t.true(await page.getByRole('group', { name: 'Make its disk' }).isVisible());
+});
+
+withBrowser('after a crash of the leader, the console asks a node that runs', async (t) => {
+  const { cluster, page } = await openLive(t);
+  const { leaderId } = cluster.status();
+  await page.getByRole('button', { name: /^n\d leader/ }).click();
+  await press(page, 'Crash');
+  await page.getByRole('button', { name: `Heal: ${leaderId} is down` }).waitFor();
+
+  await page.getByRole('textbox', { name: 'Command' }).fill('set x 1');
+  await press(page, 'Run');
+
+  await page.getByRole('log').getByText('done, revision').waitFor();
+  // Once as a fault in force, and once under "What happened".
+  t.is(await page.getByText(`${leaderId} is down`).count(), 2);
+  t.false(await page.getByRole('group', { name: 'Make its disk' }).isVisible());
+});
 
 withBrowser('a click kills the leader, and the page shows the next one', async (t) => {
   const { cluster, page } = await openLive(t);
@@ -123,15 +209,15 @@ withBrowser('a watch at the console shows each change', async (t) => {
 
   await cluster.set('x', 7);
 
-  await t.notThrowsAsync(page.getByRole('button', { name: /watch x at n\d: x = 7/ }).waitFor());
+  await t.notThrowsAsync(page.getByRole('button', { name: /watch x: x = 7/ }).waitFor());
 });
 
 withBrowser('the page tells whether what clients saw was linearizable', async (t) => {
   const { page } = await openLive(t);
-  await press(page, 'Clients read and write');
+  await press(page, 'Start clients');
   await page.locator('#calls').filter({ hasNotText: /^0$/ }).waitFor();
 
-  await press(page, 'Was the last minute linearizable?');
+  await press(page, 'Is it linearizable?');
 
   await page
     .getByText(/^Yes: [\d,]+ calls?, all linearizable$/)

@@ -43,7 +43,8 @@ withBrowser(
     await headlineIs(page, 'n2 leads term 4.');
 
     await page.getByRole('button', { name: 'To the next event' }).press('Enter');
-    await page.getByText('n2 and n4 are cut off from n1, n3 and n5.').waitFor();
+    const faults = page.getByRole('list', { name: 'Faults' });
+    await faults.getByText('n2 and n4 are cut off from n1, n3 and n5').waitFor();
     await page.getByRole('button', { name: 'n3 leads term 6' }).press('Enter');
     await headlineIs(page, 'n3 leads term 6.');
     await page.getByRole('slider', { name: 'Moment' }).press('Home');
@@ -126,10 +127,13 @@ withBrowser('a saved recording is one file, which shows the same without a netwo
 withBrowser('a recording is opened from a file, and any other file is refused', async (t) => {
   const page = await open(t);
   const recording: Recording = { ...sampleRecording(), title: 'from a file' };
+  const { title, nodes, events } = recording;
   const damaged = JSON.stringify({ ...recording, events: [{ at: 0, kind: 'log', id: 'n1' }] });
   const files = {
     json: JSON.stringify(recording),
     html: htmlOf(recording),
+    // The names under which earlier releases saved it.
+    earlier: JSON.stringify({ film: { title, nodes, shots: events }, isLive: false }),
     txt: 'no recording',
     damaged,
   };
@@ -139,7 +143,7 @@ withBrowser('a recording is opened from a file, and any other file is refused', 
     await page.getByLabel('A recording to open').setInputFiles(file);
   };
 
-  for (const type of ['json', 'html'] as const) {
+  for (const type of ['json', 'html', 'earlier'] as const) {
     await showRecording(page, sampleRecording());
     await choose(type);
     await page.getByRole('heading', { name: 'from a file' }).waitFor();

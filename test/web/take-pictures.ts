@@ -14,8 +14,8 @@ const directory = 'docs/images';
 const hopMs = 1_000;
 
 const pictures = [
-  { name: 'dashboard-light', colorScheme: 'light', viewport: { width: 1360, height: 970 } },
-  { name: 'dashboard-dark', colorScheme: 'dark', viewport: { width: 1360, height: 970 } },
+  { name: 'dashboard-light', colorScheme: 'light', viewport: { width: 1366, height: 768 } },
+  { name: 'dashboard-dark', colorScheme: 'dark', viewport: { width: 1366, height: 768 } },
   { name: 'dashboard-phone', colorScheme: 'light', viewport: { width: 360, height: 740 } },
 ] as const;
 
@@ -25,14 +25,14 @@ const browser = await chromium.launch({ executablePath });
 const watching = await browser.newPage();
 await watching.goto(served.url);
 await watching.getByRole('heading', { name: /leads term/ }).waitFor();
-await stage(cluster);
+const asked = await stage(cluster);
 
 mkdirSync(directory, { recursive: true });
 for (const { name, ...look } of pictures) {
   const page = await browser.newPage(look);
   await page.goto(served.url);
   await page.getByRole('heading', { name: /leads term/ }).waitFor();
-  await page.getByRole('combobox', { name: 'Node' }).selectOption('n5');
+  await page.getByRole('combobox', { name: 'Node' }).selectOption(asked);
   await run(page, 'get seats/4');
   await run(page, 'get seats/5');
   await page.getByRole('log').getByText('Fay').waitFor();
@@ -50,8 +50,11 @@ async function run(page: Page, line: string): Promise<void> {
   await page.getByRole('button', { name: 'Run' }).click();
 }
 
-/** Sells seats while the leader loses its followers, and ends in slow motion. */
-async function stage({ nodes }: Cluster): Promise<void> {
+/**
+ * Sells seats while the leader loses its followers, and ends in slow motion.
+ * Resolves to a node of the majority.
+ */
+async function stage({ nodes }: Cluster): Promise<string> {
   const deposed = await cluster.waitForLeader();
   const [follower = '', another = ''] = nodes.filter((node) => node !== deposed);
   await sell(1, ['Ada', 'Bob', 'Cyd', 'Dan'], deposed);
@@ -66,6 +69,7 @@ async function stage({ nodes }: Cluster): Promise<void> {
   await sell(5, ['Fay', 'Gus'], another);
   cluster.slowMotion({ hopMs });
   sell(7, ['Hal', 'Ida', 'Jon', 'Kim', 'Lea', 'Max', 'Ned', 'Oda'], another).catch(() => {});
+  return another;
 }
 
 function endOf(node: string): number {

@@ -13,7 +13,7 @@ export interface ConnectionListeners {
 
 const retryMs = 1_000;
 
-export class Connection {
+export class ServerConnection {
   #source: EventSource | undefined;
   readonly #listeners: ConnectionListeners;
 

@@ -13,9 +13,10 @@ export interface ControlListeners {
   readonly choose: (choice: Choice) => void;
 }
 
-export class Controls {
+export class ControlPanel {
   #choice: Choice = [''];
   #scene: Scene | undefined;
+  #hasDisks = false;
   /** By the name of the fault. */
   readonly #faults = new Map<string, HTMLElement>();
   readonly #listeners: ControlListeners;
@@ -31,7 +32,8 @@ export class Controls {
   }
 
   /** Begins another recording. */
-  open(nodes: readonly string[]): void {
+  open(nodes: readonly string[], { hasDisks }: { readonly hasDisks: boolean }): void {
+    this.#hasDisks = hasDisks;
     const peers = nodes.map((name) => {
       const button = makeButton(name, () => {
         this.#listeners.choose(pair(this.#choice[0], name));
@@ -49,7 +51,8 @@ export class Controls {
   choose(choice: Choice): void {
     this.#choice = choice;
     const isLink = choice.length === 2;
-    for (const id of ['node-orders', 'disk-orders', 'peers']) element(id).hidden = isLink;
+    for (const id of ['node-orders', 'peers']) element(id).hidden = isLink;
+    element('disk-orders').hidden = isLink || !this.#hasDisks;
     element('link-orders').hidden = !isLink;
     for (const button of element('peers').querySelectorAll('button')) {
       button.hidden = button.dataset['peer'] === choice[0];
@@ -62,13 +65,18 @@ export class Controls {
     const [name, other] = this.#choice;
     const node = scene.nodes.get(name);
     const text = other === undefined ? nodeText(node) : linkText(scene, [name, other]);
-    put(element('chosen-name'), other === undefined ? name : `${name} – ${other}`);
+    put(element('chosen-name'), other === undefined ? `Node ${name}` : `Link ${name} – ${other}`);
     put(element('chosen-text'), text);
     put(element('crash'), node?.state === 'down' ? 'Restart' : 'Crash');
     put(element('pause'), node?.state === 'paused' ? 'Resume' : 'Pause');
     for (const id of ['crash-leader', 'isolate-leader']) {
       element(id).setAttribute('aria-disabled', String(leadersOf(scene.nodes).length === 0));
     }
+    put(element('clients'), scene.hasClients ? 'Stop clients' : 'Start clients');
+    put(
+      element('clients-text'),
+      scene.hasClients ? 'Three read and write.' : 'They write keys of their own.',
+    );
     this.#showFaults(scene);
   }
 
@@ -98,6 +106,7 @@ export class Controls {
       'crash-leader': () => ({ order: 'crash', node: leader() }),
       'isolate-leader': () => ({ order: 'isolate', node: leader() }),
       heal: () => ({ order: 'heal' }),
+      clients: () => ({ order: 'load', isOn: !this.#scene?.hasClients }),
     };
   }
 
@@ -123,9 +132,9 @@ export class Controls {
 
 function nodeText(node: NodeEvent | undefined): string {
   if (node === undefined) return '';
-  const { term, leaderId, id, lastLogIndex, failure } = node;
+  const { leaderId, id, lastLogIndex, failure } = node;
   const whom = leaderId === null || leaderId === id ? '' : ` of ${leaderId}`;
-  return failure ?? `${conditionOf(node)}${whom}, term ${term}, ${entriesText(lastLogIndex)}`;
+  return failure ?? `${conditionOf(node)}${whom}, ${entriesText(lastLogIndex)}`;
 }
 
 function linkText({ traffic }: Scene, [a, b]: readonly [string, string]): string {

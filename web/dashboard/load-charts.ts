@@ -4,7 +4,6 @@ import type { Scene } from '../../src/lab/recording/scene.js';
 import type { Chronicle } from './chronicle.js';
 import { element, put } from './elements.js';
 
-const chartHeight = 104;
 /** How often the time axis of a live cluster grows, even if there is no new load. */
 const growEveryMs = 500;
 
@@ -29,9 +28,10 @@ export class LoadCharts {
     this.#make();
     const dark = window.matchMedia('(prefers-color-scheme: dark)');
     dark.addEventListener('change', () => this.#make());
-    new ResizeObserver(() => {
+    const observer = new ResizeObserver(() => {
       for (const chart of this.#charts) chart.setSize(sizeIn(chart.root.parentElement));
-    }).observe(element('load'));
+    });
+    for (const id of ['throughput', 'latency']) observer.observe(element(id));
   }
 
   show({ load: [times, calls, medians, slowest] }: Chronicle, scene: Scene, span: Span): void {
@@ -90,12 +90,13 @@ export class LoadCharts {
     });
     const options: uPlot.Options = {
       ...sizeIn(element(id)),
+      padding: [6, 12, 0, 0],
       legend: { show: false },
       cursor: { show: false },
       scales: { x: { time: false }, y: { range: (_chart, _least, most) => [0, most * 1.1 || 1] } },
       axes: [
-        { ...axis, size: 22, values: (_chart, splits) => splits.map((at) => `${at} s`) },
-        { ...axis, size: 46, space: 28 },
+        { ...axis, size: 18, gap: 3, values: (_chart, splits) => splits.map((at) => `${at} s`) },
+        { ...axis, size: 40, space: 20 },
       ],
       series: [{}, ...series],
       hooks: { draw: [(chart) => this.#drawMoment(chart, colour('ink'))] },
@@ -110,7 +111,10 @@ export class LoadCharts {
 }
 
 function sizeIn(view: HTMLElement | null): { width: number; height: number } {
-  return { width: Math.max(80, view?.clientWidth ?? 0), height: chartHeight };
+  return {
+    width: Math.max(80, view?.clientWidth ?? 0),
+    height: Math.max(40, view?.clientHeight ?? 0),
+  };
 }
 
 /** A canvas does not know the variables of the page, but the style of an element does. */

@@ -6,7 +6,7 @@ import type { Scene } from '../../src/lab/recording/scene.js';
 import type { Brush } from '../shared/brush.js';
 
 /** In pixels. Cells become wider where there is room. */
-const cellWidthMin = 68;
+const cellWidthMin = 86;
 const cellGap = 3;
 const nameWidth = 30;
 
@@ -54,7 +54,7 @@ export class LogPainter {
     for (const [column, index] of this.#columns.entries()) {
       const x = this.#xOf(column);
       use('faint');
-      const text = index.toLocaleString('en');
+      const text = `entry ${index.toLocaleString('en')}`;
       write(text, { x: x + 7, y: headHeight / 2, space: this.#cellWidth - 8, size: 11 });
       if (column === 0 || this.#columns[column - 1] === index - 1) continue;
       // Entries were left out.
@@ -114,9 +114,11 @@ export class LogPainter {
   #drawRow(name: string, top: number): void {
     const { pen } = this.#brush;
     pen.globalAlpha = this.#scene.nodes.get(name)?.state === 'down' ? 0.45 : 1;
+    const first = this.#scene.logs.get(name)?.first ?? 0;
     for (const [column, index] of this.#columns.entries()) {
       const cell = this.#cellOf(name, index);
       if (cell) this.#drawCell(cell, this.#xOf(column), top + cellGap);
+      else if (index < first) this.#drawEarlier(this.#xOf(column), top);
     }
     pen.globalAlpha = 1;
   }
@@ -135,12 +137,20 @@ export class LogPainter {
     if (isConflict || !isCommitted) pen.stroke();
     pen.setLineDash([]);
     use(`${colour}-ink`);
-    if (isApplied) pen.fillRect(x + 6, y + height - 4, width - 12, 2);
-    write(String(entry.term), { x: x + 7, y: y + 10, space: width - 22, size: 12 });
-    if (isConflict) this.#drawConflict(x + width - 15, y + 10);
+    if (isApplied) pen.fillRect(x + 6, y + height - 3.5, width - 12, 2);
+    write(`term ${entry.term}`, { x: x + 7, y: y + 8, space: width - 22, size: 10 });
+    if (isConflict) this.#drawConflict(x + width - 15, y + 9);
     use('ink');
-    const text = entry.text.replace(/^set /, '');
-    write(text, { x: x + 7, y: y + 22.5, space: width - 12, size: 10 });
+    // The keys of the page's own clients have a suffix that only makes them unique.
+    const text = entry.text.replace(/^(\w+ demo-\d+)~\w+$/, '$1');
+    write(text, { x: x + 7, y: y + 19.5, space: width - 10, size: 10 });
+  }
+
+  /** The node is past this index, but only the end of its log is recorded. */
+  #drawEarlier(x: number, top: number): void {
+    const { use, write } = this.#brush;
+    use('faint');
+    write('…', { x: x + 7, y: top + this.#measures.rowHeight / 2, space: this.#cellWidth });
   }
 
   #drawConflict(x: number, y: number): void {
@@ -172,7 +182,8 @@ function columnsOf(
     .map((log) => partingOf(log, reference, newest))
     .filter((at) => at !== undefined);
   const parting = Math.max(1, Math.min(...partings, end) - 1);
-  const early = Math.min(3, Math.floor(count / 2));
+  // If the others are far ahead, there is nothing to compare there.
+  const early = parting < (reference?.first ?? 0) ? 1 : Math.min(3, Math.floor(count / 2));
   if (parting + count > end) return indexes(Math.max(1, Math.min(parting, end - count + 1)), count);
   return [...indexes(parting, early), ...indexes(end - count + early + 1, count - early)];
 }

@@ -8,8 +8,10 @@ import { LogPainter } from './log-painter.js';
 import { Surface } from './surface.js';
 
 /** In pixels. The table has the same heights (`page.css`). */
-const headHeight = 28;
-const rowHeight = 40;
+const headHeight = 22;
+const rowHeight = 36;
+
+const aboutLogs = 'A log is a numbered list of writes. Each box is one entry.';
 
 interface Row {
   readonly name: string;
@@ -73,6 +75,8 @@ export class LogRows {
       const node = nodes.get(name);
       if (node) tellNode(cells, node, this.#painter.textOf(name));
     }
+    const newest = Math.max(0, ...[...nodes.values()].map(({ term }) => term));
+    element('log-legend').dataset['term'] = String(newest % 6);
     this.#tellEntry();
   }
 
@@ -80,7 +84,8 @@ export class LogRows {
   #tellEntry(): void {
     const { x, y } = this.#spot ?? { x: -1, y: -1 };
     const name = this.#rows[Math.floor((y - headHeight) / rowHeight)]?.name;
-    put(element('entry'), (name && this.#painter?.entryAt(name, x)) || '');
+    const entry = name === undefined ? undefined : this.#painter?.entryAt(name, x);
+    put(element('entry'), entry === undefined ? aboutLogs : `Entry ${entry}`);
   }
 }
 

@@ -1,14 +1,20 @@
 /** The page of a cluster: live, recorded or simulated. It knows recordings only. */
 
-import { headline, subline } from '../../src/lab/recording/headline.js';
+import {
+  deposedText,
+  headline,
+  rolesExplained,
+  subline,
+  termExplained,
+} from '../../src/lab/recording/headline.js';
 import type { Order, OrderResult, PageData } from '../../src/lab/recording/live.js';
 import type { RecordedEvent } from '../../src/lab/recording/recording.js';
 import { Projector, type Scene } from '../../src/lab/recording/scene.js';
 import { Chronicle, verdictText } from './chronicle.js';
-import { Connection } from './connection.js';
-import { Controls } from './controls.js';
+import { ServerConnection } from './connection.js';
+import { ControlPanel } from './controls.js';
 import { Dial } from './dial.js';
-import { element, put } from './elements.js';
+import { element, make, put } from './elements.js';
 import { LoadCharts } from './load-charts.js';
 import { LogRows } from './log-rows.js';
 import { Overview } from './overview.js';
@@ -30,19 +36,17 @@ let { recording, isLive } = given;
 let projector = new Projector();
 let chronicle = new Chronicle();
 let playhead = new Playhead(isLive);
-/** Whether the clients that the page has ordered read and write. */
-let isLoaded = false;
 /** The verdict that was there when the next one was asked for. */
 let verdictBefore: Scene['verdict'] | 'none' = 'none';
 let isConnected = false;
 let toldAt = Number.NEGATIVE_INFINITY;
 
-const connection = given.isLive ? new Connection({ hear, tell: tellConnection }) : undefined;
+const connection = given.isLive ? new ServerConnection({ hear, tell: tellConnection }) : undefined;
 const cut = (links: readonly (readonly [string, string])[]): void => {
   for (const between of links) order({ order: 'link', between, fault: 'cut' });
 };
 const ring = new Ring({ choose, cut });
-const controls = new Controls({ choose, order });
+const controls = new ControlPanel({ choose, order });
 const prompt = new Prompt(send);
 const rows = new LogRows();
 const strip = new Overview();
@@ -68,7 +72,8 @@ function open(next: PageData): void {
   element('back').hidden = isLive || connection === undefined;
   if (!isLive) put(element('connection'), recording.leftOut ?? 'recorded');
   ring.canCut = isLive;
-  for (const part of [ring, controls, prompt, rows]) part.open(recording.nodes);
+  for (const part of [ring, prompt, rows]) part.open(recording.nodes);
+  controls.open(recording.nodes, { hasDisks: next.hasDisks ?? false });
   choose([recording.nodes[0] ?? '']);
 }
 
@@ -85,8 +90,6 @@ function begin(): number {
 function hear(events: readonly RecordedEvent[], isNew: boolean): void {
   if (isNew) {
     remember(events);
-    // The server has stopped its clients if nobody was there for a while.
-    isLoaded = false;
   } else {
     projector.add(events);
     chronicle.add(events);
@@ -106,15 +109,14 @@ async function send(order: Order): Promise<OrderResult> {
   return (await connection?.order(order)) ?? { isDone: false, text: 'This recording has ended.' };
 }
 
-/** Gives an order, and tells what came of it. */
+/** Gives an order, and tells if it was refused. What was done shows on the page by itself. */
 function order(order: Order): void {
-  void send(order).then(({ text }) => put(element('answer'), text));
+  void send(order).then(({ isDone, text }) => put(element('refusal'), isDone ? '' : text));
 }
 
 function choose(choice: Choice): void {
   ring.choose(choice);
   controls.choose(choice);
-  if (choice.length === 1) prompt.choose(choice[0]);
 }
 
 function seek(at: number): void {
@@ -154,7 +156,8 @@ function show(screenMs: number): void {
 function tell(scene: Scene, end: number): void {
   const span = { from: begin(), to: end };
   put(element('headline'), headline(scene, recording.nodes.length));
-  put(element('subline'), subline(scene));
+  // The faults have a list of their own.
+  put(element('subline'), scene.faults.size === 0 ? subline(scene) : deposedText(scene));
   rows.show(scene);
   controls.show(scene);
   story.show(chronicle, scene.at);
@@ -162,7 +165,6 @@ function tell(scene: Scene, end: number): void {
   charts.show(chronicle, scene, span);
   tellTime(scene, end);
   tellVerdict(scene);
-  element('clients').setAttribute('aria-pressed', String(isLoaded));
 }
 
 function tellTime({ at, hopMs, lastCall }: Scene, end: number): void {
@@ -174,9 +176,12 @@ function tellTime({ at, hopMs, lastCall }: Scene, end: number): void {
   // A screen reader would read each change of a moment that passes.
   const moment = isFollowing ? 'now' : isPlaying ? 'playing' : momentText(at);
   scrub.setAttribute('aria-valuetext', moment);
-  put(element('moment'), isFollowing ? 'now' : `${momentText(at)} of ${momentText(end)}`);
+  put(element('moment'), isFollowing ? '' : `${momentText(at)} of ${momentText(end)}`);
   // While time passes, calls are too many to be read.
-  put(element('call'), isPlaying || !lastCall ? '' : `${lastCall.text} (${lastCall.outcome})`);
+  put(
+    element('call'),
+    isPlaying || !lastCall ? '' : `Last call: ${lastCall.text} (${lastCall.outcome})`,
+  );
   document.body.classList.toggle('past', isLive && !isFollowing);
   element('now').hidden = !isLive;
   element('play').setAttribute('aria-label', isPlaying ? 'Stop' : 'Play');
@@ -224,10 +229,6 @@ element('now').addEventListener('click', () => {
   playhead.isFollowing = true;
 });
 scrub.addEventListener('input', () => seek(Number(scrub.value)));
-element('clients').addEventListener('click', () => {
-  isLoaded = !isLoaded;
-  order({ order: 'load', isOn: isLoaded });
-});
 element('check').addEventListener('click', () => {
   verdictBefore = projector.sceneAt(playhead.at).verdict;
   put(element('verdict'), 'Checking…');
@@ -237,5 +238,9 @@ element('check').addEventListener('click', () => {
   });
 });
 
+put(element('term'), termExplained);
+for (const [role, meaning] of Object.entries(rolesExplained)) {
+  element('roles').append(make('dt', role), make('dd', meaning));
+}
 open(given);
 requestAnimationFrame(show);

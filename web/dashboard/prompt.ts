@@ -1,4 +1,4 @@
-/** A line for calls at a chosen node, and what the cluster answered. */
+/** A line for calls at any node or a chosen one, and what the cluster answered. */
 import type { Order, OrderResult } from '../../src/lab/recording/live.js';
 import { element, make } from './elements.js';
 
@@ -33,13 +33,9 @@ export class Prompt {
 
   /** Begins another recording. */
   open(nodes: readonly string[]): void {
-    const options = nodes.map((name) => make('option', name));
-    this.#node.replaceChildren(...options);
+    const options = nodes.map((name) => new Option(`only ${name}`, name));
+    this.#node.replaceChildren(new Option('any node', ''), ...options);
     this.#answers.replaceChildren();
-  }
-
-  choose(node: string): void {
-    this.#node.value = node;
   }
 
   async #run(line: string, order: (order: Order) => Promise<OrderResult>): Promise<void> {
@@ -49,7 +45,7 @@ export class Prompt {
     this.#answers.append(question, answer);
     while (this.#answers.childElementCount > 2 * answersMax) this.#answers.firstChild?.remove();
     this.#answers.scrollTop = this.#answers.scrollHeight;
-    const { isDone, text } = await order({ order: 'call', node, line });
+    const { isDone, text } = await order({ order: 'call', line, ...(node === '' ? {} : { node }) });
     answer.textContent = text;
     if (!isDone) answer.classList.add('refused');
     this.#answers.scrollTop = this.#answers.scrollHeight;

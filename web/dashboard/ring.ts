@@ -1,6 +1,6 @@
 /** The ring: nodes as buttons, and below them a canvas with links, traffic and messages. */
 
-import { conditionOf } from '../../src/lab/recording/headline.js';
+import { conditionOf, rolesExplained } from '../../src/lab/recording/headline.js';
 import type { NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
 import { element, make, put } from './elements.js';
@@ -102,6 +102,7 @@ export class Ring {
     const condition = conditionOf(node);
     if (role) put(role, condition);
     if (term) put(term, `term ${node.term}`);
+    button.title = node.state === 'running' ? `A ${node.role} ${rolesExplained[node.role]}.` : '';
     button.dataset['condition'] = condition;
     button.dataset['term'] = String(node.term % 6);
   }

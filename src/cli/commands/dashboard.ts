@@ -30,6 +30,7 @@ export const dashboardCommand: CommandMaker = define({
   description:
     'Runs a cluster and serves a page that shows it: who leads, the logs, and in slow motion ' +
     'every message. On the page you can crash, pause and cut off nodes, and read and write. ' +
+    'A few clients are at work when the page opens; with --data-dir they wait for a button. ' +
     'Only programs on this machine reach the page, and only with the address that is printed. ' +
     'Ctrl-C ends the cluster.',
   options,
@@ -46,7 +47,9 @@ Examples:
       ...(dataDir === undefined ? {} : { dataDir }),
       ...(seed === undefined ? {} : { seed }),
     });
-    await using _page = await showLivePage(cluster, { port, open }, terminal);
+    // A directory may hold somebody's data. Nothing is written to it unless the person asks.
+    const hasClients = dataDir === undefined;
+    await using _page = await showLivePage(cluster, { port, open, hasClients }, terminal);
     await untilEnded(terminal);
     return undefined;
   },

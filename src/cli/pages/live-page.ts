@@ -9,15 +9,17 @@ export interface LivePageOptions {
   readonly port: number;
   /** Whether a browser is to show it. */
   readonly open: boolean;
+  /** Whether clients start when the page opens. Default: false. */
+  readonly hasClients?: boolean;
 }
 
 /** Serves the page from now on, and says where. */
 export async function showLivePage(
   cluster: Cluster,
-  { port, open }: LivePageOptions,
+  { port, open, hasClients = false }: LivePageOptions,
   { stdout }: Pick<Terminal, 'stdout'>,
 ): Promise<Dashboard> {
-  const page = await dashboard(cluster, { port, isAlwaysRecording: true });
+  const page = await dashboard(cluster, { port, hasClients, isAlwaysRecording: true });
   stdout.write(`See the cluster at ${stdout.colours.bold(page.url)}\n`);
   if (open) {
     void openBrowser(page.url).then((isOpen) => {

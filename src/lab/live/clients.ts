@@ -31,20 +31,19 @@ export interface Judgement extends Omit<VerdictEvent, 'kind' | 'since'> {
 
 export class LiveClients implements AsyncDisposable {
   readonly #cluster: Cluster;
+  readonly #onChange: (areRunning: boolean) => void;
   readonly #startedMs: number = systemClock.nowMs();
   /** Ends all keys. So nobody else has them, not even an earlier dashboard of this cluster. */
-  readonly #mark = `~${calendarMs().toString(36)}`;
+  readonly #suffix = `~${calendarMs().toString(36)}`;
   readonly #histories = new Map<string, KeyHistory>();
   #ending: AbortController | undefined;
   #runs = 0;
   readonly #running = new Set<Promise<void>>();
 
-  constructor(cluster: Cluster) {
+  /** `onChange` hears when they start or stop. */
+  constructor(cluster: Cluster, onChange: (areRunning: boolean) => void) {
     this.#cluster = cluster;
-  }
-
-  get areRunning(): boolean {
-    return this.#ending !== undefined;
+    this.#onChange = onChange;
   }
 
   start(): void {
@@ -56,12 +55,15 @@ export class LiveClients implements AsyncDisposable {
     const run = this.#run(this.#runs, this.#ending.signal).catch(() => this.stop());
     this.#running.add(run);
     void run.then(() => this.#running.delete(run));
+    this.#onChange(true);
   }
 
   /** Calls that are under way still end. */
   stop(): void {
-    this.#ending?.abort();
+    if (this.#ending === undefined) return;
+    this.#ending.abort();
     this.#ending = undefined;
+    this.#onChange(false);
   }
 
   /** Judges the keys that were used in the last minute. `undefined`: there are none. */
@@ -96,10 +98,11 @@ export class LiveClients implements AsyncDisposable {
   }
 
   async #run(run: number, signal: AbortSignal): Promise<void> {
-    const mark = `${this.#mark}${run}`;
+    // The workload calls its keys r0, r1, …, which says nothing to who reads a log.
+    const keyOf = (key: string): string => `demo-${key.slice(1)}${this.#suffix}${run}`;
     const shiftNs = Math.round((systemClock.nowMs() - this.#startedMs) * 1e6);
     const recorder = new HistoryRecorder({
-      stores: Array.from({ length: clientsCount }, () => marked(this.#cluster, mark)),
+      stores: Array.from({ length: clientsCount }, () => renamed(this.#cluster, keyOf)),
       workload: 'register',
       seed: run,
       clock: systemClock,
@@ -108,7 +111,7 @@ export class LiveClients implements AsyncDisposable {
       onEvent: (event) => {
         const process = event.process + run * processesMax;
         const time = Number(event.time) + shiftNs;
-        this.#note({ ...event, key: event.key + mark, process, time });
+        this.#note({ ...event, key: keyOf(event.key), process, time });
       },
     });
     await recorder.run();
@@ -140,12 +143,12 @@ export class LiveClients implements AsyncDisposable {
 /** More than a run ever has. */
 const processesMax = 1_000_000_000;
 
-/** The same store, in which each key ends with a mark. */
-function marked(store: Store, mark: string): Store {
+/** The same store, in which each key has another name. */
+function renamed(store: Store, keyOf: (key: string) => string): Store {
   const keyed: Pick<Store, 'get' | 'set' | 'delete'> = {
-    get: (key, options) => store.get(`${key}${mark}`, options),
-    set: (key, value, options) => store.set(`${key}${mark}`, value, options),
-    delete: (key, options) => store.delete(`${key}${mark}`, options),
+    get: (key, options) => store.get(keyOf(String(key)), options),
+    set: (key, value, options) => store.set(keyOf(String(key)), value, options),
+    delete: (key, options) => store.delete(keyOf(String(key)), options),
   };
   // The workload uses nothing else.
   return keyed as Store;

@@ -1,6 +1,6 @@
 /**
- * The console of the live page: `set x 1`, `get x`, `watch x`, at a node that the person has
- * chosen.
+ * The console of the live page: `set x 1`, `get x`, `watch x`, at any node or at one that the
+ * person has chosen.
  *
  * A value is JSON, and any other text stands for itself. A key with spaces is in double quotes.
  * Keys that begin in the same way are written with a star: `keys user/*`.
@@ -28,7 +28,8 @@ watch KEY, watch PREFIX*
 unwatch`;
 
 interface Call {
-  readonly node: string;
+  /** Absent: any node that can answer. */
+  readonly at: { readonly node?: string };
   /** A key, or a prefix with a star behind it. */
   readonly key: string;
   /** Everything behind the key. */
@@ -49,13 +50,14 @@ export class Console implements Disposable {
   }
 
   /** Resolves to the answer. Rejects with `RAFT_INVALID_OPTION`, and as the call does. */
-  async run(node: string, line: string): Promise<string> {
+  async run(node: string | undefined, line: string): Promise<string> {
     const [, name = '', argumentText = ''] = /^\s*(\S*)\s*(.*?)\s*$/s.exec(line) ?? [];
     const command = Object.hasOwn(this.#commands, name) ? this.#commands[name] : undefined;
     if (command === undefined) throw unknown(`there is no '${name}'; the commands are\n${help}`);
     const [word = ''] = /^(?:"(?:[^"\\]|\\.)*"|\S+)/.exec(argumentText) ?? [];
     const rest = argumentText.slice(word.length).trim();
-    return await command({ node, key: word.startsWith('"') ? parseKey(word) : word, rest });
+    const at = node === undefined ? {} : { node };
+    return await command({ at, key: word.startsWith('"') ? parseKey(word) : word, rest });
   }
 
   /** Ends all watches. */
@@ -67,33 +69,33 @@ export class Console implements Disposable {
 
   readonly #commands: Readonly<Record<string, Command>> = {
     help: () => help,
-    get: async ({ node, key }) => {
-      const value = await this.#cluster.get(named(key), { node, timeoutMs });
+    get: async ({ at, key }) => {
+      const value = await this.#cluster.get(named(key), { ...at, timeoutMs });
       return value === undefined ? `${key} is not there` : valueText(value);
     },
-    set: async ({ node, key, rest }) => {
+    set: async ({ at, key, rest }) => {
       if (rest === '') throw unknown(`set ${key} needs a value`);
-      const { revision } = await this.#cluster.set(named(key), parse(rest), { node, timeoutMs });
+      const { revision } = await this.#cluster.set(named(key), parse(rest), { ...at, timeoutMs });
       return `done, revision ${revision}`;
     },
-    delete: async ({ node, key }) => {
-      const { existed } = await this.#cluster.delete(named(key), { node, timeoutMs });
+    delete: async ({ at, key }) => {
+      const { existed } = await this.#cluster.delete(named(key), { ...at, timeoutMs });
       return existed ? 'done' : `${key} was not there`;
     },
-    increment: async ({ node, key, rest }) => {
+    increment: async ({ at, key, rest }) => {
       const by = rest === '' ? 1 : Number(rest);
-      return String(await this.#cluster.increment(named(key), by, { node, timeoutMs }));
+      return String(await this.#cluster.increment(named(key), by, { ...at, timeoutMs }));
     },
-    keys: ({ node, key }) => this.#list(node, key),
-    watch: ({ node, key }) => this.#watch(node, named(key)),
+    keys: ({ at, key }) => this.#list(at, key),
+    watch: ({ at, key }) => this.#watch(at, named(key)),
     unwatch: () => {
       this[Symbol.dispose]();
       return 'done';
     },
   };
 
-  async #list(node: string, key: string): Promise<string> {
-    const options = { node, timeoutMs, limit: keysMax };
+  async #list(at: Call['at'], key: string): Promise<string> {
+    const options = { ...at, timeoutMs, limit: keysMax };
     const lines: string[] = [];
     for await (const entry of this.#cluster.entries({ prefix: withoutStar(key) }, options)) {
       lines.push(`${entry.key} = ${valueText(entry.value)}`);
@@ -102,20 +104,20 @@ export class Console implements Disposable {
     return lines.join('\n') || 'there are none';
   }
 
-  #watch(node: string, key: string): string {
-    const name = `${key} at ${node}`;
+  #watch(at: Call['at'], key: string): string {
+    const name = at.node === undefined ? key : `${key} at ${at.node}`;
     if (this.#watched.has(name)) return `${name} is watched already`;
     if (this.#watched.size >= watchesMax) throw unknown(`${watchesMax} watches are open already`);
     this.#watched.add(name);
-    void this.#follow(name, { node, key });
+    void this.#follow(name, { at, key });
     return 'changes appear under "What happened"';
   }
 
-  async #follow(name: string, { node, key }: Omit<Call, 'rest'>): Promise<void> {
+  async #follow(name: string, { at, key }: Omit<Call, 'rest'>): Promise<void> {
     const { signal } = this.#ending;
     const target = key.endsWith('*') ? { prefix: withoutStar(key) } : key;
     try {
-      for await (const { changes } of this.#cluster.watch(target, { node, signal })) {
+      for await (const { changes } of this.#cluster.watch(target, { ...at, signal })) {
         for (const change of changes) {
           const isSet = change.type === 'set';
           const what = isSet ? `= ${valueText(change.value)}` : 'was deleted';

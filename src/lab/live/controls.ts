@@ -44,7 +44,9 @@ export class Controls implements AsyncDisposable {
   constructor(cluster: Cluster, broadcaster: Broadcaster) {
     this.#cluster = cluster;
     this.#broadcaster = broadcaster;
-    this.#clients = new LiveClients(cluster);
+    this.#clients = new LiveClients(cluster, (areRunning) => {
+      broadcaster.add({ kind: 'clients', areRunning });
+    });
     this.#console = new Console(cluster, (client, text) => {
       const now = broadcaster.nowMs;
       broadcaster.add({ kind: 'call', client, text, begunAt: now, outcome: 'ok' });
@@ -98,9 +100,7 @@ export class Controls implements AsyncDisposable {
       case 'call':
         return this.#console.run(order.node, order.line);
       case 'load':
-        if (order.isOn) this.#clients.start();
-        else this.#clients.stop();
-        return order.isOn ? 'Clients read and write.' : 'The clients have stopped.';
+        return this.#setLoad(order.isOn);
       case 'check':
         return this.#check();
       default:
@@ -205,6 +205,12 @@ export class Controls implements AsyncDisposable {
     const healed = await Promise.allSettled(rest.map((fault) => this.#heal(fault)));
     for (const result of healed) if (result.status === 'rejected') throw result.reason;
     return 'All faults are healed.';
+  }
+
+  #setLoad(isOn: boolean): string {
+    if (isOn) this.#clients.start();
+    else this.#clients.stop();
+    return isOn ? 'Clients read and write.' : 'The clients have stopped.';
   }
 
   #setPace(hopMs: number): string {

@@ -20,6 +20,11 @@ export interface DashboardOptions {
   /** The port of the page; 0 is any free one. 0 to 65,535, default 0. */
   readonly port?: number;
   /**
+   * Starts three clients when the page opens, so that there is something to see. They write keys of
+   * their own to this cluster, and delete them later. Default: false; a button starts them.
+   */
+  readonly hasClients?: boolean;
+  /**
    * Records also while no page is open, so that a page that opens later shows what has happened.
    * Default: false.
    */
@@ -32,6 +37,7 @@ export const portOption: Option<number> = whole({ min: 0, max: 65_535, default: 
 
 export const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
   port: portOption,
+  hasClients: flag(false),
   isAlwaysRecording: flag(false),
   isAlwaysFilming: flag(false),
 };
@@ -61,7 +67,7 @@ export async function dashboard(
   options: DashboardOptions = {},
 ): Promise<Dashboard> {
   const checked = checkOptions(dashboardOptions, options);
-  const { port } = checked;
+  const { port, hasClients } = checked;
   const isAlwaysRecording = checked.isAlwaysRecording || checked.isAlwaysFilming;
   if (typeof cluster?.onMessage !== 'function') {
     throw invalidValue('cluster', cluster, 'what createCluster resolves to');
@@ -69,20 +75,37 @@ export async function dashboard(
   // Rejects if the cluster is closed.
   await cluster.port();
   const title = cluster.options.name ?? 'A live cluster';
-  const data: PageData = { recording: { title, nodes: cluster.nodes, events: [] }, isLive: true };
+  const data: PageData = {
+    recording: { title, nodes: cluster.nodes, events: [] },
+    isLive: true,
+    hasDisks: cluster.options.dataDir !== undefined,
+  };
+  let closing: Promise<void> | undefined;
+  /** Resolves when all that earlier viewers did is undone. Absent while the page has viewers. */
+  let unwatched: Promise<void> | undefined = Promise.resolve();
   const broadcaster = new Broadcaster(cluster, {
     isAlwaysRecording,
-    onEmpty: () => void controls.undo(),
+    onEmpty: () => {
+      unwatched = controls.undo();
+    },
   });
   const controls = new Controls(cluster, broadcaster);
+  const startClients = (): void => {
+    if (hasClients && closing === undefined) void controls.carryOut({ order: 'load', isOn: true });
+  };
   const server = await PageServer.open({
     port,
     html: webPage('dashboard', { title, data: data as unknown as Json }),
-    show: (viewer) => broadcaster.show(viewer),
+    show: (viewer) => {
+      const viewing = broadcaster.show(viewer);
+      // Only for the first viewer: a reload must not start clients that somebody has stopped.
+      void unwatched?.then(startClients);
+      unwatched = undefined;
+      return viewing;
+    },
     carryOut: (order) => controls.carryOut(order),
   });
   if (isAlwaysRecording) broadcaster.start();
-  let closing: Promise<void> | undefined;
   const end = async (): Promise<void> => {
     listener[Symbol.dispose]();
     await server[Symbol.asyncDispose]();

@@ -44,7 +44,7 @@ function tablesFor(nodes: readonly string[]): Tables {
     disk: { node, fault: oneOf(['full', 'failing', 'slow', 'sound']) },
     heal: { fault: optional(text('the name of a fault')) as Option<string> },
     pace: { hopMs: decimal({ min: 0, max: 2_000 }) },
-    call: { node, line: text('a command') },
+    call: { node: optional(node) as Option<string>, line: text('a command') },
     load: { isOn: flag(true) },
     check: {},
   };

@@ -15,6 +15,8 @@ export interface PageData {
   readonly recording: Recording;
   /** Whether the page is connected to a cluster that can be given orders. */
   readonly isLive: boolean;
+  /** Whether the nodes of a live cluster have disks that could fail. Default: false. */
+  readonly hasDisks?: boolean;
 }
 
 /** What a person can ask of a live cluster. */
@@ -37,8 +39,11 @@ export type Order =
   /** Ends one fault, as `FaultEvent.fault` names it. Without a name: all, and every node runs. */
   | { readonly order: 'heal'; readonly fault?: string }
   | { readonly order: 'pace'; readonly hopMs: number }
-  /** A line of the console at a node: `set x 1`. Changes that a watch sees come as calls. */
-  | { readonly order: 'call'; readonly node: string; readonly line: string }
+  /**
+   * A line of the console: `set x 1`. Without a node, any node that can answers it. Changes that a
+   * watch sees come as calls.
+   */
+  | { readonly order: 'call'; readonly node?: string; readonly line: string }
   /** Clients that read and write all the time, so that there is something to see and to check. */
   | { readonly order: 'load'; readonly isOn: boolean }
   /** Checks the last minute. The verdict comes as an event. */

@@ -28,6 +28,7 @@ export type RecordedEvent = { readonly at: number } & (
   | CallEvent
   | LoadEvent
   | PaceEvent
+  | ClientsEvent
   | VerdictEvent
 );
 
@@ -137,6 +138,12 @@ export interface LoadEvent {
 export interface PaceEvent {
   readonly kind: 'pace';
   readonly hopMs: number;
+}
+
+/** The clients of the live page start or stop. */
+export interface ClientsEvent {
+  readonly kind: 'clients';
+  readonly areRunning: boolean;
 }
 
 /** Whether what clients saw was linearizable. */

@@ -24,6 +24,8 @@ export interface Scene {
   readonly lastCall: CallEvent | undefined;
   readonly verdict: VerdictEvent | undefined;
   readonly hopMs: number;
+  /** Whether the clients of the live page read and write. */
+  readonly hasClients: boolean;
 }
 
 type Mutable = {
@@ -43,6 +45,7 @@ const beginning: Scene = {
   lastCall: undefined,
   verdict: undefined,
   hopMs: 0,
+  hasClients: false,
 };
 
 /** So many events lie between two scenes that are kept. */
@@ -87,12 +90,14 @@ export class Projector {
 
   /** The recording from then on. It begins with events that say what is true at that moment. */
   eventsFrom(at: number): readonly RecordedEvent[] {
-    const { messages, nodes, logs, faults, traffic, load, verdict, hopMs } = this.sceneAt(at);
+    const scene = this.sceneAt(at);
+    const { messages, nodes, logs, faults, traffic, load, verdict, hopMs } = scene;
     const states = [...nodes.values(), ...logs.values(), ...faults.values(), load, verdict]
       .filter((event) => event !== undefined)
       .map((event): RecordedEvent => ({ ...event, at }));
     const first: readonly RecordedEvent[] = [
       { at, kind: 'pace', hopMs },
+      { at, kind: 'clients', areRunning: scene.hasClients },
       { at, kind: 'traffic', links: traffic },
     ];
     return [...messages, ...first, ...states, ...this.#events.slice(this.#countUntil(at))];
@@ -165,6 +170,9 @@ function apply(scene: Mutable, event: Exclude<RecordedEvent, { readonly kind: 'm
       break;
     case 'pace':
       scene.hopMs = event.hopMs;
+      break;
+    case 'clients':
+      scene.hasClients = event.areRunning;
       break;
     case 'election':
       break;

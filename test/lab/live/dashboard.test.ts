@@ -128,6 +128,20 @@ soak('who comes gets the whole recording, then what is new, and a verdict', asyn
   t.deepEqual([...nodes.keys()], ['n1', 'n2', 'n3']);
 });
 
+test.serial('with hasClients, only the first viewer starts the clients', async (t) => {
+  await using cluster = await steadyCluster({ size: 3 });
+  await using page = await dashboard(cluster, { hasClients: true, isAlwaysRecording: true });
+  t.is(await cluster.count({}), 0);
+
+  const first = await watch(page.url);
+  await first.sees(({ hasClients }) => hasClients);
+  await give(page.url, { order: 'load', isOn: false });
+  const second = await watch(page.url);
+  await give(page.url, { order: 'pace', hopMs: 1 });
+
+  t.false((await second.sees(({ hopMs }) => hopMs === 1)).hasClients);
+});
+
 soak('closing the page takes back what was done there', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   await cluster.transferLeadership('n3', { timeoutMs: 60_000 });
