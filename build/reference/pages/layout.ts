@@ -1,7 +1,13 @@
 /** Gives each declaration its place: where the outline says, or on the first page that names it. */
 import { limitTables } from '../options/tables.js';
 import { outline, type PageOutline, type SectionOutline } from '../outline.js';
-import { type Declaration, type Library, namesInHead, namesInMember } from '../types/model.js';
+import {
+  type Declaration,
+  type Library,
+  type Member,
+  namesInHead,
+  namesInMember,
+} from '../types/model.js';
 import type { Item } from './titles.js';
 
 export interface Section extends Omit<SectionOutline, 'items'> {
@@ -16,6 +22,8 @@ export interface Page extends Omit<PageOutline, 'sections'> {
 export interface Layout {
   readonly library: Library;
   readonly pages: readonly Page[];
+  /** The members that the outline names. */
+  readonly outlined: ReadonlySet<Member>;
 }
 
 /** The titles of the sections that end each page. */
@@ -31,7 +39,8 @@ export function layOut(library: Library): Layout {
       sections: [...sections, ...leftovers.map((title) => ({ title, items: [] }))],
     };
   });
-  const layout = { library, pages };
+  const outlined = new Set(itemsOf(pages).flatMap(({ member }) => member ?? []));
+  const layout = { library, pages, outlined };
   const placed = new Set(itemsOf(pages).flatMap((one) => (one.member ? [] : one.declaration.key)));
   const place = (key: string, page: Page): void => {
     if (placed.has(key)) return;
@@ -57,12 +66,11 @@ export function layOut(library: Library): Layout {
 }
 
 /** The members that stand below the heading of their type, because they have no other place. */
-export function membersBelow(declaration: Declaration, { pages }: Layout): Declaration['members'] {
-  const elsewhere = new Set(itemsOf(pages).map(({ member }) => member));
-  return declaration.members.filter((member) => !elsewhere.has(member));
+export function membersBelow({ members }: Declaration, { outlined }: Layout): Member[] {
+  return members.filter((member) => !outlined.has(member));
 }
 
-export function itemsOf(pages: readonly Page[]): Item[] {
+function itemsOf(pages: readonly Page[]): Item[] {
   return pages.flatMap(({ sections }) => sections.flatMap(({ items }) => items));
 }
 

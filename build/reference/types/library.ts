@@ -28,7 +28,9 @@ const unlisted = ['ReceivedLoad'];
 export async function readLibrary(root: string): Promise<Library> {
   const api = new API({ cwd: root });
   try {
-    const snapshot = api.updateSnapshot({ openProjects: [join(root, 'tsconfig.json')] });
+    // A project of the entries alone: the compiler need not read the tests and the commands.
+    const project = join(root, 'build/reference/types/entries.json');
+    const snapshot = api.updateSnapshot({ openProjects: [project] });
     const [{ program, checker }] = snapshot.getProjects() as [Project];
     const symbols = new Symbols(root, checker);
     const entries = new Map<string, Entry>();

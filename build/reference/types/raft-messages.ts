@@ -18,11 +18,12 @@ export function messageVariants(alias: Node, union: UnionType, checker: Checker)
     const fields = variants.find((all) => all.some(({ type }) => type[0] === kind));
     if (fields === undefined || row.parent.parent.parent !== table) return [];
     const cells = findAll(row.initializer, isPropertyAssignment);
-    const described = fields.map((field) => {
-      const cell = cells.find(({ name }) => name.getText() === field.name);
-      return cell ? { ...field, ...docstringOf(cell) } : field;
+    const listed = cells.map((cell) => {
+      const field = fields.find(({ name }) => name === cell.name.getText()) as Member;
+      return { ...field, ...docstringOf(cell) };
     });
-    return { ...docstringOf(row), type: [], fields: described };
+    const others = fields.filter(({ name }) => !listed.some((field) => field.name === name));
+    return { ...docstringOf(row), type: [], fields: [...listed, ...others] };
   });
 }
 
@@ -39,7 +40,9 @@ function fieldsOf(message: Type, checker: Checker): Member[] {
         doc: node ? docBefore(node) : '',
         source: '',
         isOptional: (field.flags & SymbolFlags.Optional) !== 0,
-        type: [text.replaceAll('"', "'").replace(/^readonly | \| undefined$/g, '')],
+        type: [
+          text.replaceAll('"', "'").replace(/^readonly |<ArrayBufferLike>| \| undefined$/g, ''),
+        ],
         fields: [],
       };
     });
