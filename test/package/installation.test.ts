@@ -1,4 +1,4 @@
-/** The two ways to install balsa, as the README shows them, and what an installation contains. */
+/** The two ways to install balsa, as the docs show them, and what an installation contains. */
 import { cpSync, existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
