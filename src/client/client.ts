@@ -1,5 +1,7 @@
 /** The public types of a client. `embedded-client.ts` has the class. */
+import type { CheckedCall } from '../api/call-options.js';
 import type { ReadOptions, Store, SubmitResult, Value, WriteOptions } from '../api/store.js';
+import type { CommandAnswer } from './batches/answers.js';
 
 /**
  * The store of a cluster in this process, for one thread. `connect` opens a client, and
@@ -31,6 +33,8 @@ export interface Client extends Store, DeprecatedClientMethods {
   query(question: Value, options?: ReadOptions): Promise<Value>;
   /** What `console.log(client)` prints. */
   toString(): string;
+  /** Closes the client, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void>;
 }
 
 /** A custom state machine beside the store (`createCluster({ machines })`). */
@@ -79,7 +83,7 @@ interface DeprecatedClientMethods {
   /** @deprecated Use `close`. */
   stop(): void;
   /** @deprecated Use `createCluster({ restoreFrom })`. */
-  importStep(step: ImportStep, call: ImportCall): Promise<ImportAnswer>;
+  importStep(step: ImportStep, call: CheckedCall): Promise<CommandAnswer>;
 }
 
 /** A command of `Cluster.importSnapshot`: `op.stage` or `op.adopt`. */
@@ -89,17 +93,4 @@ export interface ImportStep {
   readonly part: Uint8Array | undefined;
   /** The arguments of the command. */
   readonly terms: readonly number[];
-}
-
-interface ImportCall {
-  readonly timeoutMs: number;
-  readonly signal: AbortSignal | undefined;
-  readonly node: string | undefined;
-}
-
-interface ImportAnswer {
-  readonly outcome: number;
-  readonly index: number;
-  readonly revision: number;
-  readonly bytes: Buffer;
 }

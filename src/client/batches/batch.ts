@@ -7,7 +7,7 @@
  *                      └───────────────┘
  *
  * `Batcher` fills a batch, seals it and hands it to `Requests`, which owns it from then on. How the
- * batch travels is its `Delivery`, which only `Sender` changes.
+ * batch travels is its `BatchDelivery`, which only `Sender` changes.
  *
  * The bytes stay with the client until the batch is settled, so that a repeat carries the same
  * bytes and the same serial numbers, and is applied once (dissertation §6.3).
@@ -76,7 +76,7 @@ export class Batch {
   registers: ClientSession | undefined;
   /** The parts of a read's answer that have arrived. */
   fragments: Fragments | undefined;
-  readonly delivery: Readonly<Delivery> = new Delivery();
+  readonly delivery: Readonly<BatchDelivery> = new BatchDelivery();
 
   constructor(options: BatchOptions, memory: Buffer, deadlineMs: number) {
     this.options = options;
@@ -127,7 +127,7 @@ export function batchOfOne(
 }
 
 /** How a batch travels: its serial numbers and its attempts. Only `Sender` changes it. */
-export class Delivery {
+export class BatchDelivery {
   /** The session that gave the serial numbers. Absent until the first attempt, and for reads. */
   session: ClientSession | undefined;
   firstSerial = 0;

@@ -5,9 +5,8 @@
  * in the serial window, for a node that is alive, or for room in a ring. Whatever ends the wait (an
  * answer, a bell, the next pass) makes `Requests` call `pumpAll`.
  *
- * The sender owns the outboxes, the sessions and the `Delivery` of each batch. It settles no call,
- * and never calls `Requests`: what that has to know is in the reports that `send` and `pumpAll`
- * return.
+ * The sender owns the outboxes, the sessions and the `BatchDelivery` of each batch. It settles no
+ * call, and never calls `Requests`. Instead, `send` and `pumpAll` return reports.
  */
 import type { Lane, Refusal } from '../../actor/mailbox/link.js';
 import type { Mailbox } from '../../actor/mailbox/mailbox.js';
@@ -21,9 +20,9 @@ import { nodeDown, tooLarge } from '../failure.js';
 import type { Routing } from '../routing/routing.js';
 import {
   type Batch,
+  type BatchDelivery,
   batchOfOne,
   type ClientRoute,
-  type Delivery,
   type LastWord,
   unstamped,
   type WaitingBatches,
@@ -388,7 +387,7 @@ export class Sender {
 }
 
 /** Everybody may read the delivery of a batch. Only this file changes it. */
-function deliveryOf(batch: Batch): Delivery {
+function deliveryOf(batch: Batch): BatchDelivery {
   return batch.delivery;
 }
 

@@ -1,4 +1,4 @@
-/** A connection that lives in another thread (`channel-server.ts`). All of them share one thread. */
+/** A channel in another thread (`channel-server.ts`). All of them share one thread. */
 import { EventEmitter } from 'node:events';
 import { existsSync } from 'node:fs';
 import { Worker } from 'node:worker_threads';
