@@ -1,6 +1,6 @@
 /**
  * `balsa bench --peers etcd`: what is said where etcd is missing or ends, and that nothing of it is
- * left. The soak also runs a real etcd where it is installed.
+ * left. Some tests run a real etcd where it is installed.
  */
 import { once } from 'node:events';
 import {
@@ -18,12 +18,11 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { etcdVersion } from '../../benchmarks/harness/etcd/etcd-members.js';
 import { h2loadVersion } from '../../benchmarks/harness/etcd/h2load.js';
-import { soak } from '../soak.js';
 import { balsa, type Ended, lineWith, type Running, start } from './balsa.js';
 
 const hasBoth = (await etcdVersion()) !== undefined && (await h2loadVersion()) !== undefined;
 const isInstalled = hasBoth && process.platform === 'linux';
-const withEtcd = isInstalled ? soak : test.serial.skip;
+const withEtcd = isInstalled ? test.serial : test.serial.skip;
 
 function folderFor(t: ExecutionContext): string {
   const folder = mkdtempSync(join(tmpdir(), 'balsa-test-'));

@@ -11,9 +11,8 @@ import test from 'ava';
 import { createCluster } from '../../src/index.js';
 import { Prng } from '../../src/prng.js';
 import { directoryOf } from '../directory.js';
-import { times } from '../soak.js';
 
-const kills = times(2, 40);
+const kills = 40;
 const keys = 8;
 const writer = fileURLToPath(new URL('./fixtures/write-cluster-until-killed.js', import.meta.url));
 

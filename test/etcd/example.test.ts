@@ -5,12 +5,10 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { reserve, seats } from '../../examples/seats.js';
 import { openStore } from '../../src/index.js';
-import { soak } from '../soak.js';
-import { etcdOfFile, isEtcdInstalled, urlOf } from './members.js';
+import { etcdOfFile, soakWithEtcd, urlOf } from './members.js';
 
 const program = fileURLToPath(new URL('../../examples/sell-seats.js', import.meta.url));
 const etcd = etcdOfFile();
-const withEtcd = isEtcdInstalled ? soak : test.serial.skip;
 
 const guests = Array.from({ length: seats.length + 2 }, (_, at) => `guest ${at}`);
 
@@ -34,7 +32,7 @@ test.serial('without a variable the program keeps its data in the process', asyn
   t.deepEqual(await sell(['cid']), ['cid: seat/1']);
 });
 
-withEtcd('on a real etcd, several programs sell the same seats, each once', async (t) => {
+soakWithEtcd('on a real etcd, several programs sell the same seats, each once', async (t) => {
   const url = urlOf(await etcd());
 
   const lines = await Promise.all(

@@ -2,7 +2,6 @@
  * A member of a real etcd is killed in the middle of writes, watches and locks. Nothing waits for a
  * time: the next step comes when enough has happened.
  */
-import test from 'ava';
 import type { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
 import type { Store } from '../../src/api/store.js';
 import { systemClock } from '../../src/clock.js';
@@ -12,12 +11,10 @@ import type { HistoryEvent } from '../../src/lab/check/event.js';
 import { checkHistory } from '../../src/lab/check/history-check.js';
 import { operationsOf } from '../../src/lab/check/operation.js';
 import { HistoryRecorder } from '../../src/lab/faults/recorder.js';
-import { soak } from '../soak.js';
 import { until } from '../store/suite/stage.js';
-import { etcdOfFile, isEtcdInstalled, urlOf } from './members.js';
+import { etcdOfFile, urlOf, withEtcd } from './members.js';
 
 const etcd = etcdOfFile();
-const withEtcd = isEtcdInstalled ? soak : test.serial.skip;
 
 /** Counts what goes well, and tells when it is enough. */
 class Count {

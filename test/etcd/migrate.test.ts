@@ -1,15 +1,12 @@
 /** `balsa migrate` into a real etcd and back, with options and leases. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
 import { createCluster, openStore } from '../../src/index.js';
 import { balsaHere } from '../cli/in-process.js';
 import { directoryOf } from '../directory.js';
-import { soak } from '../soak.js';
-import { etcdOfFile, isEtcdInstalled, urlOf } from './members.js';
+import { etcdOfFile, urlOf, withEtcd } from './members.js';
 
 const etcd = etcdOfFile();
-const withEtcd = isEtcdInstalled ? soak : test.serial.skip;
 
 withEtcd('a store moves to etcd and back, and its leases keep their time', async (t) => {
   const url = urlOf(await etcd());

@@ -1,4 +1,4 @@
-/** One member of a real etcd is a store. The soak runs the same suite on three members. */
+/** One member of a real etcd is a store. `store.soak.test.ts` runs the suite on three. */
 import { systemClock } from '../../src/clock.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { testStore } from '../store/suite.js';

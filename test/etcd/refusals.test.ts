@@ -1,12 +1,9 @@
 /** What a real etcd refuses: large values, strangers, and all calls without a majority. */
-import test from 'ava';
 import type { RaftError } from '../../src/errors.js';
 import { openStore } from '../../src/index.js';
-import { soak } from '../soak.js';
-import { etcdOfFile, isEtcdInstalled, urlOf } from './members.js';
+import { etcdOfFile, urlOf, withEtcd } from './members.js';
 
 const etcd = etcdOfFile();
-const withEtcd = isEtcdInstalled ? soak : test.serial.skip;
 
 withEtcd('a value above the limit of etcd is refused, and the store goes on', async (t) => {
   await using store = await openStore(urlOf(await etcd()));

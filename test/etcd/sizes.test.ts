@@ -8,7 +8,6 @@ import { openEtcdStore } from '../../src/etcd/store.js';
 import { Watch } from '../../src/etcd/watches/watch.js';
 import { WatchStream } from '../../src/etcd/watches/watch-stream.js';
 import type { RaftError } from '../../src/index.js';
-import { times } from '../soak.js';
 import { until } from '../store/suite/stage.js';
 import { ask, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
 
@@ -21,7 +20,7 @@ function countOf(revisions: readonly RevisionChanges[]): number {
 
 withEtcd('a watch gets every change of a burst of large values', async (t) => {
   await using store = await openEtcdStore(urlOf(await etcd()), { ...patient, prefix: 'large/' });
-  const count = times(40, 400);
+  const count = 400;
   const seen = until(store.watch({}), 'end');
 
   const value = new Uint8Array(300_000);
@@ -33,7 +32,7 @@ withEtcd('a watch gets every change of a burst of large values', async (t) => {
 
 withEtcd('a watch gets a delete of many keys beside a lock in one revision', async (t) => {
   await using store = await openEtcdStore(urlOf(await etcd()), { ...patient, prefix: 'many/' });
-  const count = times(3_000, 20_000);
+  const count = 20_000;
   for (let at = 0; at < count; at += 100) {
     await store.setMany(Array.from({ length: 100 }, (_, one) => [`at/${2e12 + at + one}`, 1]));
   }

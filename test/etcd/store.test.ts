@@ -1,13 +1,10 @@
 /** A real etcd with three members is a store, whatever its codec, with exactlyOnce and without. */
-import test from 'ava';
 import { systemClock } from '../../src/clock.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
-import { soak } from '../soak.js';
 import { testStore } from '../store/suite.js';
-import { etcdOfFile, isEtcdInstalled, urlOf } from './members.js';
+import { etcdOfFile, urlOf, withEtcd } from './members.js';
 
 const etcd = etcdOfFile();
-const register = isEtcdInstalled ? soak : test.serial.skip;
 const supports = { peek: false, namedWrites: false, ttlMsMin: 2_000, clock: systemClock };
 /** The last of 200 transactions waits for all others, also on a slow disk. */
 const patient = { requestTimeoutMs: 60_000 };
@@ -15,7 +12,7 @@ const patient = { requestTimeoutMs: 60_000 };
 testStore('etcd', {
   open: async () => await openEtcdStore(urlOf(await etcd()), patient),
   supports: { ...supports, anyValue: true, visibleRevisions: true, operationsMax: 128 },
-  register,
+  register: withEtcd,
 });
 
 // The idempotency key of a write takes a revision, and one of the operations.
@@ -28,5 +25,5 @@ testStore('etcd, json, exactly once', {
     });
   },
   supports: { ...supports, anyValue: false, visibleRevisions: false, operationsMax: 127 },
-  register,
+  register: withEtcd,
 });

@@ -1,7 +1,7 @@
 /** The real Vitest, Jest and tsx. They come from the registry, so only the soak runs them. */
+import test from 'ava';
 import { exampleFiles } from '../markdown.js';
 import { addPackages, installed, run } from '../package/project.js';
-import { soak } from '../soak.js';
 
 const tests = (tool: string, advancing: string): string => `
 for (const threads of [0, 3]) {
@@ -27,7 +27,7 @@ test('skipped time', async () => {
   ${tool}.useRealTimers();
 }, 60_000);`;
 
-soak('a cluster works under the fake timers of Vitest and Jest', async (t) => {
+test.serial('a cluster works under the fake timers of Vitest and Jest', async (t) => {
   t.timeout(600_000);
   const cwd = await installed(t, {
     'vitest.test.js': `import { expect, test, vi } from 'vitest';
@@ -41,7 +41,7 @@ soak('a cluster works under the fake timers of Vitest and Jest', async (t) => {
   await t.notThrowsAsync(run(cwd, 'npx', 'jest', '--testRegex', 'jest.test.cjs'));
 });
 
-soak('a custom machine in TypeScript loads under tsx', async (t) => {
+test.serial('a custom machine in TypeScript loads under tsx', async (t) => {
   t.timeout(600_000);
   const cwd = await installed(t, {
     'tsconfig.json': '{ "compilerOptions": { "paths": { "@/*": ["./*"] } } }',

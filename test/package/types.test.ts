@@ -2,7 +2,6 @@
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { soak } from '../soak.js';
 import { addPackages, filesIn, installed, link, root, run, unpacked } from './project.js';
 
 /** A call that must not compile shows that an entry is not `any`. */
@@ -63,7 +62,7 @@ test('CommonJS and ES modules have the same types, and the examples compile', as
 });
 
 // Only this version still resolves `--module commonjs` without the field `exports`.
-soak('the types work with TypeScript 5.9', async (t) => {
+test.serial('the types work with TypeScript 5.9', async (t) => {
   t.timeout(600_000);
   const cwd = await installed(t, files);
   await addPackages(cwd, 'typescript@5.9.3', '@types/node@20.19.43');

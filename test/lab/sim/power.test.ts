@@ -4,7 +4,6 @@ import type { FaultSpec } from '../../../src/lab/faults/fault.js';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { times } from '../../soak.js';
 
 /** A scenario of three nodes on disks, with this for all that goes wrong. */
 function onDisks(seed: number, faultsOf: (at: number) => FaultSpec): Scenario {
@@ -26,7 +25,7 @@ function onDisks(seed: number, faultsOf: (at: number) => FaultSpec): Scenario {
 
 test('power lost for all nodes at any change of their disks: no write is lost (pitfall 38)', async (t) => {
   let lost = 0;
-  for (let seed = 0; seed < times(3, 12); seed += 1) {
+  for (let seed = 0; seed < 12; seed += 1) {
     const scenario = onDisks(seed, (round) => ({
       kind: 'power-loss',
       nodes: 'all',
@@ -39,12 +38,12 @@ test('power lost for all nodes at any change of their disks: no write is lost (p
     t.is(verdict, 'linearizable', `seed ${seed}`);
     lost += counts.reached['power lost'] ?? 0;
   }
-  t.true(lost > times(10, 60), `power was lost ${lost} times`);
+  t.true(lost > 60, `power was lost ${lost} times`);
 });
 
 test('bits that flip on a minority of the disks spread to nobody (pitfall 38)', async (t) => {
   let refused = 0;
-  for (let seed = 0; seed < times(4, 10); seed += 1) {
+  for (let seed = 0; seed < 10; seed += 1) {
     const scenario = onDisks(seed, () => ({ kind: 'rot', nodes: 'n2', loses: 'bit' }));
     const crash = { kind: 'crash', nodes: 'n2' } as const;
     const faults = [...scenario.faults, { at: 1_100, until: 1_200, fault: crash }];
