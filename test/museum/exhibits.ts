@@ -1,13 +1,13 @@
 /** Everything that the museum shows. */
-import { clients } from './clients.js';
-import { disks } from './disks.js';
-import { elections } from './elections.js';
-import { everyday } from './everyday.js';
+import { clients } from './bugs/clients.js';
+import { disks } from './bugs/disks.js';
+import { elections } from './bugs/elections.js';
+import { everyday } from './bugs/everyday.js';
+import { logs } from './bugs/logs.js';
+import { outcomes } from './bugs/outcomes.js';
+import { storage } from './bugs/storage.js';
+import { store } from './bugs/store.js';
 import type { Exhibit } from './exhibit.js';
-import { logs } from './logs.js';
-import { outcomes } from './outcomes.js';
-import { storage } from './storage.js';
-import { store } from './store.js';
 
 export const exhibits: readonly Exhibit[] = [
   ...elections,

@@ -176,14 +176,14 @@ export const importTable: ImportTable = {
 export const packageTable: PackageTable = {
   '@grpc/grpc-js': ['src/etcd/', 'test/etcd/'],
   ava: ['test/'],
-  balsa: ['examples/', 'test/host/test-runners.test.ts'],
+  balsa: ['examples/', 'test/host/test-runners.soak.test.ts'],
   'cli-progress': ['src/cli/'],
   comlink: ['src/actor/control.ts', 'src/actor/comlink-node-adapter.d.ts'],
   commander: ['src/cli/', 'build/reference/'],
   // Examples of the documentation are in TypeScript, too.
   esbuild: ['test/docs.test.ts'],
   'fast-check': ['test/'],
-  msgpackr: ['test/protocol/value-bytes.test.ts'],
+  msgpackr: ['test/protocol/value-bytes.both.test.ts'],
   picocolors: ['src/cli/'],
   'playwright-core': ['test/web/'],
   piscina: [
@@ -284,7 +284,7 @@ export const packageTable: PackageTable = {
     'benchmarks/',
     'test/',
   ],
-  'node:tls': ['src/etcd/connection/dialer.ts', 'test/etcd/wrong-server.test.ts'],
+  'node:tls': ['src/etcd/connection/dialer.ts', 'test/etcd/wrong-server.both.test.ts'],
   'node:url': [
     'build/reference/',
     'src/lab/measure/',

@@ -1,0 +1,73 @@
+/** `balsa bench --data-dir`: a cluster on disk, and a directory that is gone afterwards. */
+import { readdirSync } from 'node:fs';
+import test from 'ava';
+import { directoryOf } from '../../directory.js';
+import { balsa, lineWith, start } from '../balsa.js';
+import { balsaHere } from '../in-process.js';
+
+test.serial('a cluster on disk is measured, with the disk, and leaves nothing', async (t) => {
+  const folder = directoryOf(t);
+  const args = ['--data-dir', folder, '--seconds', '0.3', '--no-baseline', '--outstanding', '64'];
+
+  const { exitCode, stdout, stderr } = await balsaHere(['bench', ...args, '--json']);
+
+  t.deepEqual({ exitCode, stderr }, { exitCode: 0, stderr: '' });
+  const { config, disk, verified } = JSON.parse(stdout);
+  t.like(config, { dataDir: folder, outstanding: 64 });
+  t.regex(disk.fileSystem, /^\w+$/);
+  t.true(disk.syncMicros.p50 > 0 && disk.syncMicros.p99 >= disk.syncMicros.p50);
+  t.like(verified, { lost: 0, digestsEqual: true });
+  t.deepEqual(readdirSync(folder), []);
+});
+
+test.serial('the sync policy is that of the option, and the table tells it', async (t) => {
+  const folder = directoryOf(t);
+  const args = ['--nodes', '1', '--seconds', '0.2', '--no-baseline', '--sync-policy', 'none'];
+
+  const ended = await balsaHere(['bench', '--data-dir', folder, ...args]);
+
+  t.is(ended.exitCode, 0);
+  t.regex(ended.stdout, / nodes 1, (?:.|\n)*, syncPolicy\snone,/);
+  t.regex(ended.stdout, /^ {2}disk +\w+.*; by itself 4 KiB written and synced in/m);
+});
+
+test.serial('a second Ctrl-C, which waits for nothing, leaves no directory either', async (t) => {
+  const folder = directoryOf(t);
+  const args = ['bench', '--data-dir', folder, '--seconds', '0.2', '--no-baseline'];
+  const running = start(args, { preload: 'never-closes' });
+  await lineWith(running, 'closing');
+
+  running.process.kill('SIGINT');
+  running.process.kill('SIGTERM');
+  const { exitCode } = await running.ended;
+
+  t.true(exitCode === 130 || exitCode === 143, `${exitCode}`);
+  t.deepEqual(readdirSync(folder), []);
+});
+
+test.serial('a disk that fails ends the measurement with what it said', async (t) => {
+  const folder = directoryOf(t);
+  const args = ['bench', '--data-dir', folder, '--seconds', '40'];
+
+  const { exitCode, stdout, stderr } = await balsa(args, { preload: 'failing-disk' });
+
+  t.is(exitCode, 1);
+  t.is(stdout, '');
+  t.regex(stderr, /^balsa: RAFT_STORAGE_FAILED: [^\n]*EIO[^\n]*\n$/);
+  t.deepEqual(readdirSync(folder), []);
+});
+
+test.serial('a disk without room for a long log is said before it is written', async (t) => {
+  const folder = directoryOf(t);
+  const args = ['bench', 'recovery', '--bytes', '32MiB', '--data-dir', folder];
+
+  const { exitCode, stdout, stderr } = await balsa(args, { preload: 'little-room' });
+
+  t.deepEqual({ exitCode, stdout }, { exitCode: 2, stdout: '' });
+  t.regex(
+    stderr,
+    /^balsa: RAFT_INVALID_OPTION: --data-dir is on a disk with 0 MiB free; [^\n]*\n$/,
+  );
+  t.regex(stderr, /; expected 96 MiB at least\n$/);
+  t.deepEqual(readdirSync(folder), []);
+});

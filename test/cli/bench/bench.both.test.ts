@@ -1,0 +1,194 @@
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { benchmarks, commandOf } from '../../../benchmarks/catalogue.js';
+import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
+import { balsa, type Ended } from '../balsa.js';
+import { balsaHere } from '../in-process.js';
+
+const bench = (...words: readonly string[]): Promise<Ended> => balsaHere(['bench', ...words]);
+
+/** The one object that a benchmark prints with `--json`. */
+function reportIn({ exitCode, stdout, stderr }: Ended): Shape {
+  if (exitCode !== 0 || stderr !== '') throw new Error(`exit code ${exitCode}: ${stderr}`);
+  if (stdout.indexOf('\n') !== stdout.length - 1) throw new Error(`not one line: ${stdout}`);
+  return JSON.parse(stdout);
+}
+
+interface Shape {
+  readonly config: Record<string, unknown>;
+  readonly opsPerSecond: number;
+  readonly latencyMicros: Record<'p50' | 'p90' | 'p99' | 'p999' | 'max', number>;
+  readonly cpuSeconds: number;
+  readonly rssBytes: number;
+  readonly baseline?: { readonly opsPerSecond: number; readonly ratio: number };
+  readonly machine: { readonly roundTripMicros: number; readonly ringMessagesPerSecond: number };
+  readonly verified: Record<string, unknown> & { readonly acknowledged: number };
+  readonly elections: number;
+  readonly errors: Record<string, number>;
+  readonly command: string;
+}
+
+/** The names that are promised to whoever reads the object. */
+const promised: readonly (readonly [string, (report: Shape) => object])[] = [
+  ['config opsPerSecond latencyMicros cpuSeconds rssBytes baseline machine', (all) => all],
+  ['verified elections', (all) => all],
+  ['p50 p90 p99 p999 max', ({ latencyMicros }) => latencyMicros],
+  ['opsPerSecond ratio', ({ baseline }) => baseline ?? {}],
+  ['roundTripMicros ringMessagesPerSecond', ({ machine }) => machine],
+  ['acknowledged lost digestsEqual', ({ verified }) => verified],
+];
+
+function missing(names: string, part: object): string[] {
+  return names.split(' ').filter((name) => !(name in part));
+}
+
+test.serial('balsa bench --json prints one object with the names that others read', async (t) => {
+  const args = ['--nodes', '3', '--seconds', '0.3', '--outstanding', '64', '--seed', '5'];
+  const report = reportIn(await balsa(['bench', ...args, '--json']));
+  const { config, latencyMicros, baseline, machine, verified } = report;
+
+  for (const [names, part] of promised) t.deepEqual(missing(names, part(report)), [], names);
+  t.like(config, { nodes: 3, outstanding: 64, valueBytes: 100, keys: 10_000, readRatio: 0 });
+  t.like(config, { seconds: 0.3, clients: 1, seed: 5, baseline: true });
+  t.true(report.opsPerSecond > 0);
+  const { p50, p90, p99, p999, max } = latencyMicros;
+  t.true(p50 > 0);
+  t.deepEqual(
+    [p50, p90, p99, p999, max],
+    [p50, p90, p99, p999, max].toSorted((a, b) => a - b),
+  );
+  t.true(report.cpuSeconds > 0 && report.cpuSeconds < 60);
+  t.true(report.rssBytes > 2 ** 25);
+  const ratio = report.opsPerSecond / (baseline?.opsPerSecond ?? 0);
+  t.true(Math.abs((baseline?.ratio ?? 0) - ratio) < 0.001, `${baseline?.ratio} of ${ratio}`);
+  t.true(machine.roundTripMicros > 0 && machine.ringMessagesPerSecond > 0);
+  t.like(verified, { lost: 0, ghosts: 0, digestsEqual: true });
+  t.true(verified.acknowledged >= report.opsPerSecond * 0.3 * 0.9);
+  t.true(report.elections >= 1);
+  t.deepEqual(report.errors, {});
+  t.is(report.command, `balsa bench ${args.join(' ')} --json`);
+});
+
+soak('one node, no baseline, gets at a rate from two threads', async (t) => {
+  const args = ['--nodes', '1', '--seconds', '0.5', '--no-baseline', '--read-ratio', '1'];
+  const load = ['--keys', '100', '--rate', '2000', '--clients', '2'];
+  const report = reportIn(await bench(...args, ...load, '--json'));
+
+  t.false('baseline' in report);
+  t.like(report.config, { nodes: 1, clients: 2, rate: 2_000, readRatio: 1 });
+  t.true(report.opsPerSecond > 0 && report.opsPerSecond <= 2_200, `${report.opsPerSecond}`);
+  t.like(report.verified, { acknowledged: 0, lost: 0, digestsEqual: true });
+});
+
+soak('values of the longest and the shortest length are taken', async (t) => {
+  const tiny = ['--nodes', '1', '--seconds', '0.1', '--no-baseline', '--outstanding', '2'];
+  const long = await bench(...tiny, '--value-bytes', '524000', '--keys', '10', '--json');
+  const short = await bench(...tiny, '--value-bytes', '8', '--keys', '1', '--json');
+
+  for (const report of [long, short].map(reportIn)) {
+    t.deepEqual(report.errors, {});
+    t.is(report.verified['lost'], 0);
+  }
+});
+
+soak('off a terminal the table is plain, and there is no progress bar', async (t) => {
+  const ended = await balsa(['bench', '--nodes', '1', '--seconds', '0.1']);
+
+  t.is(ended.exitCode, 0);
+  t.is(ended.stderr, '');
+  t.false(ended.stdout.includes('\u001b'));
+  t.regex(ended.stdout, /^ {2}operations\/s +[\d,]+\n {2}ratio +[\d,]+\.\d\d\n {2}p50 /m);
+  t.regex(ended.stdout, /acknowledged writes, 0 lost; equal digests on all nodes\n$/);
+});
+
+test.serial('more clients than calls is an option out of range', async (t) => {
+  const ended = await bench('--outstanding', '2', '--clients', '3');
+
+  t.is(ended.exitCode, 2);
+  t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: --outstanding is '2'; expected at least/);
+});
+
+for (const benchmark of benchmarks) {
+  const [, , ...words] = `${commandOf(benchmark)} ${benchmark.tiny}`.split(' ');
+  const register = benchmark.name === 'mailbox' ? test.serial : soak;
+  register(`balsa bench ${words.join(' ')} gives every figure, and leaves nothing`, async (t) => {
+    const directory = directoryOf(t);
+    const { TMPDIR = '/tmp' } = process.env;
+    process.env['TMPDIR'] = directory;
+    t.teardown(() => {
+      process.env['TMPDIR'] = TMPDIR;
+    });
+
+    const ended = await bench(...words, '--json');
+
+    t.like(ended, { exitCode: 0, stderr: '' });
+    const report = JSON.parse(ended.stdout);
+    if (report.skipped === undefined) {
+      const settings = Object.entries(benchmark.options);
+      const names = settings.flatMap(([name, one]) => (one.default === undefined ? [] : name));
+      t.deepEqual(missing(['seed', ...names].join(' '), report.config), []);
+      const { rows } = benchmark.table([report]);
+      t.true(rows.length > 0);
+      // The head of docs/benchmarks.md relies on `readsBack`.
+      t.is(ended.stdout.includes('"verified":'), benchmark.readsBack === true);
+      t.notRegex(rows.flat().join(' '), /NaN|undefined|Infinity|∞/);
+    }
+    t.deepEqual(readdirSync(directory), []);
+  });
+}
+
+soak('balsa bench report has a section with the command of each example', async (t) => {
+  const directory = directoryOf(t);
+  const file = join(directory, 'benchmarks.md');
+
+  const ended = await bench('report', 'reelection', '--runs', '1', '--tiny', '--out', file);
+
+  t.deepEqual(ended, { exitCode: 0, stdout: `${file} is written\n`, stderr: '' });
+  const page = readFileSync(file, 'utf8');
+  t.regex(page, /^# Benchmarks\n/);
+  t.regex(page, /\nMeasured at commit \S+ in 1 run: .+, \d+ cores?, \d+ GiB, .+, Node\.js v\d+/);
+  t.regex(page, /\n## How many terms does it take to have a leader again\?\n/);
+  t.regex(page, /\n\| {2}\| failed \| .* \| command \|\n/);
+  const command = 'balsa bench reelection --fault crash --nodes 4 --failed 1 --trials 1';
+  t.regex(page, new RegExp(`\n\\| threads ended \\| 1 \\|.* \`${command}\` \\|`));
+  t.regex(page, /\n!\[Terms until a node leads again\]\(plots\/reelection\.svg\)\n/);
+  const plot = readFileSync(join(directory, 'plots', 'reelection.svg'), 'utf8');
+  t.regex(plot, /^<svg .*; 1 run of balsa bench reelection<\/text>\n<\/svg>\n$/s);
+  t.notRegex(page + plot, /NaN|undefined/);
+});
+
+test.serial('balsa bench report renews the named section, and keeps the others', async (t) => {
+  const file = join(directoryOf(t), 'benchmarks.md');
+  const [sync, idle] = ['sync', 'idle'].map((name) => {
+    const question = benchmarks.find((one) => one.name === name)?.question;
+    return `## ${question}\n\nMeasured at commit abc in 7 runs.\n`;
+  });
+  writeFileSync(file, `# Benchmarks\n\n${idle}\n${sync}`);
+
+  const ended = await bench('report', 'sync', '--runs', '1', '--tiny', '--out', file);
+
+  t.is(ended.exitCode, 0);
+  const page = readFileSync(file, 'utf8');
+  t.true(page.includes(`\n${idle}\n`));
+  t.deepEqual(page.match(/ in \d runs?/g), [' in 7 runs', ' in 1 run']);
+});
+
+test.serial('balsa bench report finds out first that its file cannot be written', async (t) => {
+  const ended = await bench('report', '--out', '/nowhere/at/all.md');
+
+  t.is(ended.exitCode, 2);
+  t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: --out cannot be written: ENOENT/);
+});
+
+soak('what the cluster forgets is found, and the run has failed', async (t) => {
+  await import('../fixtures/forgetful.js');
+
+  const args = ['--seconds', '0.1', '--nodes', '1', '--keys', '1', '--no-baseline'];
+  const ended = await bench(...args, '--json');
+
+  t.is(ended.exitCode, 1);
+  t.regex(ended.stderr, /^balsa: wrong values at key0\n$/);
+  t.true(JSON.parse(ended.stdout).verified.lost > 0);
+});

@@ -1,0 +1,140 @@
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import type { Chapter } from '../../../src/cli/report/chapter.js';
+import { documentOf } from '../../../src/cli/report/document.js';
+import { writePdf } from '../../../src/cli/report/pdf.js';
+import { createOutput } from '../../../src/cli/terminal/terminal.js';
+import type { RaftError } from '../../../src/errors.js';
+import { markup } from '../../../src/format/markup.js';
+import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
+import { balsaHere } from '../in-process.js';
+
+/** Prints a page with a browser that runs this script instead. */
+async function printWith(t: ExecutionContext, script: string | undefined, signal?: AbortSignal) {
+  const [programs, folder] = [directoryOf(t), directoryOf(t)];
+  const browser = join(programs, 'chromium');
+  if (script !== undefined) writeFileSync(browser, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  const said: string[] = [];
+  const output = createOutput({ write: (text) => said.push(text) }, {});
+  const terminal = {
+    stdout: output,
+    stderr: output,
+    signal: signal ?? new AbortController().signal,
+  };
+  const pdf = join(folder, 'paper.pdf');
+  const printed = writePdf('<!doctype html>', { pdf, path: programs }, terminal);
+  const error: RaftError | undefined = await printed.then(
+    () => undefined,
+    (reason) => reason,
+  );
+  return { said: said.join('').replace(folder, ''), error, files: readdirSync(folder) };
+}
+
+const quick = ['--length', 'quick', '--seed', '1'];
+
+const printing = `
+for word in "$@"; do
+  case "$word" in --print-to-pdf=*) echo '%PDF-1.4' > "\${word#--print-to-pdf=}" ;; esac
+done`;
+
+test('a browser prints the PDF, and leaves nothing else', async (t) => {
+  const { said, error, files } = await printWith(t, printing);
+
+  t.is(error, undefined);
+  t.is(said, '/paper.pdf is written\n');
+  t.deepEqual(files, ['paper.pdf']);
+});
+
+test('without a browser there is no PDF, and one sentence about it', async (t) => {
+  const { said, error, files } = await printWith(t, undefined);
+
+  t.is(error, undefined);
+  t.regex(said, /^There is no PDF: install Chromium or Chrome, .*\n$/);
+  t.deepEqual(files, []);
+});
+
+test('a browser that fails is quoted, and leaves no half PDF', async (t) => {
+  const { error, files } = await printWith(t, `${printing}\necho no display >&2; exit 3`);
+
+  t.is(error?.code, 'RAFT_INVALID_OPTION');
+  t.is(error?.message, '--pdf cannot be written: no display');
+  t.deepEqual(files, []);
+});
+
+test('an interruption ends the browser, and leaves no half PDF', async (t) => {
+  const { error, files } = await printWith(t, 'exec tail -f /dev/null', AbortSignal.timeout(50));
+
+  t.truthy(error);
+  t.deepEqual(files, []);
+});
+
+soak('a report has a summary, its chapters, and how to repeat it', async (t) => {
+  const html = join(directoryOf(t), 'paper.html');
+
+  const ended = await balsaHere(['report', 'museum', ...quick, '--html', html]);
+
+  t.is(ended.exitCode, 0, ended.stderr);
+  const page = readFileSync(html, 'utf8');
+  t.regex(page, /^<!doctype html>/);
+  t.regex(page, /No promise was broken/);
+  // The score of the museum was recorded; the swarm was run now.
+  t.regex(page, /<b>[1-9]\d+ of [1-9]\d+<\/b> bugs that were put into a copy of balsa/);
+  t.regex(page, /Recorded earlier: npm run museum .* at commit [0-9a-f]{12}/);
+  t.regex(page, /<code>balsa sim --seeds \d+\.\.\d+<\/code>/);
+  t.regex(page, /<code>balsa report museum --length quick --seed \d+<\/code>/);
+  t.notRegex(page, /NaN|undefined|\[object/);
+});
+
+test('what cannot be written is found out before anything is measured', async (t) => {
+  const nowhere = await balsaHere(['report', '--html', '/nowhere/at/all.html']);
+  const other = join(directoryOf(t), 'notes.html');
+  writeFileSync(other, 'my notes');
+  const taken = await balsaHere(['report', '--html', other]);
+  const unknown = await balsaHere(['report', 'everything']);
+  const same = await balsaHere(['report', '--html', other, '--pdf', other]);
+
+  t.is(nowhere.exitCode, 2);
+  t.regex(nowhere.stderr, /RAFT_INVALID_OPTION: --html cannot be written: ENOENT/);
+  t.is(taken.exitCode, 2);
+  t.is(readFileSync(other, 'utf8'), 'my notes');
+  t.regex(same.stderr, /expected another file than --html/);
+  t.is(unknown.exitCode, 2);
+  t.regex(unknown.stderr, /'everything'; expected some of correctness, scripts, /);
+});
+
+test('the summary says which promise was broken, and text stays text', (t) => {
+  const chapter: Chapter = {
+    ...{ title: 'Correct <b>', figure: '1 of 2', sentence: 'hold.', isWell: false },
+    body: markup`<p>${'<script>'}</p>`,
+  };
+  const front = { version: '1.2.3', atMs: 0, command: 'balsa report', origin: 'a machine' };
+
+  const page = documentOf([chapter, { ...chapter, title: 'Fast', isWell: true }], front);
+
+  t.regex(page, /A promise was broken\. See: Correct &lt;b&gt;\.</);
+  t.regex(page, /January 1, 1970/);
+  t.regex(page, /<p>&lt;script&gt;<\/p>/);
+  t.false(page.includes('<script>'));
+});
+
+soak('a quick report has every chapter, and no promise is broken', async (t) => {
+  // It takes longer than ava waits by default.
+  t.timeout(900_000);
+  const html = join(directoryOf(t), 'paper.html');
+
+  const ended = await balsaHere(['report', ...quick, '--html', html]);
+
+  t.is(ended.exitCode, 0, ended.stderr);
+  const page = readFileSync(html, 'utf8');
+  t.is(page.match(/<section class="chapter"/g)?.length, 7);
+  t.notRegex(page, /NaN|undefined|Infinity|\[object/);
+});
+
+test('a report with an undecided check does not say that all is well', (t) => {
+  const chapter = { title: 'Faults', figure: '', sentence: '', body: markup``, isWell: true };
+  const front = { version: '1', atMs: 0, command: '', origin: '' };
+
+  t.regex(documentOf([{ ...chapter, isOpen: true }], front), /A check is undecided. See: Faults/);
+});

@@ -1,0 +1,119 @@
+/** Scripts as people write and save them. A script that does not do what it says never passes. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { directoryOf } from '../../directory.js';
+import { savings } from '../../lab/text/saved.js';
+import { balsa } from '../balsa.js';
+import { balsaHere } from '../in-process.js';
+
+function folderWith(t: ExecutionContext, files: Readonly<Record<string, string | Buffer>>): string {
+  const folder = directoryOf(t);
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, name), content);
+  return folder;
+}
+
+const batch = (folder: string) => balsaHere(['chi', 'batch', folder, '--virtual-time']);
+const run = (file: string) => balsaHere(['run', file, '--virtual-time']);
+
+test('script, configuration and expectation are read however they were saved', async (t) => {
+  const files = Object.values(savings).flatMap((save, at) => [
+    [`${at}.chi`, save('start -n a\nstart\t-n b\nset -n a -k größe -v "5 €" --wait\n')],
+    [`${at}.conf`, save('# größe\nnodes: a, b\n')],
+    [`${at}.expected`, save('SET id=1 OK: größe = 5 €\n')],
+  ]);
+
+  const { exitCode, stdout } = await batch(folderWith(t, Object.fromEntries(files)));
+
+  t.is(exitCode, 0, stdout);
+});
+
+for (const [line, said] of [
+  ['fail_nod -n a', /Unknown syntax: fail_nod/],
+  ['fail_node -n c', /No such node: c/],
+  ['fail_node --nodes a', /no such option: --nodes/],
+  ['create_partition -n p -p a, b', /No such node/],
+  ['remove_partition -n p', /no partition with this name/],
+  ['drop a', /the word a, which belongs to no option/],
+  ['load missing.chi', /does not exist/],
+  ['set -n a -k k -v “two words”', /words” is ignored, because the line has the curly quote “/],
+  ['set -n a –k k', /the dash –; write - instead/],
+] as const) {
+  test(`balsa run does not pass the line ${line}, and says where it is`, async (t) => {
+    const folder = folderWith(t, { 'a.chi': `start -n a\nstart -n b\n${line}\n` });
+
+    const { exitCode, stderr } = await run(join(folder, 'a.chi'));
+
+    t.is(exitCode, 1);
+    t.regex(stderr, new RegExp(`^balsa: .*a\\.chi:3: .*${said.source}`, 'm'));
+  });
+}
+
+test('balsa chi ends with status 0 as the tool does, and says where the mistake is', async (t) => {
+  const cwd = folderWith(t, { 'a.chi': 'start -n a\nfail_nod -n a\nquit\n' });
+
+  const { exitCode, stdout, stderr } = await balsa(['chi', '--run', 'a.chi'], { cwd });
+
+  t.deepEqual([exitCode, stdout], [0, '*** Unknown syntax: fail_nod -n a\n']);
+  t.regex(stderr, /a\.chi:2: /);
+});
+
+test('a batch fails for a mistake that no expectation shows, and without commands', async (t) => {
+  const folder = folderWith(t, {
+    'free.chi': 'fail_nod -n a\n',
+    'hidden.chi': 'load missing.chi\n',
+    'hidden.expected': '',
+    'idle.chi': '# start -n a\nquit\n',
+  });
+
+  const { exitCode, stdout } = await batch(folder);
+
+  t.is(exitCode, 1);
+  t.regex(stdout, /free\.chi:1: .*\n.*hidden\.chi:1: .*\n.*idle\.chi: there is no command/);
+});
+
+test('a batch fails for a fault that does less than it names', async (t) => {
+  const start = 'start -n a\nstart -n b\nstart -n c\nwait -t 1\n';
+  const folder = folderWith(t, {
+    'nobody.chi': `${start}create_partition -n p -p a,b,c\n`,
+    'stray.chi': `${start}fail_node -n a b\n`,
+  });
+
+  const { exitCode, stdout } = await batch(folder);
+
+  t.is(exitCode, 1);
+  t.regex(stdout, /nobody\.chi:5: .* cuts no link\n.*stray\.chi:5: the node b belongs to no/);
+});
+
+test('an expectation with a misspelt name is refused', async (t) => {
+  for (const name of ['basci.expected', 'basic.expected.txt']) {
+    const ended = await batch(folderWith(t, { 'basic.chi': 'show_queue', [name]: 'x' }));
+
+    t.is(ended.exitCode, 2);
+    t.regex(ended.stderr, /expected the name basic\.expected/);
+  }
+});
+
+test('a difference that nobody can see is named', async (t) => {
+  const script = 'start -n a\nset -n a -k k -v é --wait\n';
+  const answer = 'SET id=1 OK: k = é';
+  const expectations = [`${answer} `, answer.normalize('NFD'), `\x1b[32m${answer}\x1b[0m`];
+  const files = expectations.flatMap((text, at) => [
+    [`${at}.chi`, script],
+    [`${at}.expected`, text],
+  ]);
+
+  const { stdout } = await batch(folderWith(t, Object.fromEntries(files)));
+
+  t.regex(stdout, /white space differs.*\n.*form of Unicode.*\n.*codes for colours/);
+});
+
+test('options of balsa migrate are read as they were saved, or refused with the line', async (t) => {
+  const saved = savings['UTF-16']?.('{\n"threads": 0,\n}') ?? '';
+  const file = join(folderWith(t, { 'options.json': saved }), 'options.json');
+
+  const ended = await balsaHere(['migrate', '--from', file, '--to', 'x', '--to-options', file]);
+
+  t.is(ended.exitCode, 2);
+  t.regex(ended.stderr, /line 2 is not valid JSON: it has a comma after the last item/);
+});

@@ -1,0 +1,107 @@
+/** `balsa migrate` between clusters on disk and exported snapshots; `test/etcd` has a real etcd. */
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { openStore } from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
+import { balsaHere } from '../in-process.js';
+
+const date = new Date(0);
+
+/** A closed cluster of one node, and a place for another one. */
+async function places(
+  t: ExecutionContext,
+): Promise<{ from: string; to: string; directory: string }> {
+  const directory = directoryOf(t);
+  const from = join(directory, 'from');
+  await using store = await openStore({ dataDir: from, size: 1 });
+  await store.atomic().set('a', date).set('b', 'text').set('leased', 1, { ttlMs: 90_000 }).commit();
+  return { directory, from, to: join(directory, 'to') };
+}
+
+test.serial('all keys of a closed cluster go into a new one, and are verified', async (t) => {
+  const { from, to } = await places(t);
+
+  const { exitCode, stdout, stderr } = await balsaHere(['migrate', '--from', from, '--to', to]);
+
+  t.is(exitCode, 0, stderr);
+  t.regex(stdout, /3 keys at revision 2, 1 key with a lease, /);
+  t.regex(stdout, /3 set, 0 deleted, 0 the same\n/);
+  t.regex(stdout, /old fencing tokens and values of since are void/);
+  t.regex(stdout, /verified: .* digest 2-\w{16}\n$/);
+  await using store = await openStore({ dataDir: to });
+  t.deepEqual(await store.getMany(['a', 'b', 'leased']), [date, 'text', 1]);
+  t.not((await store.entry('leased'))?.leaseId, undefined);
+});
+
+soak('a dry run makes no directory', async (t) => {
+  const { from, to } = await places(t);
+
+  const { exitCode, stdout } = await balsaHere([
+    ...['migrate', '--from', from, '--to', to, '--dry-run'],
+  ]);
+
+  t.is(exitCode, 0);
+  t.regex(stdout, /3 to set, 0 to delete, 0 the same\nnothing was written; revisions begin anew/);
+  t.false(existsSync(to));
+});
+
+soak('a target with keys is refused, unless it may be replaced', async (t) => {
+  const { directory, from, to } = await places(t);
+  const file = join(directory, 'backup');
+  t.is((await balsaHere(['snapshot', 'export', file, '--data-dir', from])).exitCode, 0);
+  {
+    await using store = await openStore({ dataDir: to, size: 1 });
+    await store.atomic().set('b', 'text').set('other', 1).commit();
+  }
+  const words = ['migrate', '--from', file, '--to', to];
+
+  const refused = await balsaHere(words);
+  const replaced = await balsaHere([...words, '--replace']);
+
+  t.is(refused.exitCode, 2);
+  t.regex(refused.stderr, /--to has 2 keys; expected an empty one, or --replace/);
+  t.is(replaced.exitCode, 0, replaced.stderr);
+  t.regex(replaced.stdout, /2 set, 1 deleted, 1 the same\n/);
+  await using store = await openStore({ dataDir: to, size: 1 });
+  t.deepEqual(await store.getMany(['a', 'b', 'other']), [date, 'text', undefined]);
+});
+
+test.serial('a source or an option that cannot be used is named', async (t) => {
+  const directory = directoryOf(t);
+  const to = join(directory, 'to');
+  const text = join(directory, 'text');
+  writeFileSync(text, 'no JSON');
+  const cases: readonly (readonly [string, ...string[]])[] = [
+    ['--from names .*something that exists', '--from', join(directory, 'missing')],
+    ['a directory that has a cluster', '--from', directory],
+    ['RAFT_SNAPSHOT_FOREIGN', '--from', text],
+    ['target is .etcd://.*expected etcd://HOST:PORT', '--from', 'etcd://'],
+    ['--from-options cannot be read .*JSON', '--from', text, '--from-options', text],
+  ];
+
+  for (const [said, ...words] of cases) {
+    const { exitCode, stderr } = await balsaHere(['migrate', '--to', to, ...words]);
+    t.not(exitCode, 0);
+    t.regex(stderr, new RegExp(said));
+  }
+  t.false(existsSync(to));
+});
+
+soak('an address without etcd:// does not become a directory', async (t) => {
+  const { from } = await places(t);
+
+  for (const to of ['http://10.0.0.1:2379', '10.0.0.1:2379']) {
+    const { exitCode, stderr } = await balsaHere([
+      'migrate',
+      '--from',
+      from,
+      '--to',
+      to,
+      '--dry-run',
+    ]);
+    t.is(exitCode, 2);
+    t.regex(stderr, /expected etcd:\/\/HOST:PORT/);
+  }
+});

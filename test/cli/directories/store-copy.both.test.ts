@@ -1,0 +1,123 @@
+/** A copy of a store: complete, also after an interruption, and nothing is written twice. */
+import test from 'ava';
+import {
+  type CopyOptions,
+  copyStore,
+  totalsOf,
+} from '../../../src/cli/commands/migrate/store-copy.js';
+import { type Cluster, createCluster } from '../../../src/index.js';
+import { Prng } from '../../../src/prng.js';
+import { soak } from '../../soak.js';
+
+const quiet = { signal: new AbortController().signal, tell: () => undefined };
+
+const opened: Cluster[] = [];
+test.afterEach.always(async () => {
+  for (const store of opened.splice(0)) await store.close();
+});
+
+async function storeWith(entries: Iterable<readonly [string, string]>): Promise<Cluster> {
+  const store = await createCluster({
+    size: 1,
+    threads: 0,
+    codec: 'bytes',
+    requestTimeoutMs: 60_000,
+  });
+  opened.push(store);
+  await Promise.all(Array.from(entries, ([key, value]) => store.set(key, Buffer.from(value))));
+  return store;
+}
+
+async function textsIn(store: Cluster): Promise<Record<string, string>> {
+  const found: Record<string, string> = {};
+  for await (const { key, value } of store.entries<Uint8Array>()) {
+    found[key] = Buffer.from(value).toString();
+  }
+  return found;
+}
+
+function copy(source: Cluster, target: Cluster, options: Partial<CopyOptions> = {}) {
+  const timeLeftOf = async () => 60_000;
+  return copyStore({
+    source: { store: source, timeLeftOf },
+    target,
+    isDryRun: false,
+    ...quiet,
+    ...options,
+  });
+}
+
+soak('only what differs is written, whatever was there', async (t) => {
+  const prng = new Prng(1);
+  for (let round = 0; round < 30; round += 1) {
+    const draw = (): [string, string][] => {
+      const keys = Array.from({ length: prng.int(0, 300) }, () => `${prng.int(0, 400)}`);
+      // UTF-16 has the last two in another order than UTF-8.
+      return [...keys, '\uffff', '\u{10000}'].map((key) => [key, `${prng.int(0, 2)}`]);
+    };
+    const [source, target] = [await storeWith(draw()), await storeWith(draw())];
+    const [wanted, before] = [await textsIn(source), await textsIn(target)];
+
+    const { set, deleted, same } = await copy(source, target);
+
+    t.deepEqual(await textsIn(target), wanted);
+    t.is(same, Object.keys(wanted).filter((key) => wanted[key] === before[key]).length);
+    t.is(set, Object.keys(wanted).length - same);
+    t.is(deleted, Object.keys(before).filter((key) => !(key in wanted)).length);
+    t.is((await totalsOf(target, quiet)).digest, (await totalsOf(source, quiet)).digest);
+  }
+});
+
+test.serial('a dry run counts, and writes nothing', async (t) => {
+  const source = await storeWith([
+    ['a', '1'],
+    ['b', '22'],
+  ]);
+  const target = await storeWith([['c', '1']]);
+
+  const result = await copy(source, target, { isDryRun: true });
+
+  t.like(result, { set: 2, deleted: 1, same: 0, source: { keys: 2, bytes: 5, valueBytesMax: 2 } });
+  t.deepEqual(await textsIn(target), { c: '1' });
+});
+
+test.serial('an interrupted copy goes on', async (t) => {
+  const source = await storeWith(Array.from({ length: 1_000 }, (_, at) => [`k${at}`, `${at}`]));
+  const target = await storeWith([]);
+  const reason = new Error('enough');
+  const stop = new AbortController();
+  const tell = (done: number): void => {
+    if (done > 0.6) stop.abort(reason);
+  };
+
+  t.is(await t.throwsAsync(copy(source, target, { signal: stop.signal, tell })), reason);
+  const some = await target.count();
+  const { same } = await copy(source, target);
+
+  t.true(some > 0 && some < 1_000);
+  t.is(same, some);
+  t.deepEqual(await textsIn(target), await textsIn(source));
+});
+
+test.serial('large values travel alone, and an error of the target ends the copy', async (t) => {
+  const source = await storeWith([
+    ['a', 'x'.repeat(400_000)],
+    ['b', 'x'.repeat(400_000)],
+  ]);
+  const target = await storeWith([]);
+
+  await copy(source, target);
+  t.is((await target.entry('b'))?.revision, ((await target.entry('a'))?.revision ?? 0) + 1);
+
+  await target.close();
+  await t.throwsAsync(copy(source, target), { code: 'RAFT_STOPPED' });
+});
+
+test.serial('digests differ if a key, a value or their border does', async (t) => {
+  const stores = [[['a', '1']], [['a', '2']], [['b', '1']], [['a1', '']], []] as const;
+  const digests = await Promise.all(
+    stores.map(async (entries) => (await totalsOf(await storeWith(entries), quiet)).digest),
+  );
+
+  t.is(new Set(digests).size, stores.length);
+});

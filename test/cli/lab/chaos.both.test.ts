@@ -1,0 +1,145 @@
+import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { storyOf } from '../../../src/cli/verdict.js';
+import { readHistory } from '../../../src/lab/check/history.js';
+import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
+import { balsa, start } from '../balsa.js';
+import { balsaHere } from '../in-process.js';
+
+async function inFolder(use: (folder: string) => Promise<void>): Promise<void> {
+  const folder = await mkdtemp(join(tmpdir(), 'balsa-chaos-'));
+  try {
+    await use(folder);
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+}
+
+// Threads: what is tested is that the live cluster, hurt for real, gives a history that is checked.
+test.serial('a live run: a history that is linearizable, its faults, and a page', async (t) => {
+  await inFolder(async (folder) => {
+    const history = join(folder, 'history.jsonl');
+    const page = join(folder, 'page.html');
+    const flags = ['--seconds', '2', '--clients', '4', '--workload', 'append', '--seed', '3'];
+
+    const ended = await balsa(['chaos', ...flags, '--history', history, '--html', page]);
+
+    t.is(ended.stderr, 'seed 3\n');
+    t.regex(
+      ended.stdout,
+      /^linearizable \S+: \d+ operations, [\d.]+ s\n {2}\d+ ok, \d+ fail, \d+ info; /,
+    );
+    t.is(ended.exitCode, 0);
+    const operations = await readHistory([await readFile(history)]);
+    t.true(operations.filter(({ outcome }) => outcome === 'ok').length > 0);
+    // The process that watches all keys also writes the last key.
+    const verbs = new Set(operations.map(({ op }) => op));
+    t.deepEqual([...verbs].sort(), ['cas', 'get', 'set', 'watch']);
+    const { bands, leaders } = await storyOf(history);
+    t.true(bands.length > 0 && leaders.length > 0);
+    for (const { at, until = at } of [...bands, ...leaders]) t.true(at <= until);
+    t.true((await readFile(page, 'utf8')).includes(bands[0]?.name ?? 'no fault'));
+    const again = await balsaHere(['check', history]);
+    t.is(again.exitCode, 0);
+  });
+});
+
+soak('disks that fail: nodes stop and start again, and nothing is lost', async (t) => {
+  const flags = ['--seconds', '1', '--clients', '4', '--nemesis', 'disk', '--seed', '6'];
+
+  const { exitCode, stdout } = await balsaHere(['chaos', ...flags]);
+
+  t.regex(stdout, /^linearizable register, seed 6: /);
+  t.is(exitCode, 0);
+});
+
+test('a run with disks that fail cannot be recorded', async (t) => {
+  const { exitCode, stderr } = await balsaHere([
+    'chaos',
+    '--nemesis',
+    'disk',
+    '--record',
+    'inputs',
+  ]);
+
+  t.is(exitCode, 2);
+  t.regex(stderr, /--record works only with nodes in memory/);
+});
+
+soak('Ctrl-C ends a run soon, and leaves a history that can be read', async (t) => {
+  await inFolder(async (folder) => {
+    const history = join(folder, 'history.jsonl');
+    const running = start([
+      'chaos',
+      '--seconds',
+      '600',
+      '--nemesis',
+      'crash',
+      '--history',
+      history,
+    ]);
+    running.process.stderr?.once('data', () => running.process.kill('SIGINT'));
+
+    const { exitCode, stdout } = await running.ended;
+
+    t.is(exitCode, 130);
+    t.is(stdout, '');
+    await t.notThrowsAsync(async () => readHistory([await readFile(history)]));
+  });
+});
+
+test('options that cannot be are refused before anything is started', async (t) => {
+  for (const [flags, message] of [
+    [['--nemesis', 'fire'], /--nemesis has 'fire'; expected all, none, or a list of partition/],
+    [['--workload', 'queue'], /--workload is 'queue'; expected one of register, cas/],
+    [['--nodes', '0'], /--nodes is '0'; expected a whole number from 1 to 9/],
+    [['--history', '/nowhere/at/all'], /--history cannot be written: ENOENT/],
+    [['--html', '/nowhere/page.html'], /--html cannot be written: ENOENT/],
+    [['--nemesis', 'none', '--record', '/dev/null/inputs'], /--record cannot be written: /],
+  ] as const) {
+    const { exitCode, stderr } = await balsaHere(['chaos', ...flags]);
+    t.is(exitCode, 2);
+    t.regex(stderr, message);
+  }
+});
+
+soak(
+  'a disk that is full while the history is written: the verdict, and exit code 2',
+  async (t) => {
+    await inFolder(async (folder) => {
+      const history = join(folder, 'history.jsonl');
+      // Opens as a file does, and has no room for a single byte.
+      await symlink('/dev/full', history);
+      const flags = ['--seconds', '0.2', '--nemesis', 'none', '--clients', '2'];
+
+      const ended = await balsa(['chaos', ...flags, '--history', history]);
+
+      t.regex(ended.stdout, /^linearizable /);
+      t.regex(ended.stderr, /RAFT_INVALID_OPTION: --history cannot be written: ENOSPC/);
+      t.is(ended.exitCode, 2);
+    });
+  },
+);
+
+soak('a run in which no fault of --nemesis has happened does not pass', async (t) => {
+  const flags = ['--nodes', '1', '--seconds', '0.6', '--nemesis', 'transfer', '--clients', '1'];
+
+  const { exitCode, stderr } = await balsa(['chaos', ...flags]);
+
+  t.is(exitCode, 3);
+  t.regex(stderr, /no fault has happened/);
+});
+
+soak('a recording that lacks the input log of a node does not pass', async (t) => {
+  const folder = directoryOf(t);
+  await balsa(['chaos', '--seconds', '0.1', '--nemesis', 'none', '--record', folder]);
+  await rm(join(folder, 'n2.1.tape'));
+
+  const { exitCode, stderr } = await balsa(['sim', 'playback', folder]);
+
+  t.is(exitCode, 2);
+  t.regex(stderr, /n2 has sent messages, but has no input log/);
+});

@@ -1,0 +1,55 @@
+import { once } from 'node:events';
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { ask } from '../../lab/live/request.js';
+import { soak } from '../../soak.js';
+import { balsa, lineWith, start } from '../balsa.js';
+
+for (const words of [
+  ['dashboard', '--nodes', '1'],
+  ['start', '--open'],
+]) {
+  test.serial(`balsa ${words.join(' ')} serves the page until Ctrl-C`, async (t) => {
+    // No program is found here, so no browser either.
+    const running = start(words, { env: { PATH: '' } });
+
+    const [, url = ''] = /(http:\S+)/.exec(await lineWith(running, 'See the cluster at ')) ?? [];
+    const { status, text } = await ask(url);
+    running.process.kill('SIGINT');
+    const { exitCode, stderr } = await running.ended;
+
+    t.is(status, 200);
+    t.true(text.includes('"isLive":true'));
+    t.is(exitCode, 130);
+    t.is(stderr, '');
+    await t.throwsAsync(ask(url), { code: 'ECONNREFUSED' });
+  });
+}
+
+soak('a port that cannot be used ends balsa dashboard with 2', async (t) => {
+  const { exitCode, stderr } = await balsa(['dashboard', '--port', '70000']);
+
+  t.is(exitCode, 2);
+  t.is(
+    stderr,
+    "balsa: RAFT_INVALID_OPTION: --port is '70000'; expected a whole number from 0 to 65,535\n",
+  );
+});
+
+soak('a port that is in use leaves no data directory behind', async (t) => {
+  const parent = await mkdtemp(join(tmpdir(), 'balsa-port-'));
+  t.teardown(() => rm(parent, { recursive: true }));
+  const server = createServer().listen(0, '127.0.0.1');
+  t.teardown(() => server.close());
+  await once(server, 'listening');
+  const port = `${(server.address() as AddressInfo).port}`;
+
+  const ended = await balsa(['dashboard', '--port', port, '--data-dir', join(parent, 'data')]);
+
+  t.is(ended.exitCode, 2);
+  t.regex(ended.stderr, /port/);
+  t.deepEqual(await readdir(parent), []);
+});

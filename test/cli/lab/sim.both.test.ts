@@ -1,0 +1,100 @@
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { soak } from '../../soak.js';
+import { balsa } from '../balsa.js';
+import { balsaHere } from '../in-process.js';
+
+test('balsa sim runs the seeds that it is given, on threads, and says how fast', async (t) => {
+  const { exitCode, stdout } = await balsa(['sim', '--seeds', '3..6', '--parallel', '2']);
+
+  t.is(exitCode, 0);
+  t.regex(stdout, /^4 seeds in [\d.]+ s, [\d.]+ a second\n/);
+  t.regex(stdout, /\n[\d,]{3,} operations, [\d,]{5,} frames delivered, /);
+  t.regex(stdout, /\nevery invariant held, every history is linearizable\n$/);
+});
+
+soak('fresh seeds are named, so that a run can be repeated', async (t) => {
+  const { exitCode, stderr } = await balsa(['sim', '--minutes', '0.01']);
+
+  t.is(exitCode, 0);
+  t.regex(stderr, /^base seed \d+\n/);
+});
+
+test('balsa sim replay gives the same trace each time', async (t) => {
+  const first = await balsaHere(['sim', 'replay', '7', '--trace']);
+  const second = await balsaHere(['sim', 'replay', '7', '--trace']);
+
+  t.is(first.exitCode, 0);
+  t.true(first.stdout.length > 10_000);
+  t.true(first.stdout === second.stdout);
+  t.regex(first.stdout, /seed 7 broke nothing; its history is linearizable; trace [0-9a-f]{16}\n$/);
+});
+
+soak('balsa sim replay shows what the seed has drawn, and the history', async (t) => {
+  const { stdout, stderr } = await balsaHere(['sim', 'replay', '7', '--scenario', '--history']);
+
+  const lines = stdout.trimEnd().split('\n');
+  const end = lines.indexOf('}') + 1;
+  t.is(JSON.parse(lines.slice(0, end).join('\n')).seed, 7);
+  const events = lines.slice(end).map((line) => JSON.parse(line));
+  t.true(
+    events.every(({ process, type, op, key, time }) => {
+      const hasWords = [type, op, key].every((word) => typeof word === 'string');
+      return Number.isInteger(process) && hasWords && Number.isInteger(time);
+    }),
+  );
+  t.regex(stderr, /^seed 7 broke nothing; its history is linearizable/);
+});
+
+soak('balsa sim replay writes a page that shows the cluster', async (t) => {
+  const folder = await mkdtemp(join(tmpdir(), 'balsa-sim-'));
+  t.teardown(() => rm(folder, { recursive: true }));
+  const page = join(folder, 'seed.html');
+
+  const { exitCode, stdout } = await balsaHere(['sim', 'replay', '7', '--html', page]);
+
+  t.is(exitCode, 0);
+  t.regex(stdout, /^seed 7 broke nothing/);
+  const html = await readFile(page, 'utf8');
+  t.regex(html, /^<!doctype html>/);
+  t.true(html.includes('<title>seed 7</title>'));
+});
+
+soak('the history of a seed can be checked as it is printed', async (t) => {
+  const replayed = await balsaHere(['sim', 'replay', '7', '--history']);
+  const checked = await balsa(['check', '-'], { input: replayed.stdout });
+
+  t.regex(replayed.stderr, /^seed 7 broke nothing/);
+  t.is(checked.stderr, '');
+  t.regex(checked.stdout, /^linearizable -: \d+ operations/);
+});
+
+test('balsa sim shrink tries where it is to write before it runs anything', async (t) => {
+  const { exitCode, stderr } = await balsaHere(['sim', 'shrink', '7', '--out', '/dev/null/out']);
+
+  t.is(exitCode, 2);
+  t.regex(stderr, /^balsa: RAFT_INVALID_OPTION: --out cannot be written: ENOTDIR/);
+});
+
+for (const [option, value] of [
+  ['--seeds', '9..3'],
+  ['--seeds', 'a..b'],
+  ['--parallel', '0'],
+  ['--minutes', '-1'],
+] as const) {
+  test(`balsa sim ${option} ${value} is bad input`, async (t) => {
+    const { exitCode, stderr } = await balsaHere(['sim', `${option}=${value}`]);
+
+    t.is(exitCode, 2);
+    t.true(stderr.includes(option));
+  });
+}
+
+soak('balsa sim shrink has nothing to do with a seed that breaks nothing', async (t) => {
+  const { exitCode, stdout } = await balsaHere(['sim', 'shrink', '7']);
+
+  t.is(exitCode, 0);
+  t.is(stdout, 'seed 7 broke nothing\n');
+});

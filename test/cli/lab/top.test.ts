@@ -1,0 +1,156 @@
+import { EventEmitter } from 'node:events';
+import test from 'ava';
+import { orderOf } from '../../../src/cli/commands/top/top.js';
+import { TopView } from '../../../src/cli/commands/top/top-view.js';
+import { Screen, type ScreenStreams } from '../../../src/cli/terminal/screen.js';
+import { createOutput } from '../../../src/cli/terminal/terminal.js';
+import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
+import { balsaHere } from '../in-process.js';
+
+const { colours } = createOutput({ write: () => {} }, {});
+const size = { columns: 80, rows: 24 };
+
+function node(id: string, news: Partial<Extract<RecordedEvent, { kind: 'node' }>>): RecordedEvent {
+  const names = { kind: 'node', votedFor: null, leaderId: 'n1', failure: null } as const;
+  const progress = { commitIndex: 7, lastApplied: 6, firstLogIndex: 1, lastLogIndex: 8 };
+  return { at: 0, id, ...names, state: 'running', role: 'follower', term: 2, ...progress, ...news };
+}
+
+const cut: RecordedEvent = {
+  at: 1_500,
+  kind: 'fault',
+  fault: 'partition 1',
+  text: 'n3 is cut off from n1',
+  nodes: [],
+  links: [
+    ['n1', 'n3'],
+    ['n3', 'n1'],
+  ],
+  isCut: true,
+  isOver: false,
+};
+
+const recording: readonly RecordedEvent[] = [
+  node('n1', { role: 'leader' }),
+  node('n2', { state: 'down' }),
+  node('n3', {}),
+  { at: 1_000, kind: 'election', id: 'n1', term: 2, step: 'won' },
+  { at: 1_000, kind: 'traffic', links: [{ from: 'n1', to: 'n2', perSecond: 1_234 }] },
+  { at: 1_000, kind: 'load', callsPerSecond: 50, p50Ms: 0.5, p99Ms: 2 },
+  { at: 1_200, kind: 'load', callsPerSecond: 100, p50Ms: 0.5, p99Ms: 230 },
+  cut,
+];
+
+function viewOf(events: readonly RecordedEvent[]): TopView {
+  const view = new TopView(['n1', 'n2', 'n3']);
+  view.add(events);
+  return view;
+}
+
+test('balsa top shows nodes, links, load and what has happened', (t) => {
+  t.deepEqual(viewOf(recording).lines(size, colours), [
+    'n1 leads term 2.',
+    'n3 is cut off from n1.',
+    '',
+    'node  role              term      log   commit  applied   to n1   to n2   to n3',
+    'n1    * leader             2        8        7        6       -   1,234     cut',
+    'n2    x down               2        8        7        6       0       -       0',
+    'n3      follower           2        8        7        6     cut       0       -',
+    'A term is the time from one election to the next.',
+    '',
+    '100 calls a second, median 0.50 ms, p99 230 ms',
+    'calls a second over time: ▅█ peak 100',
+    '',
+    '    1.5 s  n3 is cut off from n1',
+    '    1.0 s  n1 leads term 2',
+  ]);
+});
+
+test('a role that few know is explained while a node has it', (t) => {
+  const view = viewOf([...recording, { ...node('n3', { role: 'pre-candidate' }), at: 2_000 }]);
+
+  t.regex(
+    view.lines(size, colours).join('\n'),
+    /^A pre-candidate hears no leader, .* election\.$/m,
+  );
+});
+
+test('the picture fits the terminal, and its last lines are always the keys', (t) => {
+  for (const columns of [20, 40, 79]) {
+    for (const rows of [3, 8, 12]) {
+      const lines = viewOf(recording).lines({ columns, rows }, colours, ['k kill', 'q quit']);
+
+      t.true(lines.length <= rows);
+      t.true(lines.every((line) => line.length <= columns));
+      t.deepEqual(lines.slice(-2), ['k kill', 'q quit']);
+    }
+  }
+});
+
+test('a cluster that is watched for hours is shown as it is now', (t) => {
+  const view = viewOf(recording);
+  for (let at = 2_000; at < 22_000; at += 1) view.add([{ ...node('n3', {}), at }]);
+  view.add([{ ...cut, at: 22_000, isOver: true }]);
+
+  const lines = view.lines(size, colours);
+
+  t.is(lines[0], 'n1 leads term 2.');
+  t.is(lines[1], '7 entries are committed.');
+  t.is(lines.at(-1), '    1.0 s  n1 leads term 2');
+});
+
+test('keys hurt the node that leads, and a number starts a node that is down', (t) => {
+  const { scene } = viewOf(recording);
+
+  t.deepEqual(orderOf('k', scene), { order: 'crash', node: 'n1' });
+  t.deepEqual(orderOf('p', scene), { order: 'isolate', node: 'n1' });
+  t.deepEqual(orderOf('2', scene), { order: 'restart', node: 'n2' });
+  t.deepEqual(orderOf('3', scene), { order: 'crash', node: 'n3' });
+  t.is(orderOf('4', scene), undefined);
+  t.is(orderOf('k', viewOf([node('n1', {})]).scene), undefined);
+});
+
+test('the terminal is given back as it was, also at the end of the process', (t) => {
+  const written: string[] = [];
+  const raw: boolean[] = [];
+  const keys: string[] = [];
+  const input = Object.assign(new EventEmitter(), {
+    isTTY: true,
+    setRawMode: (isRaw: boolean) => raw.push(isRaw),
+    resume: () => input,
+    pause: () => input,
+  });
+  const output = Object.assign(new EventEmitter(), {
+    columns: 80,
+    rows: 24,
+    write: (text: string) => written.push(text),
+  });
+  const streams = { input, output } as unknown as ScreenStreams;
+  const exits = process.listenerCount('exit');
+
+  const screen = new Screen({ onKey: (key) => keys.push(key), onResize: () => {} }, streams);
+  t.is(process.listenerCount('exit'), exits + 1);
+  const [f5, pageUp, ctrlLeft] = ['\u001b[15~', '\u001b[5~', '\u001b[1;5D'];
+  input.emit('data', `k${f5}${pageUp}${ctrlLeft}q`);
+  screen[Symbol.dispose]();
+  screen[Symbol.dispose]();
+  screen.draw(['too late']);
+
+  t.deepEqual(keys, ['k', 'q']);
+  t.deepEqual(raw, [true, false]);
+  t.deepEqual(written, ['\u001b[?1049h\u001b[?25l', '\u001b[?25h\u001b[?1049l']);
+  t.is(process.listenerCount('exit'), exits);
+  t.is(input.listenerCount('data') + output.listenerCount('resize'), 0);
+});
+
+// Threads: the cluster is a real one.
+test('off a terminal, balsa top prints a live cluster once, as plain text', async (t) => {
+  const { exitCode, stdout, stderr } = await balsaHere(['top', '--nodes', '3']);
+
+  t.is(stderr, '');
+  t.is(exitCode, 0);
+  t.regex(stdout, /^n\d leads term \d+\.\n/);
+  t.regex(stdout, /\nn\d {4}\* leader /);
+  t.regex(stdout, / calls a second, median /);
+  t.false(stdout.includes('\u001b'));
+});

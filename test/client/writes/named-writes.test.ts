@@ -1,0 +1,70 @@
+/** A write with a name is done once, also if the program repeats it after a restart. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import type { WriteName } from '../../../src/api/store.js';
+import { createCluster } from '../../../src/cluster/cluster.js';
+
+const name = (serial: number): { once: WriteName } => ({ once: { session: 'import', serial } });
+
+test('a repeat after a restart gets the first answer, and changes nothing', async (t) => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'balsa-'));
+  t.teardown(() => rmSync(dataDir, { recursive: true }));
+  const before = await createCluster({ dataDir });
+  t.is(await before.increment('n', 1, name(1)), 1);
+  const first = await before.atomic().increment('n', 10).set('a', 1).commit(name(2));
+  await before.close();
+
+  await using after = await createCluster({ dataDir });
+  await after.set('a', 2);
+
+  t.deepEqual(await after.atomic().increment('n', 10).set('a', 1).commit(name(2)), first);
+  t.is(await after.increment('n', 1, name(1)), 1);
+  t.is(await after.increment('n', 1, name(3)), 12);
+  t.is(await after.get('a'), 2);
+});
+
+test('a write that is repeated at the same time is done once', async (t) => {
+  await using cluster = await createCluster({ size: 1 });
+  const repeats = Array.from({ length: 100 }, (_, at) => {
+    return cluster.increment('n', 1, name(1 + (at % 2)));
+  });
+
+  t.deepEqual([...new Set(await Promise.all(repeats))].sort(), [1, 2]);
+  t.is(await cluster.get('n'), 2);
+});
+
+test('what the nodes no longer remember is not done again', async (t) => {
+  await using cluster = await createCluster({ size: 1, outstandingMax: 4 });
+  for (let serial = 1; serial <= 10; serial += 1) await cluster.increment('n', 1, name(serial));
+
+  const error = await t.throwsAsync(cluster.increment('n', 1, name(1)));
+
+  t.like(error, { code: 'RAFT_SESSION_EXPIRED', details: { outcome: 'unknown' } });
+  t.is(await cluster.increment('n', 1, name(9)), 9);
+  t.is(await cluster.get('n'), 10);
+});
+
+test('a name has a session and a number', async (t) => {
+  await using cluster = await createCluster({ size: 1 });
+  const sessions = ['', 'é'.repeat(513), '\ud800'].map((session) => ({ session, serial: 1 }));
+  for (const once of [{ session: 's' }, { serial: 1 }, name(0).once, ...sessions]) {
+    const error = await t.throwsAsync(cluster.set('a', 1, { once: once as WriteName }));
+    t.like(error, { code: 'RAFT_INVALID_OPTION' });
+  }
+  t.truthy(await cluster.set('a', 1, { once: { session: 'é'.repeat(512), serial: 1 } }));
+});
+
+test('a burst of writes with a session each is done once', async (t) => {
+  await using cluster = await createCluster({ size: 1, sessionsMax: 1_000 });
+  const pay = (order: number): Promise<number> =>
+    cluster.increment('paid', 1, { once: { session: `${order}`, serial: 1 }, timeoutMs: 60_000 });
+
+  await Promise.all(Array.from({ length: 3_000 }, (_, order) => pay(order)));
+
+  const error = await t.throwsAsync(pay(0));
+  t.like(error, { code: 'RAFT_SESSION_EXPIRED', details: { outcome: 'unknown' } });
+  t.is(await pay(2_999), 3_000);
+  t.is(await cluster.get('paid'), 3_000);
+});

@@ -1,0 +1,97 @@
+/** `ttlMs` on a live cluster, while leaders change, the process restarts and the calendar jumps. */
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { sleep, systemClock } from '../../../src/clock.js';
+import { createCluster } from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+
+const patient = { requestTimeoutMs: 60_000 };
+const hourMs = 3_600_000;
+const stateMachine = new URL('../fixtures/calendar-machine.js', import.meta.url);
+
+/** Returns a function that sets how far the calendar of this thread is ahead. */
+function calendarOf(t: ExecutionContext): (aheadMs: number) => void {
+  const { now } = Date;
+  t.teardown(() => void Object.assign(Date, { now }));
+  return (aheadMs) => Object.assign(Date, { now: () => now() + aheadMs });
+}
+
+test.serial('a key ends although no leader lasts as long as its time, and not early', async (t) => {
+  await using cluster = await createCluster(patient);
+  const startMs = systemClock.nowMs();
+  await cluster.set('token', 1, { ttlMs: 1_500 });
+
+  do {
+    const leader = await cluster.waitForLeader({ timeoutMs: 60_000 });
+    await cluster.crash(leader, { restart: false });
+    await cluster.restart(leader);
+    await cluster.set('other', 1);
+  } while ((await cluster.get('token')) !== undefined);
+
+  t.true(systemClock.nowMs() - startMs >= 1_500);
+});
+
+test.serial('the time in which the store is closed counts, also for an export', async (t) => {
+  const [dataDir, path] = [directoryOf(t), join(directoryOf(t), 'export')];
+  const setCalendar = calendarOf(t);
+  const keys = ['short', 'long'];
+  {
+    await using cluster = await createCluster({ ...patient, dataDir });
+    await cluster.set('short', 1, { ttlMs: hourMs });
+    await cluster.set('long', 2, { ttlMs: 3 * hourMs });
+    await cluster.exportSnapshot(path);
+  }
+
+  setCalendar(2 * hourMs);
+
+  for (const options of [{ dataDir }, { restoreFrom: path }, undefined]) {
+    await using cluster = await createCluster({ ...patient, ...options });
+    if (options === undefined) await cluster.importSnapshot(path);
+    t.deepEqual(await cluster.getMany(keys), [undefined, 2]);
+    const [leftMs = 0] = (await cluster.leases(await cluster.waitForLeader())).values();
+    t.is(Math.round(leftMs / hourMs), 1);
+  }
+});
+
+test.serial('a correction ends no key, not even at the next start', async (t) => {
+  const options = { ...patient, dataDir: directoryOf(t) };
+  const setCalendar = calendarOf(t);
+  {
+    await using cluster = await createCluster(options);
+    await cluster.set('token', 1, { ttlMs: hourMs });
+    setCalendar(24 * hourMs);
+  }
+
+  await using cluster = await createCluster(options);
+  await cluster.set('other', 1);
+
+  t.is(await cluster.get('token'), 1);
+});
+
+test.serial('the time of a custom machine follows the calendar, but never back', async (t) => {
+  const setCalendar = calendarOf(t);
+  await using cluster = await createCluster({ ...patient, stateMachine });
+  await cluster.set('token', 1, { ttlMs: hourMs });
+  const hoursAhead: number[] = [];
+  const startMs = Date.now();
+
+  for (const hours of [0, 5, 2, 7]) {
+    setCalendar(hours * hourMs);
+    const { result } = await cluster.submit('now');
+    hoursAhead.push(Math.abs(Math.round(((result as number) - startMs) / hourMs)));
+  }
+
+  t.deepEqual(hoursAhead, [0, 5, 5, 7]);
+  t.is(await cluster.get('token'), 1);
+});
+
+test.serial('a key whose deadline has long passed is not read from a dead cluster', async (t) => {
+  await using cluster = await createCluster(patient);
+  await cluster.set('token', 2, { ttlMs: 2_000 });
+  await cluster.crash(cluster.nodes, { restart: false });
+
+  // No node runs, so no event tells of the deadline.
+  await sleep(systemClock, 2_600);
+
+  t.throws(() => cluster.peek('token'), { code: 'RAFT_TRY_GET' });
+});

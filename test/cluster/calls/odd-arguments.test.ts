@@ -1,0 +1,91 @@
+// Needs threads: what a whole cluster says to arguments that no type allows.
+import test from 'ava';
+import { Supervisor } from '../../../src/actor/index.js';
+import { type Cluster, connect, createCluster } from '../../../src/index.js';
+import { checkCalls, checkHistory, historyPage, registerModel } from '../../../src/lab/index.js';
+
+const throwing = (): never => {
+  throw new Error('boom');
+};
+const traps = { get: throwing, has: throwing, ownKeys: throwing };
+
+/** Each in the place of every argument and option. Some are right in some places. */
+const oddValues: readonly unknown[] = [
+  null,
+  Symbol('x'),
+  Object.create(null),
+  new Proxy({}, traps),
+  { [Symbol.iterator]: throwing },
+  [null],
+  [Symbol('x')],
+  () => 1,
+  Number.NaN,
+  -0,
+  Number.POSITIVE_INFINITY,
+  5n,
+  '',
+  true,
+];
+
+type Call = (cluster: Cluster, odd: never) => unknown;
+
+const calls: Readonly<Record<string, Call>> = {
+  'set, as the key': (cluster, odd) => cluster.set(odd, 1),
+  'set, as the value': (cluster, odd) => cluster.set('k', odd),
+  'set, as options': (cluster, odd) => cluster.set('k', 1, odd),
+  'get, as an option': (cluster, odd) => cluster.get('k', { consistency: odd }),
+  'cas, as both values': (cluster, odd) => cluster.cas('k', odd, odd),
+  setMany: (cluster, odd) => cluster.setMany(odd),
+  'setMany, as an entry': (cluster, odd) => cluster.setMany([odd]),
+  getMany: (cluster, odd) => cluster.getMany(odd),
+  submit: (cluster, odd) => cluster.submit(odd),
+  waitForLeader: (cluster, odd) => cluster.waitForLeader(odd),
+  'waitForLeader, as a list': (cluster, odd) => cluster.waitForLeader({ among: odd }),
+  waitForApplied: (cluster, odd) => cluster.waitForApplied(odd, { nodes: odd }),
+  waitForConverged: (cluster, odd) => cluster.waitForConverged(odd),
+  transferLeadership: (cluster, odd) => cluster.transferLeadership(odd, odd),
+  inspect: (cluster, odd) => cluster.inspect(odd),
+  turns: (cluster, odd) => cluster.turns(odd),
+  crash: (cluster, odd) => cluster.crash('n1', odd),
+  disk: (cluster, odd) => cluster.disk('n1', odd),
+  partition: (cluster, odd) => cluster.partition(odd),
+  'partition, as a group': (cluster, odd) => cluster.partition({ kind: 'isolate', nodes: odd }),
+  isolate: (cluster, odd) => cluster.isolate('n1', odd),
+  link: (cluster, odd) => cluster.link(odd),
+  'link, as an option': (cluster, odd) => cluster.link({ delayMs: odd }),
+  'link, as an end': (cluster, odd) => cluster.link({ lossRate: 0, between: { from: odd } }),
+  rule: (cluster, odd) => cluster.rule(odd),
+  'rule, as an effect': (cluster, odd) => cluster.rule({ effect: odd }),
+  'rule, as a limit': (cluster, odd) => cluster.rule({ effect: { kind: 'hold' }, limit: odd }),
+  inject: (cluster, odd) => cluster.inject(odd),
+  heal: (cluster, odd) => cluster.heal(odd),
+  exportSnapshot: (cluster, odd) => cluster.exportSnapshot('/nowhere/at/all', odd),
+  on: (cluster, odd) => cluster.on('closed', odd),
+  once: (cluster, odd) => cluster.once('closed', odd),
+  connect: (_, odd) => connect(odd),
+  createCluster: async (_, odd) => (await createCluster({ autostart: false, size: odd })).close(),
+  Supervisor: async (_, odd) => new Supervisor(odd)[Symbol.asyncDispose](),
+  checkCalls: (_, odd) => checkCalls(registerModel, odd, odd),
+  checkHistory: (_, odd) => checkHistory(odd, odd),
+  historyPage: (_, odd) => historyPage(odd),
+};
+
+test.serial('whatever is handed in, an error of balsa has a code of balsa', async (t) => {
+  const cluster = await createCluster({ size: 1, requestTimeoutMs: 2_000 });
+  const wrong: string[] = [];
+  const pending: Promise<unknown>[] = [];
+
+  for (const [name, call] of Object.entries(calls)) {
+    for (const [position, odd] of oddValues.entries()) {
+      const outcome = (async () => call(cluster, odd as never))();
+      const judged = outcome.catch((error: { readonly code?: unknown }) => {
+        if (!String(error?.code).startsWith('RAFT_')) wrong.push(`${name}, ${position}: ${error}`);
+      });
+      pending.push(judged);
+    }
+  }
+  await cluster.close();
+  await Promise.all(pending);
+
+  t.deepEqual(wrong, []);
+});

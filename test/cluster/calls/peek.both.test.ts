@@ -1,0 +1,131 @@
+// Reads without messages. Threads are the subject: a reader looks into the memory of a node that
+// another thread changes, kills or leaves behind.
+import { once } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
+import { Worker } from 'node:worker_threads';
+import test from 'ava';
+import { isRaftError } from '../../../src/errors.js';
+import { type Cluster, createCluster } from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
+import type { Peeked, PeekerData } from '../fixtures/peeking-thread.js';
+
+const quick = {
+  electionTimeout: { minMs: 100, maxMs: 200 },
+  heartbeatMs: 30,
+  requestTimeoutMs: 60_000,
+};
+const tryGet = { code: 'RAFT_TRY_GET' };
+
+/** What a look at the key finds, or that it cannot be read now. */
+function glance(cluster: Cluster): unknown {
+  try {
+    return cluster.peek('count');
+  } catch (error) {
+    if (!isRaftError(error, 'RAFT_TRY_GET')) throw error;
+    return 'unreadable';
+  }
+}
+
+/** Each ends when another leader may have taken over. The last step takes the fault back. */
+const faults: Readonly<Record<string, (cluster: Cluster) => Promise<() => unknown>>> = {
+  'is killed': async (cluster) => {
+    await cluster.crash(await cluster.waitForLeader());
+    return () => undefined;
+  },
+  'is cut off': async (cluster) => {
+    const fault = cluster.isolate(await cluster.waitForLeader());
+    return () => fault.release();
+  },
+  'stands still': async (cluster) => {
+    const paused = await cluster.pause(await cluster.waitForLeader());
+    return () => cluster.resume(paused);
+  },
+  'is restarted with all others': async (cluster) => {
+    await cluster.restart('all');
+    return () => undefined;
+  },
+};
+
+for (const [what, hurt] of Object.entries(faults)) {
+  soak(`no thread reads an old value when the leader ${what}`, async (t) => {
+    await using cluster = await createCluster(quick);
+    const words = new Int32Array(new SharedArrayBuffer(8));
+    const workerData: PeekerData = { port: await cluster.port(), words };
+    const worker = new Worker(new URL('../fixtures/peeking-thread.js', import.meta.url), {
+      workerData,
+    });
+    t.teardown(() => worker.terminate());
+    t.deepEqual(await once(worker, 'message'), ['ready']);
+    let count = 0;
+    const countOn = async (): Promise<void> => {
+      for (let step = 0; step < 40; step += 1) {
+        count += 1;
+        await cluster.set('count', count);
+        Atomics.store(words, 0, count);
+        t.true([count, 'unreadable'].includes(glance(cluster) as number));
+        t.is(await cluster.get('count'), count);
+      }
+    };
+
+    await countOn();
+    for (let round = 0; round < 2; round += 1) {
+      const heal = await hurt(cluster);
+      await countOn();
+      await heal();
+      await countOn();
+    }
+
+    Atomics.store(words, 1, 1);
+    const [{ read, stale }] = (await once(worker, 'message')) as [Peeked];
+    t.deepEqual(stale, []);
+    t.true(read > count, `${read} reads`);
+  });
+}
+
+test.serial('without a leader peek says so at once, and get waits for the next one', async (t) => {
+  await using cluster = await createCluster({ ...quick, autostart: false });
+  t.throws(() => cluster.peek('count'), tryGet);
+  await cluster.restart('all');
+  await cluster.set('count', 1);
+  t.is(cluster.peek('count'), 1);
+
+  const resigned = cluster.once('leader-stepped-down');
+  const fault = cluster.isolate('all');
+  await resigned;
+
+  t.throws(() => cluster.peek('count'), tryGet);
+  const late = cluster.get('count');
+  fault.release();
+  t.is(await late, 1);
+});
+
+soak('what was on disk can be read without a message after a restart', async (t) => {
+  const dataDir = directoryOf(t);
+  {
+    await using cluster = await createCluster({ ...quick, dataDir });
+    await cluster.set('count', 7);
+  }
+  await using cluster = await createCluster({ ...quick, dataDir });
+
+  // The leader has answered this, so it may be read.
+  await cluster.getMany(['count']);
+
+  t.is(cluster.peek('count'), 7);
+});
+
+soak('a loop of reads lets the rest of its thread work', async (t) => {
+  await using cluster = await createCluster({ size: 1 });
+  for (const read of [
+    () => cluster.get('is done'),
+    async () => (await cluster.entry('is done'))?.value,
+    () => cluster.transaction((tx) => tx.get('is done')),
+  ]) {
+    await cluster.set('is done', false);
+    const written = setImmediate().then(() => cluster.set('is done', true));
+    while (!(await read()));
+    t.true(await read());
+    // A read may see the value before the write has its answer.
+    await written;
+  }
+});

@@ -1,0 +1,119 @@
+// Watches go on when a leader is lost, and end when the cluster closes. This needs real threads.
+import test from 'ava';
+import { type Cluster, connect, createCluster, type RevisionChanges } from '../../../src/index.js';
+
+const quick = {
+  electionTimeout: { minMs: 100, maxMs: 200 },
+  heartbeatMs: 30,
+  requestTimeoutMs: 60_000,
+};
+
+/** The values that a watch brings, up to and with `last`. */
+async function valuesOf(watch: AsyncIterable<RevisionChanges>, last: number): Promise<unknown[]> {
+  const values: unknown[] = [];
+  for await (const { changes } of watch) {
+    values.push(...changes.map(({ value }) => value));
+    if (values.at(-1) === last) break;
+  }
+  return values;
+}
+
+test.serial('a watch goes on without a gap or a repeat, whatever happens to leaders', async (t) => {
+  await using cluster = await createCluster(quick);
+  await using client = await connect(await cluster.port());
+  const faults: readonly ((cluster: Cluster) => Promise<unknown>)[] = [
+    async () => cluster.crash(await cluster.waitForLeader()),
+    async () => cluster.isolate(await cluster.waitForLeader()),
+    async () => cluster.heal(),
+    () => cluster.restart('all'),
+  ];
+  const last = 25 * faults.length;
+  const seen = Promise.all([cluster, client].map((store) => valuesOf(store.watch('n'), last)));
+
+  for (let n = 1; n <= last; n += 1) {
+    if (n % 25 === 5) await faults[Math.floor(n / 25)]?.(cluster);
+    await client.set('n', n);
+  }
+
+  const all = Array.from({ length: last }, (_, at) => at + 1);
+  t.deepEqual(await seen, [all, all]);
+});
+
+test.serial(
+  'a watch without changes outlives the history of the others, and a leader',
+  async (t) => {
+    await using cluster = await createCluster(quick);
+    const first = cluster.watch('quiet').next();
+    const values = valuesOf(cluster.watch('busy'), 100);
+
+    // Each time, both have an answer, because they have asked together.
+    for (let n = 1; n < 100; n += 1) await cluster.set('busy', new Uint8Array(100_000));
+    await cluster.set('busy', 100);
+    t.is((await values).length, 100);
+    for (let n = 1; n < 100; n += 1) await cluster.set('other', new Uint8Array(100_000));
+    await cluster.crash(await cluster.waitForLeader());
+    const { revision } = await cluster.set('quiet', 1);
+
+    t.is((await first).value.revision, revision);
+    const second = cluster.watch('quiet').next();
+    await cluster.compact((await cluster.set('other', 1)).revision);
+    await cluster.set('other', 2);
+    await cluster.restart('all');
+    await cluster.crash(await cluster.waitForLeader());
+    await cluster.set('quiet', 2);
+    t.is((await second).value.changes[0].value, 2);
+  },
+);
+
+test.serial('a cluster that closes in the middle of watches ends all of them', async (t) => {
+  const cluster = await createCluster({ ...quick, name: 'closing' });
+  const [client, handle] = [
+    await connect(await cluster.port()),
+    await connect({ name: 'closing' }),
+  ];
+  await cluster.set('n', 0);
+  const { revision: since } = await cluster.set('n', 1);
+  const watches = [cluster, client, handle].flatMap((store) => [
+    // One is in the middle of what it got, one waits, and one was never read.
+    store.watch('n', { since: since - 2 }),
+    store.watch('n'),
+    store.watch('n'),
+  ]);
+  const first = await Promise.all(watches.filter((_, at) => at % 3 === 0).map((one) => one.next()));
+  t.true(first.every(({ value }) => value.changes[0].value === 0));
+  const waiting = watches.filter((_, at) => at % 3 === 1).map((one) => one.next());
+  const ended = waiting.map((next) => t.throwsAsync(next, { code: 'RAFT_STOPPED' }));
+
+  await cluster.close();
+
+  await Promise.all(ended);
+  for (const watch of watches.filter((_, at) => at % 3 === 2)) {
+    await t.throwsAsync(watch.next(), { code: 'RAFT_STOPPED' });
+  }
+  for (const watch of watches) await watch.return?.();
+});
+
+test.serial('a watch at a node has a change only when that node has it', async (t) => {
+  await using cluster = await createCluster(quick);
+  await cluster.set('n', 0);
+  cluster.isolate('n3');
+  const atNode = valuesOf(cluster.watch('n', { node: 'n3' }), 1);
+  const atLeader = valuesOf(cluster.watch('n'), 2);
+
+  await cluster.set('n', 1);
+  await cluster.set('n', 2);
+
+  t.deepEqual(await Promise.race([atNode, atLeader]), [1, 2]);
+  cluster.heal();
+  t.deepEqual(await atNode, [1]);
+});
+
+test.serial('a watch at a node ends when that node dies', async (t) => {
+  await using cluster = await createCluster(quick);
+  const next = cluster.watch('n', { node: 'n3' }).next();
+  const ended = t.throwsAsync(next, { code: 'RAFT_NODE_DOWN' });
+
+  await cluster.crash('n3', { restart: false });
+
+  await ended;
+});

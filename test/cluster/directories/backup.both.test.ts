@@ -1,0 +1,294 @@
+/** Backups of a cluster that clients write to, and new clusters that begin with one. */
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readdirSync, readFileSync, watch, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import {
+  type Cluster,
+  type ClusterOptions,
+  connect,
+  createCluster,
+  type RaftError,
+} from '../../../src/index.js';
+import { markedName } from '../../../src/storage/directory/process-mark.js';
+import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
+
+const small = { entryBytesMax: 64 * 1024, logBytesMax: 2 ** 21, checkpointBytes: 128 * 1024 };
+
+async function fill(cluster: Cluster, name: string, keys = 200): Promise<void> {
+  const entries = Array.from({ length: keys }, (_, i) => [`${name}${i}`, `value ${i}`] as const);
+  await Promise.all(entries.map(([key, value]) => cluster.set(key, value)));
+}
+
+/** Counts up from 0 by cas until told to end; every step is acknowledged before the next. */
+async function countUp(cluster: Cluster, signal: AbortSignal): Promise<number> {
+  await using client = await connect(await cluster.port());
+  let count = 0;
+  while (!signal.aborted) {
+    const { succeeded } = await client.cas('counter', count, count + 1);
+    if (!succeeded) break;
+    count += 1;
+  }
+  return count;
+}
+
+for (const kind of ['memory', 'disk'] as const) {
+  const register = kind === 'memory' ? test.serial : soak;
+  register(
+    `in ${kind}, a cluster that serves is exported and restored into one of another size`,
+    async (t) => {
+      const directory = directoryOf(t);
+      const file = join(directory, 'backup');
+      const durability = (name: string) =>
+        kind === 'disk' ? { dataDir: join(directory, name) } : {};
+      let exported = 0;
+      {
+        await using cluster = await createCluster({ ...small, ...durability('one') });
+        await fill(cluster, 'k');
+        const writing = new AbortController();
+        await cluster.set('counter', 0);
+        const counted = countUp(cluster, writing.signal);
+        await cluster.waitForApplied(20);
+        const written = await cluster.set('acknowledged', 'before the export');
+
+        const { index, byteLength } = await cluster.exportSnapshot(file);
+
+        t.true(index >= written.index && byteLength > 200 * 20);
+        exported = index;
+        await cluster.set('k0', 'after the export');
+        writing.abort();
+        t.true((await counted) > 0);
+        t.deepEqual(
+          readdirSync(directory).filter((name) => name.includes('part')),
+          [],
+        );
+      }
+      const options = { ...small, ...durability('other') };
+      {
+        await using heir = await createCluster({ ...options, size: 5, restoreFrom: file });
+        t.deepEqual(await heir.getMany(['k0', 'k199', 'acknowledged']), [
+          'value 0',
+          'value 199',
+          'before the export',
+        ]);
+        const { index } = await heir.set('k0', 'of its own');
+        t.true(index > exported, 'the log goes on after the entry that the file ends with');
+        await heir.waitForApplied(index, { nodes: heir.nodes });
+        t.truthy((await heir.waitForConverged()).digest);
+      }
+      if (kind === 'memory') return;
+      await using again = await createCluster({ ...options, size: 5 });
+      t.deepEqual(await again.getMany(['k0', 'k199']), ['of its own', 'value 199']);
+    },
+  );
+}
+
+test.serial('an export has what was acknowledged before it, whoever leads now', async (t) => {
+  await using cluster = await createCluster(small);
+  const leader = await cluster.waitForLeader();
+  const next = cluster.nodes.find((id) => id !== leader) as string;
+  const written = await cluster.set('k', 'v');
+  await cluster.transferLeadership(next);
+
+  const { index } = await cluster.exportSnapshot(join(directoryOf(t), 'backup'));
+
+  t.true(index >= written.index, `${index} after ${written.index}`);
+});
+
+soak('writes in a restored cluster are not taken for those of older clients', async (t) => {
+  const file = join(directoryOf(t), 'backup');
+  {
+    await using cluster = await createCluster(small);
+    await fill(cluster, 'k');
+    await cluster.exportSnapshot(file);
+  }
+  await using heir = await createCluster({ ...small, restoreFrom: file });
+
+  // The first clients of both clusters number their writes alike.
+  await fill(heir, 'other');
+
+  t.deepEqual(await heir.getMany(['k199', 'other0', 'other199']), [
+    'value 199',
+    'value 0',
+    'value 199',
+  ]);
+});
+
+soak('a file that is damaged, foreign or newer founds nothing', async (t) => {
+  const directory = directoryOf(t);
+  const file = join(directory, 'backup');
+  {
+    await using cluster = await createCluster({ ...small, size: 1 });
+    await fill(cluster, 'k');
+    await cluster.set('far above the least limit', 'x'.repeat(20_000));
+    await cluster.exportSnapshot(file);
+  }
+  const sound = readFileSync(file);
+  const dataDir = join(directory, 'data');
+  const codeOf = async (bytes: Uint8Array, options: ClusterOptions = {}): Promise<string> => {
+    writeFileSync(file, bytes);
+    const error = await t.throwsAsync<RaftError>(
+      createCluster({ ...small, ...options, dataDir, restoreFrom: file }),
+    );
+    return error?.code ?? '';
+  };
+  const changed = (at: number): Buffer => {
+    const bytes = Buffer.from(sound);
+    bytes.writeUInt8(bytes.readUInt8(at) ^ 0x40, at);
+    return bytes;
+  };
+
+  t.is(await codeOf(changed(0)), 'RAFT_SNAPSHOT_FOREIGN');
+  t.is(await codeOf(Buffer.from('text')), 'RAFT_SNAPSHOT_FOREIGN');
+  t.is(await codeOf(changed(9)), 'RAFT_SNAPSHOT_NEWER');
+  for (const at of [16, 33, 41, 50, 60, 100, 1000, sound.length - 5]) {
+    t.is(await codeOf(changed(at)), 'RAFT_STORAGE_CORRUPT', `at ${at}`);
+  }
+  for (const length of [20, 47, 60, 1000, sound.length - 1]) {
+    t.is(await codeOf(sound.subarray(0, length)), 'RAFT_STORAGE_CORRUPT', `cut at ${length}`);
+  }
+  t.is(await codeOf(sound, { snapshotBytesMax: 4096 }), 'RAFT_INVALID_OPTION');
+  const missing = createCluster({ dataDir, restoreFrom: join(directory, 'missing') });
+  await t.throwsAsync(missing, {
+    code: 'RAFT_INVALID_OPTION',
+    message: /missing cannot be read: ENOENT/,
+  });
+
+  t.deepEqual(readdirSync(directory), ['backup']);
+});
+
+soak('nodes that have data are not given that of a backup', async (t) => {
+  const directory = directoryOf(t);
+  const [dataDir, restoreFrom] = [join(directory, 'data'), join(directory, 'backup')];
+  {
+    await using cluster = await createCluster({ nodes: ['n3'], dataDir });
+    await cluster.set('k', 'of the cluster');
+    await cluster.exportSnapshot(restoreFrom);
+  }
+
+  const refused = createCluster({ dataDir, restoreFrom });
+
+  await t.throwsAsync(refused, { code: 'RAFT_INVALID_OPTION', message: /n3 has data; expected/ });
+  t.deepEqual(readdirSync(dataDir), ['n3'], 'no other directory was made');
+  await using cluster = await createCluster({ nodes: ['n3'], dataDir });
+  t.is(await cluster.get('k'), 'of the cluster');
+});
+
+soak('an export that is aborted while it is written leaves no file', async (t) => {
+  const directory = directoryOf(t);
+  await using cluster = await createCluster({ size: 1 });
+  const value = 'v'.repeat(100);
+  for (let first = 0; first < 100_000; first += 1_000) {
+    await cluster.setMany(Array.from({ length: 1_000 }, (_, at) => [`k${first + at}`, value]));
+  }
+  const reason = new Error('no longer wanted');
+  const stop = new AbortController();
+  const watcher = watch(directory);
+  t.teardown(() => watcher.close());
+  const begun = once(watcher, 'change');
+
+  const exporting = cluster.exportSnapshot(join(directory, 'backup'), { signal: stop.signal });
+  await begun;
+  stop.abort(reason);
+
+  t.is(await t.throwsAsync(exporting), reason);
+  t.deepEqual(readdirSync(directory), []);
+  await cluster.exportSnapshot(join(directory, 'again'));
+  t.deepEqual(readdirSync(directory), ['again']);
+});
+
+soak('an export ends although the leader stands still, and leaves nothing', async (t) => {
+  t.timeout(120_000);
+  const directory = directoryOf(t);
+  const goOn = join(directoryOf(t), 'go-on');
+  const source = `
+    import { existsSync } from 'node:fs';
+    const word = new Int32Array(new SharedArrayBuffer(4));
+    export function createStateMachine() {
+      return {
+        apply() {},
+        query() {},
+        snapshot() {
+          while (!existsSync(${JSON.stringify(goOn)})) Atomics.wait(word, 0, 0, 10);
+          return new Uint8Array();
+        },
+        restore() {},
+      };
+    }`;
+  const stateMachine = new URL(`data:text/javascript,${encodeURIComponent(source)}`);
+  await using cluster = await createCluster({ size: 1, stateMachine });
+  const file = join(directory, 'backup');
+
+  const late = cluster.exportSnapshot(file, { timeoutMs: 2_000 });
+  await t.throwsAsync(late, { code: 'RAFT_TIMEOUT' });
+
+  writeFileSync(goOn, '');
+  // That it is to give up comes to the node by another way than what is submitted.
+  do await cluster.submit(1, { timeoutMs: 60_000 });
+  while (readdirSync(directory).length > 0);
+  await cluster.exportSnapshot(file);
+  t.deepEqual(readdirSync(directory), ['backup']);
+});
+
+soak('an export removes what killed ones left beside it, and nothing else', async (t) => {
+  const directory = directoryOf(t);
+  await using cluster = await createCluster({ ...small, size: 1 });
+  // The number of no process: beyond what a system gives.
+  const left = markedName('backup.part').replace(/~\d+~/, '~4194305~');
+  const [underWay, other] = [markedName('backup.part'), 'backup.part'];
+  for (const name of [left, underWay, other]) writeFileSync(join(directory, name), '');
+
+  await cluster.exportSnapshot(join(directory, 'backup'));
+
+  t.deepEqual(readdirSync(directory).sort(), ['backup', other, underWay].sort());
+});
+
+soak('an export that cannot be written fails alone: its node goes on', async (t) => {
+  const directory = directoryOf(t);
+  await using cluster = await createCluster(small);
+  await fill(cluster, 'k');
+
+  const nowhere = cluster.exportSnapshot(join(directory, 'missing', 'backup'));
+
+  await t.throwsAsync(nowhere, { code: 'RAFT_STORAGE_FAILED' });
+  t.deepEqual(readdirSync(directory), []);
+  await t.throwsAsync(cluster.exportSnapshot('x', { timeoutMs: 0 }), {
+    code: 'RAFT_INVALID_OPTION',
+  });
+  await t.throwsAsync(cluster.exportSnapshot(''), { code: 'RAFT_INVALID_OPTION' });
+  await t.throwsAsync(cluster.exportSnapshot(undefined as never), { code: 'RAFT_INVALID_OPTION' });
+  await cluster.exportSnapshot(join(directory, 'backup'));
+  t.true(existsSync(join(directory, 'backup')));
+});
+
+soak('an export works when no node can write a snapshot of its own', async (t) => {
+  const restoreFrom = join(directoryOf(t), 'backup');
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ dataDir });
+  await cluster.set('k', 1);
+  // As on a full disk, the open log still works, but a new snapshot file fails.
+  for (const id of cluster.nodes) mkdirSync(join(dataDir, id, 'unfinished.snapshot-part'));
+
+  await cluster.exportSnapshot(restoreFrom, { timeoutMs: 30_000 });
+
+  for (const { state } of cluster.status().nodes) t.is(state, 'running');
+  await using restored = await createCluster({ restoreFrom, size: 1 });
+  t.is(await restored.get('k'), 1);
+});
+
+soak('a custom state machine is backed up and restored, with its results', async (t) => {
+  const file = join(directoryOf(t), 'backup');
+  const stateMachine = new URL('../fixtures/ledger-machine.js', import.meta.url);
+  const add = { kind: 'add', by: 1 } as const;
+  {
+    await using cluster = await createCluster({ stateMachine });
+    await cluster.submit(add);
+    await cluster.submit(add);
+    await cluster.exportSnapshot(file);
+  }
+  await using cluster = await createCluster({ stateMachine, restoreFrom: file });
+
+  t.like((await cluster.submit(add)).result, { total: 3 });
+  await t.throwsAsync(createCluster({ restoreFrom: file }), { code: 'RAFT_WRONG_MACHINE' });
+});

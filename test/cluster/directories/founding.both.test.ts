@@ -1,0 +1,252 @@
+/**
+ * The power fails while directories are founded or rebuilt: at every write, in three ways.
+ * Afterwards the node knows everything that it must know, or it does not start.
+ */
+import { readdirSync } from 'node:fs';
+import test from 'ava';
+import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
+import type { RaftError } from '../../../src/errors.js';
+import { SimulatedDisk, type Survival } from '../../../src/lab/sim/disk/simulated-disk.js';
+import { Prng } from '../../../src/prng.js';
+import type { Identity } from '../../../src/storage/descriptions.js';
+import { readIdentity, writeIdentity } from '../../../src/storage/directory/identity.js';
+import { rebuildFrom } from '../../../src/storage/directory/rebuild.js';
+import { restoreDirectories } from '../../../src/storage/directory/restore.js';
+import { FaultyFileSystem } from '../../../src/storage/file-system/faulty.js';
+import type { FileSystem, OpenFile } from '../../../src/storage/file-system/file-system.js';
+import { openFileStorage } from '../../../src/storage/index.js';
+import { BackupReader, BackupWriter } from '../../../src/storage/snapshot/backup-file.js';
+import { loadSnapshot, saveSnapshot } from '../../../src/storage/storage.js';
+import { directoryOf } from '../../directory.js';
+import { sized, soak, times } from '../../soak.js';
+import { onDisk } from '../../storage/fixtures/simulated-disks.js';
+import { makeEntry } from '../../storage/model.js';
+
+const directories = { n1: '/d/n1', n2: '/d/n2', n3: '/d/n3' };
+const survivals: readonly Survival[] = ['none', 'all', 'some'];
+
+function openAll(disk: FileSystem): NodeDirectories {
+  const found = new NodeDirectories({ directories, newClusterId: 'abc', storage: onDisk(disk) });
+  for (const _ of found.admitAll(disk));
+  return found;
+}
+
+/** Every state of the disk while `action` runs, as a loss of power leaves it. */
+function* cutsDuring(disk: SimulatedDisk, action: () => void): Generator<SimulatedDisk> {
+  const states: SimulatedDisk[] = [disk.clone()];
+  disk.onChange = () => states.push(disk.clone());
+  action();
+  disk.onChange = () => {};
+  for (const [seed, cut] of states.entries()) {
+    for (const survival of survivals) {
+      const left = cut.clone();
+      left.losePower(survival, new Prng(seed));
+      yield left;
+    }
+  }
+}
+
+function refusalsIn(disk: SimulatedDisk): (string | undefined)[] {
+  const found = openAll(disk);
+  return Object.keys(directories).map((node) => found.of(node)?.refusal?.code);
+}
+
+test('power lost at any write of a founding: the next start finishes it', (t) => {
+  let cuts = 0;
+  const disk = new SimulatedDisk();
+
+  for (const left of cutsDuring(disk, () => openAll(disk))) {
+    t.deepEqual(refusalsIn(left), [undefined, undefined, undefined]);
+    cuts += 1;
+  }
+
+  t.true(cuts > 150, `${cuts} cuts`);
+});
+
+/** A disk that knows how many of its files are open. */
+class CountingDisk extends SimulatedDisk {
+  readonly opened = new Set<OpenFile>();
+
+  override open(path: string, mode: 'existing' | 'create'): OpenFile {
+    const file = { ...super.open(path, mode), [Symbol.dispose]: () => this.opened.delete(file) };
+    this.opened.add(file);
+    return file;
+  }
+}
+
+sized('a start that fails has a code and leaves no file open, whatever the disk refuses', (t) => {
+  const codes = new Map<string, number>();
+  for (let seed = 0; seed < times(40, 400); seed += 1) {
+    const disk = new CountingDisk();
+    const faulty = new FaultyFileSystem(disk, () => {});
+    if (seed % 2 === 1) openAll(disk);
+    faulty.faults = { seed, errorChance: 0.03 };
+    let code = 'opened';
+    try {
+      openAll(faulty);
+    } catch (error) {
+      code = String((error as { code: string }).code);
+    }
+    codes.set(code, (codes.get(code) ?? 0) + 1);
+    t.is(disk.opened.size, 0, `seed ${seed}: ${code}`);
+  }
+
+  t.deepEqual([...codes.keys()].sort(), ['RAFT_STORAGE_FAILED', 'opened']);
+});
+
+test('the directory of another cluster is refused for its node alone', (t) => {
+  const disk = new SimulatedDisk();
+  openAll(disk);
+  const identity = readIdentity(disk, '/d/n2') as Identity;
+
+  writeIdentity(disk, '/d/n2', { ...identity, clusterId: 'xyz', nodes: ['n1', 'n2'] });
+
+  t.deepEqual(refusalsIn(disk), [undefined, 'RAFT_STORAGE_CORRUPT', undefined]);
+});
+
+const backupName = { index: 90, term: 7 };
+
+/** A backup of 1,000 bytes on a disk of its own. */
+function backupOf(fill: number): BackupReader {
+  const disk = new SimulatedDisk();
+  disk.makeDirectory('/b');
+  const paths = { path: '/b/backup', partPath: '/b/part' };
+  const writer = new BackupWriter(disk, paths, backupName, { machines: {} });
+  writer.write(new Uint8Array(1_000).fill(fill));
+  writer.finish();
+  return new BackupReader(disk, paths.path);
+}
+
+function restoreAll(disk: FileSystem, fill: number): void {
+  const cluster = { directories, clusterId: `restored ${fill}` };
+  for (const _ of restoreDirectories(backupOf(fill), cluster, onDisk(disk)));
+}
+
+/** What the nodes begin with: the byte that their snapshots are full of, 0 without a snapshot. */
+function beginningOf(disk: SimulatedDisk): string {
+  const found = openAll(disk);
+  const beginnings = Object.keys(directories).map((node) => {
+    const { directory = '', directoryId = 0, refusal } = found.of(node) ?? {};
+    if (refusal !== undefined) return refusal.code;
+    const options = { ...onDisk(disk), directory, directoryId, mustExist: true };
+    const storage = openFileStorage(options);
+    const { hardState, lastIndex } = storage.log;
+    return `${loadSnapshot(storage)?.bytes.at(-1) ?? 0}, ${lastIndex}, ${hardState.currentTerm}`;
+  });
+  return [...new Set(beginnings)].join(' and ');
+}
+
+soak(
+  'power lost at any write of a restore: all nodes have the state, or no cluster begins',
+  (t) => {
+    const disk = new SimulatedDisk();
+    const outcomes = new Set<string>();
+
+    for (const left of cutsDuring(disk, () => restoreAll(disk, 5))) {
+      let outcome: string;
+      try {
+        outcome = beginningOf(left.clone());
+      } catch (error) {
+        outcome = (error as RaftError).code;
+      }
+      outcomes.add(outcome);
+      // The same command is given again, with a newer file.
+      if (outcome !== '5, 90, 7') restoreAll(left, 6);
+      t.is(beginningOf(left), outcome === '5, 90, 7' ? outcome : '6, 90, 7');
+    }
+
+    t.deepEqual([...outcomes].sort(), ['0, 0, 0', '5, 90, 7', 'RAFT_INVALID_OPTION']);
+  },
+);
+
+sized('a restore that fails has a code and leaves no file open, whatever the disk refuses', (t) => {
+  const outcomes = new Set<string>();
+  for (let seed = 0; seed < times(40, 400); seed += 1) {
+    const disk = new CountingDisk();
+    const faulty = new FaultyFileSystem(disk, () => {});
+    faulty.faults = { seed, errorChance: 0.01 };
+    let outcome = 'restored';
+    try {
+      restoreAll(faulty, 5);
+    } catch (error) {
+      outcome = String((error as RaftError).code);
+    }
+    outcomes.add(outcome);
+    t.is(disk.opened.size, 0, `seed ${seed}: ${outcome}`);
+  }
+
+  t.deepEqual([...outcomes].sort(), ['RAFT_STORAGE_FAILED', 'restored']);
+});
+
+/** A cluster that ran: n1 and n3 have all that is committed, n2 is to be rebuilt. */
+function ranCluster(): SimulatedDisk {
+  const disk = new SimulatedDisk();
+  const found = openAll(disk);
+  for (const node of ['n1', 'n2', 'n3'] as const) {
+    const { directory, directoryId } = found.of(node) ?? { directory: '', directoryId: 0 };
+    const storage = openFileStorage({ ...onDisk(disk), directory, directoryId });
+    storage.saveHardState({ currentTerm: node === 'n2' ? 4 : 3, votedFor: 'n1' });
+    for (let index = 1; index <= 60; index += 1) storage.append([makeEntry(index, 3, 64)]);
+    saveSnapshot(storage, { index: 40, term: 3, bytes: new Uint8Array(100).fill(7) });
+    storage.sync(() => {});
+    storage.close();
+  }
+  return disk;
+}
+
+for (const [what, spoil] of [
+  ['lost', (disk: SimulatedDisk) => removeAll(disk, '/d/n2')],
+  ['damaged', (disk: SimulatedDisk) => disk.damage('/d/n2/0000000001.wal', 400, 1)],
+] as const) {
+  soak(
+    `power lost at any write while a ${what} node is rebuilt: it serves whole or not at all`,
+    (t) => {
+      const disk = ranCluster();
+      spoil(disk);
+      const outcomes = new Set<string>();
+      const rebuild = (on: SimulatedDisk): unknown =>
+        rebuildFrom('/d/n2', ['/d/n1', '/d/n3'], onDisk(on));
+
+      for (const left of cutsDuring(disk, () => rebuild(disk))) {
+        const state = stateOfSecond(left);
+        outcomes.add(state);
+        if (state !== 'whole') rebuild(left);
+        t.is(stateOfSecond(left), 'whole', state);
+      }
+
+      const refusal = what === 'lost' ? [] : ['RAFT_STORAGE_CORRUPT'];
+      t.deepEqual([...outcomes].sort(), ['RAFT_STORAGE_LOST', ...refusal, 'whole'].sort());
+    },
+  );
+}
+
+function removeAll(disk: SimulatedDisk, directory: string): void {
+  for (const name of disk.list(directory)) disk.remove(`${directory}/${name}`);
+  disk.syncDirectory(directory);
+}
+
+/** What a cluster that starts says of n2: `whole`, or why it does not serve. */
+function stateOfSecond(disk: SimulatedDisk): string {
+  const found = openAll(disk);
+  const { directory = '', directoryId = 0, refusal } = found.of('n2') ?? {};
+  if (refusal !== undefined) return refusal.code;
+  try {
+    const options = { ...onDisk(disk), directory, directoryId, mustExist: true };
+    const { hardState, lastIndex, snapshotIndex } = openFileStorage(options).log;
+    // Its own vote in term 4 is forgotten: a term that nobody has voted in comes after all others.
+    const isWhole = lastIndex === 60 && snapshotIndex === 40 && hardState.currentTerm === 4;
+    return isWhole ? 'whole' : `entries to ${lastIndex}, term ${hardState.currentTerm}`;
+  } catch (error) {
+    return (error as { code: string }).code;
+  }
+}
+
+test('a close during a retry leaves the directory unlocked', async (t) => {
+  const n1 = directoryOf(t);
+  const found = new NodeDirectories({ directories: { n1 }, newClusterId: 'abc' });
+  await found.open();
+
+  await Promise.all([found.retry('n1'), found.close()]);
+
+  t.notRegex(readdirSync(n1).join(), /holder/);
+});

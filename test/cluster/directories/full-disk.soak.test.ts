@@ -1,0 +1,122 @@
+/** A full disk refuses new data, ends no node, and gets its room back from deletes. */
+import { readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { type Cluster, createCluster, type RaftError } from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+
+const mebi = 2 ** 20;
+const value = new Uint8Array(100_000);
+const full = { code: 'RAFT_OVERLOADED' };
+const patient = { requestTimeoutMs: 60_000, syncPolicy: 'none' } as const;
+
+function bytesIn(directory: string): number {
+  const sizeOf = (name: string): number =>
+    statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0;
+  return readdirSync(directory).reduce((sum, name) => sum + sizeOf(name), 0);
+}
+
+/** Resolves to the number of keys that were written, and to the refusal. */
+async function fill(cluster: Cluster): Promise<[count: number, error: RaftError]> {
+  for (let count = 0; count < 2_000; count += 1) {
+    try {
+      await cluster.set(`file/${count}`, value);
+    } catch (error) {
+      return [count, error as RaftError];
+    }
+  }
+  throw new Error('nothing was refused');
+}
+
+test.serial('a store with one key takes 2 MiB for each node', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ dataDir, threads: 0 });
+
+  await cluster.set('key', 1);
+
+  t.true(bytesIn(join(dataDir, 'n1')) < 2.1 * mebi);
+});
+
+// A node on a thread of its own waits for its disk, and the others have a queue.
+for (const threads of [0, 1]) {
+  test.serial(
+    `a store fills its disk, is emptied, and goes on (threads: ${threads})`,
+    async (t) => {
+      const dataDir = directoryOf(t);
+      await using cluster = await createCluster({ ...patient, dataDir, size: 1, threads });
+      await cluster.disk('n1', { freeBytes: 24 * mebi });
+
+      const [count, error] = await fill(cluster);
+      t.like(error, { ...full, details: { outcome: 'rejected', resource: 'disk' } });
+      t.true(count > 70, `${count} keys`);
+      t.is(await cluster.count({}), count);
+
+      await cluster.delete({ prefix: 'file/' });
+      for (let at = 0; at < 300; at += 1) await cluster.set('again', value);
+      t.is((await cluster.metrics()).restarts, 0);
+    },
+  );
+}
+
+test.serial('a disk that others have filled serves deletes, and gets room back', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ ...patient, dataDir, threads: 0 });
+  for (let at = 0; at < 100; at += 1) await cluster.set(`file/${at}`, value);
+  await cluster.set('order', 'paid');
+  const before = bytesIn(join(dataDir, 'n1'));
+
+  await cluster.disk(cluster.nodes, { freeBytes: 0 });
+  const [, error] = await fill(cluster);
+  const together = await Promise.allSettled([cluster.set('new', value), cluster.delete('file/0')]);
+  await t.throwsAsync(cluster.setMany([['new', 1]]), full);
+  await cluster.delete({ prefix: 'file/' });
+  await cluster.set('again', value);
+
+  t.like(error, full);
+  t.like(together, [{ reason: full }, { status: 'fulfilled' }]);
+  t.deepEqual(await cluster.getMany(['order', 'new', 'file/1']), ['paid', undefined, undefined]);
+  await cluster.waitForConverged();
+  await cluster.close();
+  t.true(bytesIn(join(dataDir, 'n1')) < before / 2);
+});
+
+test.serial('refused writes take no room, however many come', async (t) => {
+  await using cluster = await createCluster({ ...patient, dataDir: directoryOf(t), threads: 0 });
+  await cluster.disk(cluster.nodes, { freeBytes: 0 });
+  await fill(cluster);
+  const { lastApplied } = await cluster.waitForConverged();
+
+  for (let at = 0; at < 100; at += 1) await t.throwsAsync(cluster.set('new', value), full);
+
+  t.like(await cluster.waitForConverged(), { lastApplied });
+});
+
+test.serial('writes go on by themselves when the disk has room again', async (t) => {
+  const options = { ...patient, dataDir: directoryOf(t), size: 1, threads: 0 };
+  await using cluster = await createCluster(options);
+  const warned = cluster.once('store-nearly-full');
+  await cluster.disk('n1', { freeBytes: 0 });
+  await fill(cluster);
+
+  await cluster.disk('n1', {});
+  while (cluster.status().nodes.some(({ usedRatio }) => usedRatio >= 1)) {
+    await cluster.inspect('n1');
+  }
+
+  t.like(await warned, { nodeId: 'n1', resource: 'disk' });
+  await t.notThrowsAsync(cluster.set('new', value));
+});
+
+test.serial('a leader whose disk alone is full hands over, and catches up later', async (t) => {
+  await using cluster = await createCluster({ ...patient, dataDir: directoryOf(t), threads: 0 });
+  const leader = await cluster.waitForLeader();
+  await cluster.set('before', 1);
+
+  await cluster.disk(leader, { freeBytes: 0 });
+  for (let at = 0; at < 100; at += 1) await cluster.set(`file/${at}`, value);
+  t.not(cluster.leaderId, leader);
+
+  await cluster.disk(leader, {});
+  t.like(await cluster.waitForConverged({ timeoutMs: 60_000 }), { keys: 101 });
+  t.true(cluster.status().nodes.every(({ state }) => state === 'running'));
+});

@@ -1,0 +1,141 @@
+/** A start that is refused leaves every directory and every byte as it was. */
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import test, { type ExecutionContext } from 'ava';
+import { type ClusterOptions, createCluster } from '../../../src/index.js';
+import { balsaHere } from '../../cli/in-process.js';
+import { directoryOf } from '../../directory.js';
+import { bytesIn, listMachine, unpack } from '../../releases/fixtures/stored.js';
+
+const missing = new URL('../no-such-module.js', import.meta.url);
+
+function diskOf(folder: string): unknown {
+  const bytes = [...bytesIn(folder)].map(([name, content]) => [name, content.toString('base64')]);
+  return JSON.stringify([readdirSync(folder, { recursive: true }).sort(), bytes]);
+}
+
+function machineWith(t: ExecutionContext, members: string): URL {
+  const file = join(directoryOf(t), 'machine.mjs');
+  const methods = 'apply() {}, query() {}, snapshot: () => new Uint8Array(1), restore() {}';
+  writeFileSync(file, `export const createStateMachine = () => ({ ${methods}, ${members} });`);
+  return pathToFileURL(file);
+}
+
+async function isRefused(
+  t: ExecutionContext,
+  folder: string,
+  options: ClusterOptions,
+  code: string,
+): Promise<string> {
+  const before = diskOf(folder);
+  const given = { dataDir: join(folder, 'data'), threads: 0, ...options };
+  const { message } = await t.throwsAsync(createCluster(given), { code });
+  t.true(diskOf(folder) === before, `the disk is as before: ${message}`);
+  return message;
+}
+
+async function closedCluster(t: ExecutionContext, options: ClusterOptions = {}): Promise<string> {
+  const folder = directoryOf(t);
+  await using cluster = await createCluster({ dataDir: join(folder, 'data'), ...options });
+  await cluster.set('a', 1);
+  await cluster.exportSnapshot(join(folder, 'export.balsa'));
+  return folder;
+}
+
+test.serial('another size or codec is refused, with the way to another size', async (t) => {
+  const folder = await closedCluster(t);
+
+  const message = await isRefused(t, folder, { size: 5 }, 'RAFT_INVALID_OPTION');
+  await isRefused(t, folder, { codec: 'json' }, 'RAFT_INVALID_OPTION');
+
+  t.regex(message, /balsa snapshot export.*balsa snapshot import --nodes 5/);
+});
+
+test.serial('a directory knows its nodes', async (t) => {
+  for (const nodes of [['n1'], ['n1', 'n2', 'n3', 'n4', 'n5'], ['b', 'a']]) {
+    const dataDir = join(await closedCluster(t, { nodes, threads: 0 }), 'data');
+
+    await using cluster = await createCluster({ dataDir, threads: 0 });
+
+    t.deepEqual([cluster.nodes, await cluster.get('a')], [nodes, 1]);
+  }
+});
+
+test.serial('a lost node is a warning, and a lost majority makes no directories', async (t) => {
+  const folder = await closedCluster(t);
+  const dataDir = join(folder, 'data');
+  rmSync(join(dataDir, 'n1'), { recursive: true });
+  const warning = new Promise<Error>((resolve) => process.once('warning', resolve));
+  await (await createCluster({ dataDir })).close();
+  t.regex((await warning).message, /runs without n1: .* log rebuild/);
+
+  for (const id of ['n1', 'n3']) rmSync(join(dataDir, id), { recursive: true });
+
+  await isRefused(t, folder, {}, 'RAFT_STORAGE_LOST');
+});
+
+test.serial('a cluster that is in use is refused, and goes on', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ dataDir });
+
+  await t.throwsAsync(createCluster({ dataDir }), { code: 'RAFT_STORAGE_LOCKED' });
+
+  await t.notThrowsAsync(cluster.set('a', 1));
+  t.is((await balsaHere(['log', 'verify', dataDir])).exitCode, 0);
+});
+
+test.serial('a new or restored cluster whose modules do not fit is taken back', async (t) => {
+  const restoreFrom = join(await closedCluster(t, { stateMachine: listMachine }), 'export.balsa');
+  const folder = directoryOf(t);
+  const stateMachine = machineWith(t, "name: 'other'");
+
+  await isRefused(t, folder, { stateMachine: missing }, 'RAFT_MACHINE_FAILED');
+  await isRefused(t, folder, { worker: missing, threads: 3 }, 'RAFT_WORKER_FAILED');
+  await isRefused(t, folder, { restoreFrom, stateMachine }, 'RAFT_WRONG_MACHINE');
+});
+
+test.serial('a machine that cannot restore the state does not claim the directory', async (t) => {
+  const own = { stateMachine: machineWith(t, ''), threads: 0 };
+  const restoreFrom = join(await closedCluster(t, own), 'export.balsa');
+  const dataDir = join(await closedCluster(t, { ...own, restoreFrom }), 'data');
+  const stateMachine = machineWith(t, "name: 'other', restore() { throw new Error('not mine'); }");
+
+  await t.throwsAsync(createCluster({ dataDir, stateMachine }), { code: 'RAFT_MACHINE_FAILED' });
+
+  await t.notThrowsAsync(async () => (await createCluster({ dataDir, ...own })).close());
+});
+
+test.serial('data of an earlier release is not upgraded for modules that do not fit', async (t) => {
+  const { folder, dataDir } = unpack(t, '015d181-machine');
+  const other = machineWith(t, "name: 'other'");
+  const broken = machineWith(t, "name: 'list 1', restore() { throw new Error('not mine'); }");
+  const own = { stateMachine: listMachine };
+
+  const message = await isRefused(t, folder, { stateMachine: other }, 'RAFT_WRONG_MACHINE');
+  await isRefused(t, folder, {}, 'RAFT_WRONG_MACHINE');
+  await isRefused(t, folder, { stateMachine: broken }, 'RAFT_MACHINE_FAILED');
+  await isRefused(t, folder, { ...own, machines: { more: missing } }, 'RAFT_MACHINE_FAILED');
+  await isRefused(t, folder, { ...own, worker: missing, threads: 1 }, 'RAFT_WORKER_FAILED');
+
+  t.true(message.startsWith(dataDir), message);
+});
+
+for (const name of ['015d181-closed', '8a61e6b-json']) {
+  test.serial(`balsa migrate leaves ${name} as it is, unless it is the target`, async (t) => {
+    const { folder, dataDir } = unpack(t, name);
+    const copy = join(directoryOf(t), 'copy');
+    const before = diskOf(folder);
+    const migrate = async (from: string, to: string, ...flags: string[]): Promise<unknown> =>
+      (await balsaHere(['migrate', '--from', from, '--to', to, ...flags])).exitCode;
+
+    t.is(await migrate(dataDir, copy, '--dry-run'), 0);
+    t.is(await migrate(dataDir, copy), 0);
+    const copied = diskOf(copy);
+    t.is(await migrate(copy, dataDir, '--dry-run', '--replace'), 0);
+    t.true(diskOf(copy) === copied);
+    t.is(await migrate(copy, dataDir), 2);
+
+    t.true(diskOf(folder) === before);
+  });
+}

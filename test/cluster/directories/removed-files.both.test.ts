@@ -1,0 +1,121 @@
+/** Somebody removes files of a running cluster. Only real files can lose their name. */
+import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import {
+  type Cluster,
+  type ClusterOptions,
+  createCluster,
+  type RaftError,
+} from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
+
+async function start(
+  t: ExecutionContext,
+  options: ClusterOptions,
+): Promise<{ cluster: Cluster; dataDir: string; failed: string[] }> {
+  const dataDir = join(directoryOf(t), 'data');
+  const cluster = await createCluster({ dataDir, ...options });
+  t.teardown(() => cluster.close());
+  const failed: string[] = [];
+  cluster.on('storage-failed', ({ nodeId, code }) => failed.push(`${nodeId} ${code}`));
+  await cluster.set('before', 1);
+  return { cluster, dataDir, failed };
+}
+
+/** Writes until a write fails. The time limit of the test ends a cluster that never notices. */
+async function firstFailure(cluster: Cluster): Promise<RaftError> {
+  for (;;) {
+    const error = await cluster.set('after', 1, { timeoutMs: 1_000 }).catch((found) => found);
+    if (error instanceof Error) return error as RaftError;
+  }
+}
+
+function removeAll(dataDir: string, end: string): void {
+  for (const name of readdirSync(dataDir, { recursive: true }) as string[]) {
+    if (name.endsWith(end)) rmSync(join(dataDir, name));
+  }
+}
+
+const removals: readonly (readonly [string, (dataDir: string) => void, ClusterOptions])[] = [
+  ['is removed', (dataDir) => rmSync(dataDir, { recursive: true }), {}],
+  [
+    'is renamed',
+    (dataDir) => renameSync(dataDir, `${dataDir}-old`),
+    { threads: 0, syncPolicy: 'none' },
+  ],
+  [
+    'is replaced by a copy',
+    (dataDir) => {
+      renameSync(dataDir, `${dataDir}-old`);
+      const filter = (path: string): boolean => !path.includes('holder');
+      cpSync(`${dataDir}-old`, dataDir, { recursive: true, filter });
+    },
+    { threads: 1, syncPolicy: 'interval' },
+  ],
+  ['loses its logs', (dataDir) => removeAll(dataDir, '.wal'), { syncPolicy: 'none' }],
+  ['loses its identities', (dataDir) => removeAll(dataDir, '.json'), { threads: 1 }],
+];
+
+for (const [what, remove, options] of removals) {
+  soak(`a cluster whose dataDir ${what} stops, and says so`, async (t) => {
+    const { cluster, dataDir, failed } = await start(t, options);
+
+    remove(dataDir);
+    await firstFailure(cluster);
+    await cluster.close();
+
+    t.deepEqual(
+      failed.sort(),
+      ['n1', 'n2', 'n3'].map((id) => `${id} RAFT_STORAGE_LOST`),
+    );
+  });
+}
+
+test.serial('a node whose snapshot is removed stops', async (t) => {
+  const sizes = { size: 1, entryBytesMax: 4096, checkpointBytes: 4096 };
+  const { cluster, dataDir, failed } = await start(t, sizes);
+  while (!readdirSync(join(dataDir, 'n1')).some((name) => name.endsWith('.snapshot'))) {
+    await cluster.set('filler', 'x'.repeat(500));
+  }
+
+  removeAll(dataDir, '.snapshot');
+  await firstFailure(cluster);
+  await cluster.close();
+
+  t.deepEqual(failed, ['n1 RAFT_STORAGE_LOST']);
+});
+
+soak('a node whose directory is removed stops, and the others go on', async (t) => {
+  const { cluster, dataDir, failed } = await start(t, {});
+  const leader = await cluster.waitForLeader();
+
+  rmSync(join(dataDir, leader), { recursive: true });
+  while (failed.length === 0) await cluster.increment('count', 1);
+  await cluster.set('after', 2);
+
+  t.deepEqual(failed, [`${leader} RAFT_STORAGE_LOST`]);
+});
+
+for (const threads of [3, 1, 0]) {
+  soak(`a removal just before close is reported, on ${threads} threads`, async (t) => {
+    const { cluster, dataDir, failed } = await start(t, { threads });
+
+    rmSync(dataDir, { recursive: true });
+    await cluster.close();
+
+    t.is(failed.length, 3);
+  });
+
+  soak(`the first write after quiescence ends as unknown, on ${threads} threads`, async (t) => {
+    const { cluster, dataDir } = await start(t, { threads });
+    // A cluster has no event for its quiescence, which begins after an election timeout.
+    await new Promise((resolve) => setTimeout(resolve, 400));
+
+    renameSync(dataDir, `${dataDir}-old`);
+    const error = await t.throwsAsync<RaftError>(cluster.set('after', 1));
+
+    t.is(error.details['outcome'], 'unknown');
+  });
+}

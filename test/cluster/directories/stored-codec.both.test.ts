@@ -1,0 +1,68 @@
+/** A directory and an export record the codec of their values. */
+import { join } from 'node:path';
+import test from 'ava';
+import { type ClusterOptions, createCluster } from '../../../src/index.js';
+import { balsaHere } from '../../cli/in-process.js';
+import { directoryOf } from '../../directory.js';
+import { bytesIn, unpack } from '../../releases/fixtures/stored.js';
+import { soak } from '../../soak.js';
+
+const refusal = { code: 'RAFT_INVALID_OPTION', message: /have the codec 'json'/ };
+const late = { is: true };
+
+async function lateIn(options: ClusterOptions): Promise<unknown> {
+  await using cluster = await createCluster({ threads: 0, ...options });
+  return await cluster.get('late');
+}
+
+async function writeJson(folder: string): Promise<{ dataDir: string; restoreFrom: string }> {
+  const paths = { dataDir: join(folder, 'data'), restoreFrom: join(folder, 'export.balsa') };
+  await using cluster = await createCluster({ dataDir: paths.dataDir, size: 1, codec: 'json' });
+  await cluster.set('late', late);
+  await cluster.exportSnapshot(paths.restoreFrom);
+  return paths;
+}
+
+test.serial('the recorded codec is the default, and another one changes nothing', async (t) => {
+  const folder = directoryOf(t);
+  const { dataDir, restoreFrom } = await writeJson(folder);
+  const restored = join(folder, 'restored');
+  const before = bytesIn(folder);
+
+  for (const codec of ['balsa', 'bytes'] as const) {
+    await t.throwsAsync(createCluster({ dataDir, size: 1, codec }), refusal);
+    await t.throwsAsync(createCluster({ dataDir: restored, restoreFrom, codec }), refusal);
+  }
+
+  t.true([...bytesIn(folder)].every(([file, bytes]) => before.get(file)?.equals(bytes)));
+  for (const options of [{ dataDir }, { restoreFrom }, { dataDir: restored, restoreFrom }]) {
+    t.deepEqual(await lateIn({ size: 1, ...options }), late);
+  }
+  t.deepEqual(await lateIn({ size: 1, dataDir: restored }), late);
+});
+
+soak('the commands that copy values pass the codec on', async (t) => {
+  const folder = directoryOf(t);
+  const { dataDir } = await writeJson(folder);
+  const [file = '', imported = '', copy = ''] = ['a', 'b', 'c'].map((name) => join(folder, name));
+
+  await balsaHere(['snapshot', 'export', file, '--data-dir', dataDir]);
+  await balsaHere(['snapshot', 'import', file, '--data-dir', imported]);
+  await balsaHere(['migrate', '--from', imported, '--to', copy]);
+
+  t.deepEqual(await lateIn({ dataDir: copy }), late);
+});
+
+soak('data of format 2 gets only a codec that is stated and fits its values', async (t) => {
+  const { folder, dataDir } = unpack(t, '8a61e6b-json');
+
+  await t.throwsAsync(lateIn({ dataDir }));
+  await t.throwsAsync(lateIn({ dataDir, codec: 'balsa' }));
+  t.deepEqual(await lateIn({ dataDir, codec: 'bytes' }), new TextEncoder().encode('{"is":true}'));
+  await balsaHere(['migrate', '--from', dataDir, '--to', join(folder, 'copy')]);
+
+  t.deepEqual(await lateIn({ dataDir: join(folder, 'copy'), codec: 'json' }), late);
+  t.deepEqual(await lateIn({ dataDir, codec: 'json' }), late);
+  t.deepEqual(await lateIn({ dataDir }), late);
+  await t.throwsAsync(lateIn({ dataDir, codec: 'balsa' }), refusal);
+});

@@ -1,0 +1,131 @@
+import test from 'ava';
+import type { Assembly } from '../../../src/cluster/assembly.js';
+import { connect, createCluster, type RaftError } from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
+
+for (const [name, faults, code] of [
+  ['EIO', { errorChance: 1 }, 'EIO'],
+  ['a full disk', { fullChance: 1 }, 'ENOSPC'],
+] as const) {
+  soak(
+    `a leader whose disk says ${name} stops, and nothing acknowledged is lost (pitfall 39)`,
+    async (t) => {
+      await using cluster = await createCluster({ dataDir: directoryOf(t) });
+      const leader = await cluster.waitForLeader();
+      await cluster.set('before', 1);
+      const failed = cluster.once('storage-failed');
+
+      await cluster.disk(leader, faults);
+      // The outcome of what was under way is open; the client asks the next leader.
+      await cluster.set('after', 2);
+
+      const { nodeId, message } = await failed;
+      t.is(nodeId, leader);
+      t.true(message.includes(code), message);
+      t.not(await cluster.waitForLeader(), leader);
+      t.deepEqual(await cluster.getMany(['before', 'after']), [1, 2]);
+
+      await cluster.restart(leader);
+      const { index } = await cluster.set('again', 3);
+      await cluster.waitForApplied(index, { nodes: cluster.nodes });
+      t.truthy((await cluster.waitForConverged()).digest);
+    },
+  );
+}
+
+test.serial('a disk may end its node before the call that makes it fail is answered', async (t) => {
+  await using cluster = await createCluster({ dataDir: directoryOf(t), size: 1 });
+  await cluster.set('before', 1);
+  const { supervisor } = (cluster as unknown as { assembly: Assembly }).assembly;
+  const child = supervisor.child('n1');
+  const { call } = child;
+  const down = cluster.once('node-down');
+  // The answer comes later than the news of what the disk said.
+  child.call = async (...request) => {
+    await call.apply(child, request);
+    const write = cluster.set('after', 2, { timeoutMs: 86_400_000 });
+    await t.throwsAsync(write, { code: 'RAFT_NO_QUORUM' });
+    await down;
+    return call.apply(child, request);
+  };
+
+  t.deepEqual(await cluster.disk('n1', { errorChance: 1 }), ['n1']);
+
+  child.call = call;
+  await t.throwsAsync(cluster.disk('n1', {}), { code: 'RAFT_NODE_DOWN' });
+});
+
+soak(
+  'a disk that stalls for ever is not hidden by heartbeats: another node leads (pitfall 39)',
+  async (t) => {
+    await using cluster = await createCluster({ dataDir: directoryOf(t) });
+    const stalled = await cluster.waitForLeader();
+    const { currentTerm } = cluster.status();
+
+    await cluster.disk(stalled, { stallChance: 1, stallMs: 60_000 });
+    const write = cluster.set('k', 1);
+
+    const among = cluster.nodes.filter((id) => id !== stalled);
+    await cluster.waitForLeader({ afterTerm: currentTerm, among });
+    await write;
+    t.is(await cluster.get('k'), 1);
+  },
+);
+
+soak(
+  'all disks are full at once: nobody acknowledges, nothing hangs, and with room all is there',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await using cluster = await createCluster({ dataDir });
+    await cluster.set('before', 1);
+    const failed: string[] = [];
+    cluster.on('storage-failed', ({ message }) => failed.push(message));
+
+    await cluster.disk(cluster.nodes, { fullChance: 1 });
+    // Nobody has to wait for what cannot come.
+    const day = { timeoutMs: 86_400_000 };
+    const write = await t.throwsAsync(() => cluster.set('during', 2, day));
+
+    // The last one may have nothing to write: alone it is asked for no vote, and asks for none.
+    t.true(failed.length >= 2);
+    for (const message of failed) t.regex(message, /ENOSPC: no space left on device/);
+    // The disks may have failed before, when the nodes prepared their logs.
+    const { code, details } = write as RaftError;
+    t.is(code, 'RAFT_NO_QUORUM');
+    const read = await t.throwsAsync(() => cluster.get('before', day), { code: 'RAFT_NO_QUORUM' });
+    t.regex(read?.message ?? '', /ENOSPC: no space left on device/);
+    t.like(read, { details: { outcome: 'rejected' }, cause: { code: 'RAFT_STORAGE_FAILED' } });
+    await using other = await connect(await cluster.port());
+    const late = await t.throwsAsync(() => other.set('late', 1, day), { code: 'RAFT_NO_QUORUM' });
+    t.like(late, { details: { outcome: 'rejected' } });
+    const codes = cluster.status().nodes.flatMap(({ failure }) => failure?.code ?? []);
+    t.deepEqual([...new Set(codes)], ['RAFT_STORAGE_FAILED']);
+    await cluster.restart(cluster.nodes);
+    t.is(await cluster.get('before', { timeoutMs: 30_000 }), 1);
+    t.is(await other.get('late', { timeoutMs: 30_000 }), undefined);
+    const possible = details.outcome === 'rejected' ? [undefined] : [undefined, 2];
+    t.true(possible.includes((await cluster.get('during')) as number | undefined));
+    await cluster.close();
+  },
+);
+
+test.serial('a cluster without disks has none that could fail', async (t) => {
+  await using cluster = await createCluster();
+
+  const attempt = (): Promise<unknown> => cluster.disk('n1', { errorChance: 1 });
+
+  await t.throwsAsync(attempt, { code: 'RAFT_INVALID_OPTION' });
+});
+
+soak('two restarts at once bring back a node whose disk has failed', async (t) => {
+  await using cluster = await createCluster({ dataDir: directoryOf(t) });
+  const down = cluster.once('node-down');
+  await cluster.disk('n1', { fullChance: 1 });
+  await cluster.set('k', 1);
+  await down;
+
+  await Promise.all([cluster.restart('n1'), cluster.restart('n1')]);
+
+  t.is(await cluster.get('k', { node: 'n1' }), 1);
+});

@@ -1,0 +1,175 @@
+/** A store at its limit refuses new data at once, and can be emptied. */
+import { join } from 'node:path';
+import test from 'ava';
+import {
+  type Cluster,
+  type ClusterEvent,
+  createCluster,
+  type RaftError,
+} from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
+
+const storeBytesMax = 2 ** 20;
+const small = { threads: 0, storeBytesMax, entryBytesMax: 2 ** 16, logBytesMax: 2 ** 21 } as const;
+const value = new Uint8Array(10_000);
+const full = { code: 'RAFT_OVERLOADED' };
+
+/** Repeats a write until it is refused. Resolves to how many were done. */
+async function untilFull(write: (count: number) => Promise<unknown>): Promise<number> {
+  for (let count = 0; count < 20_000; count += 1) {
+    try {
+      await write(count);
+    } catch (error) {
+      const { code, details } = error as RaftError;
+      if (code === full.code && details.outcome === 'rejected') return count;
+      throw error;
+    }
+  }
+  throw new Error('nothing was refused');
+}
+
+/** Leaves no room even for a short key. */
+async function fill(cluster: Cluster): Promise<number> {
+  const count = await untilFull((at) => cluster.set(`file/${at}`, value));
+  return count + (await untilFull((at) => cluster.set(`file/s${at}`, 0)));
+}
+
+soak('a burst of writes ends exactly at the limit, on all nodes alike', async (t) => {
+  await using cluster = await createCluster(small);
+
+  const writes = Array.from({ length: 1_000 }, (_, at) => cluster.set(`file/${at}`, value));
+  const ends = await Promise.allSettled(writes);
+
+  t.is(ends.filter(({ status }) => status === 'fulfilled').length, 104);
+  t.true(ends.every((end) => end.status === 'fulfilled' || end.reason.code === full.code));
+  t.like(await cluster.waitForConverged(), { keys: 104 });
+});
+
+test.serial('a full store refuses every call that adds data', async (t) => {
+  await using cluster = await createCluster(small);
+  const count = await fill(cluster);
+
+  await t.throwsAsync(cluster.increment('hits of today'), full);
+  await t.throwsAsync(cluster.cas('a key that is new', undefined, 1), full);
+  await t.throwsAsync(cluster.set('file/0', new Uint8Array(11_000)), full);
+  await t.throwsAsync(
+    cluster.setMany([
+      ['file/0', 0],
+      ['a key that is new', 1],
+    ]),
+    full,
+  );
+  await t.throwsAsync(cluster.lease(), full);
+  await t.throwsAsync(cluster.lock('report'), full);
+
+  t.is(await cluster.count({}), count);
+  t.deepEqual(await cluster.get('file/0'), value);
+});
+
+soak('a full store still releases, compacts, exports and deletes', async (t) => {
+  await using cluster = await createCluster(small);
+  const [lease, lock] = [await cluster.lease(), await cluster.lock('report')];
+  const count = await fill(cluster);
+  const restoreFrom = join(directoryOf(t), 'export');
+
+  // More than the log holds, so the full state must be saved.
+  for (let at = 0; at < 500; at += 1) await cluster.set('file/0', value);
+  await lock.release();
+  await lease.close();
+  await cluster.exportSnapshot(restoreFrom);
+  await cluster.compact((await cluster.set('file/0', value)).revision);
+  await cluster.delete({ prefix: 'file/' });
+  await cluster.set('new', value);
+
+  await using copy = await createCluster({ ...small, restoreFrom });
+  t.is(await copy.count({}), count);
+  t.is(await cluster.count({}), 1);
+});
+
+soak('the next leader keeps the limit', async (t) => {
+  await using cluster = await createCluster(small);
+  await fill(cluster);
+
+  await cluster.crash(await cluster.waitForLeader());
+
+  await t.throwsAsync(cluster.set('new', value), full);
+});
+
+soak('a log replays alike under a lower limit, and under a higher one', async (t) => {
+  const options = { threads: 0, dataDir: directoryOf(t) };
+  await using first = await createCluster({ ...options, storeBytesMax: 2 ** 18 });
+  const count = await fill(first);
+  await first.close();
+
+  await using lower = await createCluster({ ...options, storeBytesMax: 4_096 });
+  t.is(await lower.count({}), count);
+  await t.throwsAsync(lower.set('new', 1), full);
+  await lower.delete('file/0');
+  await lower.close();
+
+  await using higher = await createCluster(options);
+  await higher.set('new', new Uint8Array(100_000));
+  t.is(await higher.count({}), count);
+});
+
+soak('snapshotBytesMax sets the limit, too', async (t) => {
+  await using cluster = await createCluster({ threads: 0, snapshotBytesMax: storeBytesMax });
+
+  t.is(await untilFull((at) => cluster.set(`file/${at}`, value)), 104);
+});
+
+soak('an event and the metrics warn at 80 %, once', async (t) => {
+  await using cluster = await createCluster(small);
+  const events: ClusterEvent[] = [];
+  cluster.on('store-nearly-full', (event) => events.push(event));
+  const warned = cluster.once('store-nearly-full');
+
+  for (let at = 0; at < 85; at += 1) await cluster.set(`file/${at}`, value);
+  const { resource, usedRatio } = await warned;
+  await fill(cluster);
+
+  t.is(resource, 'bytes');
+  t.true(usedRatio >= 0.8 && usedRatio < 0.82, `${usedRatio}`);
+  t.is(events.length, 1);
+  t.regex(await cluster.prometheus(), /^balsa_node_nearly_full\{.*\} 1$/m);
+});
+
+soak('leases count against the limit, and give their room back', async (t) => {
+  await using cluster = await createCluster({ ...small, storeBytesMax: 2 ** 14 });
+  const leases: AsyncDisposable[] = [];
+
+  const count = await untilFull(async () => leases.push(await cluster.lease()));
+  await t.throwsAsync(cluster.set('new', value), full);
+  for (const lease of leases) await lease[Symbol.asyncDispose]();
+
+  t.true(count >= 128 && count < 400, `${count} leases`);
+  await t.notThrowsAsync(cluster.set('new', value));
+});
+
+soak('the answers that sessions keep never fill the log of a small store', async (t) => {
+  await using cluster = await createCluster({ ...small, storeBytesMax: 2 ** 14 });
+  await cluster.set('key', value);
+
+  for (let at = 0; at < 100; at += 1) {
+    await cluster.set('key', 0, { ifRevision: 1, once: { session: `s${at}`, serial: 1 } });
+  }
+
+  for (let at = 0; at < 500; at += 1) await cluster.set('key', value);
+  t.deepEqual(await cluster.get('key'), value);
+});
+
+soak('a custom machine fills the store, and a short command empties it', async (t) => {
+  const stateMachine = new URL('../fixtures/pile-machine.js', import.meta.url);
+  await using cluster = await createCluster({ ...small, stateMachine });
+
+  const count = await untilFull(() => cluster.submit('x'.repeat(10_000)));
+  await t.throwsAsync(cluster.set('new', value), full);
+  await cluster.submit(null);
+  while (cluster.status().nodes.some(({ storeBytes }) => storeBytes > 0)) {
+    await cluster.waitForConverged();
+  }
+
+  t.true(count >= 100 && count < 300, `${count} commands`);
+  await t.notThrowsAsync(cluster.set('new', value));
+});

@@ -1,0 +1,68 @@
+// Answers that are longer than a ring of the cluster. Its links are the subject.
+import test from 'ava';
+import { createCluster } from '../../../src/index.js';
+
+const range = Array.from({ length: 40 }, (_, at) => at);
+const textAt = (at: number): string => `${at}`.padEnd(1_000);
+
+test('every write that fails on its condition gets what is there, by any node', async (t) => {
+  await using cluster = await createCluster({ entryBytesMax: 4_096 });
+  for (const at of range) await cluster.set(`k${at}`, textAt(at));
+
+  for (const node of cluster.nodes) {
+    const results = await Promise.all(
+      range.map((at) => cluster.set(`k${at}`, 0, { ifAbsent: true, node })),
+    );
+
+    t.deepEqual(
+      results.map(({ entry }) => entry?.value),
+      range.map(textAt),
+    );
+  }
+});
+
+test('a transaction that has read much runs again with what is there now', async (t) => {
+  await using cluster = await createCluster({ entryBytesMax: 4_096 });
+  for (const at of range) await cluster.set(`k${at}`, textAt(at));
+  let runs = 0;
+
+  const values = await cluster.transaction(async (tx) => {
+    runs += 1;
+    const all = await tx.getMany(range.map((at) => `k${at}`));
+    if (runs === 1) await cluster.set('k0', 'new');
+    tx.set('runs', runs);
+    return all;
+  });
+
+  t.deepEqual(values, ['new', ...range.slice(1).map(textAt)]);
+  t.is(runs, 2);
+});
+
+test('an answer has 16 MiB of values at most, and costs no other client its session', async (t) => {
+  await using cluster = await createCluster({ requestTimeoutMs: 60_000 });
+  const keys = range.map((at) => `k${at}`);
+  const large = new Uint8Array(500_000);
+  for (const key of keys) await cluster.set(key, large);
+
+  const results = await Promise.allSettled(
+    keys.map((key) => cluster.set(key, 0, { ifAbsent: true })),
+  );
+
+  const [told, untold] = ['fulfilled', 'rejected'].map((how) =>
+    results.filter(({ status }) => status === how),
+  );
+  t.is(told?.length, 34);
+  for (const result of untold ?? []) {
+    const { reason } = result as PromiseRejectedResult;
+    t.like(reason, { code: 'RAFT_VALUE_TOO_LARGE', details: { outcome: 'rejected' } });
+  }
+  let runs = 0;
+  const sum = await cluster.transaction(async (tx) => {
+    runs += 1;
+    const values = await tx.getMany<Uint8Array>(keys);
+    if (runs === 1) await cluster.set('k39', new Uint8Array(1));
+    tx.set('runs', runs);
+    return values.reduce((bytes, value) => bytes + (value?.length ?? 0), 0);
+  });
+  t.is(sum, 39 * large.length + 1);
+});

@@ -1,0 +1,110 @@
+// Threads are the subject here: every node imports the machines in its own.
+import test from 'ava';
+import { type ClusterOptions, connect, createCluster } from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
+
+const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
+const ledger = new URL('../fixtures/ledger-machine.js', import.meta.url);
+const add = (by: number) => ({ kind: 'add', by });
+
+test.serial('machines and the store share a log, and no state', async (t) => {
+  await using cluster = await createCluster({
+    ...quick,
+    machines: { in: ledger, out: ledger },
+    stateMachine: ledger,
+  });
+  await using client = await connect(await cluster.port());
+
+  const [stored] = await Promise.all([
+    cluster.set('in', 'a key'),
+    cluster.machine('in').submit(add(1)),
+    client.machine('in').submit(add(2)),
+    cluster.machine('out').submit(add(10)),
+    cluster.submit(add(100)),
+  ]);
+
+  t.like(await client.machine('in').query('state'), { total: 3, entries: 2 });
+  t.like(await client.machine('out').query('state'), { total: 10, entries: 1 });
+  t.like(await client.query('state'), { total: 100, entries: 1 });
+  t.is(await client.get('in'), 'a key');
+  // Commands of a machine change no key, so they take no revision.
+  t.is((await cluster.set('k', 1)).revision, stored.revision + 1);
+  await cluster.waitForConverged();
+});
+
+test.serial('a machine that the cluster does not have is refused by name', async (t) => {
+  await using cluster = await createCluster({ ...quick, size: 1, machines: { in: ledger } });
+
+  const missing = { code: 'RAFT_WRONG_MACHINE', message: /no state machine 'out'; machines: in$/ };
+  t.throws(() => cluster.machine('out'), missing);
+  await t.throwsAsync(cluster.submit(1), {
+    code: 'RAFT_WRONG_MACHINE',
+    message: /no stateMachine/,
+  });
+});
+
+soak('all nodes give a machine the same time and the same random numbers', async (t) => {
+  const source = `export function createStateMachine() {
+    let drawn = [];
+    return {
+      apply(command, index, context) {
+        drawn.push([context.nowMs, context.random(), context.random()]);
+        return drawn.at(-1);
+      },
+      query: () => drawn,
+      snapshot: () => Buffer.from(JSON.stringify(drawn)),
+      restore: (snapshot) => { drawn = JSON.parse(Buffer.from(snapshot)); },
+    };
+  }`;
+  const dice = new URL(`data:text/javascript,${encodeURIComponent(source)}`);
+  await using cluster = await createCluster({ ...quick, machines: { dice } });
+
+  const calls = Array.from({ length: 20 }, () => cluster.machine('dice').submit('draw'));
+  const drawn = (await Promise.all(calls)).map(({ result }) => result as readonly number[]);
+
+  const numbers = drawn.flatMap(([, ...each]) => each);
+  t.is(new Set(numbers).size, 40);
+  t.true(numbers.every((number) => number >= 0 && number < 1));
+  const times = drawn.map(([nowMs = 0]) => nowMs);
+  t.deepEqual(times.toSorted(), times);
+  t.true(Math.abs((times[0] ?? 0) - Date.now()) < 60_000);
+  // The nodes compare the state of the machine, too.
+  await cluster.waitForConverged();
+});
+
+soak('machines come back from snapshots, and others may be added', async (t) => {
+  const options: ClusterOptions = {
+    ...quick,
+    dataDir: directoryOf(t),
+    entryBytesMax: 4096,
+    checkpointBytes: 4096,
+  };
+  {
+    await using cluster = await createCluster(options);
+    await cluster.set('k', 1);
+  }
+  {
+    await using cluster = await createCluster({ ...options, machines: { in: ledger } });
+    for (let round = 0; round < 10; round += 1) {
+      const calls = Array.from({ length: 40 }, () => cluster.machine('in').submit(add(1)));
+      await Promise.all([cluster.set('k', round), ...calls]);
+    }
+    await cluster.waitForConverged();
+    // Only what a snapshot has may be gone from the log.
+    for (const { firstLogIndex } of cluster.status().nodes) t.true(firstLogIndex > 1);
+  }
+  {
+    const machines = { in: ledger, out: ledger };
+    await using cluster = await createCluster({ ...options, machines });
+    t.like(await cluster.machine('in').query('state'), { total: 400, entries: 400 });
+    t.like((await cluster.machine('out').submit(add(1))).result, { total: 1 });
+    t.is(await cluster.get('k'), 9);
+    await cluster.waitForConverged();
+  }
+
+  await t.throwsAsync(createCluster({ ...options, machines: { out: ledger } }), {
+    code: 'RAFT_WRONG_MACHINE',
+    message: /is of a cluster with the state machine 'in'; this cluster has none/,
+  });
+});

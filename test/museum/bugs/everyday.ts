@@ -1,0 +1,230 @@
+/** What ordinary programs break: long readers, locks beside data, deadlines, a full store. */
+import type { FaultSpec, PlannedFault } from '../../../src/lab/faults/fault.js';
+import type { PlannedProgram, Scenario } from '../../../src/lab/sim/scenario.js';
+import type { Exhibit } from '../exhibit.js';
+import { base } from '../plan.js';
+
+const release = 'balsa, release 8a61e6b';
+
+const weekMs = 7 * 86_400_000;
+
+/** One program for three seconds, on nodes that pause after every third key. */
+function running(kind: PlannedProgram['kind'], ...faults: PlannedFault[]): Scenario {
+  return {
+    ...base,
+    options: { ...base.options, applyStepsMax: 3, keptAnswerBytes: 2 ** 17 },
+    operations: [],
+    programs: [{ kind, count: 20, valueBytes: 0, pauseMs: 200 }],
+    faults,
+    safetyMs: 3_000,
+  };
+}
+
+function during(at: number, until: number, fault: FaultSpec): PlannedFault {
+  return { at, until, fault };
+}
+
+const restart = during(1_000, 2_000, { kind: 'process-exit', isReboot: false });
+const weekLater = during(1_500, 1_501, { kind: 'calendar-jump', byMs: weekMs });
+const threadExits = [600, 1_100, 1_600, 2_100].map((at) => {
+  return during(at, at + 10, { kind: 'thread-exit', client: 1 });
+});
+
+/** A table of three pages, on nodes that keep no history of their own accord. */
+const scanned: Scenario = {
+  ...running('table'),
+  options: {
+    ...base.options,
+    store: { historyBytes: 0 },
+    entryBytesMax: 2 ** 17,
+    logBytesMax: 2 ** 23,
+    checkpointBytes: 2 ** 21,
+    bulkBytes: 2 ** 20,
+  },
+  programs: [{ kind: 'table', count: 16, valueBytes: 48_000, pauseMs: 500 }],
+};
+
+const filled: Scenario = {
+  ...running('filling'),
+  options: { ...base.options, storeBytesMax: 2 ** 14, keptAnswerBytes: 2 ** 17 },
+  programs: [{ kind: 'filling', count: 20, valueBytes: 500, pauseMs: 400 }],
+};
+
+export const everyday: readonly Exhibit[] = [
+  {
+    id: 'history-not-held',
+    pitfall: 59,
+    title: 'a scan that keeps reading loses its revision in a burst of writes',
+    seen: release,
+    scenario: scanned,
+    edits: [
+      {
+        file: 'replica/watches/history-holds.js',
+        find: 'history.held = Math.min(lowerBound, this.#oldestRevision);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    id: 'full-store-refuses-all',
+    pitfall: 60,
+    title: 'a full store refuses deletes, too',
+    seen: release,
+    scenario: filled,
+    edits: [
+      {
+        file: 'store/commands/dispatch.js',
+        find: 'if (command.op === op.deleteSpan)\n',
+        replace:
+          'if (command.op === op.deleteSpan && state.contents.records.byteLength > 15_000) ' +
+          'return void answer.push(outcome.full); if (command.op === op.deleteSpan)\n',
+      },
+    ],
+  },
+  {
+    id: 'downtime-not-counted',
+    pitfall: 53,
+    title: 'the time in which the store was closed does not count for deadlines',
+    seen: `${release}; etcd-io/etcd #9395, #13294`,
+    scenario: running('deadlines', restart),
+    edits: [
+      {
+        file: 'store/store-time.js',
+        find: 'const nowMs = this.atCalendar(clockMs + offsetMs);',
+        replace: 'const nowMs = this.nowMs || this.atCalendar(clockMs + offsetMs);',
+      },
+    ],
+  },
+  {
+    id: 'expiry-needs-a-write',
+    pitfall: 53,
+    title: 'keys end only when somebody writes',
+    seen: 'every store whose time is that of its last command',
+    scenario: running('deadlines'),
+    edits: [
+      {
+        file: 'replica/leases/lease-expiry.js',
+        find: 'return isOver || orphans?.length ?',
+        replace: 'return orphans?.length ?',
+      },
+    ],
+  },
+  {
+    id: 'deadline-follows-calendar',
+    pitfall: 54,
+    title: 'a correction of the calendar ends keys early',
+    seen: 'etcd-io/etcd #6700, #7565',
+    scenario: running('deadlines', weekLater),
+    edits: [
+      {
+        file: 'store/store-time.js',
+        find: 'this.#calendarShiftMs = offsetMs - this.#shiftMs;',
+        replace: 'this.#shiftMs = Math.max(this.#shiftMs, offsetMs - this.#calendarShiftMs);',
+      },
+    ],
+  },
+  {
+    id: 'sessions-follow-calendar',
+    pitfall: 54,
+    title: 'a calendar that has jumped ends all sessions, and a named write happens twice',
+    seen: release,
+    scenario: running('payments', restart, weekLater),
+    edits: [
+      {
+        file: 'store/store-time.js',
+        find: 'return this.nowMs - this.#unprovenMs;',
+        replace: 'return this.nowMs;',
+      },
+    ],
+  },
+  {
+    id: 'range-delete-frees-locks',
+    pitfall: 55,
+    title: 'a range delete hands the locks of its names to a second holder',
+    seen: release,
+    scenario: running('locks'),
+    edits: [
+      {
+        file: 'store/commands/key-commands.js',
+        find: 'const range = records.rangeOf(command);',
+        replace:
+          'const range = records.rangeOf(command); ' +
+          'contents.leases.end(contents.leases.locks.holderOf(command.key()));',
+      },
+    ],
+  },
+  {
+    id: 'last-waiter-first',
+    pitfall: 56,
+    title: 'a new waiter for a lock passes those who wait',
+    seen: 'every lock that its waiters poll for',
+    scenario: running('queue'),
+    edits: [
+      {
+        file: 'store/leases/lock-table.js',
+        find: 'line.last.after = link;\n        line.last = link;',
+        replace:
+          'link.before = line.first; link.after = line.first.after; line.first.after = link; ' +
+          'if (link.after) link.after.before = link; else line.last = link;',
+      },
+    ],
+  },
+  {
+    id: 'lock-outlives-thread',
+    pitfall: 52,
+    title: 'the locks and leases of a thread that has ended stay',
+    seen: 'every lock without an owner',
+    scenario: running('queue', ...threadExits),
+    edits: [
+      {
+        file: 'replica/leases/lease-expiry.js',
+        find: 'return client.isOver || client.incarnation !== incarnation;',
+        replace: 'return false;',
+      },
+    ],
+  },
+  {
+    id: 'read-within-an-entry',
+    pitfall: 57,
+    title: 'a node answers reads while it is in the middle of a range delete',
+    seen: 'every delete that is done in pieces without a snapshot for readers',
+    scenario: running('sweeps'),
+    edits: [
+      {
+        file: 'replica/replica.js',
+        find: 'const hasStateWork = !machine.isBusy && this.#useState();',
+        replace:
+          'if (machine.isBusy) this.#reads.serve(this.lastApplied); ' +
+          'const hasStateWork = !machine.isBusy && this.#useState();',
+      },
+    ],
+  },
+  {
+    id: 'expiry-published-in-pieces',
+    pitfall: 57,
+    title: 'readers of shared memory see some keys of one deadline gone, and others not',
+    seen: 'every store that ends a few keys in each cycle',
+    scenario: running('sweeps'),
+    edits: [
+      {
+        file: 'store/expiry.js',
+        find: 'records.delete(records.leased.firstFrom(firstDeadlineId));',
+        replace: 'records.delete(records.leased.firstFrom(firstDeadlineId)); records.publish();',
+      },
+    ],
+  },
+  {
+    id: 'delete-in-one-turn',
+    pitfall: 58,
+    title: 'a range delete keeps a node busy for as long as it takes',
+    seen: release,
+    scenario: running('sweeps'),
+    edits: [
+      {
+        file: 'store/commands/key-commands.js',
+        find: 'count += 1;\n',
+        replace: 'count += 1; continue;\n',
+      },
+    ],
+  },
+];

@@ -1,0 +1,65 @@
+import test from 'ava';
+import fc from 'fast-check';
+import type { Frame } from '../../../src/actor/mailbox/mailbox.js';
+import { DuplicateFilter } from '../../../src/replica/duplicate-filter.js';
+
+function request(id: number, { source = 7, incarnation = 1 } = {}): Frame {
+  return {
+    source,
+    sourceIncarnation: incarnation,
+    destination: 1,
+    kind: 0,
+    lane: 'bulk',
+    correlationId: id,
+    bytes: Buffer.alloc(0),
+    start: 0,
+    end: 0,
+  };
+}
+
+test('of any requests in nearly any order, each is taken in once', (t) => {
+  const start = fc.constantFrom(1, 4_095, 4_096, 2 ** 31 - 20);
+  const sent = fc.array(fc.nat({ max: 3_000 }), { minLength: 1, maxLength: 60, size: 'max' });
+  t.notThrows(() =>
+    fc.assert(
+      fc.property(start, sent, (first, steps) => {
+        const filter = new DuplicateFilter();
+        const seen = new Set<number>();
+        for (const step of steps) {
+          const id = ((first + step - 1) % (2 ** 31 - 1)) + 1;
+          if (filter.isFirst(request(id)) === seen.has(id)) throw new Error(`request ${id}`);
+          seen.add(id);
+        }
+      }),
+    ),
+  );
+});
+
+test('what comes too late to tell is passed over', (t) => {
+  const filter = new DuplicateFilter();
+
+  t.true(filter.isFirst(request(1)));
+  t.true(filter.isFirst(request(10_000)));
+
+  t.false(filter.isFirst(request(2)));
+  t.true(filter.isFirst(request(9_000)));
+  t.false(filter.isFirst(request(9_000)));
+});
+
+test('senders, and the incarnations of one, count for themselves', (t) => {
+  const filter = new DuplicateFilter();
+  filter.isFirst(request(5));
+
+  t.true(filter.isFirst(request(5, { source: 8 })));
+  t.true(filter.isFirst(request(5, { incarnation: 2 })));
+  t.false(filter.isFirst(request(5, { incarnation: 2 })));
+  filter.forget(7);
+  t.true(filter.isFirst(request(5, { incarnation: 2 })));
+});
+
+test('requests without an id are all taken in', (t) => {
+  const filter = new DuplicateFilter();
+
+  t.true(filter.isFirst(request(0)));
+  t.true(filter.isFirst(request(0)));
+});

@@ -1,0 +1,89 @@
+import test from 'ava';
+import { clientFrame, refusalCode } from '../../../src/protocol/frames.js';
+import type { Channel } from '../../../src/replica/channel.js';
+import { Replies } from '../../../src/replica/replies.js';
+
+/** A channel that has room for nothing, until it has. */
+class Narrow implements Channel {
+  readonly bytes: Buffer = Buffer.alloc(256);
+  readonly offset = 0;
+  refusal: Channel['refusal'] = 'full';
+  isOpen = false;
+  /** Longer frames are refused for ever. */
+  frameBytesMax = 256;
+  readonly sent: { requestId: number; kind: number; body: Buffer }[] = [];
+  #requestId = 0;
+  #kind = 0;
+
+  begin(_lane: unknown, kind: number, bytes: number, requestId = 0): boolean {
+    this.#requestId = requestId;
+    this.#kind = kind;
+    this.refusal = bytes > this.frameBytesMax ? 'too-large' : 'full';
+    return this.isOpen && bytes <= this.frameBytesMax;
+  }
+
+  end(bodyBytes: number): void {
+    this.sent.push({
+      requestId: this.#requestId,
+      kind: this.#kind,
+      body: Buffer.from(this.bytes.subarray(0, bodyBytes)),
+    });
+  }
+}
+
+test('answers that wait for room keep their own bytes (seed 3009 of the simulator)', (t) => {
+  const channel = new Narrow();
+  const exchange = { channel: () => channel, hold: () => {}, unhold: () => {} };
+  const replies = new Replies(exchange, () => true);
+  const scratch = Buffer.from('first');
+
+  replies.send({ actor: 9, incarnation: 1, requestId: 1 }, 'control', 67, scratch);
+  scratch.write('other');
+  replies.refuse({ actor: 9, incarnation: 1, requestId: 2 }, 'overloaded');
+  replies.refuse({ actor: 9, incarnation: 1, requestId: 3 }, 'not-leader');
+  channel.isOpen = true;
+  replies.flush();
+
+  t.deepEqual(
+    channel.sent.map(({ requestId }) => requestId),
+    [1, 2, 3],
+  );
+  t.is(channel.sent[0]?.body.toString('latin1'), 'first');
+  t.is(channel.sent[1]?.body.readUInt32LE(0), refusalCode.overloaded);
+  t.is(channel.sent[2]?.body.readUInt32LE(0), refusalCode['not-leader']);
+});
+
+for (const [kind, reason] of [
+  [clientFrame.partOfReply, 'answer-too-large'],
+  [clientFrame.writeReply, 'in-doubt'],
+] as const) {
+  test(`an answer of kind ${kind} that fits into no ring is refused as ${reason}`, (t) => {
+    const channel = new Narrow();
+    channel.isOpen = true;
+    const exchange = { channel: () => channel, hold: () => {}, unhold: () => {} };
+    const replies = new Replies(exchange, () => true);
+
+    replies.send({ actor: 9, incarnation: 1, requestId: 1 }, 'bulk', kind, Buffer.alloc(257));
+
+    const [refusal] = channel.sent;
+    t.like(refusal, { requestId: 1, kind: clientFrame.refusal });
+    t.is(refusal?.body.readUInt32LE(0), refusalCode[reason]);
+    t.is(replies.size, 0);
+  });
+}
+
+test('a client that ends with unread answers is held no longer (seed 2640015491210)', (t) => {
+  const held = new Set<number>();
+  const exchange = {
+    channel: () => new Narrow(),
+    hold: (actor: number) => void held.add(actor),
+    unhold: (actor: number) => void held.delete(actor),
+  };
+  const replies = new Replies(exchange, () => true);
+  replies.refuse({ actor: 9, incarnation: 1, requestId: 1 }, 'overloaded');
+  t.true(held.has(9));
+
+  replies.forget(9);
+
+  t.is(held.size, 0);
+});

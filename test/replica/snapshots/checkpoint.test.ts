@@ -1,0 +1,178 @@
+/** Saving the state piece by piece, when something else comes in between. */
+import test from 'ava';
+import { SimulatedDisk } from '../../../src/lab/sim/disk/simulated-disk.js';
+import type { Raft } from '../../../src/raft/index.js';
+import type { ReplicaLimits } from '../../../src/replica/parts.js';
+import { Checkpoint } from '../../../src/replica/snapshots/checkpoint.js';
+import { ExportJob } from '../../../src/replica/snapshots/export-job.js';
+import { createMemory, openMemoryStorage } from '../../../src/storage/index.js';
+import { BackupReader } from '../../../src/storage/snapshot/backup-file.js';
+import { StateMachine } from '../../../src/store/state-machine.js';
+import { apply, set } from '../../protocol/batches.js';
+import { snapshotOf } from '../../protocol/snapshots.js';
+import { makeEntry } from '../../storage/model.js';
+
+/** What a checkpoint wants to know of a core that holds everything back. */
+const raft = {
+  snapshotTaken: () => {},
+  compact: () => {},
+  indexLeaving: () => 0,
+  stableIndex: 0,
+  replicatedByAll: 0,
+  transfer: undefined,
+} as unknown as Raft;
+
+const limits: ReplicaLimits = {
+  entryBytesMax: 2 ** 20,
+  applyBytesMax: 2 ** 20,
+  checkpointBytes: 2 ** 30,
+  forwardsMax: 1,
+  patienceTicks: 1,
+};
+
+test('an export job whose snapshot is overtaken gets the next one, as it then stands', async (t) => {
+  const storage = openMemoryStorage(createMemory({}));
+  const machine = new StateMachine();
+  for (let index = 1; index <= 40; index += 1) {
+    storage.append([makeEntry(index, 1, 8)]);
+    apply(machine, index, { commands: [set(`k${index}`, 'v'.repeat(100_000))] });
+  }
+  const checkpoint = new Checkpoint({ raft, storage, machine, limits });
+  const disk = new SimulatedDisk();
+  disk.makeDirectory('/out');
+  const place = { path: '/out/backup', partPath: '/out/backup.part', minIndex: 39 };
+  const job = new ExportJob(disk, { machines: {} }, place);
+
+  t.false(checkpoint.step(40), 'nobody wants a snapshot yet');
+  checkpoint.queueExport(job);
+  t.false(checkpoint.step(38), 'what is wanted was not applied yet');
+  checkpoint.note(limits.checkpointBytes);
+  t.true(checkpoint.step(40));
+  // A leader begins to send its own snapshot to this node.
+  storage.beginSnapshot({ index: 41, term: 1 }).abandon();
+  apply(machine, 41, { commands: [set('k1', 'later')] });
+  storage.append([makeEntry(41, 1, 8)]);
+  checkpoint.note(limits.checkpointBytes);
+  while (checkpoint.step(41));
+
+  t.is((await job.done).index, 41);
+  t.is(storage.log.snapshotIndex, 41);
+  using reader = new BackupReader(disk, place.path);
+  t.true(Buffer.from(snapshotOf(machine)).equals(reader.read(0, reader.byteLength)));
+});
+
+/** A node with one large value. An export is queued, and no checkpoint is due. */
+function exporting(snapshotBytesMax = 2 ** 20) {
+  const storage = openMemoryStorage(createMemory({ snapshotBytesMax }));
+  const machine = new StateMachine();
+  storage.append([makeEntry(1, 1, 8)]);
+  apply(machine, 1, { commands: [set('k', 'v'.repeat(100_000))] });
+  const checkpoint = new Checkpoint({ raft, storage, machine, limits });
+  const disk = new SimulatedDisk();
+  disk.makeDirectory('/out');
+  const queue = (name: string): ExportJob => {
+    const place = { path: `/out/${name}`, partPath: `/out/${name}.part`, minIndex: 1 };
+    const job = new ExportJob(disk, { machines: {} }, place);
+    checkpoint.queueExport(job);
+    return job;
+  };
+  return { storage, checkpoint, queue, job: queue('first') };
+}
+
+test('an export job that comes while the state is saved gets the next snapshot, without a further word', async (t) => {
+  const { checkpoint, queue, job } = exporting();
+  t.true(checkpoint.step(1));
+
+  const jobs = [job, queue('second')];
+  while (checkpoint.step(1));
+
+  t.deepEqual(await Promise.all(jobs.map(async ({ done }) => (await done).index)), [1, 1]);
+});
+
+test('a checkpoint that becomes due during an export is taken right after it', (t) => {
+  const { storage, checkpoint } = exporting();
+  checkpoint.note(limits.checkpointBytes - 1);
+  t.true(checkpoint.step(1));
+
+  checkpoint.note(1);
+  while (checkpoint.step(1));
+
+  t.is(storage.log.snapshotIndex, 1);
+});
+
+test('a node that closes during an export still saves its state', (t) => {
+  const { storage, checkpoint } = exporting();
+  checkpoint.note(2 ** 20);
+  t.true(checkpoint.step(1));
+
+  while (checkpoint.stepBeforeClose(1));
+
+  t.is(storage.log.snapshotIndex, 1);
+});
+
+test('an export begins again when the node installs a snapshot', async (t) => {
+  const { storage, checkpoint, job } = exporting();
+  t.true(checkpoint.step(1));
+
+  storage.append([makeEntry(2, 1, 8)]);
+  checkpoint.forget();
+  while (checkpoint.step(2));
+
+  t.is((await job.done).index, 2);
+});
+
+test('an export goes on where the checkpoint beside it finds no room', async (t) => {
+  const { storage, checkpoint, job } = exporting(2 ** 16);
+  checkpoint.note(limits.checkpointBytes);
+
+  while (checkpoint.step(1));
+
+  t.true((await job.done).byteLength > 100_000);
+  t.is(storage.log.snapshotIndex, 0);
+});
+
+test('pitfall 19: a snapshot has the index of what was applied, whatever is committed', (t) => {
+  const storage = openMemoryStorage(createMemory({}));
+  const machine = new StateMachine();
+  for (let index = 1; index <= 40; index += 1) {
+    storage.append([makeEntry(index, 1, 8)]);
+    if (index <= 30) apply(machine, index, { commands: [set(`k${index}`, 1)] });
+  }
+  const ahead = Object.assign({ commitIndex: 40 }, raft);
+  const eager = { ...limits, checkpointBytes: 8 };
+  const checkpoint = new Checkpoint({ raft: ahead, storage, machine, limits: eager });
+
+  checkpoint.note(8);
+  while (checkpoint.step(30));
+
+  t.is(storage.log.snapshotIndex, 30);
+});
+
+test('a small state is saved where its history has no room', (t) => {
+  const storage = openMemoryStorage(createMemory({ snapshotBytesMax: 2 ** 16 }));
+  const machine = new StateMachine();
+  for (let index = 1; index <= 100; index += 1) {
+    storage.append([makeEntry(index, 1, 8)]);
+    apply(machine, index, { commands: [set('k', 'v'.repeat(1_000))] });
+  }
+  const eager = { ...limits, checkpointBytes: 8 };
+  const checkpoint = new Checkpoint({ raft, storage, machine, limits: eager });
+
+  checkpoint.note(8);
+  while (checkpoint.step(100));
+
+  t.is(storage.log.snapshotIndex, 100);
+});
+
+test('the frames of one turn share the room that is left in the log', (t) => {
+  const { entryBytesMax } = limits;
+  const storage = openMemoryStorage(createMemory({ logBytesMax: 16 * entryBytesMax }));
+  const checkpoint = new Checkpoint({ raft, storage, machine: new StateMachine(), limits });
+  const accepted = (): number =>
+    Array.from({ length: 20 }).filter(() => checkpoint.hasSpaceFor(entryBytesMax, 'store')).length;
+
+  t.is(accepted(), 13, 'three entries are the reserve');
+  t.is(accepted(), 0);
+  checkpoint.noteStored();
+  t.is(accepted(), 13);
+});

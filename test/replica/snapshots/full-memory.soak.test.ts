@@ -1,0 +1,21 @@
+import test from 'ava';
+import { op } from '../../../src/protocol/command.js';
+import { outcome } from '../../../src/protocol/outcome.js';
+import { type Answer, Fleet } from '../fleet.js';
+
+test('a node whose memory is full refuses new data, and takes it again after deletes', (t) => {
+  const fleet = new Fleet({ memoryBytes: 2 ** 23 });
+  const { id, machine } = fleet.elect();
+  const set = (at: number): Answer => fleet.answer(fleet.set(id, `k${at}`, 'x'.repeat(20_000)));
+  let count = 0;
+  while (set(count).kind === 'ok') count += 1;
+
+  t.like(set(count), { kind: 'refused', reason: 'memory-full' });
+  t.true(count > 250, `${count} keys fit`);
+  for (let at = 0; at < count; at += 1) {
+    const deleted = fleet.answer(fleet.write(id, (batch) => batch.add(op.delete, `k${at}`)));
+    t.like(deleted, { outcomes: [outcome.ok] });
+  }
+  t.is(machine.size, 0);
+  t.like(set(0), { outcomes: [outcome.ok] });
+});
