@@ -96,6 +96,11 @@ const held: readonly Held[] = [
     where: isCode,
   },
   {
+    title: 'the name of a test file says whether the soak runs it',
+    rule: rules.nameSaysWhoRunsIt,
+    where: (path) => path.endsWith('.test.ts'),
+  },
+  {
     title: 'no two exported types share a name',
     rule: rules.typeNamesAreUnique(),
     where: (path) => /^(?:src|benchmarks|web)\/.*\.ts$/.test(path),
@@ -286,6 +291,17 @@ test('vague and oddly spelt names are found', (t) => {
   t.is(count(rule, '', 'src/raft/database.ts'), 0);
   t.is(count(rule, '', 'src/raft/readIndex.ts'), 1);
   t.is(count(rule, '', 'src/raft/read_index.ts'), 1);
+});
+
+test('a file whose tests no command would run is found', (t) => {
+  const rule = rules.nameSaysWhoRunsIt;
+  const marked = `import { soak } from '../soak.js';`;
+
+  t.is(count(rule, marked, 'test/raft/log.test.ts'), 1);
+  t.is(count(rule, marked, 'test/raft/log.both.test.ts'), 0);
+  t.is(count(rule, marked, 'test/raft/log.soak.test.ts'), 1);
+  t.is(count(rule, '', 'test/raft/log.both.test.ts'), 1);
+  t.is(count(rule, '', 'test/raft/log.soak.test.ts'), 0);
 });
 
 test('a second exported type of one name is found', (t) => {

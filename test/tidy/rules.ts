@@ -167,7 +167,9 @@ const vagueWords = ['util', 'utils', 'helper', 'helpers', 'common', 'misc', 'man
 
 /** Kebab case, and no word that only says that its concept was not found. */
 export const nameIsANoun: Rule = ({ path }) => {
-  const parts = path.split('/').map((part) => part.replace(/(\.test|\.d)?\.ts$/, ''));
+  const parts = path
+    .split('/')
+    .map((part) => part.replace(/((\.soak|\.both)?\.test|\.d)?\.ts$/, ''));
   const problems = parts.flatMap((part) => {
     const vague = part.split('-').find((word) => vagueWords.includes(word));
     if (vague !== undefined) return [`'${vague}' says nothing; name it for what it is`];
@@ -204,6 +206,22 @@ export function forbids(
       return `${file.path}:${lineAt(file[where], index)}: '${found.trim()}'; ${advice}`;
     });
 }
+
+/** ava.config.js chooses files by their names, so a wrong name would lose tests without a word. */
+export const nameSaysWhoRunsIt: Rule = (file) => {
+  const hasSoak =
+    importsOf(file).some(({ specifier }) => /\/(?:soak|conformance)\.js$/.test(specifier)) ||
+    /\b(?:soak|sized)WithEtcd\b/.test(file.bare);
+  const kind = /\.(soak|both)\.test\.ts$/.exec(file.path)?.[1];
+  if (kind === 'soak') {
+    const hasMarks = /\b(?:soak|sized)(?:WithEtcd)?\b/.test(file.bare);
+    return hasMarks
+      ? [`${file.path}: the soak would skip the tests without a mark; mark none`]
+      : [];
+  }
+  if (hasSoak === (kind === 'both')) return [];
+  return [`${file.path}: name it ${hasSoak ? 'NAME.both.test.ts' : 'NAME.test.ts'}`];
+};
 
 export const namedExportsOnly: Rule = forbids(
   /\bexport default\b|\bexport \{[^}]*\bas default\b/,

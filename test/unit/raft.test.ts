@@ -1,0 +1,22 @@
+/** The core of Raft. */
+import '../raft/elections/election-cluster.both.test.js';
+import '../raft/elections/election.test.js';
+import '../raft/elections/transfer.test.js';
+import '../raft/lease.both.test.js';
+import '../raft/options.test.js';
+import '../raft/paper/figure-2-rpcs.test.js';
+import '../raft/paper/figure-2-rules.test.js';
+import '../raft/paper/section-5-elections.test.js';
+import '../raft/paper/section-5-replication.test.js';
+import '../raft/quiescence.test.js';
+import '../raft/quorum.test.js';
+import '../raft/reads.test.js';
+import '../raft/replication/commit.test.js';
+import '../raft/replication/conflict.test.js';
+import '../raft/replication/durability.test.js';
+import '../raft/replication/flow-control.test.js';
+import '../raft/replication/log.test.js';
+import '../raft/replication/snapshot.both.test.js';
+import '../raft/roles.test.js';
+import '../raft/scenarios.test.js';
+import '../raft/turmoil.both.test.js';

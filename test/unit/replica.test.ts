@@ -1,0 +1,19 @@
+/** Replicas that share one thread. */
+import '../replica/failover.test.js';
+import '../replica/frames/duplicate-filter.test.js';
+import '../replica/frames/malformed.test.js';
+import '../replica/frames/message-record.test.js';
+import '../replica/frames/replies.test.js';
+import '../replica/frames/wire.test.js';
+import '../replica/gauges.test.js';
+import '../replica/incarnations.test.js';
+import '../replica/lease-expiry.test.js';
+import '../replica/leases.test.js';
+import '../replica/replica.test.js';
+import '../replica/snapshots/checkpoint.test.js';
+import '../replica/snapshots/export-job.test.js';
+import '../replica/snapshots/log-tail.test.js';
+import '../replica/snapshots/snapshot-transfer.both.test.js';
+import '../replica/stalls.test.js';
+import '../replica/wakes.test.js';
+import '../replica/watches.both.test.js';

@@ -1,0 +1,2 @@
+/** The promises of a store, under virtual time. */
+import '../store/virtual-store.test.js';
