@@ -37,6 +37,7 @@ import {
   publishedVersion,
   readableRevision,
   shiftOf,
+  slotsMax,
   tableOf,
   termWordOf,
 } from './memory/published.js';
@@ -158,15 +159,18 @@ export class StoreReader {
 
   #isLeader(node: MemoryView, term: number): boolean {
     if (term === 0 || termWordOf(node) !== term) return false;
-    let bit = 1;
-    let promised = 0;
-    for (const member of this.#nodes) {
-      if (promiseWordOf(member) === term) promised |= bit;
-      bit <<= 1;
-    }
+    const nodes = this.#nodes;
+    const known = Math.min(nodes.length, slotsMax);
     // A member whose memory this reader lacks may be ahead of the leader.
-    const knowsAll = (memberBitsOf(node) & ~(bit - 1)) === 0;
-    return knowsAll && isQuorumOf(node, promised);
+    if (memberBitsOf(node) >>> known !== 0) return false;
+    let promised = 0;
+    // This stops at the first quorum, because an atomic read costs more than the count.
+    for (let slot = 0; slot < known; slot += 1) {
+      if (promiseWordOf(nodes[slot] as MemoryView) !== term) continue;
+      promised |= 1 << slot;
+      if (isQuorumOf(node, promised)) return true;
+    }
+    return false;
   }
 }
 

@@ -67,8 +67,8 @@ export const store: readonly Exhibit[] = [
     edits: [
       {
         file: 'store/reader.js',
-        find: 'return knowsAll && isQuorumOf(node, promised);',
-        replace: 'return true;',
+        find: 'let promised = 0;',
+        replace: 'return true; let promised = 0;',
       },
       {
         file: 'store/reader.js',
