@@ -106,6 +106,11 @@ const held: readonly Held[] = [
     where: (path) => /^(?:src|benchmarks|web)\/.*\.ts$/.test(path),
   },
   {
+    title: 'imports form no circle, not even those of types',
+    rule: rules.noImportCircles(),
+    where: (path) => /^(?:src|benchmarks|web)\/.*\.ts$/.test(path),
+  },
+  {
     title: 'a majority is counted in one place',
     rule: rules.noOwnMajority,
     where: (path) => /^(?:src|benchmarks|web)\/.*\.ts$/.test(path) && !ownMajority.includes(path),
@@ -311,6 +316,17 @@ test('a second exported type of one name is found', (t) => {
   t.is(count(rule, `type Role = 1;\nexport type { Role } from './ready.js';`), 0);
   t.is(count(rule, 'export type Role = 1;\nexport abstract class Roles {}'), 1);
   t.is(count(rule, 'export class Roles {}', 'web/history/roles.ts'), 1);
+});
+
+test('a circle of imports is found at its last file, and two ways to one file are none', (t) => {
+  const rule = rules.noImportCircles();
+  const findings = (path: string, text: string): string[] => rule(parseSource(path, text));
+
+  t.deepEqual(findings('src/a.ts', `import './b/b.js';\nimport './c.js';`), []);
+  t.deepEqual(findings('src/b/b.ts', `export * from '../c.js';\nimport '../d.js';`), []);
+  t.deepEqual(findings('src/c.ts', `import 'node:fs';`), []);
+  const [circle = ''] = findings('src/d.ts', `import type { A } from './a.js';`);
+  t.true(circle.startsWith('src/d.ts -> src/a.ts -> src/b/b.ts -> src/d.ts;'), circle);
 });
 
 test('a second count of a majority is found, and other halves are let be', (t) => {

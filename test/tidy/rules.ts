@@ -194,6 +194,29 @@ export function typeNamesAreUnique(): Rule {
   };
 }
 
+/**
+ * No file imports itself through others, not even for types. The rule remembers the files that it
+ * has seen, and reports a circle at the last of its files.
+ */
+export function noImportCircles(): Rule {
+  const importsByPath = new Map<string, readonly string[]>();
+  return (file) => {
+    const targets = importsOf(file)
+      .filter(({ specifier }) => specifier.startsWith('.'))
+      .map(({ specifier }) => resolveImport(file.path, specifier).replace(/\.js$/, '.ts'));
+    importsByPath.set(file.path, targets);
+    // The shortest way to each file. The loop also visits what it adds to the map.
+    const ways = new Map(targets.map((target) => [target, [file.path, target]]));
+    for (const [path, way] of ways) {
+      if (path === file.path) return [`${way.join(' -> ')}; move what they share to a new file`];
+      for (const next of importsByPath.get(path) ?? []) {
+        if (!ways.has(next)) ways.set(next, [...way, next]);
+      }
+    }
+    return [];
+  };
+}
+
 /** A rule that a pattern is nowhere in the code. */
 export function forbids(
   pattern: RegExp,
