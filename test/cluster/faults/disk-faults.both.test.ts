@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { Assembly } from '../../../src/cluster/assembly.js';
+import { ManagedChild } from '../../../src/actor/supervisor/child.js';
 import { connect, createCluster, type RaftError } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
 import { soak } from '../../soak.js';
@@ -37,22 +37,21 @@ for (const [name, faults, code] of [
 test.serial('a disk may end its node before the call that makes it fail is answered', async (t) => {
   await using cluster = await createCluster({ dataDir: directoryOf(t), size: 1 });
   await cluster.set('before', 1);
-  const { supervisor } = (cluster as unknown as { assembly: Assembly }).assembly;
-  const child = supervisor.child('n1');
-  const { call } = child;
+  const { prototype } = ManagedChild;
+  const { call } = prototype;
   const down = cluster.once('node-down');
   // The answer comes later than the news of what the disk said.
-  child.call = async (...request) => {
-    await call.apply(child, request);
+  prototype.call = async function (...request) {
+    prototype.call = call;
+    await call.apply(this, request);
     const write = cluster.set('after', 2, { timeoutMs: 86_400_000 });
     await t.throwsAsync(write, { code: 'RAFT_NO_QUORUM' });
     await down;
-    return call.apply(child, request);
+    return call.apply(this, request);
   };
 
   t.deepEqual(await cluster.disk('n1', { errorChance: 1 }), ['n1']);
 
-  child.call = call;
   await t.throwsAsync(cluster.disk('n1', {}), { code: 'RAFT_NODE_DOWN' });
 });
 
