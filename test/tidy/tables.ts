@@ -176,7 +176,12 @@ export const importTable: ImportTable = {
 export const packageTable: PackageTable = {
   '@grpc/grpc-js': ['src/etcd/', 'test/etcd/'],
   ava: ['test/'],
-  balsa: ['examples/', 'test/cli/compile.test.ts', 'test/host/test-runners.soak.test.ts'],
+  balsa: [
+    'examples/',
+    'test/cli/compile.test.ts',
+    'test/docs.test.ts',
+    'test/host/test-runners.soak.test.ts',
+  ],
   'cli-progress': ['src/cli/'],
   comlink: ['src/actor/control.ts', 'src/actor/comlink-node-adapter.d.ts'],
   commander: ['src/cli/', 'build/reference/'],
