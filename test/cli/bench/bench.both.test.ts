@@ -45,13 +45,14 @@ function missing(names: string, part: object): string[] {
 }
 
 test.serial('balsa bench --json prints one object with the names that others read', async (t) => {
-  const args = ['--nodes', '3', '--seconds', '0.3', '--outstanding', '64', '--seed', '5'];
+  // Only calls that end within this time count, and on a busy machine the first ones end late.
+  const args = ['--nodes', '3', '--seconds', '1', '--outstanding', '64', '--seed', '5'];
   const report = reportIn(await balsa(['bench', ...args, '--json']));
   const { config, latencyMicros, baseline, machine, verified } = report;
 
   for (const [names, part] of promised) t.deepEqual(missing(names, part(report)), [], names);
   t.like(config, { nodes: 3, outstanding: 64, valueBytes: 100, keys: 10_000, readRatio: 0 });
-  t.like(config, { seconds: 0.3, clients: 1, seed: 5, baseline: true });
+  t.like(config, { seconds: 1, clients: 1, seed: 5, baseline: true });
   t.true(report.opsPerSecond > 0);
   const { p50, p90, p99, p999, max } = latencyMicros;
   t.true(p50 > 0);
@@ -65,7 +66,7 @@ test.serial('balsa bench --json prints one object with the names that others rea
   t.true(Math.abs((baseline?.ratio ?? 0) - ratio) < 0.001, `${baseline?.ratio} of ${ratio}`);
   t.true(machine.roundTripMicros > 0 && machine.ringMessagesPerSecond > 0);
   t.like(verified, { lost: 0, ghosts: 0, digestsEqual: true });
-  t.true(verified.acknowledged >= report.opsPerSecond * 0.3 * 0.9);
+  t.true(verified.acknowledged >= report.opsPerSecond * 0.9);
   t.true(report.elections >= 1);
   t.deepEqual(report.errors, {});
   t.is(report.command, `balsa bench ${args.join(' ')} --json`);
