@@ -244,8 +244,8 @@ export interface RevisionChanges<T = Value> {
 /** Where a watch begins, and what ends it. */
 export interface WatchOptions {
   /**
-   * Changes after this revision come. Default: all changes that begin after the call. Earlier ones
-   * may come before them, if this client has not heard of them yet.
+   * The watch yields the changes after this revision. Without it, the watch yields every change
+   * that begins after the call, and perhaps earlier ones that this client has not heard of yet.
    */
   readonly since?: number;
   /** Asks only this node. The watch is silent while the node is cut off. Default: the leader. */

@@ -1,4 +1,4 @@
-/** The commands of `balsa`: from the words after it to an exit code. */
+/** The list of the commands of `balsa`. `define-command.ts` parses their flags. */
 import { Command } from 'commander';
 import { chiCommand } from './chi/chi.js';
 import { runCommand } from './chi/run.js';

@@ -1,4 +1,4 @@
-/** What every command is: something that adds itself to `balsa`; and how a command ends. */
+/** Runs a command to its end, and turns its errors into a message and an exit code. */
 import { type Command, CommanderError } from 'commander';
 import { isRaftError } from '../errors.js';
 import type { Terminal } from './terminal/terminal.js';

@@ -1,4 +1,4 @@
-/** What a command is: its help, its options, and what it does. Ranges are in `options.ts`. */
+/** Defines a command by its help, its flags and its action, and parses the values of the flags. */
 import { type Command, Option as Flag } from 'commander';
 import { invalidValue, type Option } from '../options.js';
 import type { Setting, ValuesOf } from '../setting.js';

@@ -73,11 +73,14 @@ export interface ClusterOptions {
    * A node asks whether it could win before it raises its term (dissertation §9.6). Default true.
    */
   readonly preVote?: boolean;
-  /** A leader that hears no quorum for an election timeout resigns (§6.2). Default true. */
+  /**
+   * A leader that hears no quorum for an election timeout resigns (dissertation §6.2). Default
+   * true.
+   */
   readonly checkQuorum?: boolean;
   /**
-   * How far clocks may drift apart during an election timeout, in ms. A lease is shorter by this
-   * time. Whole ms >= 0, default 20.
+   * How far clocks may drift apart during an election timeout, in ms. The leader answers lease
+   * reads for this much less time. Whole ms >= 0, default 20.
    */
   readonly leaseDriftMs?: number;
   /** Time limit of a call that states no `timeoutMs`. Whole ms > 0, default 5,000. */
@@ -124,8 +127,8 @@ export interface ClusterOptions {
    * for each node by its name, so that they can be on different disks. Missing ones are made. A
    * relative path starts at the current working directory, even if the process changes it later.
    *
-   * Default: none. The nodes keep their data in memory, and it ends with the process. See
-   * `docs/operations/durability.md`.
+   * Default: none. Without it, the nodes keep their data in memory, and it ends with the process.
+   * See `docs/operations/durability.md`.
    */
   readonly dataDir?: string | Readonly<Record<string, string>>;
   /**

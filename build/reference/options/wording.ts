@@ -19,7 +19,7 @@ export function rangeInWords(name: string, expected: string): string | undefined
   const from = min === undefined ? `above ${amount(name, 0)}` : end(min);
   const hasEnd = max !== undefined && max.replaceAll(',', '') !== `${Number.MAX_SAFE_INTEGER}`;
   const open = min === undefined ? from : `${from} or more`;
-  const range = hasEnd ? `${from} to ${end(max)}`.replace(/ (\w+)( to \S+ \1)$/, '$2') : open;
+  const range = hasEnd ? `${from} to ${end(max)}` : open;
   // The type of the option names the distribution.
   const otherwise = other === undefined || other === 'a distribution' ? '' : `, or ${other}`;
   return `${range}${isWhole ? '' : ', with fractions'}${otherwise}`;

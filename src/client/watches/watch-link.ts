@@ -1,4 +1,7 @@
-/** Tells one incarnation of a node which watches a table has, and finds out whether it answers. */
+/**
+ * Tells one incarnation of a node which watches a table has, and finds out whether it answers.
+ * `watch-table.ts` decides at which node they resume.
+ */
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { Clock } from '../../clock.js';
 import { clientFrame } from '../../protocol/frames.js';

@@ -1,8 +1,9 @@
 /**
  * The watches of a client that go the same way: to the leader, or to one node and to no other.
  *
- * Every node on that way knows them, but only one serves them. If that one fails, the next one can
- * say which ranges were quiet, even if its history no longer reaches back so far.
+ * Every node on that way knows them, but only one serves them. If that one fails, they resume at
+ * the next one. It can say which ranges were quiet, even if its history no longer reaches back so
+ * far.
  *
  * A report says up to which revision all watches are served. So a change costs nothing here for the
  * watches that it does not concern.
@@ -142,7 +143,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
     if (this.#watches.size === 0) return;
     const slots = this.#pin === undefined ? routing.slots : [this.#pin];
     for (const slot of slots) if (!this.#links.has(slot) && routing.isAlive(slot)) this.#open(slot);
-    this.#choose();
+    this.#resumeAtBestNode();
     if (this.#serving === undefined) this.#failAll();
     this.#setTimer();
   }
@@ -210,10 +211,12 @@ export class WatchTable implements WatchOwner, LinkOwner {
   }
 
   /**
+   * Chooses the node that serves the watches: after a change of leader, they resume here.
+   *
    * Only the leader is known to hear of all changes: any other node may be cut off. But a node that
    * has just learnt of the watches cannot say what they have missed, so another one is first.
    */
-  #choose(): void {
+  #resumeAtBestNode(): void {
     const old = this.#serving;
     const leader = this.#links.get(this.#parts.routing.leaderSlot);
     const all = [leader, old, ...this.#links.values()].filter((one) => one !== undefined);
