@@ -3,7 +3,7 @@ import type { Command, Option as Flag } from 'commander';
 import { createTool } from '../../../src/cli/chi/chistributed-program.js';
 import { nodeHelp } from '../../../src/cli/chi/node-arguments.js';
 import { createProgram } from '../../../src/cli/command-line.js';
-import { ValueFlag } from '../../../src/cli/definition.js';
+import { ValueFlag } from '../../../src/cli/define-command.js';
 import { createOutput, type Terminal } from '../../../src/cli/terminal/terminal.js';
 import { choiceInWords, rangeInWords, valueInWords } from '../options/wording.js';
 import { commandsOutline } from '../outline.js';

@@ -4,7 +4,7 @@ import { clusterSeed } from '../../cluster/options.js';
 import { flag, optional } from '../../options.js';
 import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
-import { define } from '../definition.js';
+import { define } from '../define-command.js';
 import { addConfigOptions, type ConfigOptions } from './options.js';
 
 const options = {

@@ -14,7 +14,7 @@ import { stopwatch } from '../../lab/measure/stopwatch.js';
 import { decimal, type Option, optional, text } from '../../options.js';
 import { setting, type ValuesOf } from '../../setting.js';
 import type { CommandMaker } from '../command.js';
-import { define } from '../definition.js';
+import { define } from '../define-command.js';
 import { refuseEndless } from '../input-file.js';
 import type { Terminal } from '../terminal/terminal.js';
 import {

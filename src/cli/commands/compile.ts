@@ -2,7 +2,7 @@
 import { RaftError } from '../../errors.js';
 import { writeBytecode } from '../../replica/node/node-script.js';
 import type { CommandMaker } from '../command.js';
-import { define } from '../definition.js';
+import { define } from '../define-command.js';
 
 export const compileCommand: CommandMaker = define({
   name: 'compile',

@@ -7,7 +7,7 @@ import { checkPort } from '../../lab/live/server.js';
 import { flag, optional, text } from '../../options.js';
 import { setting } from '../../setting.js';
 import type { CommandMaker } from '../command.js';
-import { define } from '../definition.js';
+import { define } from '../define-command.js';
 import { showLivePage, untilEnded } from '../pages/live-page.js';
 
 const options = {

@@ -22,7 +22,7 @@ import {
 } from '../../storage/snapshot/backup-file.js';
 import { openCopy, openInPlace } from '../closed-cluster.js';
 import type { CommandMaker } from '../command.js';
-import { define } from '../definition.js';
+import { define } from '../define-command.js';
 import { refuseOther } from '../output-file.js';
 import { directoriesIn } from './log/log.js';
 

@@ -6,7 +6,7 @@ import { describeCommit, describeMachine } from '../../lab/measure/machine.js';
 import { invalidValue, oneOf, optional, text } from '../../options.js';
 import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
-import { define } from '../definition.js';
+import { define } from '../define-command.js';
 import { tryFile, writeOutput } from '../output-file.js';
 import { createProgress } from '../terminal/progress.js';
 import type { Terminal } from '../terminal/terminal.js';

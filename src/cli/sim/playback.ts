@@ -10,7 +10,7 @@ import type { InputRecord } from '../../replica/input-log/input-log.js';
 import { inputLogsIn, readInputLog } from '../../replica/input-log/input-log-file.js';
 import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
-import { define } from '../definition.js';
+import { define } from '../define-command.js';
 import { readWritten } from '../input-file.js';
 import { tryFile } from '../output-file.js';
 import { pageSetting, writeRecording } from '../pages/recording-page.js';

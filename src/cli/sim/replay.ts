@@ -6,7 +6,7 @@ import { drawScenario } from '../../lab/sim/swarm/swarm.js';
 import { flag, type Option, whole } from '../../options.js';
 import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
-import { define, readWord } from '../definition.js';
+import { define, readWord } from '../define-command.js';
 import { tryFile } from '../output-file.js';
 import { pageSetting, writeRecording } from '../pages/recording-page.js';
 import type { Terminal } from '../terminal/terminal.js';

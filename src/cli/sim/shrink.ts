@@ -11,7 +11,7 @@ import { drawScenario } from '../../lab/sim/swarm/swarm.js';
 import { text, whole } from '../../options.js';
 import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
-import { define, readWord } from '../definition.js';
+import { define, readWord } from '../define-command.js';
 import { tryFolder } from '../output-file.js';
 import { writeRecording } from '../pages/recording-page.js';
 import { createProgress } from '../terminal/progress.js';

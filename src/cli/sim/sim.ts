@@ -7,7 +7,7 @@ import type { SeedReport, SeedsTask } from '../../lab/sim/simulation.js';
 import { decimal, flag, type Option, optional, whole } from '../../options.js';
 import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
-import { define } from '../definition.js';
+import { define } from '../define-command.js';
 import { createProgress } from '../terminal/progress.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { playbackCommand } from './playback.js';

@@ -13,7 +13,7 @@ import { defaultSections, sections } from '../../../../benchmarks/harness/sectio
 import { decimal, flag, invalidValue, optional, text, whole } from '../../../options.js';
 import { setting, type ValuesOf } from '../../../setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../definition.js';
+import { define } from '../../define-command.js';
 import { tryFile, tryFolder, writeOutput } from '../../output-file.js';
 import { createProgress } from '../../terminal/progress.js';
 import type { Terminal } from '../../terminal/terminal.js';

@@ -14,7 +14,7 @@ import { describeCommit, describeMachine } from '../../../lab/measure/machine.js
 import { flag, oneOf, optional, whole } from '../../../options.js';
 import { setting, type ValuesOf } from '../../../setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../definition.js';
+import { define } from '../../define-command.js';
 import { createProgress } from '../../terminal/progress.js';
 import type { Output, Terminal } from '../../terminal/terminal.js';
 import { withAliases } from './bench-aliases.js';

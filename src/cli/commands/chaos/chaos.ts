@@ -28,7 +28,7 @@ import { Prng } from '../../../prng.js';
 import { prepareInputLogs } from '../../../replica/input-log/input-log-file.js';
 import { setting, type ValuesOf } from '../../../setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../definition.js';
+import { define } from '../../define-command.js';
 import { LeaderWatch } from '../../leader-watch.js';
 import { tryFile } from '../../output-file.js';
 import { writeEvents } from '../../pages/run-events.js';

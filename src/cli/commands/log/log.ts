@@ -19,7 +19,7 @@ import {
 import type { KnownDirectory } from '../../../storage/snapshot/backup-file.js';
 import { repairOf } from '../../../storage/storage-error.js';
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
-import { define } from '../../definition.js';
+import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { membershipProblems } from './log-members.js';
 

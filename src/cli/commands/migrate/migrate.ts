@@ -9,7 +9,7 @@ import { flag, invalidOption, optional, text } from '../../../options.js';
 import { setting, type ValuesOf } from '../../../setting.js';
 import { type OpenedCluster, openCopy, openInPlace, openRaw } from '../../closed-cluster.js';
 import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../definition.js';
+import { define } from '../../define-command.js';
 import { readInput } from '../../input-file.js';
 import { createProgress } from '../../terminal/progress.js';
 import type { Terminal } from '../../terminal/terminal.js';

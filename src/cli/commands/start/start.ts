@@ -4,7 +4,7 @@ import { clusterSeed } from '../../../cluster/options.js';
 import { decimal, flag, optional, whole } from '../../../options.js';
 import { setting } from '../../../setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
-import { define } from '../../definition.js';
+import { define } from '../../define-command.js';
 import { demonstrate } from './demonstration.js';
 
 const options = {

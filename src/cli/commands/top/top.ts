@@ -11,7 +11,7 @@ import type { Scene } from '../../../lab/recording/scene.js';
 import { optional } from '../../../options.js';
 import { setting } from '../../../setting.js';
 import type { CommandMaker } from '../../command.js';
-import { define } from '../../definition.js';
+import { define } from '../../define-command.js';
 import { Screen } from '../../terminal/screen.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { TopView, wrapped } from './top-view.js';
