@@ -64,7 +64,11 @@ async function stage({ nodes }: Cluster): Promise<string> {
   const before = endOf(follower);
   // Nobody will ever hear that these seats are sold.
   void Promise.allSettled([sell(5, ['Eve'], deposed), sell(6, ['Eve'], deposed)]);
-  while (endOf(follower) === before) await new Promise((resolve) => setTimeout(resolve, 10));
+  const patience = AbortSignal.timeout(30_000);
+  while (endOf(follower) === before) {
+    if (patience.aborted) throw new Error(`${deposed} lost the lead too early; try again`);
+    await new Promise((resolve) => setTimeout(resolve, 10));
+  }
   slow[Symbol.dispose]();
   await sell(5, ['Fay', 'Gus'], another);
   cluster.slowMotion({ hopMs });

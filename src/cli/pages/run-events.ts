@@ -12,6 +12,7 @@ import { readWritten } from '../input-file.js';
 import { writeFor } from '../output-file.js';
 import { type CheckedHistory, sentence } from '../verdict.js';
 
+/** The name is part of the saved format: recordings of earlier releases have it, too. */
 const fileName = 'shots.jsonl';
 
 interface Seen {
