@@ -65,22 +65,23 @@ test.serial('NODE_DEBUG=balsa prints the events', async (t) => {
 });
 
 test.serial('console.log shows a cluster and a client in a few lines', async (t) => {
-  const cluster = await createCluster({ name: 'orders' });
+  await using cluster = await createCluster({ name: 'orders' });
   await cluster.set('k', 1);
   const leader = await cluster.waitForLeader();
-  await cluster.crash('followers', { restart: false });
-  cluster.isolate('leader');
 
+  const healthy = inspect(cluster);
+  const client = inspect(cluster.client);
+  // Without followers the leader steps down, so nothing below may need one.
+  const followers = cluster.nodes.filter((id) => id !== leader);
+  await cluster.crash(followers, { restart: false });
+  cluster.isolate(leader);
   const lines = inspect(cluster).split('\n');
 
-  t.regex(lines[0] ?? '', /^Cluster orders: n[123] leads in term \d+$/);
-  t.regex(
-    lines.find((line) => line.includes(leader)) ?? '',
-    /leads|leader, has applied index \d+$/,
-  );
+  t.regex(healthy, /^Cluster orders: n[123] leads in term \d+\n/);
+  t.regex(healthy, new RegExp(`^  ${leader}: leader, has applied index \\d+$`, 'm'));
+  t.regex(client, /^Client: n[123] leads, 0 calls are pending$/);
   t.is(lines.filter((line) => /^ {2}n[123]: down$/.test(line)).length, 2);
   t.is(lines.at(-1), '  faults: isolate');
-  t.regex(inspect(cluster.client), /^Client: n[123] leads, 0 calls are pending$/);
   await cluster.close();
   t.is(inspect(cluster), 'Cluster orders (closed)');
 });
