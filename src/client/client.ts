@@ -1,13 +1,11 @@
 /** The public types of a client. `embedded-client.ts` has the class. */
-import type { CheckedCall } from '../api/call-options.js';
 import type { ReadOptions, Store, SubmitResult, Value, WriteOptions } from '../api/store.js';
-import type { CommandAnswer } from './batches/answers.js';
 
 /**
  * The store of a cluster in this process, for one thread. `connect` opens a client, and
  * `cluster.client` is the one on the thread of the cluster.
  */
-export interface Client extends Store, DeprecatedClientMethods {
+export interface Client extends Store {
   /** Its name in faults, as in `cluster.isolate(client.id)`. Handles of one client share it. */
   readonly id: string;
   /** Whether every call is refused. */
@@ -31,6 +29,8 @@ export interface Client extends Store, DeprecatedClientMethods {
   submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;
   /** Asks the machine of the option `stateMachine`. */
   query(question: Value, options?: ReadOptions): Promise<Value>;
+  /** @deprecated Use `close`. */
+  stop(): void;
   /** What `console.log(client)` prints. */
   toString(): string;
   /** Closes the client, for `await using`. */
@@ -70,27 +70,4 @@ export interface ClientCounters {
   readonly refusals: number;
   /** Attempts that nobody answered in time. */
   readonly silences: number;
-}
-
-/** A program needs none of these. They stay, because earlier releases had them in their types. */
-interface DeprecatedClientMethods {
-  /** @deprecated A client reads its answers by itself. */
-  turn(): boolean;
-  /** @deprecated A client hears of a dead node by itself. */
-  peerDown(): void;
-  /** @deprecated A cluster watches the calendar by itself. */
-  watchCalendar(): void;
-  /** @deprecated Use `close`. */
-  stop(): void;
-  /** @deprecated Use `createCluster({ restoreFrom })`. */
-  importStep(step: ImportStep, call: CheckedCall): Promise<CommandAnswer>;
-}
-
-/** A command of `Cluster.importSnapshot`: `op.stage` or `op.adopt`. */
-export interface ImportStep {
-  readonly code: number;
-  readonly id: string;
-  readonly part: Uint8Array | undefined;
-  /** The arguments of the command. */
-  readonly terms: readonly number[];
 }

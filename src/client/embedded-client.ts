@@ -29,7 +29,7 @@ import { type CommandAnswer, setResultOf } from './batches/answers.js';
 import type { BatchOptions } from './batches/batch.js';
 import type { Batcher } from './batches/batcher.js';
 import { CalendarWatch } from './calendar.js';
-import type { Client, ClientCounters, ImportStep, MachineClient } from './client.js';
+import type { Client, ClientCounters, MachineClient } from './client.js';
 import { clientName } from './client-name.js';
 import { CommandEncoder } from './command-encoder.js';
 import { type ClientCore, coreOf } from './core.js';
@@ -48,6 +48,14 @@ type BatchCall = CheckedCall & Partial<ReadCall & WriteCall> & Begun;
 const listOfKeys: Option<readonly Key[]> = anyList('keys');
 const compactable = whole({ min: 1 });
 const lockName = text('the name of a lock');
+
+/** A command of `Cluster.importSnapshot`: `op.stage` or `op.adopt`. */
+interface ImportStep {
+  readonly code: number;
+  readonly id: string;
+  readonly part: Uint8Array | undefined;
+  readonly args: readonly number[];
+}
 
 export class EmbeddedClient extends StoreMethods implements Client {
   readonly id: string;
@@ -374,12 +382,12 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   /** Sends a command of `Cluster.importSnapshot`. */
   async importStep(
-    { code, id, part, terms }: ImportStep,
+    { code, id, part, args }: ImportStep,
     call: CheckedCall,
   ): Promise<CommandAnswer> {
     const { writes, owner } = this.#core;
     const value = part && new EncodedValue(part);
-    return await writes.add(this.#optionsOf(call, false), code, `${owner} ${id}`, value, terms);
+    return await writes.add(this.#optionsOf(call, false), code, `${owner} ${id}`, value, args);
   }
 
   // ── the end ──

@@ -5,6 +5,7 @@
 import { inspect } from 'node:util';
 import type { LeaseId, Store } from '../api/store.js';
 import type { Client } from '../client/client.js';
+import type { EmbeddedClient } from '../client/embedded-client.js';
 import { openClusters } from '../client/open-clusters.js';
 import type { ClientPort } from '../client/port.js';
 import type { EventOf, EventSource, Listener, OnceOptions } from '../events.js';
@@ -60,7 +61,7 @@ export async function createCluster(options: ClusterOptions = {}): Promise<Clust
 /** A running cluster. Closing it settles every request, stops every thread and frees everything. */
 export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposable {
   readonly #assembly: Assembly;
-  readonly #client: Client;
+  readonly #client: EmbeddedClient;
   readonly #observer: ClusterObserver;
   readonly #waits: Waits;
   readonly #nodeFaults: NodeFaults;
@@ -274,7 +275,7 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
    * @deprecated Use `createCluster({ restoreFrom })`, which needs no room for two states.
    */
   async importSnapshot(path: string, options: BackupOptions = {}): Promise<ImportedSnapshot> {
-    return await importSnapshot(this, path, options);
+    return await importSnapshot({ client: this.#client, options: this.options }, path, options);
   }
 
   // ── leadership and faults ──

@@ -1,5 +1,4 @@
 /** How `createCluster` starts the nodes, and what it does before and after. */
-import type { Client } from '../client/client.js';
 import type { EmbeddedClient } from '../client/embedded-client.js';
 import { openClusters } from '../client/open-clusters.js';
 import { openClient } from '../client/port.js';
@@ -21,7 +20,7 @@ export interface ClusterParts {
   readonly assembly: Assembly;
   readonly observer: ClusterObserver;
   /** The client on the thread of the cluster. */
-  readonly client: Client;
+  readonly client: EmbeddedClient;
 }
 
 /** `open` starts the cluster. A node that cannot serve is reported as a warning of the process. */

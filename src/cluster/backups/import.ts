@@ -1,6 +1,6 @@
 /** `Cluster.importSnapshot`: checks that an export fits the cluster, and has it imported. */
 import { resolve } from 'node:path';
-import type { Client } from '../../client/client.js';
+import type { EmbeddedClient } from '../../client/embedded-client.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import { type ImportedSnapshot, importState } from '../../legacy/import/import-snapshot.js';
 import { checkOption, checkOptions, text, whole } from '../../options.js';
@@ -15,7 +15,10 @@ export type { ImportedSnapshot };
 const importOptions = { ...waitOptions, timeoutMs: whole({ min: 1, default: 60_000 }) };
 
 export async function importSnapshot(
-  { client, options: cluster }: { readonly client: Client; readonly options: ResolvedOptions },
+  {
+    client,
+    options: cluster,
+  }: { readonly client: EmbeddedClient; readonly options: ResolvedOptions },
   file: string,
   options: BackupOptions,
 ): Promise<ImportedSnapshot> {

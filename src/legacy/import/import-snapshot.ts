@@ -1,7 +1,7 @@
 /** The client's side of `importSnapshot`: sends a state through the log of a running cluster. */
 
 import { failureOf } from '../../api/write-outcome.js';
-import type { Client } from '../../client/client.js';
+import type { EmbeddedClient } from '../../client/embedded-client.js';
 import { limitClock } from '../../clock.js';
 import { RaftError } from '../../errors.js';
 import { op } from '../../protocol/command.js';
@@ -17,7 +17,7 @@ export interface ImportedSnapshot {
 }
 
 export interface ImportOptions {
-  readonly client: Client;
+  readonly client: EmbeddedClient;
   readonly snapshotBytesMax: number;
   readonly valueBytesMax: number;
   /** For the whole import. */
@@ -46,7 +46,7 @@ export async function importState(state: ExportedState, options: ImportOptions):
   };
   const send = async (code: number, args: number[], part?: Uint8Array): Promise<number> => {
     const call = { timeoutMs: leftMs(), signal, node: undefined };
-    const answer = await client.importStep({ code, id, part, terms: args }, call);
+    const answer = await client.importStep({ code, id, part, args }, call);
     if (answer.outcome === outcome.mismatch) throw overtaken();
     return answer.index;
   };
@@ -55,7 +55,7 @@ export async function importState(state: ExportedState, options: ImportOptions):
     return await send(op.adopt, [byteLength]);
   } catch (error) {
     // If this gets lost, the nodes drop the parts when their time is over.
-    const step = { code: op.adopt, id, part: undefined, terms: [givenUp] };
+    const step = { code: op.adopt, id, part: undefined, args: [givenUp] };
     client.importStep(step, { timeoutMs, signal: undefined, node: undefined }).catch(() => {});
     throw error;
   }
