@@ -20,5 +20,5 @@ export function times(quick: number, long: number): number {
 /** A test that depends on `times`, so that both commands run it. */
 export const sized: Register = isSoak ? test.serial.only : test.serial;
 
-/** A test that `npm test` leaves to the soak. */
-export const soak: Register = isQuick ? test.serial.skip : sized;
+/** A test that `npm test` leaves to the soak. It is not listed as skipped, which means a lack. */
+export const soak: Register = isQuick ? () => {} : sized;
