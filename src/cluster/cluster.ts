@@ -16,7 +16,7 @@ import type { Selector } from '../network/selector.js';
 import { callback, checkOption, checkOptions } from '../options.js';
 import type { NodeId } from '../raft/index.js';
 import type { ExportedSnapshot } from '../replica/snapshots/export-job.js';
-import type { WaitOptions } from '../waiting.js';
+import type { WaitLimit, WaitOptions } from '../waiting.js';
 import type { Assembly } from './assembly.js';
 import { type BackupOptions, exportSnapshot } from './backups/backup.js';
 import { type ImportedSnapshot, importSnapshot } from './backups/import.js';
@@ -242,6 +242,11 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
    */
   waitForConverged(options: WaitOptions = {}): Promise<Pick<Inspection, 'lastApplied' | 'digest'>> {
     return this.#waits.waitForConverged(options);
+  }
+
+  /** @internal No type has it, but JavaScript programs of earlier releases could call it. */
+  waitUntil<T>(what: string, limit: WaitLimit, look: () => T | undefined): Promise<T> {
+    return this.#waits.until(what, limit, look);
   }
 
   // ── backup ──

@@ -7,7 +7,7 @@ export const clusterMethods: readonly string[] = [
   ...['partition', 'isolate', 'link', 'rule', 'held', 'inject', 'heal', 'disk', 'slowMotion'],
   ...['on', 'onAny', 'onMessage', 'once', 'status', 'metrics', 'prometheus', 'inspect', 'log'],
   ...['traffic', 'leases', 'turns', 'importSnapshot'],
-  ...['waitForLeader', 'waitForApplied', 'waitForConverged'],
+  ...['waitForLeader', 'waitForApplied', 'waitForConverged', 'waitUntil'],
 ];
 
 /** Gives a store methods that only say why it has none. */

@@ -164,3 +164,11 @@ test('the core accepts messages without the flags that later releases added', (t
   );
   t.like(answer, { to: 'n2', readId: 7, sentAt: 3 });
 });
+
+test.serial('waitUntil resolves to the first value that its function finds', async (t) => {
+  await using cluster = await createCluster({ threads: 0 });
+
+  const leader = await cluster.waitUntil('a leader', { timeoutMs: 60_000 }, () => cluster.leaderId);
+
+  t.true(cluster.nodes.includes(leader));
+});
