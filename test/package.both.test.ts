@@ -136,16 +136,22 @@ for (const [kind, program] of [
   });
 }
 
-soak('every command of the README works where balsa is installed', async (t) => {
+soak('every command of the README, and some more, works where balsa is installed', async (t) => {
   t.timeout(1_200_000);
   const cwd = await installed(t, files);
   const readme = await readFile(join(root, 'README.md'), 'utf8');
   const all = [...readme.matchAll(/^npx (balsa [^#\n]+)/gm)].map(([, words = '']) => words);
-  // The dashboard ends only with Ctrl-C. The report takes minutes, and has a soak of its own.
-  const commands = all.filter((words) => !/^balsa (?:dashboard|report)/.test(words));
+  // The dashboard ends only with Ctrl-C.
+  const commands = all.filter((words) => !words.startsWith('balsa dashboard'));
+  const others = [
+    'balsa bench etcd',
+    'balsa compile',
+    'balsa migrate --help',
+    'balsa chi batch node_modules/balsa/examples/chistributed',
+  ];
 
   t.true(commands.length > 5);
-  for (const command of commands) {
+  for (const command of [...commands, ...others]) {
     const words = command.trim().split(/ +/);
     // A short measurement is enough here.
     if (words[1] === 'bench') words.push('--seconds', '0.1');
