@@ -41,12 +41,12 @@ export const pauses: Benchmark = benchmark({
     for (; times.round < rounds; times.round += 1) {
       tell(times.round / rounds, 'taking and restoring a snapshot');
       const copy = new StateMachine();
-      const intake = copy.restore();
+      const reader = copy.restore();
       const snapshot = times.measure('a snapshot begins', () => store.machine.snapshot());
       for (;;) {
         const piece = times.measure('a piece is made', () => snapshot.next());
         if (piece === undefined) break;
-        times.measure('a piece is restored', () => intake.write(piece));
+        times.measure('a piece is restored', () => reader.write(piece));
         times.measure(
           '1,000 sets between two pieces',
           store.entry(() => prng.int(0, keys - 1)),
@@ -54,7 +54,7 @@ export const pauses: Benchmark = benchmark({
         await breathe();
       }
       snapshot.close();
-      times.measure('a restore ends', () => intake.finish());
+      times.measure('a restore ends', () => reader.finish());
       if (copy.size !== keys) {
         throw new RaftError('RAFT_BROKEN_INVARIANT', `${copy.size} of ${keys} keys came back`);
       }

@@ -36,8 +36,7 @@ export const recovery: Benchmark = benchmark({
     'not in the cache of the operating system. The node must have the same state as before. ' +
     'The columns on the right are the steps of a start, measured once more on one thread.',
   options: {
-    // A log has its first segment of 16 MiB before anything is written, and the next one soon. A
-    // node that may hold 2 GiB begins to save its state at half of that.
+    // The files of a log grow in steps of up to 16 MiB, so a short one cannot be measured well.
     bytes: {
       help: 'size of the log',
       ...settings.byteSize({ min: 2 ** 25, max: 2 ** 30 }),
@@ -108,6 +107,8 @@ const callBytes = 2 ** 15;
 const commandBytes = 24;
 const callsUnderWay = 8;
 const logBytesMax = 2 ** 31;
+/** A node saves its state when half of its log is in use. This stays a segment below that. */
+const unsavedBytesMax = logBytesMax / 2 - 2 ** 24;
 
 /**
  * A log of this length is never saved by itself: nothing is due below half of it. Small entries, or
@@ -144,7 +145,7 @@ async function writeLog(subject: Subject, options: LogSize) {
   const value = Buffer.alloc(valueBytes, 'a');
   let writes = 0;
   const write = async (): Promise<void> => {
-    for (let done = 0; done < bytes; done = logBytesIn(path)) {
+    for (let done = 0; done < Math.min(bytes, unsavedBytesMax); done = logBytesIn(path)) {
       signal.throwIfAborted();
       tell((0.5 * done) / bytes, 'writing the log');
       const first = writes;

@@ -71,3 +71,11 @@ test.serial('a disk without room for a long log is said before it is written', a
   t.regex(stderr, /; expected 96 MiB at least\n$/);
   t.deepEqual(readdirSync(folder), []);
 });
+
+test.serial('bench recovery measures its default size, which is the largest', async (t) => {
+  t.timeout(600_000);
+
+  const args = ['bench', 'recovery', '--recoveries', '1', '--data-dir', directoryOf(t)];
+
+  t.like(await balsaHere(args), { exitCode: 0, stderr: '' });
+});
