@@ -163,6 +163,26 @@ test('a file whose rename waits in the queue keeps its space on a disk that is m
   await queue.flush();
 });
 
+test('a draft whose rename waits in the queue gives no space to the next draft', async (t) => {
+  const directory = directoryOf(t);
+  const queue = new QueuedFileSystem(['draft']);
+  const disk = new FaultyFileSystem(queue, () => {});
+  {
+    using draft = disk.open(`${directory}/draft`, 'create');
+    draft.write(new Uint8Array(100), 0);
+    draft.sync();
+  }
+  disk.rename(`${directory}/draft`, `${directory}/segment`);
+  disk.faults = { freeBytes: 0 };
+
+  disk.open(`${directory}/draft`, 'create')[Symbol.dispose]();
+  disk.remove(`${directory}/draft`);
+  disk.remove(`${directory}/draft`);
+
+  t.is(disk.freeBytes(directory), 0);
+  await t.notThrowsAsync(queue.flush());
+});
+
 const onLinux = process.platform === 'linux' ? test.serial : test.serial.skip;
 
 onLinux('a thread that ends while it reads ahead leaves no file open', async (t) => {

@@ -41,7 +41,10 @@ export class FaultyFileSystem implements FileSystem {
   #freeBytes = Number.POSITIVE_INFINITY;
   #silent = 0;
   #spoiled = 0;
-  /** The lengths of the files that were made here. A file system with a queue learns them late. */
+  /**
+   * The lengths of the files that were opened here, after all calls so far; 0 if one is gone. A
+   * file system with a queue still shows an earlier state.
+   */
   readonly #lengths = new Map<string, number>();
 
   /** `stall` waits for this many ms, on the clock that the storage uses. */
@@ -69,9 +72,10 @@ export class FaultyFileSystem implements FileSystem {
     if (mode === 'create') {
       this.#mayBeFull('open', path);
       this.#freeBytes += this.#bytesOf(path);
-      this.#lengths.delete(path);
     }
-    return this.#wrap(this.#inner.open(path, mode), mode);
+    const file = this.#inner.open(path, mode);
+    this.#lengths.set(path, mode === 'create' ? 0 : (this.#lengths.get(path) ?? file.size()));
+    return this.#wrap(file);
   }
 
   exists(path: string): boolean {
@@ -82,16 +86,16 @@ export class FaultyFileSystem implements FileSystem {
     this.#mayFail('rename', from);
     this.#inner.rename(from, to);
     const length = this.#lengths.get(from);
-    this.#lengths.delete(from);
     if (length === undefined) this.#lengths.delete(to);
     else this.#lengths.set(to, length);
+    this.#noteGone(from);
   }
 
   remove(path: string): void {
     this.#mayFail('unlink', path);
     this.#freeBytes += this.#bytesOf(path);
     this.#inner.remove(path);
-    this.#lengths.delete(path);
+    this.#noteGone(path);
   }
 
   list(directory: string): string[] {
@@ -122,13 +126,21 @@ export class FaultyFileSystem implements FileSystem {
     return file.size();
   }
 
+  /** Remembers it for as long as the inner file system has the file. */
+  #noteGone(path: string): void {
+    this.#lengths.set(path, 0);
+    for (const [known, length] of this.#lengths) {
+      if (length === 0 && !this.#inner.exists(known)) this.#lengths.delete(known);
+    }
+  }
+
   #grow(file: OpenFile, end: number): void {
     const more = Math.max(0, end - Math.max(file.size(), this.#lengths.get(file.path) ?? 0));
     if (more > this.#freeBytes) throw noSpace('write', file.path);
     this.#freeBytes -= more;
   }
 
-  #wrap(file: OpenFile, mode: 'existing' | 'create'): OpenFile {
+  #wrap(file: OpenFile): OpenFile {
     return {
       path: file.path,
       size: () => file.size(),
@@ -138,7 +150,6 @@ export class FaultyFileSystem implements FileSystem {
       },
       write: (bytes, at) => {
         this.#write(file, bytes, at);
-        if (mode === 'existing') return;
         const length = this.#lengths.get(file.path) ?? 0;
         this.#lengths.set(file.path, Math.max(length, at + bytes.byteLength));
       },
