@@ -165,7 +165,11 @@ export class DiskSpace implements DiskUsage {
     // A segment for one long entry must stay, or it would be made again and again.
     const entryBytes = (this.#options.entryBytesMax ?? mebi) + 2 * this.reserveBytes;
     const bytesMax = Math.max(segmentBytes.first, entryBytes);
-    return this.#owner.useLog((wal) => wal.shorten({ bytesMax, spaceBytes: this.reserveBytes }));
+    const limits = { bytesMax, spaceBytes: this.reserveBytes };
+    // A long segment can be left again only if the disk has space for a short one.
+    return this.#owner.useLog((wal) => {
+      return wal.shorten(limits) || (this.#ask() >= mebi && wal.enterLongSpare(limits));
+    });
   }
 
   get #ballastPath(): string {

@@ -3,8 +3,10 @@
 import test from 'ava';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { Prng } from '../../src/prng.js';
+import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
 import type { FileSystem, OpenFile } from '../../src/storage/file-system/file-system.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
+import { saveSnapshot } from '../../src/storage/storage.js';
 import { makeEntry } from './model.js';
 
 const segmentBytes = 4_096;
@@ -142,4 +144,30 @@ test('a torn part of the next segment is no part of the log, however much of it 
     t.true(again.log.lastIndex <= acknowledged);
     t.is(fill(again, 60), again.log.lastIndex);
   }
+});
+
+test('a long spare segment is given back, also if the newest one is at its end', (t) => {
+  const mebi = 2 ** 20;
+  const disk = new SimulatedDisk();
+  const fileSystem = new FaultyFileSystem(disk, () => {});
+  const storage = openFileStorage({ directory: '/node', directoryId: 7, fileSystem });
+  t.teardown(() => storage.close());
+  const maintain = (): void => {
+    for (let tick = 0; tick < 20; tick += 1) storage.maintain();
+  };
+  // The first segment has 2 MiB, and the spare one 4 MiB.
+  for (let index = 1; index <= 20; index += 1) {
+    const payload = new Uint8Array(100_000);
+    storage.append([{ ...makeEntry(index, 1), byteLength: payload.length, payload }]);
+  }
+  maintain();
+  saveSnapshot(storage, { index: 20, term: 1, bytes: new Uint8Array(8) });
+  storage.trim(20);
+  fileSystem.faults = { freeBytes: 2 * mebi };
+
+  storage.disk.isScarce = true;
+  maintain();
+
+  const sizes = disk.list('/node').map((name) => disk.open(`/node/${name}`, 'existing').size());
+  t.true(Math.max(...sizes) <= 2 * mebi, `${sizes}`);
 });

@@ -204,6 +204,17 @@ export class Wal implements Disposable {
     return true;
   }
 
+  /**
+   * `shorten` keeps a long spare segment while the newest one has less than `spaceBytes`. Without
+   * writes it would stay for ever, so this goes on in it. Returns whether it did.
+   */
+  enterLongSpare({ bytesMax, spaceBytes }: { bytesMax: number; spaceBytes: number }): boolean {
+    if (this.spare.byteLength <= bytesMax || this.spaceBytes >= spaceBytes) return false;
+    if (!this.spare.complete(this.#request(0))) return false;
+    this.#roll(0);
+    return true;
+  }
+
   /** Whether everything is on the disk. */
   get isDurable(): boolean {
     return this.#staged === 0 && this.#writtenTo === this.#durableTo;
