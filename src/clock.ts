@@ -26,7 +26,7 @@ export interface Clock {
    */
   setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer;
 
-  /** Only a clock for time limits has it: the same clock, but one that also counts freezes. */
+  /** A clock for time limits has this variant, which also runs while the process is frozen. */
   readonly steady?: Clock;
 }
 

@@ -1,6 +1,6 @@
 /**
- * What is on which page, and in which order. Nothing can be forgotten here: a member that is not
- * named stands below its type, and a type that is not named on the first page that uses it.
+ * The pages of the reference, and the order of their contents. A member that is not listed goes
+ * below its type. A type that is not listed goes on the first page that uses it.
  */
 
 export interface SectionOutline {

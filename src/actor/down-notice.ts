@@ -9,7 +9,7 @@ import type { ActorId } from './space.js';
  */
 export type DownReason = 'normal' | 'crashed' | 'error' | 'gave-up';
 
-/** The death of an actor, for whoever watches it. */
+/** Tells the watchers of an actor that it has died. */
 export interface DownNotice {
   readonly kind: 'down';
   /** The actor that died. */

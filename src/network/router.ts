@@ -24,7 +24,7 @@ export interface RoutedFrame {
 
 /** What the router needs of the runtime. */
 export interface RouterPorts {
-  /** The supervisor's own link to an actor; `undefined` for one that is gone. */
+  /** Returns the link from the supervisor to an actor, or `undefined` if the actor is gone. */
   linkTo(destination: ActorId): LinkWriter | undefined;
   linkMemory(source: ActorId, destination: ActorId): LinkMemory | undefined;
 }

@@ -180,7 +180,7 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Stops a child where it next looks, at the end of its turn: nothing of its thread runs any more.
+   * Pauses a child at the end of its current turn. No code runs in its thread after that.
    * Resolves when it has stopped. It can be resumed, restarted and crashed; one that is down cannot
    * be paused.
    */
@@ -219,8 +219,8 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Makes the two links of a pair, if there are none, and resolves when the ends that live have
-   * opened them. What is sent meanwhile waits in the ring. Links outlive the actors at their ends.
+   * Links two actors in both directions, unless they are linked. Resolves when the running ones
+   * have opened the links. Frames wait in the ring until then. A link outlives its actors.
    */
   async connect(a: ActorName, b: ActorName, options: RingOptions = {}): Promise<void> {
     this.#assertOpen();
@@ -242,12 +242,12 @@ export class Supervisor implements AsyncDisposable {
     await Promise.all([this.#call(from, 'detach', to), this.#call(to, 'detach', from)]);
   }
 
-  /** The memory of one link, for whoever switches its mode; `undefined` where there is no link. */
+  /** Returns the shared memory of a link, which holds its mode, or `undefined` without a link. */
   linkMemory(source: ActorName, destination: ActorName): LinkMemory | undefined {
     return this.#links.memory(this.#actorOf(source), this.#actorOf(destination));
   }
 
-  /** The supervisor's own link to an actor; `undefined` for one that is gone. */
+  /** Returns the link from the supervisor to an actor, or `undefined` if the actor is gone. */
   linkTo(name: ActorName): LinkWriter | undefined {
     return this.#self.link(this.#actorOf(name));
   }
