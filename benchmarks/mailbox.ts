@@ -62,8 +62,12 @@ export async function measureRing(seconds: number, signal: AbortSignal): Promise
   );
   await pause(seconds * warmUpShare * 1_000, signal);
   const first = await arrivals(peer);
-  await pause(seconds * 1_000, signal);
-  const last = await arrivals(peer);
+  let last = first;
+  // On a busy machine nothing may arrive in that time.
+  while (last.count === first.count) {
+    await pause(seconds * 1_000, signal);
+    last = await arrivals(peer);
+  }
   return Math.round((1_000 * (last.count - first.count)) / (last.atMs - first.atMs));
 }
 
@@ -80,8 +84,12 @@ export async function measureRoundTrip(
   );
   await pause(seconds * warmUpShare * 1_000, signal);
   counts = emptyLatencies();
-  await pause(seconds * 1_000, signal);
-  return summarizeLatencies([counts]);
+  for (;;) {
+    await pause(seconds * 1_000, signal);
+    const latencies = summarizeLatencies([counts]);
+    // On a busy machine no message may come back in that time.
+    if (latencies.max > 0) return latencies;
+  }
 }
 
 /** Sends until the ring is full; the next turn comes when the peer has given room back. */

@@ -59,7 +59,8 @@ const options = {
   keys: settings.keys,
   readRatio: settings.readRatio,
   rate: setting(
-    'calls a second, each timed from when it was due; by default each call follows an answer',
+    'calls a second, each timed from when it was made, or from 2 ms after it was due if that is ' +
+      'earlier; by default each call follows an answer',
     optional(whole({ min: 1, max: 100_000_000 })),
   ),
   clients: setting(

@@ -31,13 +31,13 @@ export function emptyLatencies(): LatencyCounts {
   return { fine: new Uint32Array(fineMicros), coarse: new Uint32Array(coarseMillis + 1) };
 }
 
-export function countLatency({ fine, coarse }: LatencyCounts, latencyMs: number): void {
+export function countLatency({ fine, coarse }: LatencyCounts, latencyMs: number, times = 1): void {
   const micros = (latencyMs * 1_000) | 0;
   // More than 2^31 us come out negative, too.
-  if (micros >= 0 && micros < fineMicros) fine[micros] = (fine[micros] ?? 0) + 1;
+  if (micros >= 0 && micros < fineMicros) fine[micros] = (fine[micros] ?? 0) + times;
   else {
     const millis = Math.min(coarseMillis, Math.ceil(latencyMs));
-    coarse[millis] = (coarse[millis] ?? 0) + 1;
+    coarse[millis] = (coarse[millis] ?? 0) + times;
   }
 }
 

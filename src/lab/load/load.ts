@@ -6,6 +6,9 @@
  * *Open loop*: calls are made at a rate, whatever becomes of them, and the latency of a call counts
  * from when it should have been made, so a store that stalls cannot hide it by slowing us down.
  *
+ * A load lasts until its last call is answered, and that call counts: the slowest calls are the
+ * likeliest to be under way when the time is up.
+ *
  * The generator shares its thread with the client, so it does only what is necessary for a call. A
  * call has no async function and no closure. Keys are drawn in advance, and only a stamp changes in
  * the value.
@@ -25,7 +28,7 @@ export type LoadTarget = Pick<Store, 'get' | 'set'>;
 
 /** How much load. What is left out has the default of `sizes`. Structured-cloneable. */
 export interface LoadSize {
-  /** Time that is measured, in s > 0. Default: until the signal, or until `calls` are made. */
+  /** Time in which calls are made, in s > 0. Default: until the signal, or `calls` in all. */
   readonly seconds: number;
   /** Calls in all. Default: no limit. */
   readonly calls: number;
@@ -33,6 +36,8 @@ export interface LoadSize {
   readonly outstanding: number;
   /** Calls a second. Default: a closed loop. */
   readonly rate: number | undefined;
+  /** An open loop does not count so much of its own delay, which its timer causes. Default 2. */
+  readonly slackMs: number;
   /** Length of a value. Default 100. */
   readonly valueBytes: number;
   /** Keys that are written and read: `key0`, `key1` and so on. Default 10,000. */
@@ -61,11 +66,11 @@ export interface LoadOptions extends Partial<LoadSize> {
 
 /** What came of it. Structured-cloneable. */
 export interface LoadReport {
-  /** Calls that succeeded within the time that was measured. */
+  /** Calls that succeeded. If the load was ended early, those until then. */
   readonly operations: number;
-  /** The time that was measured: less than asked for if the load was ended early. */
+  /** The time until the last call was settled, or until the load was ended early. */
   readonly seconds: number;
-  /** Of the calls that are counted in `operations`. */
+  /** Of the calls in `operations`, and of those that were due but still waited for a slot. */
   readonly latencies: LatencyCounts;
   /** Calls that failed, by code or by what was said, in all of the run. */
   readonly errors: Readonly<Record<string, number>>;
@@ -107,8 +112,8 @@ export async function runLoadTask({ port, load, seed }: LoadTask): Promise<LoadR
 const progressMs = 250;
 /** An open loop makes the calls of this time together. */
 const paceMs = 1;
-/** A timer that is this late is the generator's own doing; what is beyond counts as latency. */
-const paceSlackMs = 2;
+/** Calls that were never made are counted in at most so many groups. */
+const unmadeGroupsMax = 1_000;
 /** Drawn in advance, used in turn. */
 const choicesCount = 2 ** 16;
 const choiceIsRead = 2 ** 31;
@@ -118,6 +123,7 @@ const sizes: OptionTable<LoadSize> = {
   calls: decimal({ min: 1, default: Number.POSITIVE_INFINITY }),
   outstanding: whole({ min: 1, max: 2 ** 20, default: 1_024 }),
   rate: optional(decimal({ min: Number.MIN_VALUE })),
+  slackMs: decimal({ min: 0, default: 2 }),
   valueBytes: whole({ min: stampBytes, max: 2 ** 24, default: 100 }),
   keys: whole({ min: 1, max: 2 ** 24, default: 10_000 }),
   keyPrefix: { ...text('a text'), default: 'key' },
@@ -139,8 +145,12 @@ class Load {
   readonly #startMs: number;
   readonly #errors: Record<string, number> = {};
   readonly #idle: Slot[] = [];
-  #endMs: number;
+  readonly #endMs: number;
+  /** When the load was ended early. */
+  #cutMs: number | undefined;
   #nextChoice = 0;
+  /** Added to the keys that were drawn. It changes with each pass, so all keys have their turn. */
+  #keyShift = 0;
   #lastSerial = 0;
   #made = 0;
   #outstanding = 0;
@@ -154,7 +164,7 @@ class Load {
     this.#options = options;
     const given = Object.entries(options).filter(([name]) => name in sizes);
     this.#size = checkOptions(sizes, Object.fromEntries(given));
-    const { keys, keyPrefix, valueBytes, seconds, loadId } = this.#size;
+    const { keys, keyPrefix, valueBytes, seconds, loadId, outstanding, calls } = this.#size;
     this.store = options.store;
     this.clock = options.clock ?? systemClock;
     this.ledger = emptyLedger(loadId, keyPrefix, keys);
@@ -163,20 +173,20 @@ class Load {
     this.value = new Uint8Array(memory, 0, valueBytes).fill(0x61);
     this.#stamp = new Uint32Array(memory, 0, stampBytes / 4);
     this.#choices = choicesOf(this.#size, options.prng);
+    const slots = Math.min(outstanding, calls);
+    for (let count = 0; count < slots; count += 1) this.#idle.push(new Slot(this));
     this.#startMs = this.clock.nowMs();
     this.#endMs = this.#startMs + seconds * 1_000;
   }
 
   async run(): Promise<LoadReport> {
     const { signal } = this.#options;
-    const { rate, outstanding, calls } = this.#size;
+    const { rate } = this.#size;
     const cut = (): void => this.#cut();
     const finished = new Promise<void>((resolve) => {
       this.#finish = resolve;
     });
     signal?.addEventListener('abort', cut, { once: true });
-    const slots = Math.min(outstanding, calls);
-    for (let count = 0; count < slots; count += 1) this.#idle.push(new Slot(this));
     if (signal?.aborted) this.#cut();
     this.#report();
     if (rate === undefined)
@@ -184,10 +194,10 @@ class Load {
     else this.#keepPace(rate);
     await finished;
     signal?.removeEventListener('abort', cut);
-    const endMs = Math.min(this.#endMs, this.clock.nowMs());
+    const endMs = this.#cutMs ?? this.clock.nowMs();
     return {
       operations: this.#operations,
-      seconds: Math.max(0, endMs - this.#startMs) / 1_000,
+      seconds: (endMs - this.#startMs) / 1_000,
       latencies: this.#latencies,
       errors: this.#errors,
       ledger: this.ledger,
@@ -197,7 +207,7 @@ class Load {
   /** A call has succeeded. */
   done(slot: Slot): void {
     const nowMs = this.clock.nowMs();
-    if (nowMs < this.#endMs) {
+    if (this.#cutMs === undefined) {
       countLatency(this.#latencies, nowMs - slot.startMs);
       this.#options.onDone?.(slot.startMs, nowMs);
       this.#operations += 1;
@@ -220,8 +230,9 @@ class Load {
   }
 
   #goOn(slot: Slot, nowMs: number): void {
-    if (nowMs >= this.#endMs || this.#made >= this.#size.calls) this.#stop();
-    if (this.#size.rate === undefined && !this.#isOver) {
+    const isClosed = this.#size.rate === undefined;
+    if ((isClosed && nowMs >= this.#endMs) || this.#made >= this.#size.calls) this.#stop();
+    if (isClosed && !this.#isOver) {
       this.#next(slot, nowMs);
       return;
     }
@@ -231,9 +242,13 @@ class Load {
 
   #next(slot: Slot, startMs: number): void {
     const choice = this.#choices[this.#nextChoice] ?? 0;
+    const { keys } = this.#size;
+    const key = ((choice & (choiceIsRead - 1)) + this.#keyShift) % keys;
     this.#nextChoice += 1;
-    if (this.#nextChoice === this.#choices.length) this.#nextChoice = 0;
-    const key = choice & (choiceIsRead - 1);
+    if (this.#nextChoice === this.#choices.length) {
+      this.#nextChoice = 0;
+      this.#keyShift = this.#options.prng?.int(0, keys - 1) ?? 0;
+    }
     slot.startMs = startMs;
     slot.key = key;
     slot.isRead = choice >= choiceIsRead;
@@ -252,23 +267,35 @@ class Load {
   #keepPace(rate: number): void {
     if (this.#isOver) return;
     const nowMs = this.clock.nowMs();
-    if (nowMs >= this.#endMs || this.#made >= this.#size.calls) {
-      this.#stop();
-      return;
-    }
-    const due = Math.min(this.#size.calls, ((nowMs - this.#startMs) * rate) / 1_000);
-    while (this.#made + 1 <= due) {
+    const { calls, seconds, slackMs } = this.#size;
+    const untilNow = Math.floor(((nowMs - this.#startMs) * rate) / 1_000) + 1;
+    const due = Math.min(calls, Math.ceil(seconds * rate), untilNow);
+    while (this.#made < due) {
       const slot = this.#idle.pop();
       if (slot === undefined) break;
-      const plannedMs = this.#startMs + (this.#made * 1_000) / rate;
-      this.#next(slot, Math.min(nowMs, plannedMs + paceSlackMs));
+      this.#next(slot, Math.min(nowMs, this.#dueMs(this.#made, rate) + slackMs));
     }
-    this.#pace = this.clock.setTimer(paceMs, () => this.#keepPace(rate));
+    if (nowMs < this.#endMs && this.#made < calls) {
+      this.#pace = this.clock.setTimer(paceMs, () => this.#keepPace(rate));
+      return;
+    }
+    // The calls that found no slot have waited at least until now.
+    const step = Math.ceil((due - this.#made) / unmadeGroupsMax);
+    for (let call = this.#made; call < due; call += step) {
+      const waitedMs = Math.max(0, nowMs - this.#dueMs(call, rate));
+      countLatency(this.#latencies, waitedMs, Math.min(step, due - call));
+    }
+    this.#stop();
+  }
+
+  /** When a call of an open loop is due. They are counted from 0. */
+  #dueMs(call: number, rate: number): number {
+    return this.#startMs + (call * 1_000) / rate;
   }
 
   /** Ends the time that is measured now. */
   #cut(): void {
-    this.#endMs = Math.min(this.#endMs, this.clock.nowMs());
+    this.#cutMs ??= this.clock.nowMs();
     this.#stop();
   }
 

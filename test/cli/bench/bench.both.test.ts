@@ -45,7 +45,6 @@ function missing(names: string, part: object): string[] {
 }
 
 test.serial('balsa bench --json prints one object with the names that others read', async (t) => {
-  // Only calls that end within this time count, and on a busy machine the first ones end late.
   const args = ['--nodes', '3', '--seconds', '1', '--outstanding', '64', '--seed', '5'];
   const report = reportIn(await balsa(['bench', ...args, '--json']));
   const { config, latencyMicros, baseline, machine, verified } = report;

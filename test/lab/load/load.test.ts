@@ -49,7 +49,7 @@ async function verify(cluster: FakeCluster, ...reports: readonly LoadReport[]): 
   return verification.value;
 }
 
-test('a closed loop keeps so many calls under way, and counts those within its time', async (t) => {
+test('a closed loop keeps so many calls under way, and counts all of them', async (t) => {
   await using cluster = new FakeCluster();
   const pending = new Set<number>();
   const load = start(cluster, { outstanding: 8, keys: 20 });
@@ -63,10 +63,10 @@ test('a closed loop keeps so many calls under way, and counts those within its t
 
   t.deepEqual([...pending], [8]);
   // A round, and so a call, takes a millisecond; the first calls take two.
-  t.is(report.operations, 784);
+  t.is(report.operations, 792);
   t.is(total(report.latencies), report.operations);
   t.is(report.seconds, 0.1);
-  t.true(report.ledger.acknowledged > report.operations);
+  t.is(report.ledger.acknowledged, report.operations);
   t.is(cluster.client.counters.pendingCalls, 0);
 });
 
@@ -144,6 +144,66 @@ test('an open loop counts latency from when a call should have been made', async
   const slow = latencies.fine.slice(10_000).reduce((sum, count) => sum + count, 0);
   t.true(slow >= 35 && slow <= 56, `${slow} slow calls`);
   t.true(operations >= 95, `${operations} operations`);
+});
+
+/** Runs a load whose nodes stand still from its start until long after its time is up. */
+async function stalled(cluster: FakeCluster, options: Options): Promise<LoadReport> {
+  for (const node of cluster.nodes) node.isPaused = true;
+  const load = start(cluster, options);
+  await pass(cluster, 200);
+  for (const node of cluster.nodes) node.isPaused = false;
+  return await finish(cluster, load);
+}
+
+test('a load that gets no answer within its time lasts until it has them', async (t) => {
+  await using cluster = new FakeCluster();
+
+  const { operations, seconds, latencies } = await stalled(cluster, { outstanding: 4 });
+
+  t.is(operations, 4);
+  t.true(seconds >= 0.2, `${seconds}`);
+  t.true(summarizeLatencies([latencies]).p50 >= 200_000);
+});
+
+for (const rate of [1_000, 1_000_000]) {
+  test(`an open loop of ${rate} a second counts the calls that it could not make`, async (t) => {
+    await using cluster = new FakeCluster();
+
+    const { operations, latencies } = await stalled(cluster, { rate, outstanding: 4 });
+
+    t.is(operations, 4);
+    t.is(total(latencies), rate / 10);
+    const { p50 } = summarizeLatencies([latencies]);
+    t.true(p50 > 45_000 && p50 < 55_000, `${p50}`);
+  });
+}
+
+test('the pause between the calls of a slow open loop is no latency', async (t) => {
+  await using cluster = new FakeCluster();
+
+  const { operations, latencies } = await finish(cluster, start(cluster, { rate: 50 }));
+
+  t.is(operations, 5);
+  t.true(summarizeLatencies([latencies]).max <= 2_000);
+});
+
+test('without slack, an open loop counts the delay of its own timer', async (t) => {
+  const p90Of = async (options: Options): Promise<number> => {
+    await using cluster = new FakeCluster();
+    const { latencies } = await finish(cluster, start(cluster, { rate: 2_000, ...options }));
+    return summarizeLatencies([latencies]).p90;
+  };
+
+  t.is((await p90Of({ slackMs: 0 })) - (await p90Of({})), 500);
+});
+
+test('a load draws from all keys, also if there are more than it draws in advance', async (t) => {
+  const names = new Set<unknown>();
+  const store = { get: async (name: unknown) => void names.add(name) } as LoadOptions['store'];
+
+  await runLoad({ store, prng: new Prng(1), readRatio: 1, keys: 100_000, calls: 400_000 });
+
+  t.true(names.size > 90_000, `${names.size} keys`);
 });
 
 test('failures are counted by code, and the load goes on', async (t) => {
