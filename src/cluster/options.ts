@@ -177,8 +177,8 @@ export interface ClusterOptions {
   /**
    * Number of worker threads for the nodes, 0 to `size`. If there are fewer threads than nodes,
    * nodes share them. Single calls are quicker with `1`. They are quickest with `0`: the nodes run
-   * on the thread of the caller, and stand still while it is busy. Default: one thread for each
-   * node.
+   * on the thread of the caller, and stand still while it is busy. docs/guide/cluster.md says
+   * which to choose. Default: one thread for each node.
    */
   readonly threads?: number;
   /**
