@@ -29,13 +29,14 @@ const entries = {
   raft: 'raft/index.js',
 };
 
-/** The commands, and the threads that they and the library start. */
+/** The commands, and the threads and processes that they and the library start. */
 const programs = [
   'src/cli/main',
   'src/cli/chistributed',
   'src/cli/balsa-node',
   'workers/check-history',
   'workers/etcd-channels',
+  'workers/job',
   'workers/load',
   'workers/mailbox-peer',
   'workers/run-script',

@@ -5,11 +5,13 @@ import { compare } from './compare.js';
 import { downtime } from './downtime.js';
 import { etcd } from './etcd.js';
 import { failover } from './failover.js';
+import { growth } from './growth.js';
 import type { Benchmark } from './harness/benchmark.js';
 import { idle } from './idle.js';
 import { mailbox } from './mailbox.js';
 import { outgrow } from './outgrow.js';
 import { pauses } from './pauses.js';
+import { ratios } from './ratios.js';
 import { recovery } from './recovery.js';
 import { reelection } from './reelection.js';
 import { restart } from './restart.js';
@@ -24,6 +26,8 @@ import { verbs } from './verbs.js';
 
 export const benchmarks: readonly Benchmark[] = [
   throughput,
+  ratios,
+  growth,
   sizes,
   single,
   verbs,

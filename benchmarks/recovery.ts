@@ -48,7 +48,7 @@ export const recovery: Benchmark = benchmark({
     recoveries: setting('how often each', whole({ min: 1, max: 100, default: 3 })),
     dataDir: settings.dataDir,
   },
-  examples: { 'a log of 1 GiB': '', 'a log of 128 MiB': '--bytes 128MiB' },
+  examples: { 'a log of 1 GiB': '--recoveries 1', 'a log of 128 MiB': '--bytes 128MiB' },
   tiny: '--bytes 32MiB --recoveries 1 --value-bytes 10000 --keys 100',
   run: async ({ bytes, recoveries, dataDir, ...size }, context) => {
     using subject = new Subject({ dataDir, syncPolicy: 'none' }, context);

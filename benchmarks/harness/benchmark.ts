@@ -60,8 +60,8 @@ export interface Column<Row> {
    * column if all are.
    */
   of(row: Row): number | string | undefined;
-  /** A number as text. Default: with so many digits behind the point, or none. */
-  readonly show?: (value: number) => string;
+  /** A number of this row as text. Default: with so many digits behind the point, or none. */
+  show?(value: number, row: Row): string;
   readonly digits?: number;
   /** Whether docs/benchmarks.md has the smallest and the largest of the runs, too. */
   readonly hasRange?: true;
@@ -152,8 +152,9 @@ function cellOf<Row>(
   const numbers = values.filter((value) => typeof value === 'number');
   if (numbers.length === 0) return String(mostFrequent(values) ?? '');
   const { min, median, max } = spreadOf(numbers);
+  const textOf = (value: number): string => show(value, same[0] as Row);
   const isRanged = hasRange === true && numbers.length > 1;
-  return isRanged ? `${show(median)} (${show(min)}–${show(max)})` : show(median);
+  return isRanged ? `${textOf(median)} (${textOf(min)}–${textOf(max)})` : textOf(median);
 }
 
 /** Of equally frequent values, the first. */

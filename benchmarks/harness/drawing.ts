@@ -7,6 +7,8 @@ export interface Drawing<Row> extends Omit<Plot, 'rows'> {
   marks(row: Row): Readonly<Record<string, number | PlotMark | undefined>>;
   /** Default: the name of the example. */
   readonly label?: (row: Row, example: string) => string;
+  /** For a drawing with `panels`: what the marks of the row grow with. */
+  readonly size?: (row: Row) => number;
 }
 
 /** An example of a benchmark with its runs, or with the same row of each run. */
@@ -16,14 +18,15 @@ export interface DrawnExample<Run> {
 }
 
 export function plotOf<Row>(
-  { marks, label = (_, example) => example, ...plot }: Drawing<Row>,
+  { marks, size, label = (_, example) => example, ...plot }: Drawing<Row>,
   examples: readonly DrawnExample<readonly Row[]>[],
 ): Plot {
   const rows = examples.flatMap(({ label: example, runs }) =>
     runs.flatMap((same): PlotRow[] => {
       const [first] = same;
       if (first === undefined) return [];
-      return [{ label: label(first, example), marks: joined(same.map(marks)) }];
+      const row = { label: label(first, example), marks: joined(same.map(marks)) };
+      return [{ ...row, ...(size && { size: size(first) }) }];
     }),
   );
   return { ...plot, rows: rows.filter((row) => Object.keys(row.marks).length > 0) };

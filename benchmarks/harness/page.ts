@@ -4,7 +4,8 @@
  * Each section says where its figures come from, so one can be renewed while the others stay.
  */
 import { counted } from '../../src/format/figures.js';
-import { plotFile } from '../../src/format/plot/plot.js';
+import { growthPlotFile } from '../../src/format/plot/growth-plot.js';
+import { type Plot, plotFile } from '../../src/format/plot/plot.js';
 import { markdownLines, withoutEmpty } from '../../src/format/table.js';
 import { describeMachine } from '../../src/lab/measure/machine.js';
 import { benchmarks, commandOf } from '../catalogue.js';
@@ -34,9 +35,10 @@ export function sectionOf(benchmark: Benchmark, measured: readonly Measured[]): 
   const drawn = benchmark.plots(measured).filter((plot) => plot.rows.length > 0);
   const images = drawn.map(({ name, title }) => `![${title}](${plotFolder}/${name}.svg)`);
   const note = noteOf(benchmark, measured);
+  const fileOf = (plot: Plot): string => (plot.panels ? growthPlotFile : plotFile)(plot, note);
   return {
     text: [opening, table, originOf(measured), ...images].join('\n\n'),
-    plots: Object.fromEntries(drawn.map((plot) => [`${plot.name}.svg`, plotFile(plot, note)])),
+    plots: Object.fromEntries(drawn.map((plot) => [`${plot.name}.svg`, fileOf(plot)])),
   };
 }
 
@@ -78,8 +80,8 @@ function pageOpening(): string {
     '',
     'Written by `balsa bench report`; do not edit. `balsa bench report NAME` renews one section.',
     '',
-    '- Every row is measured by the command beside it, in a process of its own. That process holds',
-    '  the nodes of balsa, the network between them and the clients.',
+    '- Every row is measured by the command beside it, in a fresh process. One process holds the',
+    '  nodes of balsa, the network between them and the clients.',
     '- A figure is the median of the runs. Brackets show the smallest and the largest.',
     '- Each section names its commit, its runs and its machine. A `+` after a commit marks changes',
     '  on top of it.',

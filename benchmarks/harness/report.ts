@@ -19,6 +19,8 @@ export interface ReportOptions {
   readonly kills: number | undefined;
   /** For `reelection`. Default: that of the benchmark. */
   readonly trials: number | undefined;
+  /** The folder of another build, for `ratios`. Default: none. */
+  readonly against: string | undefined;
   /** Whether to make the smallest runs that there are. */
   readonly tiny: boolean;
   readonly signal: AbortSignal;
@@ -42,7 +44,7 @@ export interface Measured {
 export async function* measureSections(
   options: ReportOptions,
 ): AsyncGenerator<readonly [Section, readonly Measured[]]> {
-  const { benchmarks, runs, signal } = options;
+  const { benchmarks, runs, against, signal } = options;
   const total = runs * benchmarks.flatMap(({ examples }) => Object.keys(examples)).length;
   let done = 0;
   const onRun = (command: string): void => {
@@ -52,7 +54,8 @@ export async function* measureSections(
   for (const section of benchmarks) {
     const { examples } = section;
     const words = sizeOf(section, options);
-    yield [section, await measureExamples(section, { examples, words, runs, signal, onRun })];
+    const asked = { examples, words, runs, against, signal, onRun };
+    yield [section, await measureExamples(section, asked)];
   }
 }
 
@@ -61,6 +64,8 @@ export interface ExampleOptions {
   readonly examples: Benchmark['examples'];
   /** Options that all of them get. */
   readonly words: string;
+  /** The folder of another build, for a benchmark that has this option. Default: none. */
+  readonly against?: string | undefined;
   readonly runs: number;
   readonly signal: AbortSignal;
   /** Called before each run. */
@@ -70,17 +75,21 @@ export interface ExampleOptions {
 /** Runs each example some times, each time in a process of its own. */
 export async function measureExamples(
   benchmark: Benchmark,
-  { examples, words: common, runs: count, signal, onRun }: ExampleOptions,
+  { examples, words: common, runs: count, against, signal, onRun }: ExampleOptions,
 ): Promise<Measured[]> {
+  const other =
+    against !== undefined && 'against' in benchmark.options ? [`--against=${against}`] : [];
   const measured: Measured[] = [];
   for (const [label, words] of Object.entries(examples)) {
     const command = `${commandOf(benchmark)} ${words} ${common}`.replaceAll(/ +/g, ' ').trimEnd();
     const runs: RunReport[] = [];
     while (runs.length < count) {
       onRun(command);
-      runs.push(await measure(command, signal));
+      runs.push(await measure(command, other, signal));
     }
-    measured.push({ label, command, runs });
+    // The folder means nothing on another machine.
+    const shown = other.length === 0 ? command : `${command} --against ../other`;
+    measured.push({ label, command: shown, runs });
   }
   return measured;
 }
@@ -99,9 +108,13 @@ function sizeOf({ name, tiny, options, wordsFor }: Section, asked: ReportOptions
     .join(' ');
 }
 
-async function measure(command: string, signal: AbortSignal): Promise<RunReport> {
+async function measure(
+  command: string,
+  more: readonly string[],
+  signal: AbortSignal,
+): Promise<RunReport> {
   const { exitCode, stdout, stderr } = await runBalsa(
-    [...command.split(' ').slice(1), '--json'],
+    [...command.split(' ').slice(1), ...more, '--json'],
     signal,
   );
   if (exitCode === 0) return JSON.parse(stdout) as RunReport;

@@ -3,6 +3,7 @@
 import { mebibytes } from '../../src/format/figures.js';
 import { benchmarks } from '../catalogue.js';
 import { pauses } from '../pauses.js';
+import { partNames, ratios } from '../ratios.js';
 import { snapshot } from '../snapshot.js';
 import { type Throughput, throughput } from '../throughput.js';
 import { type Benchmark, benchmark, type Result } from './benchmark.js';
@@ -42,18 +43,25 @@ const memory: Section = {
   wordsFor: (seconds = 10) => `--seconds ${Math.min(3_600, Math.round(60 * seconds) / 10)}`,
 };
 
-/** For a benchmark whose size is no time. Less than a second asks for a trial run. */
+/** For a benchmark whose size is not only a time. Less than a second asks for a trial run. */
 function ofFixedSize(one: Benchmark): Section {
   return { ...one, wordsFor: (seconds = 1) => (seconds < 1 ? one.tiny : '') };
 }
 
+/** Each row names the command that measures only its part. */
+const ratiosByPart: Section = {
+  ...ofFixedSize(ratios),
+  examples: Object.fromEntries(partNames.map((name) => [name, `--only ${name}`])),
+};
+
 const byBenchmark: Readonly<Record<string, readonly [string, Section]>> = {
+  [ratios.name]: ['ratios', ratiosByPart],
   [pauses.name]: ['snapshot', ofFixedSize(pauses)],
   [snapshot.name]: ['saving', ofFixedSize(snapshot)],
 };
 
 function sectionOf(one: Benchmark): readonly [string, Section] {
-  const isFixed = ['backup', 'simulation'].includes(one.name);
+  const isFixed = ['growth', 'backup', 'simulation'].includes(one.name);
   return byBenchmark[one.name] ?? [one.name, isFixed ? ofFixedSize(one) : one];
 }
 

@@ -18,6 +18,9 @@ export const keys: Setting<number> = setting(
   whole({ min: 1, max: 2_000_000, default: 10_000 }),
 );
 
+/** So many keys with values of 100 bytes fit into a store with the default limits. */
+export const keysMax = 8_000_000;
+
 export const valueBytes: Setting<number> = setting(
   'length of a value',
   whole({ min: 8, max: 524_000, default: 100 }),
@@ -128,7 +131,7 @@ export function assertFits(
   dataBytesMax: number,
 ): void {
   const { keys: count = 0, valueBytes: length = 0 } = data;
-  if (count * length <= dataBytesMax) return;
+  if (length === 0 || count * length <= dataBytesMax) return;
   const found = `is '${count}', with values of ${length} bytes`;
   throw invalidOption('--keys', found, `at most ${mebibytes(dataBytesMax)} of values`);
 }

@@ -39,6 +39,11 @@ export function fixed(value: number, digits: number): string {
   });
 }
 
+/** A ratio: `0.48`, `2.35`, `11.4`, `118`. */
+export function ratioText(value: number): string {
+  return fixed(value, value < 10 ? 2 : value < 100 ? 1 : 0);
+}
+
 /** A share of all: `97.8 %`. */
 export function percent(share: number): string {
   return `${fixed(100 * share, 1)} %`;

@@ -66,6 +66,19 @@ test('the README has the table of one example between its marks', async (t) => {
   t.not(withFigures(readme, record, example), readme);
 });
 
+test('every row of figures in the README stands in docs/benchmarks.md, too', async (t) => {
+  const read = async (path: string): Promise<string> =>
+    (await readFile(new URL(`../../../${path}`, import.meta.url), 'utf8')).replaceAll(/ +/g, ' ');
+  const [readme, page] = [await read('README.md'), await read('docs/benchmarks.md')];
+
+  const [, figures = ''] = readme.split(/<!-- (?:end of )?figures -->/);
+  const rows = figures.split('\n').filter((line) => /^\| [^-]/.test(line));
+
+  t.true(rows.length > 2);
+  const stale = rows.filter((row) => !page.includes(row));
+  t.deepEqual(stale, [], 'balsa bench report compare renews both');
+});
+
 /** A section of this benchmark, as an earlier report left it. */
 function section(name: string, origin: string): string {
   return `## ${benchmarks.find((one) => one.name === name)?.question}\n\n| 1 |\n\n${origin}`;

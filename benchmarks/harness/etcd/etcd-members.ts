@@ -9,11 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { systemClock } from '../../../src/clock.js';
-
-/** The program that is measured beside balsa cannot be used any more, or not at all. */
-export class PeerFailure extends Error {
-  override readonly name = 'PeerFailure';
-}
+import { PeerFailure } from '../peer-failure.js';
 
 export interface EtcdMembersOptions {
   /** Members. */

@@ -12,7 +12,7 @@ import { promisify } from 'node:util';
 import type { Clients } from '../../../src/lab/load/clients.js';
 import { countLatency, emptyLatencies } from '../../../src/lab/load/latency.js';
 import { emptyLedger } from '../../../src/lab/load/ledger.js';
-import { PeerFailure } from './etcd-members.js';
+import { PeerFailure } from '../peer-failure.js';
 
 export interface H2loadOptions {
   /** Where its files may be. */

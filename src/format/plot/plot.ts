@@ -25,6 +25,8 @@ export interface PlotMark {
 
 export interface PlotRow {
   readonly label: string;
+  /** In a plot with `panels`: what the marks grow with. */
+  readonly size?: number;
   /** By series. */
   readonly marks: Readonly<Record<string, PlotMark>>;
 }
@@ -36,6 +38,8 @@ export interface Plot {
   readonly scale: ScaleKind;
   /** A value as text. */
   readonly show: (value: number) => string;
+  /** For `growthPlotFile`: the series, each with the `show` of its own panel. */
+  readonly panels?: Readonly<Record<string, (value: number) => string>>;
   readonly rows: readonly PlotRow[];
 }
 
@@ -52,18 +56,34 @@ export function drawPlot(plot: Plot, width: number, note?: string): Markup {
   const frame = frameOf(plot, width);
   const { seriesNames, top, bottom } = frame;
   const height = bottom + (note === undefined ? 30 : 54);
+  const description = plot.rows.map(sentenceOf(plot)).join(' ');
+  const content = markup`${seriesNames.length > 1 ? legend(seriesNames) : ''}\
+${grid(frame, plot.show)}
+${plot.rows.map((row, place) => rowMarkup(plot, frame, { row, y: top + place * frame.step }))}`;
+  return framed(plot, { width, height, description, note }, content);
+}
+
+interface Paper {
+  readonly width: number;
+  readonly height: number;
+  /** For screen readers. */
+  readonly description: string;
+  readonly note: string | undefined;
+}
+
+/** The SVG element around what is drawn, with the title and the note. */
+export function framed(plot: Plot, paper: Paper, content: Markup): Markup {
+  const { width, height, description, note } = paper;
   const id = `${plot.name}-${width}`;
   return markup`<svg class="plot" xmlns="http://www.w3.org/2000/svg" width="${width}" \
 height="${height}" viewBox="0 0 ${width} ${height}" role="img" \
 aria-labelledby="${id}-title ${id}-text">
 <title id="${id}-title">${plot.title}</title>
-<desc id="${id}-text">${plot.rows.map(sentenceOf(plot)).join(' ')}</desc>
+<desc id="${id}-text">${description}</desc>
 ${note === undefined ? '' : new Markup(`<style>${plotStyle}</style>\n`)}\
 <rect class="paper" width="${width}" height="${height}" rx="6"/>
 <text class="title" x="${margin}" y="24">${plot.title}</text>
-${seriesNames.length > 1 ? legend(seriesNames) : ''}\
-${grid(frame, plot.show)}
-${plot.rows.map((row, place) => rowMarkup(plot, frame, { row, y: top + place * frame.step }))}\
+${content}\
 ${note === undefined ? '' : text(note, { x: margin, y: height - 12, kind: 'faint' })}</svg>`;
 }
 
@@ -82,7 +102,7 @@ interface Frame {
   readonly scale: Scale;
 }
 
-const margin = 14;
+export const margin = 14;
 /** A generous guess: there is no font here to measure with. */
 const letterWidth = 7.4;
 
@@ -123,10 +143,13 @@ interface TextPosition {
   readonly x: number;
   readonly y: number;
   readonly anchor?: 'start' | 'middle' | 'end';
-  readonly kind?: 'label' | 'value' | 'faint';
+  readonly kind?: 'label' | 'value' | 'faint' | 'title';
 }
 
-function text(content: string, { x, y, anchor = 'start', kind = 'label' }: TextPosition): Markup {
+export function text(
+  content: string,
+  { x, y, anchor = 'start', kind = 'label' }: TextPosition,
+): Markup {
   return markup`<text x="${round(x)}" y="${round(y)}" text-anchor="${anchor}" class="${kind}">\
 ${content}</text>\n`;
 }
@@ -198,13 +221,13 @@ function spread(
 }
 
 /** A circle, a diamond, a square, a triangle. */
-function shape(series: number, x: number, y: number): Markup {
+export function shape(series: number, x: number, y: number): Markup {
   const paths = ['M-5 0a5 5 0 1 0 10 0a5 5 0 1 0-10 0', 'M-6 0L0-6L6 0L0 6', 'M-4.5-4.5h9v9h-9'];
   const path = paths[series] ?? 'M-6 5L0-6L6 5';
   const place = `translate(${round(x)} ${round(y)})`;
   return markup`<path class="s${series}" transform="${place}" d="${path}z"/>\n`;
 }
 
-function round(value: number): number {
+export function round(value: number): number {
   return Math.round(value * 10) / 10;
 }

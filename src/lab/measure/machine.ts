@@ -28,28 +28,28 @@ export function describeMachine(): MachineDescription {
   };
 }
 
-const root = fileURLToPath(builtFile('../'));
+const ownRoot = fileURLToPath(builtFile('../'));
 
 /**
  * The commit that is measured, with a `+` behind it if code differs from it; `undefined` outside
  * of a clone.
  */
-export async function describeCommit(): Promise<string | undefined> {
+export async function describeCommit(root: string = ownRoot): Promise<string | undefined> {
   try {
-    const top = await git('rev-parse', '--show-toplevel');
+    const top = await git(root, 'rev-parse', '--show-toplevel');
     // An installed package may lie inside somebody else's repository.
     if ((await realpath(top)) !== (await realpath(root))) return undefined;
-    const commit = await git('rev-parse', '--short=12', 'HEAD');
+    const commit = await git(root, 'rev-parse', '--short=12', 'HEAD');
     // A report changes the docs while it runs.
     const code = ['.', ':!docs', ':!*.md'];
-    const changes = await git('status', '--porcelain', '--untracked-files=no', '--', ...code);
+    const changes = await git(root, 'status', '--porcelain', '--untracked-files=no', '--', ...code);
     return changes === '' ? commit : `${commit}+`;
   } catch {
     return undefined;
   }
 }
 
-async function git(...args: string[]): Promise<string> {
+async function git(root: string, ...args: string[]): Promise<string> {
   const { stdout } = await promisify(execFile)('git', args, { cwd: root, timeout: 5_000 });
   return stdout.trim();
 }

@@ -100,7 +100,8 @@ soak('off a terminal the table is plain, and there is no progress bar', async (t
   t.is(ended.stderr, '');
   t.false(ended.stdout.includes('\u001b'));
   t.regex(ended.stdout, /^ {2}operations\/s +[\d,]+\n {2}ratio +[\d,]+\.\d\d\n {2}p50 /m);
-  t.regex(ended.stdout, /acknowledged writes, 0 lost; equal digests on all nodes\n$/);
+  t.regex(ended.stdout, /acknowledged writes, 0 lost; equal digests on all nodes\n\n/);
+  t.regex(ended.stdout, /\n {2}balsa bench ratios .+\n {2}balsa bench growth .+\n/);
 });
 
 test.serial('more clients than calls is an option out of range', async (t) => {

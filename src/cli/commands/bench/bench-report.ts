@@ -2,6 +2,7 @@
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { compare } from '../../../../benchmarks/compare.js';
+import { against, findBuild } from '../../../../benchmarks/harness/other-build.js';
 import {
   plotFolder,
   sectionOf,
@@ -32,6 +33,7 @@ const settings = {
     'failures of each kind in a run of reelection',
     optional(whole({ min: 1, max: 100_000 })),
   ),
+  against,
   tiny: setting('make the smallest possible runs, as a test', flag(false)),
   out: { help: 'where to write the page', ...text('a file'), default: 'docs/benchmarks.md' },
 };
@@ -44,12 +46,13 @@ export const reportCommand: CommandMaker = define({
     'a page with the medians, the machine, the commit and the commands, and its plots to the ' +
     'folder plots beside it. Each section is written as soon as it is measured, and the other ' +
     'sections of the page stay. Bytecode of balsa compile is not used. One run of all ' +
-    'benchmarks takes about a quarter of an hour.',
+    'benchmarks with --seconds 2 takes about 25 minutes.',
   words: { '[names...]': `what to measure: ${[...sections.keys()].join(', ')} (default: all)` },
   options: settings,
   examples: `
 Examples:
   balsa bench report
+  balsa bench report --runs 1 --seconds 2 --against ../other
   balsa bench report --runs 5 throughput failover
   balsa bench report --runs 1 --tiny --out /tmp/benchmarks.md`,
   run,
@@ -68,6 +71,7 @@ async function run(
   if (stranger !== undefined) throw invalidValue('names', stranger, `some of ${known.join(', ')}`);
   // Found out now: at the end it would cost the whole measurement.
   await tryFile('--out', out);
+  if (options.against !== undefined) await findBuild(options.against);
   // A pipe cannot be read back, and gets the page only once.
   const found = statSync(out, { throwIfNoEntry: false });
   const isPipe = found !== undefined && !found.isFile();

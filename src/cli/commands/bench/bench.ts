@@ -4,7 +4,7 @@ import { Help } from 'commander';
 import { benchmarks, commandOf } from '../../../../benchmarks/catalogue.js';
 import type { Benchmark, Result } from '../../../../benchmarks/harness/benchmark.js';
 import type { DiskFigures } from '../../../../benchmarks/harness/disk.js';
-import { PeerFailure } from '../../../../benchmarks/harness/etcd/etcd-members.js';
+import { PeerFailure } from '../../../../benchmarks/harness/peer-failure.js';
 import type { Durability } from '../../../../benchmarks/harness/settings.js';
 import { resolveOptions } from '../../../cluster/options.js';
 import { count, counted, micros, rounded } from '../../../format/figures.js';
@@ -33,6 +33,13 @@ const peers = setting('deprecated, use balsa bench etcd', optional(oneOf(['etcd'
 
 type Options = ValuesOf<typeof common>;
 
+/** What `balsa bench` alone says of the others, in its help and below its figures. */
+const pointers = [
+  'balsa bench ratios  # memory, each kind of call, the tail, and another build, as ratios',
+  'balsa bench growth  # calls, memory and the time to open, from 10,000 to 4 million keys',
+  'balsa bench --help  # all other benchmarks',
+];
+
 /** `balsa bench` alone is the first benchmark. */
 const [bench, ...others] = benchmarks.map((benchmark) => ({
   name: benchmark.name,
@@ -49,6 +56,7 @@ export const benchCommand: CommandMaker = define({
   // `withCommand` of command-line.ts replaces `--peers etcd`, so only other values arrive here.
   options: { ...bench?.options, ...common, peers },
   summary: 'measure throughput and latency; its subcommands measure the rest',
+  examples: `${bench?.examples}\n\nMore figures:\n  ${pointers.slice(0, -1).join('\n  ')}`,
   commands: [...others.map((benchmark) => define(benchmark)), reportCommand],
 });
 
@@ -127,6 +135,7 @@ function textOf(
     `machine   ${cpu}, ${counted(cores, 'core')}, Node.js ${node}`,
     ...failed,
     ...(verified === undefined ? [] : [`verified  ${verdictText(verified, colours)}`]),
+    ...(benchmark === benchmarks[0] ? ['', ...pointers] : []),
   ];
   return lines.map((line) => (line === '' ? '\n' : `  ${line}\n`)).join('');
 }

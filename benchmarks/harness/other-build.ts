@@ -1,0 +1,49 @@
+/** Another build of balsa, which `--against` names. */
+import { existsSync, readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { describeCommit } from '../../src/lab/measure/machine.js';
+import { invalidOption, optional, text } from '../../src/options.js';
+import { type Setting, setting } from '../../src/setting.js';
+
+export interface OtherBuild {
+  /** Its commit, or its version if it is no clone. */
+  readonly name: string;
+  /** The URL of its public entry. */
+  readonly entry: string;
+}
+
+export const against: Setting<string | undefined> = setting(
+  'another build of balsa to compare with: a clone after npm ci, or an installed package',
+  optional(text('a folder')),
+);
+
+/** Throws `RAFT_INVALID_OPTION` if the folder has no balsa that is built. */
+export async function findBuild(folder: string): Promise<OtherBuild> {
+  const refusal = (why: string, expected: string): Error =>
+    invalidOption('--against', `is '${folder}', ${why}`, expected);
+  const { name, version, exports } = manifestIn(folder) ?? {};
+  const main = exports?.['.']?.default;
+  if (name !== 'balsa' || typeof main !== 'string') {
+    const why = existsSync(folder) ? 'which has no package.json of balsa' : 'which does not exist';
+    throw refusal(why, 'the folder of a clone of balsa, or of an installed package');
+  }
+  const file = resolve(folder, main);
+  if (!existsSync(file)) throw refusal(`which lacks ${main}`, 'a build: run npm ci there');
+  const commit = await describeCommit(folder);
+  return { name: commit ?? `version ${version}`, entry: pathToFileURL(file).href };
+}
+
+interface Manifest {
+  readonly name?: unknown;
+  readonly version?: unknown;
+  readonly exports?: { readonly '.'?: { readonly default?: unknown } };
+}
+
+function manifestIn(folder: string): Manifest | undefined {
+  try {
+    return JSON.parse(readFileSync(resolve(folder, 'package.json'), 'utf8'));
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,87 @@
+/** Times calls of the store, one at a time, in slices that take turns. */
+import type { Store } from '../../src/api/store.js';
+import { systemClock } from '../../src/clock.js';
+import { spreadOf } from '../../src/format/spread.js';
+import { Prng } from '../../src/prng.js';
+import { value } from './keys.js';
+
+/** Makes one call, or a few that belong together. */
+type Call = (store: Store, nextKey: () => string) => Promise<unknown>;
+
+/** The keys of `setMany`, and the sets that it is compared with. */
+const together = 1_000;
+const { signal } = new AbortController();
+
+export type CallName =
+  | ('get' | 'getWithTimeout' | 'getWithSignal' | 'getMany' | 'entries')
+  | ('set' | 'transaction' | 'lock' | 'sets' | 'setMany');
+
+const calls: Readonly<Record<CallName, Call>> = {
+  get: (store, key) => store.get(key()),
+  getWithTimeout: (store, key) => store.get(key(), { timeoutMs: 60_000 }),
+  getWithSignal: (store, key) => store.get(key(), { signal }),
+  getMany: (store, key) => store.getMany([key(), key()]),
+  set: (store, key) => store.set(key(), value),
+  entries: async (store, key) => {
+    for await (const _ of store.entries({ gte: key(), limit: 10 }));
+  },
+  transaction: (store, key) => {
+    const name = key();
+    return store.transaction(async (tx) => tx.set(name, (await tx.get(name)) ?? value));
+  },
+  lock: async (store) => await (await store.lock('lock')).release(),
+  sets: (store, key) =>
+    Promise.all(Array.from({ length: together }, () => store.set(key(), value))),
+  setMany: (store, key) => store.setMany(Array.from({ length: together }, () => [key(), value])),
+};
+
+export interface CallsInput {
+  readonly names: readonly CallName[];
+  readonly keys: number;
+  /** Time that is measured, for all of them together. A warm-up of half that time comes first. */
+  readonly seconds: number;
+  readonly seed: number;
+}
+
+/** Short enough that a slow phase of the machine meets all calls. */
+const sliceMs = 20;
+/** So many keys do not fit into the caches of a CPU. */
+const drawnKeysMax = 2 ** 18;
+
+/** The time of each named call in µs: the median of the means of its slices. */
+export async function timeCalls(
+  store: Store,
+  { names, keys, seconds, seed }: CallsInput,
+): Promise<Record<CallName, number>> {
+  const nextKey = keysInTurn(keys, new Prng(seed));
+  const timed = names.map((name) => ({ name, count: 1, micros: [] as number[] }));
+  for (const phaseSeconds of [seconds / 2, seconds]) {
+    for (const one of timed) one.micros = [];
+    const endMs = systemClock.nowMs() + 1_000 * phaseSeconds;
+    do {
+      for (const one of timed) {
+        const call = calls[one.name];
+        // A slice is a number of calls, because the clock costs a good part of a read.
+        const beganMs = systemClock.nowMs();
+        for (let left = one.count; left > 0; left -= 1) await call(store, nextKey);
+        const eachMs = (systemClock.nowMs() - beganMs) / one.count;
+        one.micros.push(1_000 * eachMs);
+        one.count = Math.min(8 * one.count, Math.ceil(sliceMs / eachMs));
+      }
+    } while (systemClock.nowMs() < endMs);
+  }
+  const medians = timed.map(({ name, micros }) => [name, spreadOf(micros).median]);
+  return Object.fromEntries(medians);
+}
+
+/** Gives keys from all over the store. They are made in advance, and differ until all are used. */
+function keysInTurn(keys: number, prng: Prng): () => string {
+  const count = Math.min(keys, drawnKeysMax);
+  const spread = Array.from({ length: count }, (_, at) => Math.floor((at * keys) / count));
+  const names = prng.shuffle(spread).map((key) => `key${key}`);
+  let at = 0;
+  return () => {
+    at = (at + 1) % count;
+    return names[at] as string;
+  };
+}

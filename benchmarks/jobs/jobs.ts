@@ -1,0 +1,101 @@
+/**
+ * Jobs: measurements that need a fresh process. `runJob` starts one.
+ *
+ * A job uses only the public entry of balsa, so it can measure another build, too. Its input and
+ * its result are JSON.
+ */
+import type { LatencyMicros } from '../../src/lab/load/latency.js';
+import { stopwatch } from '../../src/lab/measure/stopwatch.js';
+import { type CallName, type CallsInput, timeCalls } from './calls.js';
+import { assertCount, fill, type KeysInput, openCluster, type PublicEntry } from './keys.js';
+import { type LoadInput, latenciesAtRate, noStore, setsPerSecond } from './loads.js';
+import { peakResidentBytes } from './peak-memory.js';
+
+/** Writes all keys several times and closes the cluster. Gives the peak of memory, in bytes. */
+async function write(
+  balsa: PublicEntry,
+  input: KeysInput & { readonly passes: number },
+): Promise<number> {
+  const cluster = await openCluster(balsa, input);
+  await fill(cluster, input);
+  await cluster.close();
+  return peakResidentBytes();
+}
+
+/** Opens what `write` has left. Gives the ms until a linearizable read is answered. */
+async function open(balsa: PublicEntry, input: KeysInput): Promise<number> {
+  const opening = stopwatch();
+  await using cluster = await openCluster(balsa, input);
+  await cluster.get('key0');
+  const { ms } = opening();
+  await assertCount(cluster, input.keys);
+  return ms;
+}
+
+interface CallFigures {
+  /** Of the calls that were asked for. */
+  readonly micros: Readonly<Record<CallName, number>>;
+  /** The time of writing all keys, divided by their number. */
+  readonly fillMicros: number;
+  /** The peak of memory until all keys were written. */
+  readonly peakBytes: number;
+}
+
+async function calls(balsa: PublicEntry, input: CallsInput): Promise<CallFigures> {
+  await using cluster = await openCluster(balsa, input);
+  await cluster.waitForLeader();
+  const filling = stopwatch();
+  await fill(cluster, input);
+  const fillMicros = (1_000 * filling().ms) / input.keys;
+  const peakBytes = peakResidentBytes();
+  return { micros: await timeCalls(cluster, input), fillMicros, peakBytes };
+}
+
+/** The same loop at a fixed rate: first without a store, then with one. */
+async function tail(
+  balsa: PublicEntry,
+  input: LoadInput & { readonly rate: number },
+): Promise<Record<'loop' | 'store', LatencyMicros>> {
+  const loop = await latenciesAtRate(noStore, input);
+  await using cluster = await openCluster(balsa, input);
+  await fill(cluster, input);
+  return { loop, store: await latenciesAtRate(cluster, input) };
+}
+
+/** Sets a second, for each number of outstanding calls. */
+async function speeds(
+  balsa: PublicEntry,
+  { outstanding: counts, ...input }: LoadInput & { readonly outstanding: readonly number[] },
+): Promise<number[]> {
+  await using cluster = await openCluster(balsa, input);
+  await fill(cluster, input);
+  // The compiler needs longer for the threads of a fresh process than for one more load.
+  await setsPerSecond(cluster, { ...input, outstanding: Math.max(...counts) });
+  const found: number[] = [];
+  for (const outstanding of counts) {
+    found.push(await setsPerSecond(cluster, { ...input, outstanding }));
+  }
+  return found;
+}
+
+export interface Jobs {
+  readonly write: typeof write;
+  readonly open: typeof open;
+  readonly calls: typeof calls;
+  readonly tail: typeof tail;
+  readonly speeds: typeof speeds;
+}
+
+const jobs: Jobs = { write, open, calls, tail, speeds };
+
+/** Runs the job that the words of this process name, prints its result, and ends the process. */
+export async function serveJob([entry = '', name, input = '']: readonly string[]): Promise<void> {
+  // The parent holds the other end. So this process ends with it, even if it was killed.
+  process.stdin.on('end', () => process.exit(1)).resume();
+  try {
+    const result = await jobs[name as keyof Jobs](await import(entry), JSON.parse(input));
+    process.stdout.write(JSON.stringify(result), () => process.exit(0));
+  } catch (error) {
+    process.stderr.write(String(error), () => process.exit(1));
+  }
+}

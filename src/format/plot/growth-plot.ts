@@ -1,0 +1,126 @@
+/**
+ * Draws how figures grow with a size: a panel for each series, with two logarithmic axes.
+ *
+ *          ╱    ╱       From each point, a dashed line grows as the size does. A figure that
+ *        ╱    ╱ ●       grows faster ends above that line. It gets another colour and shape,
+ *      ●────●╱          and its panel says so.
+ *     10K  100K  1M
+ *
+ * All panels span the same factor, so their slopes can be compared.
+ */
+import { type Markup, markup } from '../markup.js';
+import { framed, margin, type Plot, plotWidth, round, shape, text } from './plot.js';
+
+interface Point {
+  readonly label: string;
+  readonly size: number;
+  readonly value: number;
+  /** The value if it had grown as the size did, since the point before. */
+  readonly proportional: number;
+}
+
+interface Panel {
+  readonly name: string;
+  readonly show: Plot['show'];
+  readonly points: readonly Point[];
+}
+
+const columns = 2;
+const top = 66;
+const panelWidth = (plotWidth.wide - 2 * margin) / columns;
+const panelHeight = 190;
+/** Room in a panel around its points, for their labels. */
+const inset = { left: 30, right: 50, top: 34, bottom: 56 };
+
+/** A plot with `panels` in a file of its own. The note is the last line. */
+export function growthPlotFile(plot: Plot, note: string): string {
+  const panels = Object.entries(plot.panels ?? {}).map(([name, show]) => {
+    return { name, show, points: pointsOf(plot, name) };
+  });
+  const span = Math.max(1, ...panels.map(({ points }) => spanOf(points.flatMap(heightsOf))));
+  const drawn = panels.map((panel, at) => {
+    const [x, y] = [(at % columns) * panelWidth, Math.floor(at / columns) * panelHeight];
+    return markup`<g transform="translate(${round(margin + x)} ${top + y})">
+${panelMarkup(panel, span)}</g>\n`;
+  });
+  const height = top + Math.ceil(panels.length / columns) * panelHeight + 24;
+  const description = panels.map(sentenceOf).join(' ');
+  const frame = { width: plotWidth.wide, height, description, note };
+  return `${framed(plot, frame, markup`${legend()}${drawn}`)}\n`;
+}
+
+function pointsOf({ rows }: Plot, series: string): Point[] {
+  const found = rows.flatMap(({ label, size = 1, marks }) => {
+    const value = marks[series]?.median ?? 0;
+    return value > 0 ? { label, size, value } : [];
+  });
+  return found.map((point, at) => {
+    const before = found[at - 1] ?? point;
+    return { ...point, proportional: before.value * (point.size / before.size) };
+  });
+}
+
+const isFaster = ({ value, proportional }: Point): boolean => value > proportional;
+
+const heightsOf = ({ value, proportional }: Point): number[] => [value, proportional];
+
+/** In powers of ten. */
+function spanOf(values: readonly number[]): number {
+  return values.length === 0 ? 0 : Math.log10(Math.max(...values) / Math.min(...values));
+}
+
+/** `get: 10K 1.0 µs, 100K 12 µs (faster than the data).` */
+function sentenceOf({ name, show, points }: Panel): string {
+  const parts = points.map((point) => {
+    return `${point.label} ${show(point.value)}${isFaster(point) ? ' (faster than the data)' : ''}`;
+  });
+  return `${name}: ${parts.join(', ')}.`;
+}
+
+function legend(): Markup {
+  return markup`${[
+    line('faint', [margin, 44], [margin + 26, 44]),
+    text('grows as the data does', { x: margin + 34, y: 48 }),
+    shape(0, 240, 44),
+    text('slower than the data', { x: 252, y: 48 }),
+    shape(1, 430, 44),
+    text('faster than the data', { x: 442, y: 48 }),
+  ]}`;
+}
+
+function panelMarkup({ name, show, points }: Panel, span: number): Markup {
+  const sizes = points.map(({ size }) => size);
+  const least = { size: Math.min(...sizes), value: Math.min(...points.map((one) => one.value)) };
+  const bottom = panelHeight - inset.bottom;
+  const perSize = (panelWidth - inset.left - inset.right) / (spanOf(sizes) || 1);
+  const placeOf = (size: number, value: number): Place => [
+    round(inset.left + perSize * Math.log10(size / least.size)),
+    round(bottom - ((bottom - inset.top) / span) * Math.log10(value / least.value)),
+  ];
+  const lines = points.map((point, at) => {
+    const { label, size, value, proportional } = point;
+    const [x] = placeOf(size, value);
+    const axis = [
+      line('grid', [x, inset.top - 6], [x, bottom + 8]),
+      text(show(value), { x, y: bottom + 24, anchor: 'middle', kind: 'value' }),
+      text(label, { x, y: bottom + 39, anchor: 'middle', kind: 'faint' }),
+    ];
+    const before = points[at - 1];
+    if (before === undefined) return axis;
+    const from = placeOf(before.size, before.value);
+    const kind = isFaster(point) ? 's1' : 's0';
+    const guide = line('faint', from, placeOf(size, proportional));
+    return [axis, guide, line(kind, from, placeOf(size, value))];
+  });
+  const marks = points.map((one) => shape(isFaster(one) ? 1 : 0, ...placeOf(one.size, one.value)));
+  const title = points.some(isFaster) ? `${name}: faster than the data` : name;
+  return markup`${text(title, { x: 0, y: 16, kind: 'title' })}${lines}${marks}`;
+}
+
+type Place = readonly [x: number, y: number];
+
+/** A faint line is dashed. */
+function line(kind: string, [x1, y1]: Place, [x2, y2]: Place): Markup {
+  const dashes = kind === 'faint' ? markup` stroke-dasharray="4 4"` : '';
+  return markup`<line class="${kind}" x1="${x1}" y1="${y1}" x2="${x2}" y2="${y2}"${dashes}/>\n`;
+}

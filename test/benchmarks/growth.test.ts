@@ -1,0 +1,44 @@
+import test from 'ava';
+import { growth, type SizeFigures, steepestOf } from '../../benchmarks/growth.js';
+import { sectionOf } from '../../benchmarks/harness/page.js';
+import { dataBytesOf } from '../../benchmarks/jobs/keys.js';
+
+/** Calls that cost the same at each size, and memory that grows exactly as the data does. */
+function sizeOf(keys: number, openMs: number): SizeFigures {
+  const calls = { getMicros: 1, setMicros: 100, rangeMicros: 50, fillMicros: 5 };
+  return { keys, dataBytes: 128 * keys, ...calls, peakBytes: 1_024 * keys, openMs };
+}
+
+function plotOf(...sizes: readonly SizeFigures[]): string {
+  const { plots } = sectionOf(growth, [{ label: '', command: '', runs: [{ sizes }] }]);
+  return plots['growth.svg'] ?? '';
+}
+
+test('the data are the bytes of all keys and values', (t) => {
+  for (const keys of [1, 10, 11, 100, 12_345]) {
+    const names = Array.from({ length: keys }, (_, at) => `key${at}`);
+
+    t.is(dataBytesOf(keys), names.join('').length + 100 * keys);
+  }
+});
+
+test('the steepest figure of a step is compared with the growth of the data', (t) => {
+  t.deepEqual(steepestOf(sizeOf(10, 1), sizeOf(40, 2)), { name: 'peakBytes', ratio: 1 });
+  t.deepEqual(steepestOf(sizeOf(10, 1), sizeOf(40, 16)), { name: 'openMs', ratio: 4 });
+});
+
+test('the plot of growth marks the step that is steeper than the data, and no other', (t) => {
+  const svg = plotOf(sizeOf(10_000, 100), sizeOf(1_000_000, 1_000), sizeOf(4_000_000, 5_000));
+
+  t.true(svg.includes('opening: 10K 100 ms, 1M 1,000 ms, 4M 5,000 ms (faster than the data).'));
+  t.deepEqual(svg.match(/[\w ]+: faster than the data/g), ['opening: faster than the data']);
+  t.is(svg.match(/<line class="s1"/g)?.length, 1);
+  t.is(svg.match(/<line class="s0"/g)?.length, 11);
+});
+
+test('a single size has a plot of growth without lines', (t) => {
+  const svg = plotOf(sizeOf(10_000, 100));
+
+  t.true(svg.includes('get: 10K 1.0 µs.'));
+  t.notRegex(svg, /NaN|Infinity|<line class="s/);
+});

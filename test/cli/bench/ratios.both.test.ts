@@ -1,0 +1,182 @@
+/** These tests start processes, because every figure of `ratios` comes from a fresh one. */
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { runJob } from '../../../benchmarks/harness/job-process.js';
+import { ratios } from '../../../benchmarks/ratios.js';
+import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
+import { until } from '../../until.js';
+import { balsa, start } from '../balsa.js';
+import { balsaHere } from '../in-process.js';
+
+const tiny = ['bench', 'ratios', ...ratios.tiny.split(' ')];
+const manifest = { name: 'balsa', version: '9.9.9', exports: { '.': { default: './index.mjs' } } };
+
+/** A folder with a build whose `createCluster` has this body. It can `note` a line in a file. */
+function otherBuild(t: ExecutionContext, body: string): { folder: string; notes(): string[] } {
+  const folder = join(directoryOf(t), 'a build');
+  const file = join(folder, 'notes');
+  const real = new URL('../../../../lib/src/index.js', import.meta.url);
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'package.json'), JSON.stringify(manifest));
+  writeFileSync(
+    join(folder, 'index.mjs'),
+    `import { appendFileSync } from 'node:fs';
+    import * as real from '${real}';
+    const note = (line) => appendFileSync(${JSON.stringify(file)}, line + '\\n');
+    export async function createCluster(options) { ${body} }`,
+  );
+  const notes = () => (existsSync(file) ? readFileSync(file, 'utf8').split('\n').slice(0, -1) : []);
+  return { folder, notes };
+}
+
+const working = 'note(process.pid); return real.createCluster(options);';
+
+interface Row {
+  readonly what: string;
+  readonly figure: number;
+  readonly reference?: { readonly what: string; readonly figure: number };
+  readonly ratio?: number;
+}
+
+test.serial('another build is measured in fresh processes, and is the reference', async (t) => {
+  const { folder, notes } = otherBuild(t, working);
+
+  const ended = await balsa([...tiny, '--only', 'opening', '--against', folder, '--json']);
+
+  t.like(ended, { exitCode: 0, stderr: '' });
+  const [{ what, figure, reference, ratio }, ...others] = JSON.parse(ended.stdout).ratios;
+  t.deepEqual([what, reference.what, others], ['opening 1,000 keys', 'version 9.9.9', []]);
+  t.true(Math.abs(ratio - figure / reference.figure) < 0.002);
+  // One process has written the keys, and one has opened them.
+  t.is(new Set(notes()).size, 2);
+});
+
+soak('without another build, speed and opening have figures, and the rest ratios', async (t) => {
+  const ended = await balsa([...tiny, '--json']);
+
+  const rows: Row[] = JSON.parse(ended.stdout).ratios;
+  t.true(rows.every(({ figure }) => figure > 0));
+  t.deepEqual(
+    rows.map(({ what, reference, ratio }) => (ratio ? `${what} / ${reference?.what}` : what)),
+    [
+      'peak memory, 1,000 keys in memory / the data',
+      'peak memory, 1,000 keys on disk / the data',
+      'get with timeoutMs / a plain get',
+      'get with signal / a plain get',
+      'getMany of 2 keys / a plain get',
+      'entries of 10 keys / a set',
+      'transaction that reads and writes a key / a set',
+      'a free lock, taken and released / a set',
+      'setMany of 1,000 keys / 1,000 sets at once',
+      'p99 at 1,000 sets/s, 10,000 keys / no store',
+      'p99 at 1,000 sets/s, 1,000 keys / no store',
+      'sets a second, 1,024 outstanding',
+      'sets a second, 64 outstanding',
+      'sets a second, 1 outstanding',
+      'opening 1,000 keys',
+    ],
+  );
+});
+
+soak('balsa bench report passes the other build on, and does not show its folder', async (t) => {
+  const { folder } = otherBuild(t, working);
+  const out = join(directoryOf(t), 'benchmarks.md');
+  const words = ['ratios', 'sync', '--runs', '1', '--tiny', '--against', folder, '--out', out];
+
+  t.like(await balsa(['bench', 'report', ...words]), { exitCode: 0, stderr: '' });
+
+  const page = readFileSync(out, 'utf8');
+  t.is(page.match(/\| version 9\.9\.9 \|.* --against \.\.\/other` \|/g)?.length, 4);
+  t.false(page.includes(folder));
+});
+
+const wrongFolders = [
+  [undefined, /missing', which does not exist; expected the folder of a clone/],
+  ['{', /', which has no package\.json of balsa; expected/],
+  ['null', /', which has no package\.json of balsa; expected/],
+  [JSON.stringify({ ...manifest, name: 'oak' }), /', which has no package\.json of balsa; /],
+  [JSON.stringify(manifest), /', which lacks \.\/index\.mjs; expected a build: run npm ci there/],
+] as const;
+
+test.serial('a folder without a build of balsa is refused before any measurement', async (t) => {
+  for (const [text, says] of wrongFolders) {
+    const folder = directoryOf(t);
+    if (text !== undefined) writeFileSync(join(folder, 'package.json'), text);
+    const against = ['--against', text === undefined ? join(folder, 'missing') : folder];
+
+    for (const words of [['ratios'], ['report', '--out', join(folder, 'page.md')]]) {
+      const { exitCode, stderr } = await balsaHere(['bench', ...words, ...against]);
+
+      t.is(exitCode, 2);
+      t.regex(stderr, /^balsa: RAFT_INVALID_OPTION: --against is '/);
+      t.regex(stderr, says);
+    }
+  }
+});
+
+const failures = [
+  ['throws', "throw new Error('no luck')", /index\.mjs failed: Error: no luck\n$/],
+  ['is killed', "process.kill(process.pid, 'SIGKILL')", /its process ended with SIGKILL\n$/],
+  [
+    'loses keys',
+    'return { set() {}, count: () => 7 }',
+    /failed: Error: the store has 7 keys; expected 1000\n$/,
+  ],
+] as const;
+
+for (const [what, body, says] of failures) {
+  soak(`a build that ${what} fails the run, which leaves no directory`, async (t) => {
+    const dataDir = directoryOf(t);
+    const against = ['--against', otherBuild(t, body).folder, '--data-dir', dataDir];
+
+    const ended = await balsa([...tiny, '--only', 'opening', ...against]);
+
+    t.like(ended, { exitCode: 1, stdout: '' });
+    t.regex(ended.stderr, says);
+    t.deepEqual(readdirSync(dataDir), []);
+  });
+}
+
+/** Starts a run, and resolves when the other build has opened a cluster that it never gives. */
+async function stuckRun(t: ExecutionContext) {
+  const { folder, notes } = otherBuild(
+    t,
+    `await real.createCluster(options);
+    process.on('exit', () => note('ended'));
+    note(process.pid);
+    await new Promise(() => {});`,
+  );
+  const dataDir = directoryOf(t);
+  const running = start([...tiny, '--only', 'opening', '--against', folder, '--data-dir', dataDir]);
+  await until(() => notes().length > 0);
+  return { running, dataDir, notes };
+}
+
+soak('SIGINT leaves neither the process of a job nor its directory', async (t) => {
+  const { running, dataDir, notes } = await stuckRun(t);
+
+  running.process.kill('SIGINT');
+
+  t.deepEqual(await running.ended, { exitCode: 130, stdout: '', stderr: '' });
+  t.throws(() => process.kill(Number(notes()[0]), 0), { code: 'ESRCH' });
+  t.deepEqual(readdirSync(dataDir), []);
+});
+
+soak('a job ends when the benchmark is killed', async (t) => {
+  const { running, notes } = await stuckRun(t);
+
+  running.process.kill('SIGKILL');
+  await until(() => notes().length > 1);
+
+  t.is(notes()[1], 'ended');
+});
+
+soak('the peak of a job does not include the memory of its parent', async (t) => {
+  const ballast = Buffer.alloc(2 ** 29, 1);
+
+  const peakBytes = await runJob('write', { keys: 10, passes: 1 }, new AbortController());
+
+  t.true(peakBytes > 2 ** 25 && peakBytes < ballast.length, `${peakBytes}`);
+});
