@@ -59,6 +59,8 @@ async function loadHere({ href }: URL): Promise<StartActor<never>> {
 
 /** Bytes of entries that a replica applies in one turn before it looks at its mailbox again. */
 const applyBytesMax = 2 ** 18;
+/** Fewer bytes of keys are quickly copied into a snapshot. */
+const partialBytesMin = 2 ** 16;
 /** Client batches that one follower may pass on at the same time. */
 const forwardsMax = 65_536;
 
@@ -117,6 +119,8 @@ export function specOf(
       entryBytesMax: options.entryBytesMax,
       applyBytesMax,
       checkpointBytes: options.checkpointBytes,
+      // An input log must not depend on memory that its playback does not have.
+      ...(node.memory && recordTo === undefined && { partialBytesMin }),
       storeBytesMax: options.storeBytesMax,
       forwardsMax,
       patienceTicks: 2 * Math.ceil(options.electionTimeout.maxMs / options.tickMs),

@@ -99,7 +99,10 @@ export interface ClusterOptions {
    * wait while it is full, until a snapshot has made room.
    */
   readonly logBytesMax?: number;
-  /** Log bytes after which a node saves its state and trims its log. Default 16 MiB. */
+  /**
+   * Log bytes after which a node saves its state and trims its log. Default 16 MiB. A large state
+   * on disk is saved less often, and one in memory more often.
+   */
   readonly checkpointBytes?: number;
   /**
    * The most bytes of keys, values, leases, locks and custom machines. Each key counts 32 bytes

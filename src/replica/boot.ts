@@ -12,7 +12,7 @@ import { StateMachine, type StoreOptions, type StoreParts } from '../store/state
 import type { Exchange } from './channel.js';
 import type { ReplicaLimits, ReplicaOptions } from './parts.js';
 import { Replica } from './replica.js';
-import { restoreSnapshot } from './snapshots/snapshot-reader.js';
+import { completeSnapshot, restoreSnapshot } from './snapshots/snapshot-reader.js';
 import type { UsageOptions } from './usage-warning.js';
 
 /** What stays the same in all incarnations of a node. Structured-cloneable. */
@@ -66,6 +66,8 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
   const { self, limits } = record;
   const { members, storage, exchange, onLeadership, onDurable } = own;
   const { machines, memory } = own;
+  // A new machine writes over the keys that the last one has left.
+  completeSnapshot(storage, memory);
   const machine = new StateMachine(record.store, { memory, ...(machines && { machines }) });
   if (storage.log.snapshotIndex > 0) restoreSnapshot(storage, machine);
   machine.promisedTerm = storage.log.hardState.currentTerm;

@@ -16,6 +16,11 @@ export interface ReplicaLimits {
   readonly applyStepsMax?: number;
   /** Log bytes after which the state is saved and the log may be trimmed. */
   readonly checkpointBytes: number;
+  /**
+   * From so many bytes of keys on, checkpoints are partial snapshots. Default: never. The memory of
+   * the store must outlive the node as its storage does, and that must be durable at once.
+   */
+  readonly partialBytesMin?: number;
   /** Bytes above which the store takes no new data. Default: 1.75 GiB. */
   readonly storeBytesMax?: number;
   /** Client batches that may be on their way to the leader through this node. */

@@ -428,7 +428,8 @@ export class Replica {
       this.#counts.messagesRefused += 1;
       if (message.kind === 'append-entries') this.#raft.reportUnreachable(message.to);
       if (message.kind === 'install-snapshot' && !this.#source.snapshotPart(message)) {
-        this.#raft.snapshotGone(message.to);
+        // While the transfer lasts, a checkpoint replaces a partial snapshot by a whole one.
+        if (this.#storage.snapshots.partial === undefined) this.#raft.snapshotGone(message.to);
       }
     }
   }

@@ -74,6 +74,15 @@ export interface DiskUsage {
 /** Which snapshot: the last entry that it covers, and its term. */
 export type SnapshotName = Pick<Snapshot, 'index' | 'term'>;
 
+/** A snapshot that is about to be written. */
+export interface SnapshotHead extends SnapshotName {
+  /**
+   * Whether it needs the memory of this node's store (`store/snapshot/partial-snapshot.ts`). Only a
+   * storage in memory takes such a snapshot.
+   */
+  readonly isPartial?: boolean;
+}
+
 /** A part of a snapshot. */
 export interface SnapshotBytes {
   readonly bytes: Uint8Array;
@@ -118,9 +127,12 @@ export interface StoredLog {
 
 /** Snapshots, to read in parts. */
 export interface StoredSnapshots {
+  /** The bytes of the newest snapshot if it is partial. Valid until another one is finished. */
+  readonly partial?: Buffer | undefined;
+
   /**
-   * Bytes of a snapshot from `offset`, at most `byteLengthMax`; `undefined` if it no longer exists.
-   * Valid until the next call, and until another snapshot is begun.
+   * Bytes of a snapshot from `offset`, at most `byteLengthMax`; `undefined` if it no longer exists,
+   * or is partial. Valid until the next call, and until another snapshot is begun.
    */
   part(name: SnapshotName, offset: number, byteLengthMax: number): SnapshotBytes | undefined;
 
@@ -175,9 +187,9 @@ export interface Storage {
    *
    * Once finished it is the newest, unless there is a newer one. If the log holds its last entry
    * with the same term, the log stays as it is. Otherwise the log does not continue the snapshot
-   * and is removed (§7).
+   * and is removed (§7). A partial snapshot also gives way to another one of the same entry.
    */
-  beginSnapshot(name: SnapshotName): SnapshotSink;
+  beginSnapshot(head: SnapshotHead): SnapshotSink;
 
   /** Calls `done` once everything before this call is durable, which may be at once. */
   sync(done: () => void): void;

@@ -37,6 +37,7 @@ import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
 import { Queries } from './queries/query.js';
 import { type SessionLimits, SessionTable } from './sessions/session.js';
+import { type PartialSnapshot, partialSnapshotOf } from './snapshot/partial-snapshot.js';
 import { snapshotOf, snapshotReaderOf } from './snapshot/state-snapshot.js';
 import type { State } from './state.js';
 import { StoreTime } from './store-time.js';
@@ -142,6 +143,11 @@ export class StateMachine {
    */
   snapshot(bytesMax: number = Number.POSITIVE_INFINITY): StateSnapshot {
     return snapshotOf(this.#state, bytesMax);
+  }
+
+  /** As `snapshot`, but the keys stay in the memory of the store. */
+  partialSnapshot(bytesMax: number = Number.POSITIVE_INFINITY): PartialSnapshot {
+    return partialSnapshotOf(this.#state, bytesMax);
   }
 
   /** Begins to read another state. */

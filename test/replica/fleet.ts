@@ -35,6 +35,7 @@ export interface FleetNode extends Member {
   mailbox: Mailbox;
   readonly links: Map<ActorId, LinkWriter>;
   readonly memory: ReturnType<typeof createMemory>;
+  readonly storeMemory: SharedArrayBuffer;
   isDown: boolean;
   readonly leaderships: NonNullable<Ready['leadership']>[];
 }
@@ -54,6 +55,8 @@ export interface FleetOptions {
   readonly size?: number;
   readonly seed?: number;
   readonly checkpointBytes?: number;
+  readonly partialBytesMin?: number;
+  readonly snapshotBytesMax?: number;
   readonly patienceTicks?: number;
   readonly logBytesMax?: number;
   readonly entryBytesMax?: number;
@@ -85,6 +88,8 @@ export class Fleet {
       size: 3,
       seed: 1,
       checkpointBytes: 2 ** 20,
+      partialBytesMin: Number.POSITIVE_INFINITY,
+      snapshotBytesMax: 2 ** 24,
       patienceTicks: 60,
       logBytesMax: 2 ** 24,
       entryBytesMax: 2 ** 16,
@@ -105,9 +110,10 @@ export class Fleet {
       memory: createMemory({
         logBytesMax: this.#options.logBytesMax,
         entryBytesMax: this.#options.entryBytesMax,
-        snapshotBytesMax: 2 ** 24,
+        snapshotBytesMax: this.#options.snapshotBytesMax,
         entriesMax: 2 ** 16,
       }),
+      storeMemory: reserveStoreMemory(this.#options.memoryBytes),
       isDown: false,
       leaderships: [],
       ...({} as { replica: Replica; raft: Raft; machine: StateMachine; mailbox: Mailbox }),
@@ -302,6 +308,7 @@ export class Fleet {
         entryBytesMax,
         applyBytesMax: 2 ** 20,
         checkpointBytes: this.#options.checkpointBytes,
+        partialBytesMin: this.#options.partialBytesMin,
         forwardsMax: 16,
         patienceTicks: this.#options.patienceTicks,
       },
@@ -310,7 +317,7 @@ export class Fleet {
       members: this.members,
       incarnation: this.space.incarnation(node.actor),
       storage: openMemoryStorage(node.memory),
-      memory: reserveStoreMemory(this.#options.memoryBytes),
+      memory: node.storeMemory,
       exchange: {
         channel: (to) => node.links.get(to),
         hold: (source) => node.mailbox.hold(source),

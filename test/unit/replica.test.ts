@@ -13,6 +13,7 @@ import '../replica/replica.test.js';
 import '../replica/snapshots/checkpoint.test.js';
 import '../replica/snapshots/export-job.test.js';
 import '../replica/snapshots/log-tail.test.js';
+import '../replica/snapshots/partial-checkpoints.test.js';
 import '../replica/snapshots/snapshot-transfer.both.test.js';
 import '../replica/stalls.test.js';
 import '../replica/wakes.test.js';

@@ -6,6 +6,7 @@ import '../store/leases/locks.both.test.js';
 import '../store/leases/store-time.test.js';
 import '../store/machine-host.test.js';
 import '../store/model.both.test.js';
+import '../store/partial-snapshot.test.js';
 import '../store/pauses.both.test.js';
 import '../store/records/history.test.js';
 import '../store/records/range-read.both.test.js';

@@ -56,6 +56,8 @@ export interface ScenarioOptions {
   readonly entryBytesMax: number;
   readonly logBytesMax: number;
   readonly checkpointBytes: number;
+  /** See `ReplicaLimits`. It has no effect beside `disk` or `syncMs`. */
+  readonly partialBytesMin?: number;
   /** Room in a snapshot for answers that sessions keep, beside the usual room. Default 0. */
   readonly keptAnswerBytes?: number;
   readonly inflightEntriesMax: number;
@@ -139,6 +141,7 @@ export function recordOf(
   self: End,
   { options, seed }: Pick<Scenario, 'options' | 'seed'>,
 ): ReplicaRecord {
+  const { partialBytesMin } = options;
   return {
     self,
     seed,
@@ -168,6 +171,7 @@ export function recordOf(
       ...(options.applyStepsMax && { applyStepsMax: options.applyStepsMax }),
       ...(options.storeBytesMax && { storeBytesMax: options.storeBytesMax }),
       checkpointBytes: options.checkpointBytes,
+      ...(partialBytesMin && !options.disk && !options.syncMs && { partialBytesMin }),
       forwardsMax: options.forwardsMax,
       patienceTicks: 2 * options.electionTicksMax,
     },

@@ -9,8 +9,10 @@
 import type { StateSnapshot } from '../../protocol/snapshot-format.js';
 import type { SnapshotSink, StorageResult } from '../../storage/storage.js';
 import { keyPaddingBytes } from '../../store/capacity.js';
+import type { PartialSnapshot } from '../../store/snapshot/partial-snapshot.js';
 import type { ReplicaParts } from '../parts.js';
 import type { ExportJob } from './export-job.js';
+import { PartialCheckpoints } from './partial-checkpoints.js';
 
 /**
  * Room that is kept free in the log: in entries of the largest size, in rows, and as a share of the
@@ -33,6 +35,8 @@ interface Saving {
   /** Undefined if this is only an export. An export must work when the node's disk is full. */
   sink: SnapshotSink | undefined;
   readonly snapshot: StateSnapshot;
+  /** The same snapshot, if it is partial. */
+  readonly partial: PartialSnapshot | undefined;
   readonly jobs: readonly ExportJob[];
   /** The value of `#bytesSince` when saving began. */
   readonly bytesBefore: number;
@@ -59,6 +63,7 @@ export class Checkpoint {
   /** While this is true, the state is saved whenever that frees some of the disk. */
   isShortOfDisk = false;
   readonly #parts: ReplicaParts;
+  readonly #partials: PartialCheckpoints;
   /** What of the log proposals may fill: all but the reserve. */
   readonly #capacity: { readonly bytes: number; readonly entries: number };
   #bytesSince = 0;
@@ -80,6 +85,7 @@ export class Checkpoint {
 
   constructor(parts: ReplicaParts) {
     this.#parts = parts;
+    this.#partials = new PartialCheckpoints(parts);
     const { logBytesMax, entriesMax } = parts.storage.usage;
     const { entryBytesMax } = parts.limits;
     const reserve = reserves.add;
@@ -170,6 +176,8 @@ export class Checkpoint {
   forget(): void {
     this.#saving?.sink?.abandon();
     this.#giveUp();
+    this.#partials.replace(undefined);
+    this.#partials.noteBegin();
     this.#bytesSince = 0;
     this.#entriesSince = 0;
   }
@@ -268,6 +276,7 @@ export class Checkpoint {
       const mayWork = this.#entriesSinceTry > 0 || this.#parts.storage.disk !== undefined;
       if (!mayWork || !this.#hasWaited(pauseTicks.failure)) return false;
     }
+    if (this.#partials.isDue) return true;
     if (this.#isLogLong() || (this.#mustMeasure && this.#mayMeasure())) return this.#fitsOnDisk();
     const { disk } = this.#parts.storage;
     if (disk === undefined || !this.#hasWaited(pauseTicks.relief)) return false;
@@ -328,20 +337,27 @@ export class Checkpoint {
   #begin(index: number, purpose: 'checkpoint' | 'export'): void {
     const { storage, machine, limits } = this.#parts;
     const term = storage.log.termAt(index) ?? 0;
-    const sink = purpose === 'checkpoint' ? storage.beginSnapshot({ index, term }) : undefined;
+    const isCheckpoint = purpose === 'checkpoint';
+    const isPartial = isCheckpoint && this.#partials.areAllowed && !this.#isExportDue(index);
+    const sink = isCheckpoint ? storage.beginSnapshot({ index, term, isPartial }) : undefined;
     if (sink !== undefined) {
       this.#entriesSinceTry = 0;
       this.#mustMeasure = false;
       this.#peakBytes = 0;
+      this.#partials.noteBegin();
     }
     const jobs = this.#jobs.filter(({ options }) => options.minIndex <= index);
     this.#jobs = this.#jobs.filter((job) => !jobs.includes(job));
     const { logBytes, snapshotBytesMax } = storage.usage;
     const bytesMax = Math.min(snapshotBytesMax, limits.storeBytesMax ?? snapshotBytesMax);
+    const partial = isPartial ? machine.partialSnapshot(bytesMax) : undefined;
     // A disk that is short of room gets no old changes.
-    const snapshot = machine.snapshot(sink && this.isShortOfDisk ? 0 : bytesMax);
-    const sizes = { logBytes, expectedBytes: this.snapshotBytes, byteLength: 0 };
-    this.#saving = { index, term, sink, snapshot, jobs, bytesBefore: this.#bytesSince, ...sizes };
+    const snapshot = partial ?? machine.snapshot(sink && this.isShortOfDisk ? 0 : bytesMax);
+    const { byteLength, size } = machine.records;
+    const expectedBytes =
+      this.snapshotBytes - (isPartial ? byteLength + keyPaddingBytes * size : 0);
+    const sizes = { bytesBefore: this.#bytesSince, logBytes, expectedBytes, byteLength: 0 };
+    this.#saving = { index, term, sink, snapshot, partial, jobs, ...sizes };
     for (const job of jobs) job.begin({ index, term });
   }
 
@@ -363,7 +379,8 @@ export class Checkpoint {
       for (const job of saving.jobs) job.write(piece);
       if (saving.byteLength >= appliedBytes || pieces === piecesMax) return true;
     }
-    const { index, term, jobs, sink } = saving;
+    const { index, term, jobs, sink, partial } = saving;
+    if (partial && !this.#partials.admit(partial, saving.byteLength)) sink?.abandon();
     if (sink !== undefined) this.#conclude(saving, sink.finish());
     for (const job of jobs) job.finish({ index, term });
     this.#end();
@@ -371,11 +388,15 @@ export class Checkpoint {
     return false;
   }
 
-  #conclude({ index, term, bytesBefore }: Saving, result: StorageResult): void {
+  #conclude({ index, term, bytesBefore, partial }: Saving, result: StorageResult): void {
     const { raft } = this.#parts;
     this.#endedAtTick = raft.ticks;
     this.#hasFailed = result === 'full';
-    if (this.#hasFailed) return;
+    if (this.#hasFailed) {
+      partial?.release();
+      return;
+    }
+    this.#partials.replace(partial);
     this.#bytesSince -= bytesBefore;
     this.#entriesSince = this.#entriesSinceTry;
     raft.snapshotTaken(index, term);
@@ -384,6 +405,7 @@ export class Checkpoint {
   /** Another snapshot has taken the place of this one. Its exports get the next one. */
   #giveUp(): false {
     this.#jobs.push(...(this.#saving?.jobs ?? []));
+    this.#saving?.partial?.release();
     return this.#end();
   }
 

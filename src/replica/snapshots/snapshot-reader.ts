@@ -1,12 +1,27 @@
 /** How a stored snapshot, or one that the leader sends, becomes the state of a node. */
-import { bytesOf, type SnapshotReader } from '../../protocol/snapshot-format.js';
+import { bytesOf, corruptSnapshot, type SnapshotReader } from '../../protocol/snapshot-format.js';
 import type { Storage } from '../../storage/storage.js';
 import { reserveStoreMemory } from '../../store/memory/memory.js';
+import { wholeSnapshotOf } from '../../store/snapshot/partial-snapshot.js';
 import { StateMachine } from '../../store/state-machine.js';
 import type { ReplicaParts } from '../parts.js';
 
 /** Bytes of a snapshot that are read at once. */
 const restoreBytes = 2 ** 20;
+
+/**
+ * Replaces a partial snapshot by the whole one. `memory` is what the store of the last incarnation
+ * has left. It is only read, so a node that is killed meanwhile can begin again.
+ */
+export function completeSnapshot(storage: Storage, memory: SharedArrayBuffer | undefined): void {
+  const { partial } = storage.snapshots;
+  if (partial === undefined) return;
+  if (memory === undefined) throw corruptSnapshot('the memory with its keys is gone');
+  const { snapshotIndex: index, snapshotTerm: term } = storage.log;
+  const sink = storage.beginSnapshot({ index, term });
+  for (const piece of wholeSnapshotOf(partial, memory)) sink.write(piece);
+  if (sink.finish() === 'full') throw new Error(`the snapshot of entry ${index} has no room`);
+}
 
 /** Reads piece by piece: a large snapshot never fills the memory beside the state made of it. */
 export function restoreSnapshot(storage: Storage, machine: StateMachine): void {

@@ -78,7 +78,7 @@ export const hardStateLocation: SwitchedLocation = { word: 0, at: 8, length: 2 +
 export const boundsLocation: SwitchedLocation = {
   word: 1,
   at: 8 + 2 * hardStateLocation.length,
-  length: 7,
+  length: 8,
 };
 
 const cellBytes = 8;

@@ -17,6 +17,7 @@ import { RaftError } from '../../errors.js';
 import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
 import type {
   SnapshotBytes,
+  SnapshotHead,
   SnapshotName,
   SnapshotSink,
   Storage,
@@ -172,24 +173,25 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
     this.#segments.trim(last);
   }
 
-  beginSnapshot(name: SnapshotName): SnapshotSink {
+  beginSnapshot(head: SnapshotHead): SnapshotSink {
     this.#assertOpen();
     this.#sink?.abandon();
-    const slot = this.#spareSlot;
+    const slot = this.#spareSlot(head);
     this.#sink = new SlotSink(this.#memory, slot, (snapshotBytes) => {
       this.#assertOpen();
-      this.#adopt(name, { slot, snapshotBytes });
+      this.#adopt(head, { slot, snapshotBytes });
     });
     return this.#sink;
   }
 
   /** Replaces the newest snapshot by the one in this slot, unless the newest is newer. */
   #adopt(
-    { index, term }: SnapshotName,
+    { index, term, isPartial = false }: SnapshotHead,
     { slot, snapshotBytes }: { readonly slot: SnapshotSlot; readonly snapshotBytes: number },
   ): void {
     // An older snapshot that comes late never replaces a newer one.
-    if (index <= this.snapshotIndex) return;
+    const completes = index === this.snapshotIndex && this.#bounds.current.isPartial;
+    if (index <= this.snapshotIndex && !completes) return;
     if (!Number.isSafeInteger(index) || !(term >= this.snapshotTerm)) {
       throw broken(`a snapshot of entry ${index}, term ${term} after one of ${this.snapshotTerm}`);
     }
@@ -199,6 +201,7 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
       snapshotTerm: term,
       snapshotSlot: slot,
       snapshotBytes,
+      isPartial,
       ...(continues ? {} : { firstIndex: index + 1, lastIndex: index, termBeforeFirst: term }),
     });
     if (!continues) this.#segments.truncate(undefined);
@@ -216,13 +219,29 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
       snapshotTerm: change.snapshotTerm ?? now.snapshotTerm,
       snapshotSlot: change.snapshotSlot ?? now.snapshotSlot,
       snapshotBytes: change.snapshotBytes ?? now.snapshotBytes,
+      isPartial: change.isPartial ?? now.isPartial,
     });
   }
 
-  /** The slot for the next snapshot. Neither the current bounds nor a reader uses it. */
-  get #spareSlot(): SnapshotSlot {
+  /**
+   * The slot for the next snapshot. Neither the current bounds nor a reader uses it. Pages stay
+   * resident once they were written, so a whole snapshot takes the slot that has grown most, and a
+   * partial one leaves that free.
+   */
+  #spareSlot({ isPartial }: SnapshotHead): SnapshotSlot {
     const used = [this.#bounds.current.snapshotSlot, this.#kept?.slot];
-    return ([0, 1] as const).find((slot) => !used.includes(slot)) ?? 2;
+    const lengthOf = (slot: SnapshotSlot): number => this.#memory.snapshots[slot].written.length;
+    const free = ([0, 1, 2] as const).filter((slot) => !used.includes(slot));
+    return free.sort((a, b) => (isPartial ? 1 : -1) * (lengthOf(a) - lengthOf(b)))[0] ?? 2;
+  }
+
+  get partial(): Buffer | undefined {
+    return this.#bounds.current.isPartial ? this.#newestBytes : undefined;
+  }
+
+  get #newestBytes(): Buffer {
+    const { snapshotSlot, snapshotBytes } = this.#bounds.current;
+    return this.#memory.snapshots[snapshotSlot].written.subarray(0, snapshotBytes);
   }
 
   keep(name: SnapshotName | undefined): void {
@@ -244,15 +263,13 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
     return { bytes, isLast: offset + bytes.byteLength >= snapshot.bytes.byteLength };
   }
 
-  /** The newest snapshot, if it has this name. */
+  /** The newest snapshot, if it has this name and is whole. */
   #find(
     name: SnapshotName | undefined,
   ): { index: number; term: number; bytes: Buffer } | undefined {
     const { snapshotIndex: index, snapshotTerm: term } = this;
     if (index === 0 || name?.index !== index || name.term !== term) return undefined;
-    const { snapshotSlot, snapshotBytes } = this.#bounds.current;
-    const { written } = this.#memory.snapshots[snapshotSlot];
-    return { index, term, bytes: written.subarray(0, snapshotBytes) };
+    return this.#bounds.current.isPartial ? undefined : { index, term, bytes: this.#newestBytes };
   }
 
   sync(done: () => void): void {

@@ -115,6 +115,7 @@ export interface Bounds {
   readonly snapshotTerm: number;
   readonly snapshotSlot: SnapshotSlot;
   readonly snapshotBytes: number;
+  readonly isPartial: boolean;
 }
 
 export const boundsForm: Form<Bounds> = {
@@ -127,14 +128,16 @@ export const boundsForm: Form<Bounds> = {
     bounds.snapshotTerm,
     bounds.snapshotSlot,
     bounds.snapshotBytes,
+    Number(bounds.isPartial),
   ],
   decode: ([firstIndex, lastIndex = 0, termBeforeFirst = 0, snapshotIndex = 0, ...cells]) => {
-    const [snapshotTerm = 0, slot, snapshotBytes = 0] = cells;
+    const [snapshotTerm = 0, slot, snapshotBytes = 0, partial] = cells;
     return {
       // A log begins at 1.
       firstIndex: firstIndex || 1,
       ...{ lastIndex, termBeforeFirst, snapshotIndex, snapshotTerm, snapshotBytes },
       snapshotSlot: slot === 1 || slot === 2 ? slot : 0,
+      isPartial: partial === 1,
     };
   },
 };

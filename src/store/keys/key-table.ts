@@ -10,8 +10,12 @@
  *     key     | newest version | key bytes | published version | key, padded with zeros to 8 |
  *
  * Readers look at `sequence` before and after they use a part. It is odd while keys are moved.
+ *
+ * Invariant: `keysOfTable` finds every key, even if the thread is killed between any two stores.
+ * A node in memory has no other copy of its keys (`snapshot/partial-snapshot.ts`).
  */
 import type { Address, MemoryView, Pages } from '../memory/memory.js';
+import { publishResize, resizedFrom } from '../memory/published.js';
 import type { Slab } from '../memory/slab.js';
 
 /** Somebody else's memory, with a key in it. */
@@ -68,6 +72,23 @@ export function guessKey({ words }: MemoryView, part: number, hash: number): Add
   }
 }
 
+/** The keys in the table at `root`, whose thread has ended. One that was moving may come twice. */
+export function keysOfTable(memory: MemoryView, root: Address): Uint32Array {
+  const { words } = memory;
+  const places = Array.from({ length: parts }, (_, at) => {
+    const part = 2 * root + wordsOfPart * at;
+    const [slots = 0, bits = 0] = resizedFrom(memory, part) ?? words.subarray(part + 1, part + 3);
+    return words.subarray(2 * slots, 2 * slots + 2 * 2 ** bits);
+  });
+  const keys = new Uint32Array(places.reduce((sum, { length }) => sum + length / 2, 0));
+  let count = 0;
+  for (const slots of places) {
+    for (let at = 1; at < slots.length; at += 2)
+      if (slots[at] !== 0) keys[count++] = slots[at] ?? 0;
+  }
+  return keys.subarray(0, count);
+}
+
 export class KeyTable {
   readonly root: Address;
   readonly #pages: Pages;
@@ -76,6 +97,7 @@ export class KeyTable {
   constructor(pages: Pages, slab: Slab) {
     this.#pages = pages;
     this.#slab = slab;
+    publishResize(pages, undefined);
     this.root = slab.allocate(parts * wordsOfPart * 4);
     for (let part = 2 * this.root; part < 2 * this.root + parts * wordsOfPart; part += 4) {
       const slots = this.#emptySlots(slotBitsMin);
@@ -122,6 +144,7 @@ export class KeyTable {
     const { words } = this.#pages;
     const old = words[part + 1] ?? 0;
     const end = 2 * old + 2 * 2 ** (words[part + 2] ?? 0);
+    publishResize(this.#pages, part);
     Atomics.add(words, part, 1);
     words[part + 1] = target;
     words[part + 2] = bits;
@@ -130,6 +153,7 @@ export class KeyTable {
       if (key !== 0) put(words, part, words[slot] ?? 0, key);
     }
     Atomics.add(words, part, 1);
+    publishResize(this.#pages, undefined);
     this.#slab.free(old);
   }
 

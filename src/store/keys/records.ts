@@ -32,13 +32,12 @@ import {
   KeyTable,
   partOf,
 } from './key-table.js';
+import { KeyView, keyHeadBytes } from './key-view.js';
 import {
-  beforeOf,
   createRevisionOf,
   deadlineAt,
   deleted,
   leaseOf,
-  revisionOf,
   valueBytesOf,
   valueStartOf,
   versionHeadBytes,
@@ -48,8 +47,6 @@ import {
 export const firstRevision = 1;
 /** Keys that are looked for ahead. So many fit into a second-level cache, with their log entry. */
 const prefetchedMax = 2048;
-/** Bytes before the text of a key. */
-const keyHeadBytes = 12;
 
 /** The keys between two positions. It gets shorter as they are taken. */
 export interface KeyCursor {
@@ -57,9 +54,8 @@ export interface KeyCursor {
   readonly end: KeyPosition;
 }
 
-export class Records {
+export class Records extends KeyView<Pages> {
   readonly history: History;
-  readonly memory: Pages;
   readonly leased: LeasedKeys;
   /** The newest revision. */
   revision: number = firstRevision;
@@ -80,13 +76,18 @@ export class Records {
   readonly #onLeft: (leaseId: number) => void;
 
   constructor(memory: Pages, onLeft: (leaseId: number) => void) {
-    this.memory = memory;
+    super(memory);
     this.history = new History(firstRevision);
     this.#slab = new Slab(memory);
     this.#table = new KeyTable(memory, this.#slab);
     this.#order = new KeyOrder((a, b) => compareKeys(memory.words, a, b));
     this.leased = new LeasedKeys(memory);
     this.#onLeft = onLeft;
+  }
+
+  /** Where the hash table is. */
+  get table(): Address {
+    return this.#table.root;
   }
 
   /** How many changes readers in other threads do not see yet. */
@@ -125,15 +126,6 @@ export class Records {
     return findKey(this.memory, partOf(this.#table.root, hash), hash, source, start, end);
   }
 
-  /** The offset of the text of a key in the bytes of the memory. */
-  keyStart(key: Address): number {
-    return 8 * key + keyHeadBytes;
-  }
-
-  keyBytes(key: Address): number {
-    return this.memory.words[2 * key + 1] ?? 0;
-  }
-
   textOf(key: Address): Buffer {
     const start = this.keyStart(key);
     return Buffer.from(this.memory.bytes.subarray(start, start + this.keyBytes(key)));
@@ -147,15 +139,6 @@ export class Records {
 
   leaseOf(version: Address): number {
     return leaseOf(this.memory, version);
-  }
-
-  /** The value of a key after a revision, or 0. */
-  at(key: Address, revision: number): Address {
-    let version = key === 0 ? 0 : (this.memory.words[2 * key] ?? 0);
-    while (version !== 0 && revisionOf(this.memory, version) > revision) {
-      version = beforeOf(this.memory, version);
-    }
-    return version === 0 || valueBytesOf(this.memory, version) === deleted ? 0 : version;
   }
 
   /**

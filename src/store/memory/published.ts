@@ -9,6 +9,7 @@
  *     word 7   nothing: an exchange there separates the writes before it from those after it
  *     word 8   the voters of this leader, a bit for each slot; the outgoing ones in the upper half
  *     word 9   all its members, also the learners
+ *     word 10  the part of a hash table that is being resized, or 0; words 11 and 12: its old slots
  *     f64 at 16 bytes: the newest revision of all incarnations of the node, whole
  *     f64 at 64 bytes: the time of the store minus the clock of the nodes
  *
@@ -29,6 +30,7 @@ const promiseWord = 6;
 const fenceWord = 7;
 const votersWord = 8;
 const membersWord = 9;
+const resizeWord = 10;
 const revisionFloat = 2;
 const shiftFloat = 8;
 
@@ -39,6 +41,17 @@ export const slotsMax = 16;
 
 export function publishTable({ words }: MemoryView, root: Address): void {
   Atomics.exchange(words, tableWord, root);
+}
+
+/** Notes the slots of a part of a hash table before it gets new ones. `undefined`: it is done. */
+export function publishResize({ words }: MemoryView, part: number | undefined): void {
+  if (part !== undefined) words.copyWithin(resizeWord + 1, part + 1, part + 3);
+  Atomics.exchange(words, resizeWord, part ?? 0);
+}
+
+/** The old slots of a part and log2 of their number, if the new ones may lack keys. */
+export function resizedFrom({ words }: MemoryView, part: number): Int32Array | undefined {
+  return words[resizeWord] === part ? words.subarray(resizeWord + 1, resizeWord + 3) : undefined;
 }
 
 export function publishRevision({ words, floats }: MemoryView, revision: number): void {

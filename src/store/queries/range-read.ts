@@ -7,6 +7,7 @@ import { type BatchReader, commandFlag } from '../../protocol/command.js';
 import { entryBytes, isLeftOut, wasDeleted, writeEntry } from '../../protocol/entry.js';
 import { outcome } from '../../protocol/outcome.js';
 import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
+import type { KeyView } from '../keys/key-view.js';
 import type { Records } from '../keys/records.js';
 import {
   createRevisionOf,
@@ -43,7 +44,7 @@ function emptyPiece(): PieceBuffer {
 /** Adds an entry to a buffer. Without a `version`, only the key counts. */
 export function addEntry(
   buffer: PieceBuffer,
-  records: Records,
+  records: KeyView,
   key: Address,
   version: Address,
   hasValue = true,

@@ -54,10 +54,14 @@ interface Numbers {
   readonly staged?: Omit<StagedImport, 'parts'> & { readonly parts: number };
 }
 
+/** Writes the entries after the revision `from`, the changes up to `to`, and the end. */
+export type EntriesWriter = typeof entriesOf;
+
 export function contentsSnapshotOf(
   contents: Contents,
   machines: Machines,
   bytesMax: number,
+  writeEntries: EntriesWriter = entriesOf,
 ): StateSnapshot {
   const { records, leases, compacted } = contents;
   const { revision } = records;
@@ -76,7 +80,7 @@ export function contentsSnapshotOf(
   const parts = Array.from(machines.values(), (machine) => machine.contents());
   const owner = {};
   records.history.pin(owner, from);
-  const entries = entriesOf(records, from, revision);
+  const entries = writeEntries(records, from, revision);
   return {
     next: () => {
       const value = values.next().value;
@@ -125,13 +129,21 @@ function* entriesOf(records: Records, from: number, to: number): Generator<Uint8
     count += 1;
     if (piece.at >= pieceBytes) yield piece.take();
   }
-  piece.reserve(entryBytes(0, 8));
-  const nothing = Buffer.alloc(0);
-  const end = { valueBytes: 8, revision: to, createRevision: 0, version: 0, leaseId: 0 };
-  const value = { bytes: numbersAsBytes(count), start: 0 };
-  writeEntry(piece, { bytes: nothing, start: 0, end: 0 }, end, value);
+  addEnd(piece, { revision: to, entries: count });
   yield piece.take();
   return undefined;
+}
+
+/** Writes the last entry, which says how many came before it. */
+export function addEnd(
+  piece: PieceBuffer,
+  { revision, entries }: { readonly revision: number; readonly entries: number },
+): void {
+  piece.reserve(entryBytes(0, 8));
+  const nothing = Buffer.alloc(0);
+  const end = { valueBytes: 8, revision, createRevision: 0, version: 0, leaseId: 0 };
+  const value = { bytes: numbersAsBytes(entries), start: 0 };
+  writeEntry(piece, { bytes: nothing, start: 0, end: 0 }, end, value);
 }
 
 /** Reads what `contentsSnapshotOf` wrote into contents that are empty. */

@@ -16,7 +16,7 @@ import type { ShardSnapshot } from '../sessions/evicted-names.js';
 import type { SessionRow } from '../sessions/session.js';
 import type { State } from '../state.js';
 import { StoreTime, type TimeRow } from '../store-time.js';
-import { contentsReaderOf, contentsSnapshotOf } from './contents-snapshot.js';
+import { contentsReaderOf, contentsSnapshotOf, type EntriesWriter } from './contents-snapshot.js';
 
 /** The version of a snapshot. Earlier ones from 6 on differ only by what they cannot have. */
 const version = 8;
@@ -34,8 +34,8 @@ interface Header extends TimeRow {
 }
 
 /** See `StateMachine.snapshot`. */
-export function snapshotOf(state: State, bytesMax: number): StateSnapshot {
-  const contents = contentsSnapshotOf(state.contents, state.machines, bytesMax);
+export function snapshotOf(state: State, bytesMax: number, entries?: EntriesWriter): StateSnapshot {
+  const contents = contentsSnapshotOf(state.contents, state.machines, bytesMax, entries);
   const { lastClientId, snapshot: rows } = state.sessions;
   const time = { ...state.time.row, term: state.term };
   const { snapshot: shards } = state.sessions.evicted;

@@ -21,6 +21,7 @@ soak('nothing breaks in the first seeds, and they come to every kind of trouble'
     'settled as done',
     'settled as not done',
     'snapshot installed',
+    'partial snapshot made whole',
     'snapshot taken',
   ]);
 

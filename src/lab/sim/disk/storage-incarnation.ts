@@ -89,6 +89,7 @@ export class StorageIncarnation {
   /** Notes a snapshot that comes piece by piece as one write, once it is whole. */
   #gather({ index, term }: SnapshotName, sink: SnapshotSink): SnapshotSink {
     const { live, watch, isDelayed } = this.#options;
+    const isCompleting = live.snapshots.partial !== undefined && live.log.snapshotIndex === index;
     const gathered: Uint8Array[] = [];
     return {
       get isAbandoned(): boolean {
@@ -105,6 +106,7 @@ export class StorageIncarnation {
           sink.finish(),
         );
         if (result === 'ok') watch.reached(continues ? 'snapshot taken' : 'snapshot installed');
+        if (result === 'ok' && isCompleting) watch.reached('partial snapshot made whole');
         return result;
       },
       abandon: () => sink.abandon(),

@@ -124,7 +124,7 @@ function drawOptions(prng: Prng): ScenarioOptions {
     bulkBytes: prng.pick([2 ** 14, 2 ** 16]),
     answerBytes: prng.pick([64, 2 ** 16]),
     latencyMs: { minMs: 0.02, maxMs: Math.max(0.05, latencyMaxMs) },
-    ...(isDelayed ? { syncMs: { minMs: 0, maxMs: syncMaxMs } } : {}),
+    ...(isDelayed ? { syncMs: { minMs: 0, maxMs: syncMaxMs } } : { partialBytesMin: 100 }),
   };
 }
 

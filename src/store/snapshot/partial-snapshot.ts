@@ -1,0 +1,117 @@
+/**
+ * A snapshot that leaves the keys where they are: in the shared memory of the store.
+ *
+ *     partial   | all before the entries | key and version of each change | `Trailer` |
+ *     whole     | all before the entries | entries after `from` | changes up to now | end |
+ *
+ * A version never changes, and the history keeps those of the snapshot until the next one counts.
+ * So a partial snapshot takes the same time and room for any number of keys. It means something
+ * only beside that memory, and never leaves its node. If the thread ends, the next one makes it
+ * whole before it writes to the memory. It finds the keys in the hash table, which has all of them
+ * at every instruction (`keys/key-table.ts`).
+ */
+import { entryBytes } from '../../protocol/entry.js';
+import {
+  corruptSnapshot,
+  PieceBuffer,
+  pieceBytes,
+  type StateSnapshot,
+} from '../../protocol/snapshot-format.js';
+import { keyPaddingBytes } from '../capacity.js';
+import { sortKeys } from '../keys/key-sort.js';
+import { keysOfTable } from '../keys/key-table.js';
+import { KeyView } from '../keys/key-view.js';
+import type { Records } from '../keys/records.js';
+import { type Address, MemoryView } from '../memory/memory.js';
+import { addEntry } from '../queries/range-read.js';
+import type { State } from '../state.js';
+import { addEnd } from './contents-snapshot.js';
+import { snapshotOf } from './state-snapshot.js';
+
+export interface PartialSnapshot extends StateSnapshot {
+  /** The whole snapshot is at most so much longer. */
+  readonly entriesBytesMax: number;
+  /** Lets the history forget the keys. Call it once another snapshot has replaced this one. */
+  release(): void;
+}
+
+/** The last bytes of a partial snapshot, an f64 each. */
+type Trailer = readonly [
+  table: Address,
+  from: number,
+  revision: number,
+  changes: number,
+  /** Keys with a value after `revision`. */
+  size: number,
+];
+
+const trailerBytes = 5 * 8;
+/** Two addresses. */
+const changeBytes = 8;
+
+/** As `snapshotOf`, without the keys. */
+export function partialSnapshotOf(state: State, bytesMax: number): PartialSnapshot {
+  const { records } = state.contents;
+  const { history, table, size } = records;
+  const owner = {};
+  let entriesBytesMax = records.byteLength + keyPaddingBytes * size + entryBytes(0, 8);
+  const snapshot = snapshotOf(state, bytesMax, (_, from, revision) => {
+    history.pin(owner, from);
+    // Each change is an entry, and may have replaced another one.
+    entriesBytesMax += 2 * history.bytesFrom(history.after(from));
+    const changes = history.after(revision) - history.after(from);
+    return addressesOf(records, [table, from, revision, changes, size]);
+  });
+  return { ...snapshot, entriesBytesMax, release: () => history.unpin(owner) };
+}
+
+function* addressesOf({ history }: Records, trailer: Trailer): Generator<Uint8Array, undefined> {
+  const [, from, , changes] = trailer;
+  const piece = new PieceBuffer(Math.min(pieceBytes, changeBytes * changes) + trailerBytes);
+  const first = history.after(from);
+  for (let change = first; change < first + changes; change += 1) {
+    piece.view.setUint32(piece.at, history.keyOf(change), true);
+    piece.view.setUint32(piece.at + 4, history.versionOf(change), true);
+    piece.at += changeBytes;
+    if (piece.at >= pieceBytes) yield piece.take();
+  }
+  for (const number of trailer) piece.at = piece.bytes.writeDoubleLE(number, piece.at);
+  yield piece.take();
+  return undefined;
+}
+
+/**
+ * The pieces of the whole snapshot, from a partial one and the memory that its node has left. They
+ * are what `snapshotOf` would have given. Throws `RAFT_STORAGE_CORRUPT` if keys are missing.
+ */
+export function* wholeSnapshotOf(
+  partial: Buffer,
+  shared: SharedArrayBuffer,
+): Generator<Uint8Array, undefined> {
+  const end = partial.length - trailerBytes;
+  const trailer = Array.from({ length: 5 }, (_, at) => partial.readDoubleLE(end + 8 * at));
+  const [table, from, revision, changes, size] = trailer as unknown as Trailer;
+  const start = end - changeBytes * changes;
+  yield partial.subarray(0, start);
+
+  const view = new KeyView(new MemoryView(shared));
+  const piece = new PieceBuffer();
+  let entries = changes;
+  let found = 0;
+  for (const key of sortKeys(view, keysOfTable(view.memory, table))) {
+    if (view.at(key, revision) !== 0) found += 1;
+    const version = view.at(key, from);
+    if (version === 0) continue;
+    addEntry(piece, view, key, version);
+    entries += 1;
+    if (piece.at >= pieceBytes) yield piece.take();
+  }
+  if (found !== size) throw corruptSnapshot(`its memory has ${found} keys; expected ${size}`);
+  for (let at = start; at < end; at += changeBytes) {
+    addEntry(piece, view, partial.readUInt32LE(at), partial.readUInt32LE(at + 4));
+    if (piece.at >= pieceBytes) yield piece.take();
+  }
+  addEnd(piece, { revision, entries });
+  yield piece.take();
+  return undefined;
+}
