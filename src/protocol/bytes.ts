@@ -2,6 +2,7 @@
  * Views and copies of bytes. A single write needs two dozen of them, so each must be cheap. The
  * methods of `Buffer` are not: `subarray` takes longer than copying a whole small batch.
  */
+import { setBytes } from '../shared-copy.js';
 
 /** A part of somebody else's memory. */
 export interface ByteRange {
@@ -43,7 +44,8 @@ export function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
 /** Copies a range. Throws a `RangeError` if the target has no room for it. */
 export function copyBytes(range: ByteRange, target: Uint8Array, at: number): void {
   const { bytes, start, end } = range;
-  if (end - start > Math.min(loopBytesMax, target.length - at)) target.set(bytesIn(range), at);
+  if (end - start > Math.min(loopBytesMax, target.length - at))
+    setBytes(target, bytesIn(range), at);
   else for (let from = start, to = at; from < end; from += 1) target[to++] = bytes[from] ?? 0;
 }
 

@@ -24,6 +24,7 @@ import {
   type NodeId,
   type OutboundMessage,
 } from '../raft/message.js';
+import { setBytes } from '../shared-copy.js';
 import { entryKinds } from '../storage/format.js';
 import type { StoredLog } from '../storage/storage.js';
 import type { Channel } from './channel.js';
@@ -124,7 +125,7 @@ function encodePart(
   let at = writeFields(channel, message);
   at = channel.bytes.writeDoubleLE(Number(part.isLast), at);
   at = channel.bytes.writeDoubleLE(part.bytes.byteLength, at);
-  channel.bytes.set(part.bytes, at);
+  setBytes(channel.bytes, part.bytes, at);
   channel.end(byteLength);
   return true;
 }

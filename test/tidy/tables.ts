@@ -14,6 +14,7 @@ const leaves = [
   'permission',
   'prng',
   'setting',
+  'shared-copy',
 ];
 
 /** Who may import whom. `(types)`: types only. A new module gets a row, or nothing may be in it. */
@@ -27,6 +28,7 @@ export const importTable: ImportTable = {
   events: ['clock', 'options'],
   exit: ['clock'],
   'lazy-memory': ['errors'],
+  'shared-copy': [],
   'member-table': ['raft (types)', 'actor (types)', 'errors'],
   permission: [],
   options: ['errors'],
@@ -34,7 +36,16 @@ export const importTable: ImportTable = {
   setting: ['options (types)'],
   waiting: ['clock', 'errors', 'options'],
   raft: [],
-  actor: ['clock', 'disposal', 'errors', 'events', 'lazy-memory', 'options', 'permission'],
+  actor: [
+    'clock',
+    'disposal',
+    'errors',
+    'events',
+    'lazy-memory',
+    'options',
+    'permission',
+    'shared-copy',
+  ],
   network: ['raft/quorum', 'actor', ...leaves],
   legacy: ['raft (types)', 'storage (types)', 'protocol', ...leaves],
   'legacy/import': ['api', 'client', 'store', 'protocol', ...leaves],

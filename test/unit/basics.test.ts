@@ -11,3 +11,4 @@ import '../format/plot.test.js';
 import '../member-table.test.js';
 import '../options.test.js';
 import '../prng.test.js';
+import '../shared-copy.test.js';

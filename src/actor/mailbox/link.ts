@@ -7,6 +7,7 @@
  * the order of a link is kept whatever the switch does.
  */
 import { bytesOf, growMemory, reserveMemory } from '../../lazy-memory.js';
+import { setBytes } from '../../shared-copy.js';
 import { type ActorId, type Space, supervisorId } from '../space.js';
 import {
   envelopeBytes,
@@ -322,7 +323,7 @@ export class LinkWriter {
   /** Begins, copies and ends in one call. */
   send(lane: Lane, kind: number, body: Uint8Array, correlationId = 0): boolean {
     if (!this.begin(lane, kind, body.length, correlationId)) return false;
-    this.bytes.set(body, this.offset);
+    setBytes(this.bytes, body, this.offset);
     this.end(body.length);
     return true;
   }
@@ -333,7 +334,7 @@ export class LinkWriter {
     this.#ring = this.#rings[lane];
     const at = this.#reserve(frame.length);
     if (at < 0) return false;
-    this.#ring.memory.bytes.set(frame, at);
+    setBytes(this.#ring.memory.bytes, frame, at);
     this.#ring.publish(at, frame.length);
     this.#space.ring(this.destination);
     return true;

@@ -5,6 +5,7 @@
  * stop at each of them, and so try every way to die (`test/storage/kill.test.ts`).
  */
 import { bytesOf, growMemory } from '../../lazy-memory.js';
+import { setBytes } from '../../shared-copy.js';
 import type { SnapshotSink, StorageResult } from '../storage.js';
 import type { MemoryStorageBuffers, SnapshotSlot, SnapshotSlots } from './layout.js';
 
@@ -27,7 +28,7 @@ export class GrowingBytes {
       growMemory(this.#memory, end);
       this.written = bytesOf(this.#memory);
     }
-    this.written.set(bytes, at);
+    setBytes(this.written, bytes, at);
   }
 }
 
