@@ -53,3 +53,11 @@ export function lockLost(name: string): RaftError {
 export function stopped(outcome: 'rejected' | 'unknown'): RaftError {
   return new RaftError('RAFT_STOPPED', 'the client is closed', { details: { outcome } });
 }
+
+/**
+ * As `Promise.reject`, but after the caller could attach its handler. Node.js tracks each promise
+ * that is rejected without one, and that takes several times as long as a write.
+ */
+export function rejectSoon(reason: unknown): Promise<never> {
+  return new Promise((_, reject) => void Promise.resolve().then(() => reject(reason)));
+}

@@ -16,7 +16,7 @@ import { checkValue } from '../api/codec.js';
 import { isRange, keyBytes, keyText, spanOf, watchedSpanOf } from '../api/key-range.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from '../api/operation.js';
 import type { Hold } from '../api/pages.js';
-import { notANumber, stopped, tryGet } from '../api/refusal.js';
+import { notANumber, rejectSoon, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
@@ -193,7 +193,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
       );
       return unlessEnded(result, call.leaseId);
     } catch (error) {
-      return Promise.reject(error);
+      return rejectSoon(error);
     }
   }
 

@@ -179,6 +179,23 @@ test('a client that is stopped from the other side settles its calls too', async
   t.false(cluster.hasLeft);
 });
 
+test('the calls that are refused in one tick share an error, so a flood costs little', async (t) => {
+  await using cluster = new FakeCluster({ client: { outstandingMax: 1 } });
+  const { client } = cluster;
+  const flood = async () => {
+    const calls = Promise.allSettled(['a', 'b', 'c'].map((key) => client.set(key, 1)));
+    await cluster.settle();
+    return (await calls).map((call) => call.reason);
+  };
+
+  const [first, second] = [await flood(), await flood()];
+
+  t.is(first[0], undefined);
+  t.is(first[1].code, 'RAFT_OVERLOADED');
+  t.is(first[2], first[1]);
+  t.not(second[1], first[1]);
+});
+
 test('calls beyond outstandingMax are refused, and taken again when there is room', async (t) => {
   await using cluster = new FakeCluster({ client: { outstandingMax: 4 } });
   const { client } = cluster;

@@ -11,6 +11,7 @@ import { keyText } from '../../api/key-range.js';
 import { stopped } from '../../api/refusal.js';
 import type { Key } from '../../api/store.js';
 import { failureOf } from '../../api/write-outcome.js';
+import type { RaftError } from '../../errors.js';
 import { invalidOption } from '../../options.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { batchHeaderBytes, op, opName } from '../../protocol/command.js';
@@ -50,6 +51,7 @@ export class Batcher {
   readonly #bodyBytesMax: number;
   #batch: Batch | undefined;
   #isEncoding = false;
+  #overload: RaftError | undefined;
 
   constructor(
     requests: Requests,
@@ -162,7 +164,21 @@ export class Batcher {
     if (this.#isEncoding) {
       throw invalidOption('value', 'called the client while it was read', 'one that does not');
     }
-    if (pendingCalls >= limits.outstandingMax) throw overloaded(limits.outstandingMax);
+    if (pendingCalls >= limits.outstandingMax) throw this.#overloaded();
+  }
+
+  /**
+   * The calls that are refused in one tick share their error. Making an error takes longer than a
+   * write, so a client that makes one for each call would never catch up with a steady load.
+   */
+  #overloaded(): RaftError {
+    if (this.#overload === undefined) {
+      this.#overload = overloaded(this.#requests.limits.outstandingMax);
+      this.#whenTickEnds(() => {
+        this.#overload = undefined;
+      });
+    }
+    return this.#overload;
   }
 
   /** Opens a batch that this call may join. */
