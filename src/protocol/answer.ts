@@ -15,7 +15,7 @@
  * a write takes the next one (`outcome.ts`).
  */
 import { RaftError } from '../errors.js';
-import { type ByteRange, viewOf } from './bytes.js';
+import { type ByteRange, copyBytes, viewOf } from './bytes.js';
 import { roundUp } from './command.js';
 import { type Outcome, outcome } from './outcome.js';
 
@@ -29,7 +29,10 @@ export const answerStart = 8;
 
 /** A row of numbers as the value of an outcome. `AnswerReader.number` reads them. */
 export function numbersAsBytes(...numbers: readonly number[]): Buffer {
-  return Buffer.from(Float64Array.from(numbers).buffer);
+  const bytes = Buffer.allocUnsafe(8 * numbers.length);
+  let at = 0;
+  for (const number of numbers) at = bytes.writeDoubleLE(number, at);
+  return bytes;
 }
 
 /** Writes one answer after the other, always into the same memory. */
@@ -80,6 +83,16 @@ export class AnswerWriter {
     this.#write(code, value, start, end);
   }
 
+  /** Adds an outcome without a value that is not known yet. Returns its place, for `fill`. */
+  reserve(): number {
+    this.push(outcome.done);
+    return this.#at - outcomeBytes;
+  }
+
+  fill(place: number, code: Outcome): void {
+    this.#view.setUint32(place, code, true);
+  }
+
   /**
    * Ends the answer. The bytes are good until the next `begin`. Throws `RAFT_VALUE_TOO_LARGE` if
    * the answer is longer than it may be.
@@ -108,8 +121,11 @@ export class AnswerWriter {
     if (next > this.#bytes.length) this.#grow(next);
     this.#view.setUint32(at, code, true);
     this.#view.setUint32(at + 4, value === undefined ? noValue : byteLength, true);
-    value?.copy(this.#bytes, at + outcomeBytes, start, end);
-    this.#bytes.fill(0, at + outcomeBytes + byteLength, next);
+    if (value !== undefined && byteLength > 0) {
+      // The value leaves of these zeros what its padding needs.
+      this.#view.setFloat64(next - 8, 0);
+      copyBytes({ bytes: value, start, end }, this.#bytes, at + outcomeBytes);
+    }
     this.#at = next;
     this.#count += 1;
   }

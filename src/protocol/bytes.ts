@@ -55,3 +55,10 @@ export function copyOf(range: ByteRange): Uint8Array {
   copyBytes(range, copy, 0);
   return copy;
 }
+
+/** The same as a Buffer. A short one lies in the pool of Node's small Buffers. */
+export function bufferCopyOf(range: ByteRange): Buffer {
+  const copy = Buffer.allocUnsafe(range.end - range.start);
+  copyBytes(range, copy, 0);
+  return copy;
+}

@@ -206,6 +206,13 @@ export class BatchReader {
   /** Where the next command begins. */
   #at = 0;
   #commandsLeft = 0;
+  /** Commands of this batch and all before it. */
+  #commandsSoFar = 0;
+
+  /** How many commands of the payload come before this one. */
+  get position(): number {
+    return this.#commandsSoFar - this.#commandsLeft - 1;
+  }
 
   /** Goes to the beginning of a payload, before its first batch. */
   reset(payload: ByteRange): void {
@@ -219,6 +226,7 @@ export class BatchReader {
     this.batchEnd = payload.start;
     this.#end = payload.end;
     this.#commandsLeft = 0;
+    this.#commandsSoFar = 0;
   }
 
   /** Goes to the next batch, and skips the rest of this one. False at the end of the payload. */
@@ -243,6 +251,7 @@ export class BatchReader {
     this.lowestSerial = view.getFloat64(start + batchField.lowestSerial, true);
     this.timeMs = view.getFloat64(start + batchField.timeMs, true);
     this.#checkSerials();
+    this.#commandsSoFar += this.count;
     this.rewind(start);
     return true;
   }

@@ -79,10 +79,13 @@ export function writeEntry(
   target.at = hasDeadline ? next + deadlineBytes : next;
 }
 
+const noBytes = Buffer.alloc(0);
+const noView = new DataView(new ArrayBuffer(0));
+
 /** Reads one entry after the other. Its fields describe the one that `next` found last. */
 export class EntryReader implements EntryHead {
-  bytes: Buffer = Buffer.alloc(0);
-  view: DataView = new DataView(new ArrayBuffer(0));
+  bytes: Buffer = noBytes;
+  view: DataView = noView;
   at = 0;
   end = 0;
 

@@ -18,7 +18,7 @@
 import { isUint8Array } from 'node:util/types';
 import { isRaftError, RaftError } from '../errors.js';
 import { readV8Value } from '../legacy/v8-value.js';
-import { bufferOf, copyBytes, copyOf } from './bytes.js';
+import { bufferCopyOf, bufferOf, copyBytes, copyOf } from './bytes.js';
 import { ByteReader } from './encoding/byte-reader.js';
 import { ByteWriter } from './encoding/byte-writer.js';
 import { bytesOfView } from './encoding/kind.js';
@@ -110,7 +110,7 @@ export function valueToBytes(value: Value): Buffer {
     return bytes;
   }
   const { bytes, at } = formOf(value);
-  return Buffer.from(bytes.subarray(0, at));
+  return bufferCopyOf({ bytes, start: 0, end: at });
 }
 
 /**

@@ -46,6 +46,6 @@ export class Contents {
 
   /** The key of a command, or 0. It may have no value. */
   keyOf(command: BatchReader): Address {
-    return this.records.find(command, command.keyStart, command.keyEnd);
+    return this.records.keyOf(command);
   }
 }

@@ -5,7 +5,7 @@
  * before any of them has an effect.
  */
 import { numbersAsBytes } from '../../protocol/answer.js';
-import { bytesIn } from '../../protocol/bytes.js';
+import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
 import { anyRevision, type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { firstDeadlineId, leaseOfDeadline } from '../../protocol/entry.js';
 import { isExpected } from '../../protocol/expected-value.js';
@@ -24,6 +24,10 @@ const keyOps: ReadonlySet<number> = new Set([
   op.check,
   op.compact,
 ]);
+
+/** Where `increment` puts a key and its new number together. The longest of both fit. */
+const pairBytes = Buffer.allocUnsafeSlow(2 ** 16 + 32);
+const pair = { bytes: pairBytes, view: viewOf(pairBytes) };
 
 /** Whether `changeKey` does this command. */
 export function isForKeys(command: BatchReader): boolean {
@@ -102,6 +106,11 @@ export function* deleteSpan(
   command: BatchReader,
   budget: Budget,
 ): Work<Outcome> {
+  if (isOfOneKey(command)) {
+    const code = deleteKey(contents, command);
+    contents.result = numbersAsBytes(code === outcome.ok ? 1 : 0);
+    return code;
+  }
   const { records } = contents;
   const range = records.rangeOf(command);
   let count = 0;
@@ -115,6 +124,15 @@ export function* deleteSpan(
   }
   contents.result = numbersAsBytes(count);
   return count > 0 ? outcome.ok : outcome.absent;
+}
+
+/** Whether a span ends at the next possible key. Then the hash table is quicker than the order. */
+function isOfOneKey(span: BatchReader): boolean {
+  const { bytes, keyStart, keyEnd, valueEnd } = span;
+  const length = keyEnd - keyStart;
+  if (span.has(commandFlag.isOpen) || valueEnd - keyEnd !== length + 1) return false;
+  for (let at = keyStart; at < keyEnd; at += 1) if (bytes[at] !== bytes[at + length]) return false;
+  return bytes[valueEnd - 1] === 0;
 }
 
 /** A deadline counts as long as a key has it. */
@@ -170,7 +188,7 @@ function capacityProblem(
 
 function set(contents: Contents, command: BatchReader, leaseId: number): Outcome {
   const { keyStart, keyEnd, valueEnd } = command;
-  const key = contents.records.findNext(command);
+  const key = contents.records.keyOf(command);
   contents.records.set(key, command, keyStart, keyEnd, keyEnd, valueEnd, leaseId);
   return outcome.ok;
 }
@@ -204,16 +222,16 @@ function sum(contents: Contents, command: BatchReader): number | undefined {
 function increment(contents: Contents, command: BatchReader, time: StoreTime): Outcome {
   const { bytes, keyStart, keyEnd } = command;
   const number = numberLike(bytes[keyEnd], sum(contents, command) ?? 0);
-  const pair = Buffer.concat([bytes.subarray(keyStart, keyEnd), number]);
-  const source = { bytes: pair, view: new DataView(pair.buffer, pair.byteOffset, pair.length) };
   const keyBytes = keyEnd - keyStart;
+  copyBytes({ bytes, start: keyStart, end: keyEnd }, pair.bytes, 0);
+  copyBytes({ bytes: number, start: 0, end: number.length }, pair.bytes, keyBytes);
   const key = contents.keyOf(command);
   const version = contents.records.newest(key);
   const leaseId =
     version === 0
       ? leaseFor(contents, command.argument(0), time)
       : contents.records.leaseOf(version);
-  contents.records.set(key, source, 0, keyBytes, keyBytes, pair.length, leaseId);
+  contents.records.set(key, pair, 0, keyBytes, keyBytes, keyBytes + number.length, leaseId);
   contents.result = number;
   return outcome.ok;
 }

@@ -66,7 +66,6 @@ export class Records extends KeyView<Pages> {
   /** The keys of the entry that is applied, probably; none once a key was removed. */
   readonly #prefetched = new Uint32Array(prefetchedMax);
   #prefetchedCount = 0;
-  #next = 0;
   /** The first change that readers do not see yet. */
   #published: ChangeNumber = 0;
   readonly #slab: Slab;
@@ -206,7 +205,6 @@ export class Records extends KeyView<Pages> {
       }
     }
     this.#prefetchedCount = count;
-    this.#next = 0;
     let sum = 0;
     for (let at = 0; at < count; at += 1) sum ^= words[2 * (keys[at] ?? 0)] ?? 0;
     for (let at = 0; at < count; at += 1) {
@@ -215,11 +213,10 @@ export class Records extends KeyView<Pages> {
     return sum;
   }
 
-  /** As `find`, for the next `set`: it has been found before if its entry has nothing else. */
-  findNext(command: BatchReader): Address {
-    const { keyStart, keyEnd } = command;
-    const key = this.#next < this.#prefetchedCount ? (this.#prefetched[this.#next] ?? 0) : 0;
-    this.#next += 1;
+  /** As `find`, for the key of a command. Mostly `prefetch` has found it. */
+  keyOf(command: BatchReader): Address {
+    const { keyStart, keyEnd, position } = command;
+    const key = position < this.#prefetchedCount ? (this.#prefetched[position] ?? 0) : 0;
     const isFound = key !== 0 && isKey(this.memory.words, key, command, keyStart, keyEnd);
     return isFound ? key : this.find(command, keyStart, keyEnd);
   }

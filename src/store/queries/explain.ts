@@ -10,6 +10,11 @@ import { addEntry } from './range-read.js';
 /** The answer to a batch that is longer has no further values. Replicas keep it for repeats. */
 const valuesBytesMax = 2 ** 24;
 
+const entryBytesFirst = 2 ** 8;
+const entryBytesKept = 2 ** 16;
+/** Empty between two calls. New memory for each failed condition would cost more than a write. */
+let entry = new PieceBuffer(entryBytesFirst);
+
 /** Adds a problem to the answer, with what its caller wants to know about it. */
 export function explain(
   contents: Contents,
@@ -27,10 +32,11 @@ export function explain(
   } else if (problem === outcome.mismatch) {
     const key = contents.keyOf(command);
     const version = records.newest(key);
-    const entry = new PieceBuffer(2 ** 8);
     const hasValue = answer.byteLength < valuesBytesMax;
     if (version !== 0) addEntry(entry, records, key, version, hasValue);
-    answer.push(problem, version === 0 ? undefined : Buffer.from(entry.take()));
+    answer.push(problem, version === 0 ? undefined : entry.bytes, 0, entry.at);
+    entry.at = 0;
+    if (entry.bytes.length > entryBytesKept) entry = new PieceBuffer(entryBytesFirst);
   } else {
     answer.push(problem);
   }

@@ -52,10 +52,10 @@ export const store: readonly Exhibit[] = [
     edits: [
       {
         file: 'store/commands/atomic-batch.js',
-        find: 'results.push([code, contents.result]);',
+        find: 'const code = changeKey(contents, batch, time);',
         replace:
-          '{ results.push([code, contents.result]); ' +
-          'if (results.length < batch.count - 1) contents.records.revision += 1; }',
+          'if (progress.isChanged) contents.records.revision += 1; ' +
+          'const code = changeKey(contents, batch, time);',
       },
     ],
   },
