@@ -1,8 +1,15 @@
 /** Collects the operations of one atomic write. */
-import { checkOption, invalidOption, invalidValue, type Option, whole } from '../options.js';
+import {
+  anyList,
+  checkOption,
+  invalidOption,
+  invalidValue,
+  type Option,
+  whole,
+} from '../options.js';
 import type { MethodOptions } from './call-options.js';
 import { type Codec, checkValue } from './codec.js';
-import { keyBytes, keyText, spanOfKey } from './key-range.js';
+import { type KeyOptions, keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { StoreOperation } from './operation.js';
 import type { Atomic, AtomicResult, Key, SetOptions, Value, WriteOptions } from './store.js';
 
@@ -23,6 +30,21 @@ export const step: Option<number> = {
 };
 
 const expectedRevision = whole({ min: 0, default: 0 });
+
+const pairs = 'pairs of a key and a value';
+const listOfPairs = anyList(pairs);
+
+/** The entries of a `setMany`: the last value of each key, in the order in which the keys come. */
+export function lastValues(entries: unknown, options: KeyOptions): ReadonlyMap<string, Value> {
+  const values = new Map<string, Value>();
+  for (const entry of checkOption(listOfPairs, 'entries', entries)) {
+    if (!Array.isArray(entry)) throw invalidValue('entries', entry, pairs);
+    const key = entry[0];
+    // A key may be given as text and as bytes.
+    values.set(typeof key === 'string' ? key : keyText(keyBytes(key, options)), entry[1]);
+  }
+  return values;
+}
 
 export class AtomicWrite implements Atomic {
   readonly #engine: AtomicEngine;
@@ -80,7 +102,7 @@ export class AtomicWrite implements Atomic {
   #write(key: Key, operationOf: (key: Uint8Array) => StoreOperation): this {
     return this.#collect(() => {
       const bytes = keyBytes(key, this.#engine);
-      const name = keyText(bytes);
+      const name = typeof key === 'string' ? key : keyText(bytes);
       if (this.#writes.has(name)) {
         throw invalidOption('key', `'${name}' is written twice`, 'one write for each key');
       }

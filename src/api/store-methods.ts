@@ -9,8 +9,8 @@
  */
 
 import type { Clock } from '../clock.js';
-import { anyList, checkOption, type Option } from '../options.js';
-import { type AtomicEngine, AtomicWrite } from './atomic.js';
+import { anyList, checkOption } from '../options.js';
+import { AtomicWrite, lastValues } from './atomic.js';
 import {
   type CheckedCall,
   type MethodOptions,
@@ -21,7 +21,7 @@ import {
 } from './call-options.js';
 import type { Codec } from './codec.js';
 import { KeyLocks } from './key-locks.js';
-import { fieldsOfRange, keyBytes, keyText, spanOfKey, spanOfRange } from './key-range.js';
+import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
 import { Nesting } from './nesting.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from './operation.js';
 import { type Hold, oneEntry, pagesOf } from './pages.js';
@@ -36,8 +36,6 @@ export interface EngineOptions extends MethodSettings {
   readonly keyBytesMax: number;
   /** The most checks, and the most writes, of one atomic write. */
   readonly operationsMax: number;
-  /** The most keys of one `setMany`. Default: `operationsMax`. */
-  readonly setManyMax?: number;
   /** Whether a key may have no bytes. Default false. */
   readonly hasEmptyKey?: boolean;
 }
@@ -181,22 +179,15 @@ export abstract class StoreMethods implements api.Store {
     entries: Iterable<readonly [key: Key, value: Value]>,
     options?: api.WriteOptions,
   ): Promise<api.SetResult> {
-    const list = checkOption(anyList('pairs of a key and a value'), 'entries', entries);
-    // A key may be given as text and as bytes.
-    const last = new Map(
-      list.map((entry) => {
-        const [key, value] = checkOption(pair, 'entries', entry);
-        return [keyText(keyBytes(key, this.common)), value];
-      }),
-    );
-    const { operationsMax, setManyMax = operationsMax } = this.common;
-    const write = this.#atomic({ ...this.common, operationsMax: setManyMax });
-    for (const [key, value] of last) write.set(key, value);
+    const write = this.atomic();
+    for (const [key, value] of lastValues(entries, this.common)) write.set(key, value);
     return await write.commit(options);
   }
 
   atomic(): api.Atomic {
-    return this.#atomic(this.common);
+    return new AtomicWrite(this.common, async (operations, options) => {
+      return await this.commit(operations, checkOption(this.common.options.write, '', options));
+    });
   }
 
   transaction<T>(
@@ -208,12 +199,6 @@ export abstract class StoreMethods implements api.Store {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
-  }
-
-  #atomic(engine: AtomicEngine): api.Atomic {
-    return new AtomicWrite(engine, async (operations, options) => {
-      return await this.commit(operations, checkOption(this.common.options.write, '', options));
-    });
   }
 
   #pages(
@@ -239,8 +224,3 @@ export abstract class StoreMethods implements api.Store {
     return { span: spanOfRange(ends, this.common), call };
   }
 }
-
-const pair: Option<readonly [key: Key, value: Value]> = {
-  expected: 'pairs of a key and a value',
-  accept: (entry) => (Array.isArray(entry) ? (entry as [Key, Value]) : undefined),
-};

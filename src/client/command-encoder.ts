@@ -45,10 +45,12 @@ export class CommandEncoder {
     return this.#codec === codecs.balsa ? by : new EncodedValue(Buffer.from(`${by}`));
   }
 
-  /** The arguments of a `set`, as `op.set` has them. */
-  setArguments({ ifRevision, leaseId, ttlMs }: CheckedSet | SetOperation): readonly number[] {
-    const wholeMs = this.ttlArguments(ttlMs)?.[0] ?? 0;
-    return [ifRevision ?? anyRevision, Number.parseInt(leaseId ?? '0', 16), wholeMs];
+  /** The arguments of `op.set`, if it needs any. Without them, more commands fit into an entry. */
+  setArguments(set: CheckedSet | SetOperation): readonly number[] | undefined {
+    const { ifRevision, leaseId, ttlMs } = set;
+    if (ifRevision === undefined && leaseId === undefined && ttlMs === undefined) return undefined;
+    const lease = leaseId === undefined ? 0 : Number.parseInt(leaseId, 16);
+    return [ifRevision ?? anyRevision, lease, this.ttlArguments(ttlMs)?.[0] ?? 0];
   }
 
   /** A tick is added, because the write may come just before the store's time goes on. */
@@ -67,10 +69,7 @@ export class CommandEncoder {
         return writer.add(op.check, operation.key, undefined, [operation.revision]);
       case 'set': {
         const value = new EncodedValue(operation.value);
-        // Without arguments, more commands fit into an entry.
-        const isPlain = operation.ttlMs === undefined && operation.leaseId === undefined;
-        const numbers = isPlain ? undefined : this.setArguments(operation);
-        return writer.add(op.set, operation.key, value, numbers);
+        return writer.add(op.set, operation.key, value, this.setArguments(operation));
       }
       case 'delete':
         return writer.addSpan(op.deleteSpan, operation.span);

@@ -66,8 +66,6 @@ function engineOptionsOf({ clock, limits }: Requests): EngineOptions {
     requestTimeoutMs: limits.requestTimeoutMs,
     keyBytesMax: limits.keyBytesMax,
     operationsMax,
-    // Only the size of a log entry limits it.
-    setManyMax: Number.POSITIVE_INFINITY,
     hasEmptyKey: true,
     hasSessions: true,
   };

@@ -10,7 +10,7 @@
  * A client lives in one thread, which can be any thread; `connect` (open-clusters.ts) opens it.
  */
 import { inspect } from 'node:util';
-import { step } from '../api/atomic.js';
+import { lastValues, step } from '../api/atomic.js';
 import type { CheckedCall, ReadCall, WriteCall } from '../api/call-options.js';
 import { checkValue } from '../api/codec.js';
 import { isRange, keyBytes, keyText, spanOf, watchedSpanOf } from '../api/key-range.js';
@@ -21,6 +21,7 @@ import type * as api from '../api/store.js';
 import type { Key, KeyRange } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
 import { anyList, checkOption, invalidOption, type Option, text, whole } from '../options.js';
+import type { BatchWriter } from '../protocol/batch-writer.js';
 import { op } from '../protocol/command.js';
 import { numberAt } from '../protocol/number.js';
 import { outcome } from '../protocol/outcome.js';
@@ -37,6 +38,7 @@ import { Holdings } from './leases/holdings.js';
 import { listLocks } from './leases/lock-list.js';
 import { Tickets } from './leases/tickets.js';
 import { machineClient, noMachine } from './machine-client.js';
+import { withManySets } from './many-sets.js';
 import { unreadable } from './reads/memory-reads.js';
 import { type Begun, MessageReads } from './reads/message-reads.js';
 import { commitResultOf, deleteResultOf, refuseRevision, unlessEnded, valueAt } from './results.js';
@@ -191,7 +193,8 @@ export class EmbeddedClient extends StoreMethods implements Client {
         own,
         this.#encoder.setArguments(call),
       );
-      return unlessEnded(result, call.leaseId);
+      if (call.leaseId !== undefined) return unlessEnded(result, call.leaseId);
+      return result as Promise<api.SetResult>;
     } catch (error) {
       return rejectSoon(error);
     }
@@ -258,6 +261,23 @@ export class EmbeddedClient extends StoreMethods implements Client {
     return setResultOf(answer, this.common.codec);
   }
 
+  /** Only the size of a log entry limits the number of keys. */
+  override async setMany(
+    entries: Iterable<readonly [key: Key, value: Value]>,
+    options?: api.WriteOptions,
+  ): Promise<api.SetResult> {
+    const values = lastValues(entries, this.common);
+    const call = checkOption(this.common.options.write, '', options);
+    if (values.size === 0) return await this.commit([], call);
+    const { writes, requests } = this.#core;
+    const answers = await withManySets(values, this.#encoder, requests.limits, (sets) => {
+      const batch = this.#optionsOf(call, false);
+      const copy = (writer: BatchWriter): boolean => writer.addAll(sets);
+      return writes.addWhole<CommandAnswer[]>(batch, copy, sets.byteLength);
+    });
+    return commitResultOf([], answers, this.common.codec);
+  }
+
   protected override async commit(
     operations: readonly StoreOperation[],
     call: CheckedCall & Partial<WriteCall>,
@@ -295,9 +315,9 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
     const call = checkOption(this.common.options.lease, '', options);
-    const request = { options: this.#optionsOf(call, false), ttlMs: call.ttlMs };
     const timeoutMs = options?.timeoutMs;
-    return await this.#holdings.lock(this.#lockName(name), { ...request, timeoutMs });
+    const request = { options: this.#optionsOf(call, false), ttlMs: call.ttlMs, timeoutMs };
+    return await this.#holdings.lock(this.#lockName(name), request);
   }
 
   async locks(options?: api.CallOptions): Promise<api.LockInfo[]> {

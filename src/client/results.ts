@@ -8,7 +8,10 @@ import { outcome } from '../protocol/outcome.js';
 import { CommandAnswer, entriesOf, entryThere } from './batches/answers.js';
 
 /** A `set` gets a bare answer only if its lease has ended. */
-export async function unlessEnded(result: Promise<unknown>, leaseId = ''): Promise<api.SetResult> {
+export async function unlessEnded(
+  result: Promise<unknown>,
+  leaseId: string,
+): Promise<api.SetResult> {
   const known = await result;
   if (known instanceof CommandAnswer) throw leaseEnded(leaseId);
   return known as api.SetResult;

@@ -7,7 +7,7 @@
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../errors.js';
 import { checkOption, invalidOption, invalidValue, whole } from '../options.js';
-import { viewOf } from './bytes.js';
+import { copyBytes, viewOf } from './bytes.js';
 import {
   type BatchStamp,
   batchField,
@@ -98,6 +98,26 @@ export class BatchWriter {
     this.#at = start + batchHeaderBytes;
     this.#end = end - ((end - start) % 8);
     this.#count = 0;
+  }
+
+  /** Goes on with the same batch in larger memory. The batch must begin at offset 0. */
+  moveTo(bytes: Buffer): void {
+    const [old, at, count] = [this.#bytes, this.#at, this.#count];
+    this.reset(bytes);
+    old.copy(bytes, 0, 0, at);
+    this.#at = at;
+    this.#count = count;
+  }
+
+  /** Adds all commands that another writer holds; false if they do not fit. */
+  addAll(other: BatchWriter): boolean {
+    const start = other.#start + batchHeaderBytes;
+    const next = this.#at + other.#at - start;
+    if (next > this.#end) return false;
+    copyBytes({ bytes: other.#bytes, start, end: other.#at }, this.#bytes, this.#at);
+    this.#at = next;
+    this.#count += other.#count;
+    return true;
   }
 
   /**
@@ -221,8 +241,8 @@ export class BatchWriter {
   #writeNumbers(numbers: readonly number[], at: number): number {
     const end = at + 8 * numbers.length;
     if (at < 0 || end > this.#end) return -1;
-    for (const [position, number] of numbers.entries()) {
-      this.#view.setFloat64(at + 8 * position, number, true);
+    for (let position = 0; position < numbers.length; position++) {
+      this.#view.setFloat64(at + 8 * position, numbers[position] ?? 0, true);
     }
     return end;
   }

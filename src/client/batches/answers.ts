@@ -12,7 +12,7 @@ import { unreadableAt } from '../../api/stored-value.js';
 import { RaftError } from '../../errors.js';
 import { invalidOption } from '../../options.js';
 import type { AnswerReader } from '../../protocol/answer.js';
-import type { ByteRange } from '../../protocol/bytes.js';
+import { type ByteRange, bufferCopyOf } from '../../protocol/bytes.js';
 import {
   BatchReader,
   batchAlignment,
@@ -39,11 +39,11 @@ export class CommandAnswer {
 
   /** The reader stands at the outcome. */
   constructor(reader: AnswerReader, revision: number) {
-    const { valueStart, valueEnd, hasValue } = reader;
+    const { bytes, valueStart: start, valueEnd: end, hasValue } = reader;
     this.outcome = reader.outcome;
     this.index = reader.index;
     this.revision = revision;
-    this.bytes = hasValue ? Buffer.from(reader.bytes.subarray(valueStart, valueEnd)) : nothing;
+    this.bytes = hasValue ? bufferCopyOf({ bytes, start, end }) : nothing;
   }
 }
 
@@ -84,11 +84,14 @@ export function answerWrites(batch: Batch, reader: AnswerReader, codec: Codec): 
   }
   reader.next();
   if (reader.outcome === outcome.sessionExpired) return false;
-  const answers = answersOf(reader);
   if (batch.isWhole) {
+    // The outcomes of the parts matter only if the whole has failed.
+    const isOk = reader.outcome === outcome.ok;
+    const answers = isOk ? [new CommandAnswer(reader, revision + 1)] : answersOf(reader);
     settle(batch, 0, answers[0], () => answers);
     return true;
   }
+  const answers = answersOf(reader);
   for (const [at, answer] of answers.entries()) {
     const isResult = answer.outcome === outcome.ok || answer.outcome === outcome.mismatch;
     settle(batch, at, answer, () =>

@@ -2,7 +2,7 @@
 import type { Batch } from './batch.js';
 
 /** Bytes of the memory that batches are encoded in; a longer one gets memory of its own. */
-const pooledBytes = 2 ** 16;
+export const pooledBytes: number = 2 ** 16;
 /** Free buffers that are kept: 4 MiB. */
 const freeMax = 64;
 /** A batch below this share of its memory is moved to memory of its size. */
@@ -15,7 +15,8 @@ export class BatchPool {
   readonly #free: Buffer[] = [];
   #lent = 0;
 
-  take(): Buffer {
+  take(byteLength = 0): Buffer {
+    if (byteLength > pooledBytes) return Buffer.allocUnsafeSlow(byteLength);
     this.#lent += 1;
     return this.#free.pop() ?? Buffer.allocUnsafeSlow(pooledBytes);
   }

@@ -20,6 +20,7 @@ import { consistencyCode, readHeaderBytes } from '../../protocol/frames.js';
 import type { Value } from '../../protocol/value.js';
 import { overloaded, tooLarge } from '../failure.js';
 import { Batch, type BatchOptions, type Reject, type Resolve, unstamped } from './batch.js';
+import { pooledBytes } from './batch-pool.js';
 import type { Requests } from './requests.js';
 
 // The executor runs within `new Promise`. One executor for all saves a closure for each call.
@@ -108,12 +109,16 @@ export class Batcher {
 
   /**
    * Adds one call that is a batch of its own. `encode` writes its commands, and returns false if
-   * there is no room.
+   * there is no room. `byteLength` is that of the batch, if it is known.
    */
-  addWhole<T>(options: BatchOptions, encode: (writer: BatchWriter) => boolean): Promise<T> {
+  addWhole<T>(
+    options: BatchOptions,
+    encode: (writer: BatchWriter) => boolean,
+    byteLength = 0,
+  ): Promise<T> {
     this.#admit();
     this.seal();
-    this.#open(options);
+    this.#begin(options, this.#requests.pool.take(byteLength));
     this.#isEncoding = true;
     try {
       while (!encode(this.#writer)) this.#grow();
@@ -145,7 +150,7 @@ export class Batcher {
     batch.byteLength = this.#writer.finish(unstamped);
     if (batch.options.isRead) writeReadHeader(batch);
     // The writer would keep the memory of a long batch alive.
-    if (batch.memory.length >= this.#bodyBytesMax) this.#writer.reset(idle);
+    if (batch.memory.length > pooledBytes) this.#writer.reset(idle);
     pool.fit(batch);
     this.#requests.submit(batch);
   };

@@ -74,6 +74,34 @@ export function testAtomic(fact: Fact): void {
     t.like(await store.atomic().check({ key: 'a' }).commit(), { succeeded: false, revision });
   });
 
+  fact('setMany changes a key once, in its first place and to its last value', async (t, stage) => {
+    const { store } = stage;
+    const watch = store.watch({});
+    await store.set('first', 0);
+    await watch.next();
+
+    const entries = [
+      ['ä', undefined],
+      ['b', 1],
+      [Buffer.from('ä'), 2],
+      ['b', 3],
+    ] as const;
+    await store.setMany(entries.values());
+
+    t.deepEqual((await until(watch, 'b')).map(inShort), ['ä=2 b=3']);
+  });
+
+  fact('a range that is nearly one key is deleted whole, and no more', async (t, { store }) => {
+    await store.setMany(['a', 'a\0', 'a\0\0', 'b', 'c'].map((key) => [key, 1]));
+
+    t.like(await store.delete({ gte: 'a', lt: 'a\x01' }), { deleted: 3 });
+    t.like(await store.delete({ gte: 'b', lt: 'c\0' }), { deleted: 2 });
+    await store.setMany(['a', 'a\0'].map((key) => [key, 1]));
+    t.like(await store.delete({ gte: 'a', lte: 'a' }), { deleted: 1 });
+    t.like(await store.delete({ gte: 'a', lte: 'a' }), { deleted: 0 });
+    t.is(await store.count(), 1);
+  });
+
   fact('an atomic write writes each key once', async (t, { store }) => {
     const twice: readonly ((write: Atomic) => Atomic)[] = [
       (write) => write.set('a', 1).set('a', 2),
