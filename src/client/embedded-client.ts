@@ -82,7 +82,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     const { clock } = this.common;
     const tickets = isHandle ? origin.#tickets : new Tickets(core, clock);
     this.#tickets = tickets;
-    this.#holdings = new Holdings({ core, tickets, clock, closing: this.closing.signal });
+    this.#holdings = new Holdings({ core, tickets, clock });
     this.#calendar = isHandle
       ? origin.#calendar
       : origin.calendar && new CalendarWatch(core, clock.steady ?? clock, origin.calendar);

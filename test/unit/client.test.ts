@@ -8,6 +8,8 @@ import '../client/reads/reads.test.js';
 import '../client/reads/watches.both.test.js';
 import '../client/routing.test.js';
 import '../client/writes/batch.test.js';
+import '../client/writes/lock-waits.test.js';
+import '../client/writes/many-sets.test.js';
 import '../client/writes/outcomes.test.js';
 import '../client/writes/repeats.test.js';
 import '../client/writes/serials.test.js';

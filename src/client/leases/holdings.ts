@@ -6,11 +6,11 @@
  * certain, and then what nobody wants any more is released.
  */
 
-import { CallDeadline } from '../../api/call-deadline.js';
+import { onAbort } from '../../api/call-deadline.js';
 import { lockLost, notFree, stopped } from '../../api/refusal.js';
 import type { Lease, Lock } from '../../api/store.js';
 import { failureOf } from '../../api/write-outcome.js';
-import type { Clock } from '../../clock.js';
+import type { Clock, Timer } from '../../clock.js';
 import { isRaftError } from '../../errors.js';
 import { op } from '../../protocol/command.js';
 import { ticketState } from '../../protocol/ticket.js';
@@ -25,8 +25,6 @@ export interface HoldingsParts {
   readonly core: ClientCore;
   readonly tickets: Tickets;
   readonly clock: Clock;
-  /** Aborted when the handle is closed. */
-  readonly closing: AbortSignal;
 }
 
 /** What the caller has asked for. */
@@ -37,68 +35,80 @@ export interface HoldingRequest {
   readonly timeoutMs?: number | undefined;
 }
 
+/** A call that waits for its lease or lock. It ends once. */
+interface Wait<T> {
+  readonly succeed: (result: T) => void;
+  readonly fail: (reason: unknown) => void;
+  /** Fails it after a time, unless it has ended. */
+  readonly failAfter: (delayMs: number, reason: () => unknown) => void;
+}
+
 export class Holdings {
   readonly #parts: HoldingsParts;
+  readonly #owner: EncodedValue;
   /** Those that the nodes have confirmed, and that have not ended. */
   readonly #open = new Set<Holding>();
+  readonly #waits = new Set<Wait<never>>();
 
   constructor(parts: HoldingsParts) {
     this.#parts = parts;
+    this.#owner = new EncodedValue(Buffer.from(parts.core.owner));
   }
 
-  async lease({ options, ttlMs }: HoldingRequest): Promise<Lease> {
+  lease({ options, ttlMs }: HoldingRequest): Promise<Lease> {
     const { core, tickets } = this.#parts;
     const ticket = tickets.take();
     const holding = this.#holdingOf(ticket);
-    const own = { ...options, signal: undefined };
-    using deadline = this.#deadlineOf(options, undefined, '');
-    const opening = this.#opened(holding, () =>
-      core.writes.add(own, op.lease, core.owner, undefined, [ttlMs, ticket]),
-    );
-    try {
-      const { bytes } = await Promise.race([deadline.reached, opening]);
-      return new ThreadLease(bytes.readDoubleLE().toString(16), ttlMs, holding);
-    } catch (error) {
-      this.#abandon(holding);
-      throw failureOf(error, 'rejected');
-    }
+    const own = withoutSignal(options);
+    return this.#wait<Lease>(holding, options, ({ succeed, fail }) => {
+      const send = (): Promise<CommandAnswer> =>
+        core.writes.add(own, op.lease, core.owner, undefined, [ttlMs, ticket]);
+      this.#opened(holding, send).then(({ bytes }) => {
+        succeed(new ThreadLease(bytes.readDoubleLE().toString(16), ttlMs, holding));
+      }, fail);
+    });
   }
 
-  async lock(name: string, { options, ttlMs, timeoutMs }: HoldingRequest): Promise<Lock> {
-    const { core, tickets } = this.#parts;
+  /**
+   * A free lock needs no timer, because its write has the same time limit as the call. A timer is
+   * set only for a wait in the line.
+   */
+  lock(name: string, { options, ttlMs, timeoutMs }: HoldingRequest): Promise<Lock> {
+    const { core, tickets, clock } = this.#parts;
     const ticket = tickets.take();
     const holding = this.#holdingOf(ticket);
-    const own = { ...options, signal: undefined };
-    const owner = new EncodedValue(Buffer.from(core.owner));
-    using deadline = this.#deadlineOf(options, timeoutMs, name);
-    const granted = new Promise<number>((resolve, reject) => {
+    const own = withoutSignal(options);
+    const isPatient = timeoutMs === undefined;
+    const endMs = isPatient ? 0 : clock.nowMs() + timeoutMs;
+    const late = (): unknown => notFree(name, timeoutMs ?? 0);
+    return this.#wait<Lock>(holding, options, ({ succeed, fail, failAfter }) => {
       tickets.follow(ticket, ({ token, state }) => {
-        if (state === ticketState.held) return resolve(token);
+        if (state === ticketState.held) {
+          // The news of the lock may overtake the answer to the write.
+          this.#open.add(holding);
+          succeed(new ThreadLock(name, token, holding));
+          return;
+        }
         holding.lose();
-        reject(core.isStopped ? stopped('rejected') : lockLost(name));
+        fail(core.isStopped ? stopped('rejected') : lockLost(name));
       });
       const send = (): Promise<CommandAnswer> =>
-        core.writes.add(own, op.lock, name, owner, [ttlMs, ticket]);
-      this.#opened(holding, send, timeoutMs === undefined).then(({ bytes }) => {
-        tickets.hear({ bytes, start: 0, end: bytes.length });
-      }, reject);
+        core.writes.add(own, op.lock, name, this.#owner, [ttlMs, ticket]);
+      this.#opened(holding, send, isPatient).then(
+        ({ bytes }) => {
+          tickets.hear({ bytes, start: 0, end: bytes.length });
+          if (!isPatient) failAfter(Math.max(0, endMs - clock.nowMs()), late);
+        },
+        (error) => fail(!isPatient && isRaftError(error, 'RAFT_TIMEOUT') ? late() : error),
+      );
     });
-    try {
-      const token = await Promise.race([deadline.reached, granted]);
-      // The news of the lock may overtake the answer to the write.
-      if (!holding.hasEnded) this.#open.add(holding);
-      deadline.signal.throwIfAborted();
-      return new ThreadLock(name, token, holding);
-    } catch (error) {
-      this.#abandon(holding);
-      // Its write may have been done. But the caller has no lock, and never gets this one.
-      throw failureOf(error, 'rejected');
-    }
   }
 
   /** Ends them all, so that their keys go now and not when the thread ends. */
   async close(): Promise<void> {
-    await Promise.allSettled(Array.from(this.#open, (holding) => holding.close()));
+    const closings = Array.from(this.#open, (holding) => holding.close());
+    for (const { fail } of this.#waits) fail(stopped('rejected'));
+    await Promise.allSettled(closings);
   }
 
   #holdingOf(ticket: number): Holding {
@@ -113,12 +123,39 @@ export class Holdings {
     return holding;
   }
 
-  /** Throws if the call has ended before it began. */
-  #deadlineOf({ signal }: BatchOptions, timeoutMs: number | undefined, name: string): CallDeadline {
-    const { clock, closing } = this.#parts;
-    if (signal?.aborted) throw failureOf(signal.reason, 'rejected');
-    const late = (): unknown => notFree(name, timeoutMs ?? 0);
-    return new CallDeadline({ clock, signals: [signal, closing], timeoutMs, late });
+  /**
+   * Ends with what `begin` reports, or with the signal or the handle. It makes no signal of its
+   * own, which would cost as much as a write.
+   */
+  #wait<T>(holding: Holding, { signal }: BatchOptions, begin: (wait: Wait<T>) => void): Promise<T> {
+    const { clock } = this.#parts;
+    return new Promise((resolve, reject) => {
+      if (signal?.aborted) throw failureOf(signal.reason, 'rejected');
+      let timer: Timer | undefined;
+      const end = (): boolean => {
+        timer?.[Symbol.dispose]();
+        listener?.[Symbol.dispose]();
+        return this.#waits.delete(wait);
+      };
+      const fail = (error: unknown): void => {
+        if (!end()) return;
+        this.#abandon(holding);
+        // Its write may have been done. But the caller has nothing, and never gets this one.
+        reject(failureOf(error, 'rejected'));
+      };
+      const wait: Wait<T> = {
+        succeed: (result) => {
+          if (end()) resolve(result);
+        },
+        fail,
+        failAfter: (delayMs, reason) => {
+          if (this.#waits.has(wait)) timer = clock.setTimer(delayMs, () => fail(reason()));
+        },
+      };
+      const listener = signal && onAbort(signal, () => fail(signal.reason));
+      this.#waits.add(wait);
+      begin(wait);
+    });
   }
 
   /** Sends the write that opens a holding. If `isPatient`, it is repeated after a timeout. */
@@ -154,4 +191,9 @@ export class Holdings {
     if (holding.hasEnded) holding.release().catch(() => undefined);
     else this.#open.add(holding);
   }
+}
+
+/** The write goes on when the caller gives up. */
+function withoutSignal(options: BatchOptions): BatchOptions {
+  return options.signal === undefined ? options : { ...options, signal: undefined };
 }

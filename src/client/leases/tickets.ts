@@ -45,6 +45,8 @@ export class Tickets {
   #last = 0;
   #held = 0;
   #timer: Timer | undefined;
+  /** Whether the timer was set for a thread that waits, and so keeps it alive. */
+  #isTimerForWaiting = false;
   #isAsking = false;
 
   constructor(core: ClientCore, clock: Clock) {
@@ -67,20 +69,21 @@ export class Tickets {
   forget(ticket: number): void {
     if (this.#positions.get(ticket)?.state === ticketState.held) this.#held -= 1;
     this.#positions.delete(ticket);
-    if (this.#positions.size === 0) this.#plan();
+    // Any other timer may run out by itself. So a row of short locks does not set one for each.
+    if (this.#positions.size === 0 && this.#isTimerForWaiting) this.#plan();
   }
 
   /** Reads what a node says. It may come twice, late, or out of order. */
   hear(body: ByteRange): void {
-    const wasWaiting = this.#isWaiting;
     for (const news of readTicketUpdates(body)) this.#note(news);
-    if (this.#timer === undefined || wasWaiting !== this.#isWaiting) this.#plan();
+    if (this.#timer === undefined || this.#isTimerForWaiting !== this.#isWaiting) this.#plan();
   }
 
   /** The client has stopped. */
   stop(): void {
     for (const ticket of [...this.#positions.keys()])
       this.#note({ ticket, token: 0, state: ticketState.ended });
+    this.#plan();
   }
 
   /** Ends a ticket. If this attempt fails, others follow by themselves. */
@@ -136,10 +139,15 @@ export class Tickets {
   #plan(): void {
     this.#timer?.[Symbol.dispose]();
     this.#timer = undefined;
+    this.#isTimerForWaiting = this.#isWaiting;
     if (this.#positions.size === 0 || this.#core.isStopped) return;
     const keepsAlive = this.#isWaiting;
     const delayMs = keepsAlive ? askMs.waiting : askMs.holding;
-    this.#timer = this.#clock.setTimer(delayMs, () => void this.#ask(), { keepsAlive });
+    const ask = (): void => {
+      this.#timer = undefined;
+      void this.#ask();
+    };
+    this.#timer = this.#clock.setTimer(delayMs, ask, { keepsAlive });
   }
 
   async #ask(): Promise<void> {

@@ -93,11 +93,12 @@ export class LeaseTable {
     this.#addEnd(lease);
   }
 
+  /** `opening` becomes the row. A copy with more fields would cost more than all the rest. */
   open<Row extends LeaseRow>(nowMs: number, opening: Opening<Row>): Row {
     do this.lastLeaseId = (this.lastLeaseId % leaseIdMax) + 1;
     while (this.#leases.has(this.lastLeaseId));
     const endsAtMs = endOf(opening.owner, nowMs + opening.ttlMs);
-    const lease = { ...opening, leaseId: this.lastLeaseId, endsAtMs } as Row;
+    const lease = Object.assign(opening, { leaseId: this.lastLeaseId, endsAtMs }) as Row;
     this.restore(lease);
     return lease;
   }

@@ -54,8 +54,9 @@ export class LockTable {
     return this.#shards[shardOf(name)]?.get(name)?.first.leaseId ?? 0;
   }
 
-  isHolder({ lock, leaseId }: TicketRow): boolean {
-    return this.holderOf(lock) === leaseId;
+  isHolder({ leaseId }: TicketRow): boolean {
+    const link = this.#links.get(leaseId);
+    return link !== undefined && link.before === undefined;
   }
 
   /** What the thread of a ticket is told about it. */

@@ -89,8 +89,8 @@ export const outcomes: readonly Exhibit[] = [
     edits: [
       {
         file: 'client/leases/holdings.js',
-        find: "this one.\n                throw failureOf(error, 'rejected');",
-        replace: '\nthrow error;',
+        find: "reject(failureOf(error, 'rejected'));",
+        replace: 'reject(error);',
       },
     ],
   },
