@@ -173,6 +173,13 @@ export class Caller {
       }
       return writtenBy(await write.commit(options));
     }
+    const pairs = steps.flatMap((step) => {
+      return step.op === 'set' && !step.ttlMs ? [[step.key, step.value] as const] : [];
+    });
+    if (pairs.length === steps.length && pairs[0] !== undefined && !run.throws) {
+      // The first key comes twice, and nobody may ever see its first value.
+      return writtenBy(await this.#store.setMany([[pairs[0][0], 'replaced'], ...pairs], options));
+    }
     const results = await this.#store.transaction(async (tx) => {
       const found: Json[] = [];
       for (const step of steps) {

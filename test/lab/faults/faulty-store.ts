@@ -99,6 +99,11 @@ class FaultyStore {
     }, options);
   }
 
+  setMany(entries: [string, Json][], options: WriteOptions): Promise<WriteResult> {
+    const steps = Array.from(new Map(entries), ([key, value]) => ({ op: 'set', key, value }));
+    return this.#around(() => this.#write(steps as SeenStep[]), options);
+  }
+
   delete(target: string | SeenRange, options: WriteOptions): Promise<DeleteResult> {
     const range = typeof target === 'string' ? { gte: target, lte: target } : target;
     return this.#around(() => {

@@ -227,4 +227,57 @@ export const everyday: readonly Exhibit[] = [
       },
     ],
   },
+  {
+    id: 'set-many-writes-twice',
+    title: 'a key that `setMany` gets twice changes twice in one revision',
+    seen: 'pmem/kvdk #285; facebook/rocksdb #2969',
+    scenario: running('sweeps'),
+    edits: [
+      {
+        file: 'client/many-sets.js',
+        find: 'const result = send(writer);',
+        replace: 'writer.add(op.set, ...[...values].at(-1)); const result = send(writer);',
+      },
+    ],
+  },
+  {
+    id: 'atomic-write-without-room',
+    title: 'an atomic write of plain sets is not judged, even if the store is full',
+    seen: 'every bulk path that skips a limit',
+    scenario: filled,
+    edits: [
+      {
+        file: 'store/commands/atomic-batch.js',
+        find: 'const hasRoom = hasRoomFor(batch, contents);',
+        replace: 'const hasRoom = true;',
+      },
+    ],
+  },
+  {
+    id: 'guessed-key-is-trusted',
+    title: 'a command or a read gets the key that was looked up ahead for another one',
+    seen: 'every cache that is not checked',
+    scenario: running('sweeps'),
+    edits: [
+      {
+        file: 'store/keys/records.js',
+        find: 'key !== 0 && isKey(this.memory.words, key, command, keyStart, keyEnd)',
+        replace: 'key !== 0',
+      },
+    ],
+  },
+  {
+    id: 'line-without-time-limit',
+    pitfall: 52,
+    title: 'the time limit of a lock holds for its write, but not for the wait in its line',
+    seen: 'OpenNMS/opennms #2376',
+    scenario: running('locks'),
+    edits: [
+      {
+        file: 'client/leases/holdings.js',
+        find: 'if (this.#waits.has(wait))',
+        replace: 'if (false)',
+      },
+    ],
+  },
 ];

@@ -58,7 +58,13 @@ class Files {
     const program = this.#program;
     this.#count += 1;
     const key = `file/${this.#count}`;
-    const result = await program.attempt(`set ${key}`, store.set(key, program.value(), options));
+    const value = program.value();
+    // An atomic write has its own way to know that there is room.
+    const isAtomic = this.#count % 4 === 0;
+    const write = isAtomic
+      ? store.setMany([[key, value]], options)
+      : store.set(key, value, options);
+    const result = await program.attempt(`set ${key}`, write);
     if (isRaftError(result) && isRejected(result)) this.#rejected.add(key);
     return result;
   }

@@ -20,6 +20,8 @@ const names = ['user', 'user/ann'];
 const keys = ['user', 'user/ann', 'user/ann/mail', 'user/bob'];
 /** How long a lock may outlive its process. */
 const ttlMs = 500;
+/** How long a call may outlive its time limit. */
+const lateMs = 50;
 const apart = 'locks never meet data';
 
 export async function locks(program: Program): Promise<void> {
@@ -83,7 +85,9 @@ class LockJudge {
     const { store } = thread;
     const name = prng.pick(names);
     const timeoutMs = prng.pick([20, 300, 2_000]);
+    const alarm = this.#alarm(thread, timeoutMs);
     const lock = await program.attempt(`lock ${name}`, store.lock(name, { timeoutMs, ttlMs }));
+    alarm[Symbol.dispose]();
     if (isRaftError(lock)) return;
     const holder = { lock, store };
     if (this.#holds(holder)) this.#taken(holder);
@@ -104,6 +108,16 @@ class LockJudge {
       const isBroken = await program.attempt(`break ${token}`, store.breakLock(name, { token }));
       if (isBroken === true) program.world.reach('lock broken');
     }
+  }
+
+  /** Reports a wait beyond its limit. The second timer begins only when a stalled thread runs. */
+  #alarm({ clock }: SimClient, timeoutMs: number): Disposable {
+    let timer = clock.setTimer(timeoutMs, () => {
+      timer = clock.setTimer(lateMs, () => {
+        this.#program.report('a wait for a lock ends in time', `one of ${timeoutMs} ms goes on`);
+      });
+    });
+    return { [Symbol.dispose]: () => timer[Symbol.dispose]() };
   }
 
   #holds({ lock, store }: Holder): boolean {

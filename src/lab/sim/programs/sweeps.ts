@@ -14,6 +14,8 @@ interface Group {
   readonly prefix: string;
   readonly keys: readonly string[];
   readonly end: 'range' | 'lease' | 'deadline';
+  /** An atomic write that names each key stands for the range delete. */
+  readonly isListed: boolean;
 }
 
 const atomic = 'keys that end together are atomic to readers';
@@ -33,7 +35,8 @@ export async function sweeps(program: Program): Promise<void> {
   await program.repeat(plan.pauseMs, (_store, thread) => {
     const prefix = `group/${groups.length}/`;
     const keys = Array.from({ length: plan.count }, (_, position) => `${prefix}${100 + position}`);
-    const group = { prefix, keys, end: prng.pick(['range', 'lease', 'deadline'] as const) };
+    const end = prng.pick(['range', 'lease', 'deadline'] as const);
+    const group = { prefix, keys, end, isListed: groups.length % 3 === 2 };
     groups.push(group);
     return comeAndGo(program, thread, group);
   });
@@ -59,23 +62,32 @@ export async function sweeps(program: Program): Promise<void> {
 
 async function comeAndGo(program: Program, thread: SimClient, group: Group): Promise<void> {
   const { store } = thread;
-  const { prefix, keys, end } = group;
+  const { prefix, end } = group;
   const lease =
     end === 'lease' ? await program.attempt('lease', store.lease({ ttlMs: leaseMs })) : undefined;
   if (isRaftError(lease)) return;
   const expiry: SetOptions = lease ? { leaseId: lease.id } : end === 'deadline' ? { ttlMs } : {};
-  const write = store.atomic();
-  for (const key of keys) write.set(key, 0, expiry);
-  await program.attempt(`set ${prefix}`, write.commit());
+  await program.attempt(`set ${prefix}`, setAll(store, group, expiry));
   using _peeks = program.world.afterEachTurn(() => peek(program, group));
   if (end === 'deadline') await program.sleep(thread, ttlMs);
   await Promise.all([
-    end === 'range' && program.attempt(`delete ${prefix}`, store.delete({ prefix })),
+    end === 'range' && program.attempt(`delete ${prefix}`, deleteAll(store, group)),
     lease && program.attempt(`close ${prefix}`, lease.close()),
     read(program, group),
     read(program, group),
   ]);
   program.world.reach(`group ended by ${end}`);
+}
+
+function setAll(store: Client, { keys, end }: Group, expiry: SetOptions): Promise<unknown> {
+  // A key that comes twice changes once.
+  if (end === 'range') return store.setMany([...keys, ...keys.slice(-1)].map((key) => [key, 0]));
+  return keys.reduce((write, key) => write.set(key, 0, expiry), store.atomic()).commit();
+}
+
+function deleteAll(store: Client, { prefix, keys, isListed }: Group): Promise<unknown> {
+  if (!isListed) return store.delete({ prefix });
+  return keys.reduce((write, key) => write.delete(key), store.atomic()).commit();
 }
 
 /** No time passes between these reads of shared memory. */
