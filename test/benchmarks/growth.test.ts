@@ -31,7 +31,7 @@ test('the plot of growth marks the step that is steeper than the data, and no ot
   const svg = plotOf(sizeOf(10_000, 100), sizeOf(1_000_000, 1_000), sizeOf(4_000_000, 5_000));
 
   t.true(svg.includes('opening: 10K 100 ms, 1M 1,000 ms, 4M 5,000 ms (faster than the data).'));
-  t.deepEqual(svg.match(/[\w ]+: faster than the data/g), ['opening: faster than the data']);
+  t.deepEqual(svg.match(/[\w ]+(?= grows faster than the data)/g), ['opening']);
   t.is(svg.match(/<line class="s1"/g)?.length, 1);
   t.is(svg.match(/<line class="s0"/g)?.length, 11);
 });

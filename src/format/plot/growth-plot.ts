@@ -10,6 +10,7 @@
  */
 import { type Markup, markup } from '../markup.js';
 import { framed, margin, type Plot, plotWidth, round, shape, text } from './plot.js';
+import { apart } from './plot-labels.js';
 
 interface Point {
   readonly label: string;
@@ -82,9 +83,9 @@ function legend(): Markup {
     line('faint', [margin, 44], [margin + 26, 44]),
     text('grows as the data does', { x: margin + 34, y: 48 }),
     shape(0, 240, 44),
-    text('slower than the data', { x: 252, y: 48 }),
-    shape(1, 430, 44),
-    text('faster than the data', { x: 442, y: 48 }),
+    text('grows no faster', { x: 252, y: 48 }),
+    shape(1, 400, 44),
+    text('grows faster', { x: 412, y: 48 }),
   ]}`;
 }
 
@@ -102,7 +103,6 @@ function panelMarkup({ name, show, points }: Panel, span: number): Markup {
     const [x] = placeOf(size, value);
     const axis = [
       line('grid', [x, inset.top - 6], [x, bottom + 8]),
-      text(show(value), { x, y: bottom + 24, anchor: 'middle', kind: 'value' }),
       text(label, { x, y: bottom + 39, anchor: 'middle', kind: 'faint' }),
     ];
     const before = points[at - 1];
@@ -113,8 +113,14 @@ function panelMarkup({ name, show, points }: Panel, span: number): Markup {
     return [axis, guide, line(kind, from, placeOf(size, value))];
   });
   const marks = points.map((one) => shape(isFaster(one) ? 1 : 0, ...placeOf(one.size, one.value)));
-  const title = points.some(isFaster) ? `${name}: faster than the data` : name;
-  return markup`${text(title, { x: 0, y: 16, kind: 'title' })}${lines}${marks}`;
+  const labels = points.map(({ size, value }) => {
+    return { x: placeOf(size, value)[0], label: show(value) };
+  });
+  const values = apart(labels, { left: 0, right: panelWidth }).map(({ x, label }) =>
+    text(label, { x, y: bottom + 24, anchor: 'middle', kind: 'value' }),
+  );
+  const title = points.some(isFaster) ? `${name} grows faster than the data` : name;
+  return markup`${text(title, { x: 0, y: 16, kind: 'title' })}${lines}${marks}${values}`;
 }
 
 type Place = readonly [x: number, y: number];
