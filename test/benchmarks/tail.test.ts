@@ -1,0 +1,34 @@
+import test from 'ava';
+import { latenciesAtRate, noStore } from '../../benchmarks/jobs/loads.js';
+import type { LoadTarget } from '../../src/lab/load/load.js';
+
+const input = { keys: 10, rate: 1_000, seconds: 0.2, seed: 1 };
+
+/** Calls `onSet` in one of the sets that count. The first 200 are the warm-up. */
+function storeWith(onSet: () => Promise<void>): LoadTarget {
+  let sets = 0;
+  return {
+    ...noStore,
+    set: async (key, value) => {
+      sets += 1;
+      if (sets === 201) await onSet();
+      return await noStore.set(key, value);
+    },
+  };
+}
+
+test('a stall that stops the loop, too, counts for every set that was due meanwhile', async (t) => {
+  const stall = async (): Promise<void> => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+  };
+
+  const { p50 } = await latenciesAtRate(storeWith(stall), input);
+
+  t.true(p50 >= 190_000, `${p50}`);
+});
+
+test('a tail with a set that failed is no figure', async (t) => {
+  const store = storeWith(() => Promise.reject(new Error('full')));
+
+  await t.throwsAsync(latenciesAtRate(store, input), { message: 'sets failed with Error: full' });
+});
