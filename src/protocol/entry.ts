@@ -135,5 +135,5 @@ function padded(byteLength: number): number {
 
 /** For a length from outside, which may be 2^31 or more. */
 function paddedLong(byteLength: number): number {
-  return 8 * Math.ceil(byteLength / 8);
+  return byteLength + (-byteLength & 7);
 }

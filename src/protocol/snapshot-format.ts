@@ -31,14 +31,14 @@ export interface SnapshotReader {
   finish(): void;
 }
 
-/**
- * Bytes of a piece: a few ms of work, even if the records are small.
- */
+/** Bytes of a piece: about a ms of work, even if the records are small. */
 export const pieceBytes: number = 2 ** 18;
 
 /** Bytes of a piece with values: few snapshots have more than a handful of them. */
 const valuesBytes = 2 ** 13;
 const lengthBytes = 4;
+/** So much of a piece is copied to complete a record that the piece before it has begun. */
+const seamBytes = 2 ** 12;
 
 /** All bytes of a snapshot. */
 export function bytesOf(snapshot: StateSnapshot): Uint8Array {
@@ -128,7 +128,25 @@ export class PieceCursor {
   view: DataView = viewOf(this.bytes);
   at = 0;
 
-  /** Continues with `piece`, whose memory is used until `settle`. */
+  /**
+   * Lets `read` take what it can, up to the end of `piece`, and keeps a copy of the rest. What was
+   * kept is first joined with the beginning of the piece alone, which mostly completes it.
+   */
+  feed(piece: Uint8Array, read: () => void): void {
+    let start = 0;
+    if (this.left > 0 && piece.length > seamBytes) {
+      this.add(piece.subarray(0, seamBytes));
+      read();
+      const unread = this.left <= seamBytes ? this.left : 0;
+      this.at += unread;
+      start = seamBytes - unread;
+    }
+    this.add(piece.subarray(start));
+    read();
+    this.#settle();
+  }
+
+  /** Continues with `piece`, without a copy if nothing is left before it. */
   add(piece: Uint8Array): void {
     const own = Buffer.from(piece.buffer, piece.byteOffset, piece.byteLength);
     this.bytes = this.left === 0 ? own : Buffer.concat([this.bytes.subarray(this.at), own]);
@@ -137,7 +155,7 @@ export class PieceCursor {
   }
 
   /** Copies the rest, because the memory of the piece is about to be used again. */
-  settle(): void {
+  #settle(): void {
     this.bytes = Buffer.from(this.bytes.subarray(this.at));
     this.view = viewOf(this.bytes);
     this.at = 0;

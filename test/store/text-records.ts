@@ -64,6 +64,6 @@ function placed(
   text: string,
   before: number,
 ): { readonly source: ByteSource; readonly start: number; readonly end: number } {
-  const bytes = Buffer.from(`${'#'.repeat(before)}${text}#`);
-  return { source: { bytes, view: viewOf(bytes) }, start: before, end: bytes.length - 1 };
+  const bytes = Buffer.from(`${'#'.repeat(before)}${text}${'#'.repeat(2 * before)}`);
+  return { source: { bytes, view: viewOf(bytes) }, start: before, end: bytes.length - 2 * before };
 }

@@ -3,16 +3,12 @@
  *
  * Readers in other threads do not use it, so it is not in the shared memory.
  */
-import type { Address } from '../memory/memory.js';
+import type { Address, MemoryView } from '../memory/memory.js';
+import { KeyBlock, type Ordering } from './key-block.js';
 
-const blockMax = 512;
+const blockMax = 256;
 /** Neighbours with fewer keys together become one. */
 const blockMin = blockMax / 2;
-
-interface Block {
-  readonly keys: Uint32Array;
-  count: number;
-}
 
 /** A position between two keys. It is good until a key is added or removed. */
 export interface KeyPosition {
@@ -21,39 +17,29 @@ export interface KeyPosition {
 }
 
 export class KeyOrder {
-  readonly #compare: (a: Address, b: Address) => number;
-  readonly #blocks: Block[] = [];
+  readonly #ordering: Ordering;
+  /** None is empty. */
+  readonly #blocks: KeyBlock[] = [];
+  /** The first key of each block. */
+  readonly #firsts: KeyBlock;
 
-  /** `compare` is negative if the first key comes first. */
-  constructor(compare: (a: Address, b: Address) => number) {
-    this.#compare = compare;
+  constructor(ordering: Ordering) {
+    this.#ordering = ordering;
+    this.#firsts = new KeyBlock(ordering, 8);
   }
 
   /** The position before the first key that is not less than this one. */
   seek(key: Address): KeyPosition {
-    return this.seekBy((other) => this.#compare(other, key) < 0);
+    const block = Math.max(0, this.#firsts.rankOf(key) - 1);
+    return this.#position(block, this.#blocks[block]?.rankOf(key) ?? 0);
   }
 
   /**
    * The position before the first key for which `isLess` is false. It is true for all before that.
    */
   seekBy(isLess: (key: Address) => boolean): KeyPosition {
-    const blocks = this.#blocks;
-    let block = 0;
-    for (let high = blocks.length; block < high; ) {
-      const middle = (block + high) >>> 1;
-      const { keys, count } = blocks[middle] as Block;
-      if (isLess(keys[count - 1] ?? 0)) block = middle + 1;
-      else high = middle;
-    }
-    const found = blocks[block];
-    let at = 0;
-    for (let high = found?.count ?? 0; at < high; ) {
-      const middle = (at + high) >>> 1;
-      if (isLess(found?.keys[middle] ?? 0)) at = middle + 1;
-      else high = middle;
-    }
-    return { block, at };
+    const block = Math.max(0, this.#firsts.rankBy(isLess) - 1);
+    return this.#position(block, this.#blocks[block]?.rankBy(isLess) ?? 0);
   }
 
   /** The position before the first key. */
@@ -70,7 +56,7 @@ export class KeyOrder {
   next(position: KeyPosition): Address {
     const block = this.#blocks[position.block];
     if (block === undefined) return 0;
-    const key = block.keys[position.at] ?? 0;
+    const key = block.keyAt(position.at);
     position.at += 1;
     if (position.at < block.count) return key;
     position.block += 1;
@@ -86,44 +72,57 @@ export class KeyOrder {
       position.at = this.#blocks[position.block]?.count ?? 0;
     }
     position.at -= 1;
-    return this.#blocks[position.block]?.keys[position.at] ?? 0;
+    return this.#blocks[position.block]?.keyAt(position.at) ?? 0;
+  }
+
+  /** Adds a key if it comes after all others, as keys often do. False if it does not. */
+  append(key: Address): boolean {
+    const blocks = this.#blocks;
+    const last = blocks.length === 0 ? undefined : blocks[blocks.length - 1];
+    if (last && this.#ordering.compare(last.keyAt(last.count - 1), key) >= 0) return false;
+    if (last && last.count < blockMax) {
+      last.insert(last.count, key);
+      return true;
+    }
+    const block = new KeyBlock(this.#ordering, blockMax);
+    block.insert(0, key);
+    this.#addBlock(blocks.length, block);
+    return true;
   }
 
   /** Adds a key that is not there. */
   add(key: Address): void {
-    const position = this.seek(key);
-    // A key after all others goes into the last block: keys often come in their order.
-    const isLast = position.block === this.#blocks.length && position.block > 0;
-    const index = isLast ? position.block - 1 : position.block;
-    let block = this.#blocks[index];
-    let at = isLast ? (block?.count ?? 0) : position.at;
-    if (block === undefined || (block.count === blockMax && at === blockMax)) {
-      block = emptyBlock();
-      this.#blocks.push(block);
-      at = 0;
-    } else if (block.count === blockMax) {
-      const half = emptyBlock();
-      half.keys.set(block.keys.subarray(blockMax / 2));
-      half.count = blockMax / 2;
-      block.count = blockMax / 2;
-      this.#blocks.splice(index + 1, 0, half);
+    if (this.append(key)) return;
+    const index = Math.max(0, this.#firsts.rankOf(key) - 1);
+    let block = this.#blocks[index] as KeyBlock;
+    let at = block.rankOf(key);
+    if (at === 0) this.#firsts.replace(index, key);
+    if (block.count === blockMax) {
+      const upper = block.split();
+      this.#addBlock(index + 1, upper);
       if (at > block.count) {
         at -= block.count;
-        block = half;
+        block = upper;
       }
     }
-    block.keys.copyWithin(at + 1, at, block.count);
-    block.keys[at] = key;
-    block.count += 1;
+    block.insert(at, key);
   }
 
   remove(key: Address): void {
     const { block: index, at } = this.seek(key);
-    const block = this.#blocks[index] as Block;
-    block.keys.copyWithin(at, at + 1, block.count);
-    block.count -= 1;
-    if (block.count === 0) this.#blocks.splice(index, 1);
-    else if (!this.#join(index)) this.#join(index - 1);
+    const block = this.#blocks[index] as KeyBlock;
+    block.remove(at);
+    if (block.count === 0) {
+      this.#removeBlock(index);
+      return;
+    }
+    if (at === 0) this.#firsts.replace(index, block.keyAt(0));
+    if (!this.#join(index)) this.#join(index - 1);
+  }
+
+  /** The end of a block is written as the beginning of the next one. */
+  #position(block: number, at: number): KeyPosition {
+    return at === this.#blocks[block]?.count ? { block: block + 1, at: 0 } : { block, at };
   }
 
   /** Makes one block of this one and the next, if they are small. */
@@ -132,10 +131,19 @@ export class KeyOrder {
     const next = this.#blocks[index + 1];
     if (block === undefined || next === undefined) return false;
     if (block.count + next.count >= blockMin) return false;
-    block.keys.set(next.keys.subarray(0, next.count), block.count);
-    block.count += next.count;
-    this.#blocks.splice(index + 1, 1);
+    for (let at = 0; at < next.count; at += 1) block.insert(block.count, next.keyAt(at));
+    this.#removeBlock(index + 1);
     return true;
+  }
+
+  #addBlock(index: number, block: KeyBlock): void {
+    this.#blocks.splice(index, 0, block);
+    this.#firsts.insert(index, block.keyAt(0));
+  }
+
+  #removeBlock(index: number): void {
+    this.#blocks.splice(index, 1);
+    this.#firsts.remove(index);
   }
 }
 
@@ -143,8 +151,42 @@ export function isBefore(a: KeyPosition, b: KeyPosition): boolean {
   return a.block < b.block || (a.block === b.block && a.at < b.at);
 }
 
-function emptyBlock(): Block {
-  return { keys: new Uint32Array(blockMax), count: 0 };
+/** The order of unsigned bytes. */
+export class ByteOrdering implements Ordering {
+  readonly #memory: MemoryView;
+
+  constructor(memory: MemoryView) {
+    this.#memory = memory;
+  }
+
+  compare(a: Address, b: Address): number {
+    return compareKeys(this.#memory.words, a, b);
+  }
+
+  sharedBytes(a: Address, b: Address, bytesMax: number): number {
+    const { words } = this.#memory;
+    const end = Math.min(bytesMax, Math.max(words[2 * a + 1] ?? 0, words[2 * b + 1] ?? 0));
+    for (let offset = 0; offset < end; offset += 4) {
+      const difference = wordOf(words, a, offset) ^ wordOf(words, b, offset);
+      if (difference === 0) continue;
+      const lowestBit = 31 - Math.clz32(difference & -difference);
+      return Math.min(bytesMax, offset + (lowestBit >>> 3));
+    }
+    return bytesMax;
+  }
+
+  headOf(key: Address, offset: number): number {
+    const { words } = this.#memory;
+    const bits = 8 * (offset & 3);
+    const word = wordOf(words, key, offset & ~3);
+    if (bits === 0) return bigEndian(word);
+    return bigEndian((word >>> bits) | (wordOf(words, key, (offset & ~3) + 4) << (32 - bits)));
+  }
+}
+
+/** Four bytes of a key, from an offset that is a multiple of 4. Zeros after its end. */
+function wordOf(words: Int32Array, key: Address, offset: number): number {
+  return offset < (words[2 * key + 1] ?? 0) ? (words[2 * key + 3 + (offset >>> 2)] ?? 0) : 0;
 }
 
 /** Negative if the key at `a` is less than that at `b`, by unsigned bytes. */

@@ -1,7 +1,7 @@
 /**
  * The hash table that finds keys, in the memory of the store, so that readers can use it, too.
  *
- * It has 64 parts, each for a range of the hashes. A part grows and shrinks by itself, so no write
+ * It has 256 parts, each for a range of the hashes. A part grows and shrinks by itself, so no write
  * has to move all keys at once. It uses open addressing with linear probing. A slot is a pair of
  * words: hash and address of the key. A removal leaves no mark; it moves later keys back (Knuth,
  * TAOCP 6.4, algorithm R).
@@ -25,14 +25,18 @@ export interface ByteSource {
   readonly view: DataView;
 }
 
-const partBits = 6;
+const partBits = 8;
 const parts = 2 ** partBits;
 const partShift = 32 - partBits;
 const wordsOfPart = 4;
 const slotBitsMin = 2;
 /** A part with so few slots does not shrink. */
-const slotBitsKept = 8;
+const slotBitsKept = 6;
 const slotBitsMax = 32 - partBits;
+/** A table with so few keys fits into the caches, so `addLater` adds them at once. */
+const laterMin = 4_096;
+/** Words for the waiting keys of one part. It is no power of two, which would crowd the caches. */
+const waitingWords = 528;
 
 /** The first word of the part for a hash, in the table at `root`. */
 export function partOf(root: Address, hash: number): number {
@@ -93,6 +97,10 @@ export class KeyTable {
   readonly root: Address;
   readonly #pages: Pages;
   readonly #slab: Slab;
+  /** A row for each part: where its last pair begins, a gap, and pairs of hash and address. */
+  #waiting: Int32Array | undefined;
+  /** Calls of `addLater` since `settle`. */
+  #laterCount = 0;
 
   constructor(pages: Pages, slab: Slab) {
     this.#pages = pages;
@@ -109,11 +117,37 @@ export class KeyTable {
   add(hash: number, key: Address): void {
     const part = partOf(this.root, hash);
     const { words } = this.#pages;
-    put(words, part, hash, key);
-    const count = (words[part + 3] ?? 0) + 1;
-    words[part + 3] = count;
-    const bits = words[part + 2] ?? 0;
-    if (count * 4 > (1 << bits) * 3 && bits < slotBitsMax) this.#resize(part, bits + 1);
+    // The address comes last: a reader that sees it also sees the hash.
+    Atomics.store(words, takeSlot(words, part, hash), key);
+    this.#countKey(part, hash);
+  }
+
+  /**
+   * As `add`, for a table that no reader uses yet. The key may not be found until `settle`. Keys
+   * wait for others of their part, because slots that lie close together are reached much sooner.
+   */
+  addLater(hash: number, key: Address): void {
+    this.#laterCount += 1;
+    if (this.#laterCount <= laterMin) {
+      this.add(hash, key);
+      return;
+    }
+    this.#waiting ??= new Int32Array(parts * waitingWords);
+    const waiting = this.#waiting;
+    const row = (hash >>> partShift) * waitingWords;
+    const end = (waiting[row] ?? 0) + 2;
+    waiting[row] = end;
+    waiting[row + end] = hash;
+    waiting[row + end + 1] = key;
+    if (end + 2 === waitingWords) this.#addRow(waiting, row);
+  }
+
+  settle(): void {
+    const waiting = this.#waiting;
+    this.#waiting = undefined;
+    this.#laterCount = 0;
+    if (waiting === undefined) return;
+    for (let row = 0; row < waiting.length; row += waitingWords) this.#addRow(waiting, row);
   }
 
   remove(hash: number, key: Address): void {
@@ -139,6 +173,31 @@ export class KeyTable {
     if (bits > slotBitsKept && count * 16 < mask) this.#resize(part, bits - 2);
   }
 
+  #addRow(waiting: Int32Array, row: number): void {
+    const pages = this.#pages;
+    const last = row + (waiting[row] ?? 0);
+    for (let at = row + 2; at <= last; at += 2) {
+      const hash = waiting[at] ?? 0;
+      const part = partOf(this.root, hash);
+      pages.words[takeSlot(pages.words, part, hash)] = waiting[at + 1] ?? 0;
+      this.#countKey(part, hash);
+    }
+    waiting[row] = 0;
+  }
+
+  /**
+   * All parts fill at the same pace. So each has its own limit, from 9/16 to 13/16 of its slots, or
+   * they would all grow in the same turn.
+   */
+  #countKey(part: number, hash: number): void {
+    const { words } = this.#pages;
+    const count = (words[part + 3] ?? 0) + 1;
+    words[part + 3] = count;
+    const bits = words[part + 2] ?? 0;
+    const loadMax = 9 / 16 + (hash >>> partShift) / (4 * parts);
+    if (count > (1 << bits) * loadMax && bits < slotBitsMax) this.#resize(part, bits + 1);
+  }
+
   #resize(part: number, bits: number): void {
     const target = this.#emptySlots(bits);
     const { words } = this.#pages;
@@ -150,7 +209,7 @@ export class KeyTable {
     words[part + 2] = bits;
     for (let slot = 2 * old; slot < end; slot += 2) {
       const key = words[slot + 1] ?? 0;
-      if (key !== 0) put(words, part, words[slot] ?? 0, key);
+      if (key !== 0) words[takeSlot(words, part, words[slot] ?? 0)] = key;
     }
     Atomics.add(words, part, 1);
     publishResize(this.#pages, undefined);
@@ -164,15 +223,15 @@ export class KeyTable {
   }
 }
 
-/** Writes the address last: a reader that sees it also sees the hash. */
-function put(words: Int32Array, part: number, hash: number, key: Address): void {
+/** Writes a hash into a free slot. Returns the word for the address of its key. */
+function takeSlot(words: Int32Array, part: number, hash: number): number {
   const slots = 2 * (words[part + 1] ?? 0);
   const bits = words[part + 2] ?? 0;
   const mask = (1 << bits) - 1;
   let at = homeOf(hash, bits);
   while (words[slots + 2 * at + 1] !== 0) at = (at + 1) & mask;
   words[slots + 2 * at] = hash;
-  Atomics.store(words, slots + 2 * at + 1, key);
+  return slots + 2 * at + 1;
 }
 
 /** The first bits of a hash select the part, and the next ones the slot. */

@@ -9,6 +9,7 @@
  *     order of keys ──^         ^
  *     history ──────────────────┘
  */
+import { copyBytes } from '../../protocol/bytes.js';
 import { type BatchReader, commandFlag } from '../../protocol/command.js';
 import { deadlineBytes, type EntryReader, firstDeadlineId } from '../../protocol/entry.js';
 import { LeasedKeys } from '../leases/leased-keys.js';
@@ -21,8 +22,9 @@ import {
   publishVersions,
 } from '../memory/published.js';
 import { Slab } from '../memory/slab.js';
+import { copyIn, unitCopyBytesMax } from '../memory/unit-copy.js';
 import { type ChangeNumber, History } from './history.js';
-import { compareKeys, isBefore, KeyOrder, type KeyPosition } from './key-order.js';
+import { ByteOrdering, isBefore, KeyOrder, type KeyPosition } from './key-order.js';
 import {
   type ByteSource,
   findKey,
@@ -38,6 +40,7 @@ import {
   deadlineAt,
   deleted,
   leaseOf,
+  valueAt,
   valueBytesOf,
   valueStartOf,
   versionHeadBytes,
@@ -79,7 +82,7 @@ export class Records extends KeyView<Pages> {
     this.history = new History(firstRevision);
     this.#slab = new Slab(memory);
     this.#table = new KeyTable(memory, this.#slab);
-    this.#order = new KeyOrder((a, b) => compareKeys(memory.words, a, b));
+    this.#order = new KeyOrder(new ByteOrdering(memory));
     this.leased = new LeasedKeys(memory);
     this.#onLeft = onLeft;
   }
@@ -108,6 +111,7 @@ export class Records extends KeyView<Pages> {
 
   /** Lets readers look at these records, instead of others. */
   publishAll(): void {
+    this.#table.settle();
     this.prepublish(this.unpublished);
     publishTable(this.memory, this.#table.root);
     publishOldest(this.memory, this.history.oldest);
@@ -173,10 +177,10 @@ export class Records extends KeyView<Pages> {
     this.#link(key, version, deleted, this.revision, 0);
   }
 
-  /** Adds the version at a reader of a snapshot. */
+  /** Adds the version at a reader of a snapshot. `find` may miss its key until `publishAll`. */
   restore(entry: EntryReader): void {
     const { keyStart, keyEnd, valueStart, valueBytes } = entry;
-    const key = this.find(entry, keyStart, keyEnd) || this.#addKey(entry, keyStart, keyEnd);
+    const key = this.#restoreKey(entry, keyStart, keyEnd);
     this.revision = Math.max(this.revision, entry.revision);
     const version = this.#slab.allocate(versionBytes(Math.max(0, valueBytes), entry.leaseId));
     this.memory.floats[version + 2] = entry.createRevision;
@@ -243,6 +247,24 @@ export class Records extends KeyView<Pages> {
   /** Takes the first key; 0 if there is none. */
   next({ start, end }: KeyCursor): Address {
     return isBefore(start, end) ? this.#order.next(start) : 0;
+  }
+
+  /** Fills `keys` with the first keys, and gets their newest versions into the caches. */
+  take(range: KeyCursor, keys: Uint32Array): number {
+    const { words } = this.memory;
+    let count = 0;
+    for (; count < keys.length && isBefore(range.start, range.end); count += 1) {
+      keys[count] = this.#order.next(range.start);
+    }
+    let sum = 0;
+    for (let at = 0; at < count; at += 1) sum ^= words[2 * (keys[at] ?? 0)] ?? 0;
+    for (let at = 0; at < count; at += 1) {
+      const word = 2 * (words[2 * (keys[at] ?? 0)] ?? 0);
+      // A line of the cache has 16 words.
+      sum ^= (words[word] ?? 0) ^ (words[word + 16] ?? 0) ^ (words[word + 32] ?? 0);
+    }
+    this.memory.prefetched = sum;
+    return count;
   }
 
   /** Takes the last key; 0 if there is none. */
@@ -317,17 +339,30 @@ export class Records extends KeyView<Pages> {
   }
 
   #seek(bytes: Buffer, start: number, end: number): KeyPosition {
-    const probe = this.#writeKey(bytes, start, end);
+    const probe = this.#allocateKey(end - start);
+    copyBytes({ bytes, start, end }, this.memory.bytes, this.keyStart(probe));
     const position = this.#order.seek(probe);
     this.#slab.free(probe);
     return position;
   }
 
   #addKey(source: ByteSource, start: number, end: number): Address {
-    const key = this.#writeKey(source.bytes, start, end);
+    const key = this.#writeKey(source, start, end);
     this.#table.add(hashOf(source, start, end), key);
     this.#order.add(key);
     return key;
+  }
+
+  /** A snapshot begins with its keys in their order. A key after all others needs no search. */
+  #restoreKey(source: ByteSource, start: number, end: number): Address {
+    const key = this.#writeKey(source, start, end);
+    if (this.#order.append(key)) {
+      this.#table.addLater(hashOf(source, start, end), key);
+      return key;
+    }
+    this.#slab.free(key);
+    this.#table.settle();
+    return this.find(source, start, end) || this.#addKey(source, start, end);
   }
 
   #removeKey(key: Address, version: Address): void {
@@ -341,18 +376,27 @@ export class Records extends KeyView<Pages> {
   }
 
   /** Copies a key into this memory, without a version. */
-  #writeKey(source: Buffer, start: number, end: number): Address {
-    const length = end - start;
+  #writeKey({ bytes, view }: ByteSource, start: number, end: number): Address {
+    const key = this.#allocateKey(end - start);
+    const { words } = this.memory;
+    let word = 2 * key + 3;
+    let at = start;
+    for (; at + 4 <= end; at += 4) words[word++] = view.getInt32(at, true);
+    let tail = 0;
+    for (let last = end - 1; last >= at; last -= 1) tail = (tail << 8) | (bytes[last] ?? 0);
+    if (at < end) words[word] = tail;
+    return key;
+  }
+
+  /** A key of so many bytes, without its text. */
+  #allocateKey(length: number): Address {
     const key = this.#slab.allocate(keyHeadBytes + length);
-    const { words, floats, bytes } = this.memory;
+    const { words, floats } = this.memory;
     // Zeros after the key make it comparable by words.
     if (length > 0) floats[key + ((keyHeadBytes + length - 1) >> 3)] = 0;
     words[2 * key] = 0;
     words[2 * key + 1] = length;
     words[2 * key + 2] = 0;
-    const to = 8 * key + keyHeadBytes;
-    if (length > 32) source.copy(bytes, to, start, end);
-    else for (let at = 0; at < length; at += 1) bytes[to + at] = source[start + at] ?? 0;
     return key;
   }
 }
@@ -361,29 +405,10 @@ function versionBytes(valueBytes: number, leaseId: number): number {
   return versionHeadBytes + valueBytes + (leaseId >= firstDeadlineId ? deadlineBytes : 0);
 }
 
-/** A longer copy is faster by a call into the runtime than word by word. */
-const wordCopyMax = 384;
-
 /** Copies a value into its version. */
 function copy(source: ByteSource, start: number, end: number, to: MemoryView, at: Address): void {
   const { bytes, view } = source;
-  let target = valueStartOf(at);
-  if (end - start > wordCopyMax) {
-    bytes.copy(to.bytes, target, start, end);
-    return;
-  }
-  const { words } = to;
-  const whole = start + ((end - start) & ~3);
-  let word = target >>> 2;
-  let from = start;
-  // Four at a time, which is quicker than a plain loop.
-  for (; from + 16 <= whole; from += 16) {
-    words[word] = view.getInt32(from, true);
-    words[word + 1] = view.getInt32(from + 4, true);
-    words[word + 2] = view.getInt32(from + 8, true);
-    words[word + 3] = view.getInt32(from + 12, true);
-    word += 4;
-  }
-  for (; from < whole; from += 4) words[word++] = view.getInt32(from, true);
-  for (target = word * 4; from < end; from += 1) to.bytes[target++] = bytes[from] ?? 0;
+  const hasWholeUnits = end + 8 <= bytes.length;
+  if (hasWholeUnits && end - start <= unitCopyBytesMax) copyIn(view, start, end, to, valueAt(at));
+  else bytes.copy(to.bytes, valueStartOf(at), start, end);
 }

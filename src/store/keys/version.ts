@@ -46,6 +46,10 @@ export function deadlineAt(version: Address, valueBytes: number): Address {
   return version + ((versionHeadBytes + valueBytes + 7) >> 3);
 }
 
+export function valueAt(version: Address): Address {
+  return version + (versionHeadBytes >> 3);
+}
+
 /** The offset of the value in the bytes of the memory. */
 export function valueStartOf(version: Address): number {
   return version * 8 + versionHeadBytes;

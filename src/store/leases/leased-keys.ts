@@ -2,7 +2,7 @@
  * The keys that end with a lease or at a deadline, sorted by their lease and then by their bytes.
  *
  * A deadline counts as a lease whose id says when it ends (`protocol/entry.ts`). So the keys that
- * are due come first among those with a deadline. A key takes 4 to 16 bytes here.
+ * are due come first among those with a deadline. A key takes 8 to 32 bytes here.
  */
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { compareKeys, KeyOrder } from '../keys/key-order.js';
@@ -17,9 +17,12 @@ export class LeasedKeys {
 
   constructor(memory: MemoryView) {
     this.#memory = memory;
-    this.#order = new KeyOrder(
-      (a, b) => this.#leaseOf(a) - this.#leaseOf(b) || compareKeys(memory.words, a, b),
-    );
+    this.#order = new KeyOrder({
+      compare: (a, b) => this.#leaseOf(a) - this.#leaseOf(b) || compareKeys(memory.words, a, b),
+      // The bytes of a key say nothing of its place here.
+      sharedBytes: () => 0,
+      headOf: () => 0,
+    });
   }
 
   /** When the next key is due; Infinity if none has a deadline. */

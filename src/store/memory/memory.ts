@@ -31,6 +31,11 @@ export class MemoryView {
   words!: Int32Array;
   /** The number at an address `a` is `floats[a]`. */
   floats!: Float64Array;
+  /**
+   * A loop that reads memory only to get it into the caches leaves its sum here. The compiler would
+   * drop reads that nobody uses.
+   */
+  prefetched = 0;
 
   constructor(shared: SharedArrayBuffer) {
     this.shared = shared;

@@ -7,6 +7,7 @@ import { type BatchReader, commandFlag } from '../../protocol/command.js';
 import { entryBytes, isLeftOut, wasDeleted, writeEntry } from '../../protocol/entry.js';
 import { outcome } from '../../protocol/outcome.js';
 import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
+import { copyEntry } from '../keys/entry-copy.js';
 import type { KeyView } from '../keys/key-view.js';
 import type { Records } from '../keys/records.js';
 import {
@@ -50,6 +51,7 @@ export function addEntry(
   hasValue = true,
 ): void {
   const { memory } = records;
+  if (hasValue && version !== 0 && copyEntry(buffer, memory, key, version)) return;
   const keyStart = records.keyStart(key);
   const keyEnd = keyStart + records.keyBytes(key);
   const head = {

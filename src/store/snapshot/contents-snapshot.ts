@@ -36,7 +36,17 @@ const changesBytesMin = 2 ** 20;
 const changesShare = 1 / 4;
 
 /** Keys that one piece looks at. Many of them may have been deleted. */
-const looksMax = 20_000;
+const looksMax = 4_096;
+/** Keys that are fetched from memory together. */
+const takenKeys = 64;
+
+/** How far a snapshot has come with the keys. */
+interface KeyWalk {
+  readonly keys: Uint32Array;
+  /** The least key that was not looked at. */
+  next: Buffer;
+  entries: number;
+}
 
 /** The first value of the contents. */
 interface Numbers {
@@ -104,25 +114,12 @@ export function contentsSnapshotOf(
 
 /** The entries after the revision `from`, and then the changes up to `to`. */
 function* entriesOf(records: Records, from: number, to: number): Generator<Uint8Array, undefined> {
-  const piece = new PieceBuffer(Math.min(pieceBytes, 2 ** 12 + 2 * records.byteLength));
+  // A piece ends with the entry that fills it, so it is a little longer.
+  const piece = new PieceBuffer(2 ** 12 + Math.min(pieceBytes, 2 * records.byteLength));
   const { history } = records;
-  let count = 0;
-  let looks = 0;
-  let range = records.from(Buffer.alloc(0));
-  for (let key = records.next(range); key !== 0; key = records.next(range)) {
-    const version = records.at(key, from);
-    if (version !== 0) {
-      addEntry(piece, records, key, version);
-      count += 1;
-    }
-    looks += 1;
-    if (piece.at < pieceBytes && looks < looksMax) continue;
-    looks = 0;
-    const after = Buffer.concat([records.textOf(key), Buffer.alloc(1)]);
-    yield piece.take();
-    // Keys may have come and gone meanwhile.
-    range = records.from(after);
-  }
+  const walk: KeyWalk = { keys: new Uint32Array(takenKeys), next: Buffer.alloc(0), entries: 0 };
+  while (addKeys(piece, records, from, walk)) yield piece.take();
+  let count = walk.entries;
   for (let change = history.after(from); change < history.end; change += 1) {
     if (history.revisionOf(change) > to) break;
     addEntry(piece, records, history.keyOf(change), history.versionOf(change));
@@ -132,6 +129,29 @@ function* entriesOf(records: Records, from: number, to: number): Generator<Uint8
   addEnd(piece, { revision: to, entries: count });
   yield piece.take();
   return undefined;
+}
+
+/** Fills a piece with the next keys as they were after a revision. False if they are the last. */
+function addKeys(piece: PieceBuffer, records: Records, revision: number, walk: KeyWalk): boolean {
+  const { keys } = walk;
+  // Keys may have come and gone since the last piece.
+  const range = records.from(walk.next);
+  let looks = 0;
+  for (let count = records.take(range, keys); count > 0; count = records.take(range, keys)) {
+    for (let at = 0; at < count; at += 1) {
+      const key = keys[at] ?? 0;
+      const version = records.at(key, revision);
+      if (version !== 0) {
+        addEntry(piece, records, key, version);
+        walk.entries += 1;
+      }
+      looks += 1;
+      if (piece.at < pieceBytes && looks < looksMax) continue;
+      walk.next = Buffer.concat([records.textOf(key), Buffer.alloc(1)]);
+      return true;
+    }
+  }
+  return false;
 }
 
 /** Writes the last entry, which says how many came before it. */

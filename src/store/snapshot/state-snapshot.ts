@@ -83,11 +83,7 @@ export function snapshotReaderOf(
     contents.read(cursor);
   };
   return {
-    write: (bytes) => {
-      cursor.add(bytes);
-      read();
-      cursor.settle();
-    },
+    write: (bytes) => cursor.feed(bytes, read),
     finish: () => {
       if (header === undefined || sessionsLeft + shardsLeft > 0 || cursor.left > 0) {
         throw corruptSnapshot(`it ends ${cursor.left} bytes into a part`);

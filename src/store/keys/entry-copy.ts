@@ -1,0 +1,43 @@
+/**
+ * The quick way from a version to an entry (`protocol/entry.ts`). Their heads differ only in the
+ * first word, so the fields are copied as they are.
+ */
+import { entryBytes } from '../../protocol/entry.js';
+import type { PieceBuffer } from '../../protocol/snapshot-format.js';
+import type { Address, MemoryView } from '../memory/memory.js';
+import { copyOut, unitCopyBytesMax } from '../memory/unit-copy.js';
+import { valueAt, valueBytesOf, versionHeadBytes } from './version.js';
+
+/** Adds an entry to a buffer. False for a deletion, a long value, or a key with a deadline. */
+export function copyEntry(
+  buffer: PieceBuffer,
+  memory: MemoryView,
+  key: Address,
+  version: Address,
+): boolean {
+  const { words, floats } = memory;
+  const valueBytes = valueBytesOf(memory, version);
+  const createRevision = floats[version + 2] as number;
+  if (valueBytes < 0 || valueBytes > unitCopyBytesMax || createRevision < 0) return false;
+  const keyBytes = words[2 * key + 1] ?? 0;
+  // The zeros after the value may reach beyond the entry.
+  buffer.reserve(entryBytes(keyBytes, valueBytes) + 8);
+  const { view, at } = buffer;
+  view.setInt32(at, keyBytes, true);
+  view.setInt32(at + 4, valueBytes, true);
+  view.setFloat64(at + 8, floats[version + 1] as number, true);
+  view.setFloat64(at + 16, createRevision, true);
+  view.setInt32(at + 24, words[2 * version + 6] ?? 0, true);
+  view.setInt32(at + 28, words[2 * version + 7] ?? 0, true);
+  const keyEnd = at + versionHeadBytes + keyBytes;
+  for (let to = at + versionHeadBytes, word = 2 * key + 3; to < keyEnd; to += 4, word += 1) {
+    view.setInt32(to, words[word] ?? 0, true);
+  }
+  // The padding is part of a snapshot, and equal states give equal snapshots.
+  view.setFloat64(keyEnd, 0, true);
+  const valueStart = at + entryBytes(keyBytes, 0);
+  copyOut(memory, valueAt(version), view, valueStart, valueStart + valueBytes);
+  view.setFloat64(valueStart + valueBytes, 0, true);
+  buffer.at = at + entryBytes(keyBytes, valueBytes);
+  return true;
+}
