@@ -14,31 +14,45 @@ export interface CallDeadlineOptions {
 export class CallDeadline implements Disposable {
   /** Rejects with the reason, and never resolves. */
   readonly reached: Promise<never>;
-  readonly #controller = new AbortController();
-  readonly #listeners: readonly Disposable[];
+  readonly #listeners: Disposable[] = [];
   readonly #timer: Timer | undefined;
+  /** Made when somebody asks for it: it costs more than all the rest. */
+  #controller: AbortController | undefined;
+  #end: { readonly reason: unknown } | undefined;
+  #reject!: (reason: unknown) => void;
 
   constructor({ clock, signals, timeoutMs, late }: CallDeadlineOptions) {
-    const { signal } = this.#controller;
     this.reached = new Promise((_, reject) => {
-      signal.addEventListener('abort', () => reject(signal.reason), { once: true });
+      this.#reject = reject;
     });
-    // It may come while nobody waits for it.
-    this.reached.catch(() => undefined);
-    this.#listeners = signals.flatMap((given) => {
-      return given ? onAbort(given, () => this.#controller.abort(given.reason)) : [];
-    });
-    const end = (): void => this.#controller.abort(late());
-    if (timeoutMs !== undefined) this.#timer = clock.setTimer(timeoutMs, end);
+    for (const given of signals) {
+      if (given) this.#listeners.push(onAbort(given, () => this.#reach(given.reason)));
+    }
+    if (timeoutMs !== undefined) this.#timer = clock.setTimer(timeoutMs, () => this.#reach(late()));
   }
 
   get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#end) this.#controller.abort(this.#end.reason);
     return this.#controller.signal;
+  }
+
+  throwIfReached(): void {
+    if (this.#end) throw this.#end.reason;
   }
 
   [Symbol.dispose](): void {
     this.#timer?.[Symbol.dispose]();
     for (const listener of this.#listeners) listener[Symbol.dispose]();
+  }
+
+  #reach(reason: unknown): void {
+    if (this.#end) return;
+    this.#end = { reason };
+    // It may come while nobody waits for it.
+    this.reached.catch(() => undefined);
+    this.#reject(reason);
+    this.#controller?.abort(reason);
   }
 }
 
@@ -57,9 +71,10 @@ function callAll({ target }: Event): void {
 export function onAbort(signal: AbortSignal, callback: () => void): Disposable {
   if (signal.aborted) callback();
   const callbacks = waiting.get(signal) ?? new Set();
-  waiting.set(signal, callbacks);
-  // A second call for the same function adds no second listener.
-  signal.addEventListener('abort', callAll);
+  if (callbacks.size === 0) {
+    waiting.set(signal, callbacks);
+    signal.addEventListener('abort', callAll);
+  }
   callbacks.add(callback);
   return {
     [Symbol.dispose]: () => {

@@ -104,6 +104,10 @@ export class KeyLocker {
     return newest(this.latest(key), this.#heard.get(key));
   }
 
+  holds(key: string): boolean {
+    return this.#locks.byKey.get(key)?.holder === this;
+  }
+
   /** What others have told of the key since then. */
   latest(key: string): Observation | undefined {
     return this.#locks.byKey.get(key)?.observation;

@@ -7,20 +7,23 @@
  */
 export class Nesting {
   readonly #names = new Set<string>();
+  /** Functions whose code has ended. A function with a new name is slow to make. */
+  readonly #spare: Runner[] = [];
 
   /**
    * Runs the code until its promise settles, or `end` rejects. Meanwhile `isInside` finds the calls
    * that come from it.
    */
   async run<T>(code: () => Promise<T> | T, end: Promise<never>): Promise<T> {
-    count += 1;
-    const name = `balsa code ${count}`;
-    const named = { [name]: async () => await code() }[name] as () => Promise<T>;
-    this.#names.add(name);
+    const runner = this.#spare.pop() ?? namedRunner();
+    this.#names.add(runner.name);
     try {
-      return await Promise.race([named(), end]);
+      const result = await Promise.race([runner.run(code), end]);
+      // Not after an error: if `end` came first, the code still runs under this name.
+      if (this.#spare.length < sparesMax) this.#spare.push(runner);
+      return result;
     } finally {
-      this.#names.delete(name);
+      this.#names.delete(runner.name);
     }
   }
 
@@ -30,7 +33,21 @@ export class Nesting {
   }
 }
 
+interface Runner {
+  readonly name: string;
+  readonly run: <T>(code: () => Promise<T> | T) => Promise<T>;
+}
+
+const sparesMax = 1_024;
+
 let count = 0;
+
+function namedRunner(): Runner {
+  count += 1;
+  const name = `balsa code ${count}`;
+  const named: Record<string, Runner['run']> = { [name]: async (code) => await code() };
+  return { name, run: named[name] as Runner['run'] };
+}
 
 const framesMax = 200;
 

@@ -86,15 +86,19 @@ class Runs<T> {
   async untilCommitted(): Promise<T> {
     let known = nothing;
     for (;;) {
-      this.#deadline.signal.throwIfAborted();
+      this.#deadline.throwIfReached();
       const run = new TransactionRun(this.#engine, this.#call, this.#locker, known);
       this.#run = run;
       this.#progress.runs += 1;
-      const [result] = await Promise.allSettled([
-        this.#engine.nesting.run(() => this.#code(run), this.#deadline.reached),
-      ]);
+      let result: PromiseSettledResult<T>;
+      try {
+        const value = await this.#engine.nesting.run(() => this.#code(run), this.#deadline.reached);
+        result = { status: 'fulfilled', value };
+      } catch (reason) {
+        result = { status: 'rejected', reason };
+      }
       run.end();
-      this.#deadline.signal.throwIfAborted();
+      this.#deadline.throwIfReached();
       // An error may come from old values. So what was read is checked, but nothing is written.
       if (result.status === 'rejected') run.writes.clear();
       const next = await Promise.race([this.#finish(run), this.#deadline.reached]);
@@ -129,12 +133,16 @@ class Runs<T> {
       this.#locker.tell(key, observation);
       if (!writes.has(key)) this.#locker.share(key);
     }
-    for (const key of [...writes.keys()].sort()) await this.#locker.take(key);
+    const lacking: string[] = [];
+    for (const key of writes.keys()) if (!this.#locker.holds(key)) lacking.push(key);
+    for (const key of lacking.sort()) await this.#locker.take(key);
     // The caller may have heard meanwhile that nothing is done.
-    this.#deadline.signal.throwIfAborted();
-    const newer = [...reads].flatMap(
-      ([key, observation]) => this.#newerThan(key, observation) ?? [],
-    );
+    this.#deadline.throwIfReached();
+    const newer: Observation[] = [];
+    for (const [key, observation] of reads) {
+      const latest = this.#newerThan(key, observation);
+      if (latest) newer.push(latest);
+    }
     if (newer.length > 0) return { ...nothing, from: latestOf(newer) };
     if (writes.size === 0 && run.isProven) return undefined;
     if (reads.size > this.#engine.operationsMax && writes.size === 0) {
@@ -152,23 +160,25 @@ class Runs<T> {
   async #commit({ reads, writes }: TransactionRun): Promise<Known | undefined> {
     const { codec, commit, operationsMax } = this.#engine;
     // The caller has been told that nothing was written.
-    this.#deadline.signal.throwIfAborted();
+    this.#deadline.throwIfReached();
     checkCount('reads', reads.size, operationsMax);
     checkCount('writes', writes.size, operationsMax);
-    const checks = [...reads].map(([name, { revision }]): StoreOperation => {
-      return { kind: 'check', key: keyBytes(name, this.#engine), revision };
-    });
-    const request = commit([...checks, ...writes.values()], this.#call);
+    const operations: StoreOperation[] = [];
+    for (const [name, { revision }] of reads) {
+      operations.push({ kind: 'check', key: keyBytes(name, this.#engine), revision });
+    }
+    for (const write of writes.values()) operations.push(write);
+    const request = commit(operations, this.#call);
     if (writes.size > 0) this.#write = request;
     this.#progress.isCommitting = true;
-    const {
-      succeeded,
-      revision,
-      entries = [],
-    } = await request.catch((error: unknown) => {
+    let result: CommitResult;
+    try {
+      result = await request;
+    } catch (error) {
       this.#writeError = error;
       throw error;
-    });
+    }
+    const { succeeded, revision, entries = [] } = result;
     this.#progress.isCommitting = false;
     if (succeeded) {
       for (const [key, write] of writes) {
