@@ -2,6 +2,7 @@
 
 import {
   abortSignal,
+  checkOption,
   flag,
   group,
   type Option,
@@ -14,7 +15,7 @@ import {
 import { type Consistency, consistencyCode } from '../protocol/frames.js';
 import { isWellFormed } from '../protocol/text.js';
 import type { NodeId } from '../raft/index.js';
-import type { LeaseId, WriteName } from './store.js';
+import type { LeaseId, ReadOptions, WriteName } from './store.js';
 
 /** `CallOptions`, checked. */
 export interface CheckedCall {
@@ -178,11 +179,11 @@ export function methodOptions({ requestTimeoutMs, hasSessions }: MethodSettings)
     ttlMs: whole({ ...timeLimit, default: 10_000 }),
   };
   return {
-    call: group(call, {}),
+    call: withDefaults(call),
     write: group(write, {}),
-    read: group(read, {}),
-    range: group(range, {}),
-    expiry: group(expiry, {}),
+    read: quickRead(withDefaults(read), requestTimeoutMs),
+    range: withDefaults(range),
+    expiry: withDefaults(expiry),
     set: group(set, {}),
     delete: group<CheckedDelete>({ ...write, ifRevision: revision }, {}),
     increment: group<CheckedIncrement>({ ...write, ...ttl }, {}),
@@ -191,6 +192,41 @@ export function methodOptions({ requestTimeoutMs, hasSessions }: MethodSettings)
     breakLock: group<CheckedBreak>({ ...call, token: optional(whole({ min: 1 })) }, {}),
     watch: group<CheckedWatch>({ since: revision, node, signal: optional(abortSignal) }, {}),
   };
+}
+
+/** Options that need not be given. Calls without any share one result. */
+function withDefaults<T>(table: OptionTable<T>): Option<T> {
+  const option = group(table);
+  return { ...option, default: checkOption(option, '', {}) };
+}
+
+/**
+ * The same option. The general check takes longer than a read of shared memory, so this accepts
+ * the usual cases itself. It leaves every other one, and so every refusal, to `general`.
+ */
+function quickRead(general: Option<CheckedRead>, standardMs: number): Option<CheckedRead> {
+  const accept = (given: unknown, name: string): CheckedRead | undefined =>
+    usualRead(given, standardMs) ?? general.accept(given, name);
+  return { ...general, accept };
+}
+
+function usualRead(given: unknown, standardMs: number): CheckedRead | undefined {
+  if (typeof given !== 'object' || given === null || Array.isArray(given)) return undefined;
+  for (const key in given) {
+    const isKnown = key === 'timeoutMs' || key === 'signal' || key === 'consistency';
+    if (!isKnown && key !== 'revision') return undefined;
+  }
+  const options: ReadOptions = given;
+  const { timeoutMs = standardMs, signal, node, consistency = 'linearizable', revision } = options;
+  const isUsual =
+    Number.isInteger(timeoutMs) &&
+    timeoutMs >= timeLimit.min &&
+    timeoutMs <= timeLimit.max &&
+    (signal === undefined || signal instanceof AbortSignal) &&
+    node === undefined &&
+    (consistency === 'linearizable' || consistency === 'lease' || consistency === 'stale') &&
+    (revision === undefined || (Number.isSafeInteger(revision) && revision >= 1));
+  return isUsual ? { timeoutMs, signal, node, consistency, revision: revision ?? 0 } : undefined;
 }
 
 function nothingBeside<T>(name: string, standard: T): Option<T> {

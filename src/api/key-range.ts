@@ -13,7 +13,7 @@
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../errors.js';
 import { invalidOption, invalidValue } from '../options.js';
-import { isWellFormed } from '../protocol/text.js';
+import { isWellFormed, readUtf8 } from '../protocol/text.js';
 import type { KeySpan } from './operation.js';
 import type { Key, KeyRange } from './store.js';
 
@@ -44,6 +44,12 @@ export const anyKey: KeyOptions = { keyBytesMax: Number.MAX_SAFE_INTEGER, hasEmp
 export function keyText(bytes: Uint8Array): string {
   const text = utf8(bytes);
   return text.includes('\ufffd') ? textOfForeign(bytes) : text;
+}
+
+/** The same for a key within other bytes. It needs no view of its own. */
+export function keyTextAt(bytes: Buffer, start: number, end: number): string {
+  const text = readUtf8(bytes, start, end);
+  return text.includes('\ufffd') ? textOfForeign(bytes.subarray(start, end)) : text;
 }
 
 /** The span of one key. */
@@ -153,8 +159,8 @@ function after(key: Uint8Array): Uint8Array {
 function afterPrefix(prefix: Uint8Array): Uint8Array | undefined {
   const length = prefix.findLastIndex((byte) => byte !== 0xff) + 1;
   if (length === 0) return undefined;
-  // Not `slice`: that of a Buffer is no copy.
-  const end = Uint8Array.from(prefix.subarray(0, length));
+  const end = new Uint8Array(length);
+  for (let at = 0; at < length; at += 1) end[at] = prefix[at] ?? 0;
   end[length - 1] = (end[length - 1] ?? 0) + 1;
   return end;
 }

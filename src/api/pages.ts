@@ -23,14 +23,8 @@ export interface Holder {
 }
 
 /** Asks for the entry of one key; revision 0 stands for the present. */
-export function oneEntry(key: KeySpan, revision: number): PageQuery {
-  return { ...key, limit: 1, isReverse: false, revision, what: 'entries' };
-}
-
-/** Whether a query is like those of `oneEntry`. */
-export function isOneEntry({ start, end, limit, what }: PageQuery): boolean {
-  if (limit !== 1 || what !== 'entries' || end?.length !== start.length + 1) return false;
-  return end.at(-1) === 0 && Buffer.compare(start, end.subarray(0, -1)) === 0;
+export function oneEntry({ start, end }: KeySpan, revision: number): PageQuery {
+  return { start, end, limit: 1, isReverse: false, revision, what: 'entries' };
 }
 
 /** Entries of one page. An engine may return fewer. */
@@ -50,7 +44,8 @@ export async function* pagesOf(
   using hold = holder?.hold(revision);
   for (;;) {
     const limit = Math.min(left, pageMax);
-    const page = await readPage({ ...rest, limit, isReverse, revision, what }, call);
+    const query = { start: rest.start, end: rest.end, limit, isReverse, revision, what };
+    const page = await readPage(query, call);
     left -= page.entries.length;
     const last = page.entries.at(-1);
     const isLast = !page.hasMore || last === undefined || left <= 0;

@@ -11,6 +11,7 @@
 import type { Clock } from '../clock.js';
 import { anyList, checkOption } from '../options.js';
 import { AtomicWrite, lastValues } from './atomic.js';
+import { onAbort } from './call-deadline.js';
 import {
   type CheckedCall,
   type MethodOptions,
@@ -20,7 +21,7 @@ import {
   type WriteCall,
 } from './call-options.js';
 import type { Codec } from './codec.js';
-import { KeyLocks } from './key-locks.js';
+import { KeyLocks, type Observation } from './key-locks.js';
 import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
 import { Nesting } from './nesting.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from './operation.js';
@@ -76,9 +77,12 @@ export abstract class StoreMethods implements api.Store {
       ...this.common,
       closing: this.closing.signal,
       readPage: (query, call) => this.readPage(query, call),
+      observe: (key, revision, call) => this.observe(key, revision, call),
       hold: (revision) => this.hold(revision),
       commit: (operations, call) => this.commit(operations, call),
     };
+    // Each transaction waits for this signal. So its listener stays, and is not added for each.
+    onAbort(this.closing.signal, () => undefined);
   }
 
   abstract get<T = Value>(key: Key, options?: api.ReadOptions): Promise<T | undefined>;
@@ -120,6 +124,11 @@ export abstract class StoreMethods implements api.Store {
     return undefined;
   }
 
+  /** Reads a key for a transaction without waiting, if the engine can. */
+  protected observe(_key: Key, _revision: number, _call: CheckedCall): Observation | undefined {
+    return undefined;
+  }
+
   async entry<T = Value>(
     key: Key,
     options?: api.ReadOptions,
@@ -158,7 +167,7 @@ export abstract class StoreMethods implements api.Store {
     options?: api.RangeOptions,
   ): AsyncIterableIterator<api.StoreEntry<T>> {
     for await (const { entries } of this.#pages(range, options, 'entries')) {
-      yield* entries as readonly api.StoreEntry<T>[];
+      for (const entry of entries) yield entry as api.StoreEntry<T>;
     }
   }
 
@@ -170,8 +179,9 @@ export abstract class StoreMethods implements api.Store {
 
   async count(range?: api.ReadRange, options?: api.RangeOptions): Promise<number> {
     const { span, call } = this.#rangeRead(range, options);
+    const { start, end } = span;
     const { revision } = call;
-    const query = { ...span, limit: 1, isReverse: false, revision, what: 'count' } as const;
+    const query = { start, end, limit: 1, isReverse: false, revision, what: 'count' } as const;
     return Math.min(call.limit, (await this.readPage(query, call)).count);
   }
 
@@ -210,17 +220,19 @@ export abstract class StoreMethods implements api.Store {
     return pagesOf(this.#engine.readPage, span, call, what, this.#engine);
   }
 
-  #rangeRead(range: api.ReadRange = {}, options: api.RangeOptions = {}) {
+  #rangeRead(range: api.ReadRange = {}, options?: api.RangeOptions) {
     const { limit, reverse, revision, ...ends } = fieldsOfRange(range);
     const known = this.common.options.range;
     // Check `options` first: the spread below accepts values that are not objects.
-    checkOption(known, '', options);
-    const call = checkOption(known, '', {
-      ...options,
-      limit: options.limit ?? limit,
-      reverse: options.reverse ?? reverse,
-      revision: options.revision ?? revision,
-    });
+    let call = checkOption(known, '', options);
+    if (limit !== undefined || reverse !== undefined || revision !== undefined) {
+      call = checkOption(known, '', {
+        ...options,
+        limit: options?.limit ?? limit,
+        reverse: options?.reverse ?? reverse,
+        revision: options?.revision ?? revision,
+      });
+    }
     return { span: spanOfRange(ends, this.common), call };
   }
 }

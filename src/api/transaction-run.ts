@@ -18,6 +18,7 @@ import { keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { StoreOperation } from './operation.js';
 import { type Hold, type Holder, oneEntry, type ReadPage } from './pages.js';
 import type { Key, SetOptions, Transaction, Value } from './store.js';
+import { decodeAt } from './stored-value.js';
 
 /** What a run needs of its store. */
 export interface RunEngine extends Pick<Holder, 'hold'> {
@@ -25,6 +26,8 @@ export interface RunEngine extends Pick<Holder, 'hold'> {
   readonly keyBytesMax: number;
   readonly options: MethodOptions;
   readonly readPage: ReadPage;
+  /** Reads a key without waiting, if the engine can; revision 0 stands for the present. */
+  readonly observe: (key: Key, revision: number, call: CheckedCall) => Observation | undefined;
 }
 
 /** What the run before has left behind. */
@@ -64,13 +67,13 @@ export class TransactionRun implements Transaction {
 
   async get<T = Value>(key: Key): Promise<T | undefined> {
     const bytes = this.#keyOf(key);
-    const name = keyText(bytes);
+    const name = nameOf(key, bytes);
     const written = this.writes.get(name);
-    if (written) return this.#decode(written.kind === 'set' ? written.value : undefined);
+    if (written) return this.#decode(name, written.kind === 'set' ? written.value : undefined);
     const observation = await this.#look(name, bytes);
     // Another `get` of the same key may have been faster.
     if (!this.reads.has(name)) this.reads.set(name, observation);
-    return this.#decode(this.reads.get(name)?.value);
+    return this.#decode(name, this.reads.get(name)?.value);
   }
 
   async getMany<T = Value>(keys: Iterable<Key>): Promise<(T | undefined)[]> {
@@ -83,12 +86,13 @@ export class TransactionRun implements Transaction {
     checkValue(value);
     const { ttlMs, leaseId } = checkOption(this.#engine.options.expiry, '', options);
     const encoded = this.#engine.codec.encode(value);
-    this.writes.set(keyText(bytes), { kind: 'set', key: bytes, value: encoded, ttlMs, leaseId });
+    const write = { kind: 'set', key: bytes, value: encoded, ttlMs, leaseId } as const;
+    this.writes.set(nameOf(key, bytes), write);
   }
 
   delete(key: Key): void {
     const bytes = this.#keyOf(key);
-    this.writes.set(keyText(bytes), { kind: 'delete', span: spanOfKey(bytes) });
+    this.writes.set(nameOf(key, bytes), { kind: 'delete', span: spanOfKey(bytes) });
   }
 
   /** The code has ended, and may make no further call. */
@@ -104,9 +108,9 @@ export class TransactionRun implements Transaction {
     return keyBytes(key, this.#engine);
   }
 
-  #decode<T>(value: Uint8Array | undefined): T | undefined {
+  #decode<T>(name: string, value: Uint8Array | undefined): T | undefined {
     // Each caller gets a copy of its own, and may change it.
-    return value && (this.#engine.codec.decode(value) as T);
+    return value && (decodeAt(this.#engine.codec, value, name) as T);
   }
 
   async #look(name: string, key: Uint8Array): Promise<Observation> {
@@ -121,7 +125,9 @@ export class TransactionRun implements Transaction {
       return told;
     }
     for (;;) {
-      const observation = await this.#ask(key);
+      const revision = Number.isFinite(this.#to) ? this.#to : 0;
+      const observation =
+        this.#engine.observe(name, revision, this.#call) ?? (await this.#ask(key, revision));
       // Of two reads at once, the later one may have seen more. It has to look again.
       if (this.#agrees(observation)) return observation;
     }
@@ -135,8 +141,7 @@ export class TransactionRun implements Transaction {
     return true;
   }
 
-  async #ask(key: Uint8Array): Promise<Observation> {
-    const revision = Number.isFinite(this.#to) ? this.#to : 0;
+  async #ask(key: Uint8Array, revision: number): Promise<Observation> {
     const call = { ...this.#call, consistency: 'linearizable' } as const;
     try {
       const page = await this.#engine.readPage(oneEntry(spanOfKey(key), revision), call);
@@ -148,4 +153,9 @@ export class TransactionRun implements Transaction {
       throw error;
     }
   }
+}
+
+/** A key may be given as text and as bytes. */
+function nameOf(key: Key, bytes: Uint8Array): string {
+  return typeof key === 'string' ? key : keyText(bytes);
 }

@@ -28,11 +28,13 @@ export interface ClientCore {
   readonly owner: string;
   /** The time of the store goes on in steps of this length. */
   readonly tickMs: number;
+  /** False while most nodes are down, or have failed and are about to stop. */
+  readonly hasMajority: () => boolean;
   isStopped: boolean;
 }
 
 export function coreOf(setup: ClientSetup): ClientCore {
-  const { whenTickEnds = nextTick, stores, machines = [], actor } = setup;
+  const { whenTickEnds = nextTick, stores, machines = [], actor, failures } = setup;
   const requests = new Requests(setup);
   const timeoutMs = requests.limits.requestTimeoutMs;
   const routes = new Routes(requests);
@@ -55,6 +57,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
     machines,
     owner: ownerName(setup.run ?? '', actor.id, actor.space.incarnation(actor.id)),
     tickMs: setup.tickMs ?? 0,
+    hasMajority: () => requests.routing.hasLivingMajority && !failures?.lostMajority(),
     isStopped: false,
   };
 }

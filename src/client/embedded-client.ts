@@ -13,9 +13,10 @@ import { inspect } from 'node:util';
 import { lastValues, step } from '../api/atomic.js';
 import type { CheckedCall, ReadCall, WriteCall } from '../api/call-options.js';
 import { checkValue } from '../api/codec.js';
-import { isRange, keyBytes, keyText, spanOf, watchedSpanOf } from '../api/key-range.js';
+import type { Observation } from '../api/key-locks.js';
+import { isRange, keyBytes, keyText, spanOf, spanOfKey, watchedSpanOf } from '../api/key-range.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from '../api/operation.js';
-import type { Hold } from '../api/pages.js';
+import { type Hold, oneEntry } from '../api/pages.js';
 import { notANumber, rejectSoon, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange } from '../api/store.js';
@@ -39,7 +40,7 @@ import { listLocks } from './leases/lock-list.js';
 import { Tickets } from './leases/tickets.js';
 import { machineClient, noMachine } from './machine-client.js';
 import { withManySets } from './many-sets.js';
-import { unreadable } from './reads/memory-reads.js';
+import { unlessAborted, unreadable } from './reads/memory-reads.js';
 import { type Begun, MessageReads } from './reads/message-reads.js';
 import { commitResultOf, deleteResultOf, refuseRevision, unlessEnded, valueAt } from './results.js';
 import type { ClientSetup } from './setup.js';
@@ -78,7 +79,9 @@ export class EmbeddedClient extends StoreMethods implements Client {
     this.id = isHandle ? origin.id : clientName(origin.actor.id, origin.members);
     this.#core = core;
     this.#encoder = new CommandEncoder(core.engine, core.tickMs);
-    this.#messages = new MessageReads(core, (call) => this.#optionsOf(call, true));
+    this.#messages = new MessageReads(core, (call, instead) =>
+      this.#optionsOf(call, true, instead),
+    );
     const { clock } = this.common;
     const tickets = isHandle ? origin.#tickets : new Tickets(core, clock);
     this.#tickets = tickets;
@@ -120,6 +123,9 @@ export class EmbeddedClient extends StoreMethods implements Client {
       }
       const call = checkOption(this.common.options.read, '', options);
       const { revision } = call;
+      const mayLook = this.#mayLook(call) && !this.#messages.isNeededFor(call);
+      const value = mayLook ? memory.value(key, revision) : unreadable;
+      if (value !== unreadable) return unlessAborted(value as T | undefined, call.signal);
       const numbers = revision === 0 ? undefined : [revision];
       const batch = this.#optionsOf(call, true);
       const answer = reads.add<unknown>(batch, op.get, this.#encoder.key(key), undefined, numbers);
@@ -136,13 +142,38 @@ export class EmbeddedClient extends StoreMethods implements Client {
     throw tryGet('no leader can be read now: there is an election, or a node has just started');
   }
 
-  override async getMany<T = Value>(
+  override entry<T = Value>(
+    key: Key,
+    options?: api.ReadOptions,
+  ): Promise<api.StoreEntry<T> | undefined> {
+    try {
+      const call = checkOption(this.common.options.read, '', options);
+      const entry = this.#mayLook(call) ? this.#core.memory.entry(key, call.revision) : unreadable;
+      if (entry !== unreadable) return unlessAborted(entry as api.StoreEntry<T>, call.signal);
+      const query = oneEntry(spanOfKey(keyBytes(key, this.common)), call.revision);
+      const page = this.#messages.readPage(query, call);
+      return page.then(({ entries }) => entries[0] as api.StoreEntry<T> | undefined);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  override getMany<T = Value>(
     keys: Iterable<Key>,
     options?: api.ReadOptions,
   ): Promise<(T | undefined)[]> {
-    const call = checkOption(this.common.options.read, '', options);
-    const list = Array.from(checkOption(listOfKeys, 'keys', keys), (key) => this.#encoder.key(key));
-    return list.length === 0 ? [] : ((await this.#messages.getMany(list, call)) as T[]);
+    try {
+      const call = checkOption(this.common.options.read, '', options);
+      const list = checkOption(listOfKeys, 'keys', keys);
+      if (list.length === 0) return Promise.resolve([]);
+      const mayLook = !this.isClosed && !this.#messages.isNeededFor(call);
+      const values = mayLook ? this.#core.memory.values(list, call.revision) : unreadable;
+      if (values !== unreadable) return unlessAborted(values as T[], call.signal);
+      const own = list.map((key) => this.#encoder.key(key));
+      return this.#messages.getMany(own, call) as Promise<T[]>;
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   watch<T = Value>(
@@ -165,9 +196,17 @@ export class EmbeddedClient extends StoreMethods implements Client {
     return (await this.#messages.now(call)).index;
   }
 
-  protected override async readPage(query: PageQuery, call: ReadCall): Promise<Page> {
-    if (this.isClosed) throw stopped('rejected');
-    return this.#core.memory.entry(query, call) ?? (await this.#messages.readPage(query, call));
+  protected override readPage(query: PageQuery, call: ReadCall): Promise<Page> {
+    return this.#messages.readPage(query, call);
+  }
+
+  protected override observe(key: Key, past: number, call: CheckedCall): Observation | undefined {
+    return this.#mayLook(call) ? this.#core.memory.observe(key, past) : undefined;
+  }
+
+  /** Whether a read may look into shared memory. If not, the way of messages knows what to say. */
+  #mayLook({ node, signal }: CheckedCall): boolean {
+    return node === undefined && !signal?.aborted && !this.isClosed && !this.#core.memory.mustAsk();
   }
 
   protected override hold(revision: number): Hold {
@@ -430,9 +469,13 @@ export class EmbeddedClient extends StoreMethods implements Client {
   }
 
   /** The options of the batch for a checked call. */
-  #optionsOf(call: BatchCall, isRead: boolean): BatchOptions {
+  #optionsOf(
+    call: BatchCall,
+    isRead: boolean,
+    consistency = call.consistency ?? 'linearizable',
+  ): BatchOptions {
     if (this.isClosed) throw stopped('rejected');
-    const { timeoutMs, signal, consistency = 'linearizable', once, sinceMs } = call;
+    const { timeoutMs, signal, once, sinceMs } = call;
     const route = this.#core.routes.to(call.node, once?.session);
     return { route, isRead, timeoutMs, signal, consistency, serial: once?.serial, sinceMs };
   }

@@ -2,6 +2,7 @@
  * Lets readers in other threads see each batch once it is whole, and frees the history that nobody
  * needs any more.
  */
+import { publishBounds } from './memory/published.js';
 import type { State } from './state.js';
 import type { Work } from './work.js';
 
@@ -27,6 +28,7 @@ export class Publisher {
     const { unpublished } = records;
     const { left } = this.#state.budget;
     if (unpublished > publishedPerStep * Math.max(left, forgottenMin)) return this.#publishSlowly();
+    publishBounds(records.memory, compacted, records.leased);
     records.publish();
     this.#unforgotten += Math.min(unpublished, Math.max(left, 0)) + forgottenMin;
     // Mostly the answers leave first, and `tidy` follows. A long entry cannot wait for that.
@@ -52,6 +54,7 @@ export class Publisher {
       records.prepublish(Math.min(records.unpublished, publishedPerStep));
       if (this.#state.budget.spend()) yield;
     }
+    publishBounds(records.memory, compacted, records.leased);
     records.publish();
     records.forget(compacted, forgottenMin);
   }

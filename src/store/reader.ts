@@ -1,38 +1,42 @@
 /**
  * Reads keys in the memory of the leader, from any thread and without a message.
  *
- * A version never changes. So a reader copies the newest one, and then checks four things:
+ * `begin` notes the revision that the leader has published, and proves that it is the present:
  *
- * - Was it whole? Its revision had been published before the reader began.
- * - Is its memory still in use? The history still reaches back to that revision, and no key was
- *   moved in this part of the table.
  * - Has no other node applied more than the leader? A follower can be quicker, and another client
  *   may have read its newer state.
  * - Does the leader still speak for the cluster? Each node publishes its term before it votes. If a
- *   majority still has the leader's term, no other leader can have been elected before the copy.
+ *   majority still has the leader's term, no other leader can have been elected until now.
  *   This is a majority of the configuration that the leader publishes beside its term. The nodes
  *   that a reader began with may be a minority of it.
  *
- * Until then nothing that was read counts, not even a length.
+ * A version never changes. So `copy` takes the one that a key had at that revision, whatever has
+ * been written since. Then it checks that the memory was not used again: the history still reaches
+ * back to the revision, no key was moved in this part of the table, and the node has not started
+ * again. Until then nothing that was read counts, not even a length.
  *
  * Only a majority can delete a key at its deadline. If that is overdue, the reader gives no answer.
  */
 import { deadlineOf, firstDeadlineId, overdueMs } from '../protocol/entry.js';
 import { type ByteSource, findKey, hashOf, partOf } from './keys/key-table.js';
 import {
+  beforeOf,
   createRevisionOf,
   leaseOf,
   revisionOf,
   valueBytesOf,
   valueStartOf,
+  versionHeadBytes,
   versionOf,
 } from './keys/version.js';
-import { type Address, MemoryView } from './memory/memory.js';
+import { type Address, MemoryView, unitBytes } from './memory/memory.js';
 import {
+  compactedOf,
+  firstDeadlineOf,
   isQuorumOf,
   memberBitsOf,
   newestRevision,
-  oldestWordOf,
+  oldestRevision,
   promiseWordOf,
   publishedVersion,
   readableRevision,
@@ -42,13 +46,17 @@ import {
   termWordOf,
 } from './memory/published.js';
 
-/** A node may be publishing a batch that changes the key. That takes a few µs. */
+/** A node may be publishing a batch, or moving keys in its table. That takes a few µs. */
 const triesMax = 200;
 const valueBytesMax = 2 ** 24;
+/** Versions of one key that a reader passes on its way into the past. */
+const versionsMax = 2 ** 14;
 
-/** What `read` returns instead of a length. */
+/** What `read` and `copy` return instead of a length. */
 export const isAbsent = -1;
 export const isUnreadable = -2;
+/** Only from `copy`: the revision is no longer in this memory. Another `begin` may help. */
+export const isOutdated = -3;
 
 export class StoreReader {
   /** The last value that was read, from the beginning. */
@@ -60,12 +68,14 @@ export class StoreReader {
     version: 0,
     leaseId: 0,
   };
-  /** The revision of the store that was read. */
+  /** The revision of the store that is read. */
   revision = 0;
+  /** The revision that `begin` has proven to be the present. */
+  present = 0;
   #nodes: readonly MemoryView[];
   readonly #fence = new Int32Array(new SharedArrayBuffer(4));
   #leader: MemoryView | undefined;
-
+  #term = 0;
   readonly #clock: { nowMs(): number } | undefined;
 
   /** `memories` are those of the members, by slot, and `clock` is the one that they share. */
@@ -79,7 +89,9 @@ export class StoreReader {
    * Nodes that are behind say less, so the highest one counts.
    */
   get newestRevision(): number {
-    return Math.max(0, ...this.#nodes.map(newestRevision));
+    let newest = 0;
+    for (const node of this.#nodes) newest = Math.max(newest, newestRevision(node));
+    return newest;
   }
 
   /** Lets go of the memory of the nodes. Nothing can be read afterwards. */
@@ -89,49 +101,79 @@ export class StoreReader {
     this.bytes = Buffer.alloc(0);
   }
 
-  /** Copies the value of a key to `bytes`. Returns its length, `isAbsent` or `isUnreadable`. */
-  read(source: ByteSource, start: number, end: number): number {
-    const hash = hashOf(source, start, end);
-    for (let tries = 0; tries < triesMax; tries += 1) {
-      const leader = this.#leader ?? this.#findLeader();
-      if (leader === undefined) return isUnreadable;
-      const term = termWordOf(leader);
-      const revision = readableRevision(leader);
-      // Whatever has been published was written to memory that is usable by now.
-      if (leader.shared.byteLength > leader.bytes.length) leader.refresh();
-      const root = tableOf(leader);
-      const part = partOf(root, hash);
-      const sequence = Atomics.load(leader.words, part);
-      const key = findKey(leader, part, hash, source, start, end);
-      const version = key === 0 ? 0 : publishedVersion(leader, key);
-      const isLater = this.#isPassed(revision) || isAfter(leader, version, revision);
-      const length = version === 0 || isLater ? isAbsent : this.#copy(leader, version);
-      // All reads above come before all reads below.
-      Atomics.or(this.#fence, 0, 0);
-      if (!this.#isLeader(leader, term)) {
-        this.#leader = undefined;
-      } else if (
-        !isLater &&
-        (sequence & 1) === 0 &&
-        Atomics.load(leader.words, part) === sequence &&
-        tableOf(leader) === root &&
-        ((oldestWordOf(leader) - revision) | 0) <= 0
-      ) {
-        this.revision = revision;
-        return length >= 0 && this.#isOverdue(leader) ? isUnreadable : length;
-      }
+  /** Whether any key of the store is overdue. Ask after `begin`. */
+  get hasOverdueKey(): boolean {
+    const leader = this.#leader;
+    return leader === undefined || this.#isOverdue(leader, firstDeadlineOf(leader));
+  }
+
+  /** `begin` and `copy` for one key. Returns its length, `isAbsent` or `isUnreadable`. */
+  read(source: ByteSource, start: number, end: number, past = 0): number {
+    for (let tries = 0; tries < triesMax && this.begin(past); tries += 1) {
+      const length = this.copy(source, start, end);
+      if (length !== isOutdated) return length;
     }
     return isUnreadable;
   }
 
-  #copy(leader: MemoryView, version: number): number {
+  /**
+   * Chooses the revision that `copy` reads: `past`, or the present if that is 0. False if no leader
+   * can be read, or if it does not have that revision.
+   */
+  begin(past = 0): boolean {
+    for (let tries = 0; tries < triesMax; tries += 1) {
+      const leader = this.#leader ?? this.#findLeader();
+      if (leader === undefined) return false;
+      const term = termWordOf(leader);
+      const present = readableRevision(leader);
+      if (!this.#isLeader(leader, term)) {
+        this.#leader = undefined;
+      } else if (!this.#isPassed(present)) {
+        this.#term = term;
+        this.present = present;
+        this.revision = past || present;
+        return past === 0 || hasPast(leader, past, present);
+      }
+    }
+    return false;
+  }
+
+  /** Copies the value that a key has at `revision` to `bytes`, and returns its length. */
+  copy(source: ByteSource, start: number, end: number): number {
+    const { revision } = this;
+    const leader = this.#leader;
+    if (leader === undefined) return isUnreadable;
+    const hash = hashOf(source, start, end);
+    for (let tries = 0; tries < triesMax; tries += 1) {
+      const root = tableOf(leader);
+      const part = partOf(root, hash);
+      if (part >= leader.words.length) leader.refresh();
+      const sequence = Atomics.load(leader.words, part);
+      // The revision, and the slots that belong to this sequence, are in memory that is usable now.
+      if (leader.shared.byteLength > leader.bytes.length) leader.refresh();
+      const key = findKey(leader, part, hash, source, start, end);
+      const version = key === 0 ? 0 : versionAt(leader, publishedVersion(leader, key), revision);
+      const length = version > 0 ? this.#take(leader, version) : isAbsent;
+      // All reads above come before all reads below.
+      Atomics.or(this.#fence, 0, 0);
+      const isKept = termWordOf(leader) === this.#term && tableOf(leader) === root;
+      if (!isKept || oldestRevision(leader, this.present) > revision) return isOutdated;
+      const isMoved = (sequence & 1) === 1 || Atomics.load(leader.words, part) !== sequence;
+      if (isMoved || version === isBeyondView) continue;
+      return version === isTooDeep || this.#hasEnded(leader, length) ? isUnreadable : length;
+    }
+    return isUnreadable;
+  }
+
+  #take(leader: MemoryView, version: number): number {
     const length = valueBytesOf(leader, version);
     const { head } = this;
     head.revision = revisionOf(leader, version);
     head.createRevision = createRevisionOf(leader, version);
     head.version = versionOf(leader, version);
     head.leaseId = leaseOf(leader, version);
-    if (length <= 0) return length;
+    // Memory that is used again may hold any number.
+    if (length <= 0) return length === 0 ? 0 : isAbsent;
     if (length > valueBytesMax) return isUnreadable;
     if (length > this.bytes.length) this.bytes = Buffer.allocUnsafeSlow(2 * length);
     const start = valueStartOf(version);
@@ -140,10 +182,16 @@ export class StoreReader {
     return length;
   }
 
-  #isOverdue(leader: MemoryView): boolean {
+  /** Whether the value that was copied is overdue. What was so in the past never is. */
+  #hasEnded(leader: MemoryView, length: number): boolean {
     const { leaseId } = this.head;
-    if (leaseId < firstDeadlineId || this.#clock === undefined) return false;
-    return this.#clock.nowMs() + shiftOf(leader) > deadlineOf(leaseId) + overdueMs;
+    if (length < 0 || leaseId < firstDeadlineId || this.revision < this.present) return false;
+    return this.#isOverdue(leader, deadlineOf(leaseId));
+  }
+
+  #isOverdue(leader: MemoryView, deadlineMs: number): boolean {
+    if (this.#clock === undefined || deadlineMs === Number.POSITIVE_INFINITY) return false;
+    return this.#clock.nowMs() + shiftOf(leader) > deadlineMs + overdueMs;
   }
 
   /** Whether any node has a newer state. */
@@ -174,8 +222,23 @@ export class StoreReader {
   }
 }
 
-/** Whether a version was made after a revision. The memory may even have grown for it. */
-function isAfter(leader: MemoryView, version: Address, revision: number): boolean {
-  if (version === 0) return false;
-  return version >= leader.floats.length || revisionOf(leader, version) > revision;
+/** Whether a node would answer a read of this revision. */
+function hasPast(leader: MemoryView, past: number, present: number): boolean {
+  return past <= present && past >= Math.max(compactedOf(leader), oldestRevision(leader, present));
+}
+
+/** What `versionAt` returns instead of an address. The memory may have grown for a new version. */
+const isBeyondView = -1;
+const isTooDeep = -2;
+
+/** Goes back from a version to the one that was the newest at a revision; 0 if there was none. */
+function versionAt(leader: MemoryView, newest: Address, revision: number): Address {
+  const last = leader.floats.length - versionHeadBytes / unitBytes;
+  let version = newest;
+  for (let passed = 0; passed < versionsMax; passed += 1) {
+    if (version < 0 || version > last) return isBeyondView;
+    if (version === 0 || revisionOf(leader, version) <= revision) return version;
+    version = beforeOf(leader, version);
+  }
+  return isTooDeep;
 }

@@ -28,6 +28,7 @@ import type { LeaseTable } from './leases/lease-table.js';
 import type { Machines } from './machine-host.js';
 import { Pages, reserveStoreMemory } from './memory/memory.js';
 import {
+  publishBounds,
   publishConfiguration,
   publishPromise,
   publishShift,
@@ -238,6 +239,8 @@ export class StateMachine {
    */
   set readableTerm(term: number | undefined) {
     publishShift(this.#memory, this.time.shiftMs);
+    const { records, compacted } = this.#state.contents;
+    if (term !== undefined) publishBounds(this.#memory, compacted, records.leased);
     publishTerm(this.#memory, term);
   }
 

@@ -39,7 +39,7 @@ test.serial('diagnostics_channel tells of events and calls', async (t) => {
   await using cluster = await createCluster({ size: 1, name: 'seen' });
 
   const result = await cluster.set('k', 1);
-  await cluster.getMany(['k']);
+  await cluster.getMany(['k'], { node: 'n1' });
   const error = new Error('enough');
   await t.throwsAsync(cluster.get('k', { signal: AbortSignal.abort(error) }));
 

@@ -6,7 +6,7 @@
  */
 
 import { type Codec, codecs } from '../../api/codec.js';
-import { keyText } from '../../api/key-range.js';
+import { keyTextAt } from '../../api/key-range.js';
 import type { Key, LeaseId, SetResult, StoreEntry } from '../../api/store.js';
 import { unreadableAt } from '../../api/stored-value.js';
 import { RaftError } from '../../errors.js';
@@ -280,7 +280,7 @@ export function entriesOf(bytes: Buffer, codec: Codec, start = 0): StoreEntry[] 
 export function entryAt(reader: EntryReader, codec: Codec): StoreEntry {
   const { bytes, keyStart, keyEnd, valueStart, valueBytes, leaseId } = reader;
   const hasValue = valueBytes >= 0 && valueBytes !== isLeftOut;
-  const key = keyText(bytes.subarray(keyStart, keyEnd));
+  const key = keyTextAt(bytes, keyStart, keyEnd);
   const stored = { bytes, start: valueStart, end: valueStart + valueBytes };
   return {
     key,

@@ -3,7 +3,7 @@ import type { CheckedRead, ReadCall } from '../../api/call-options.js';
 import type { Codec } from '../../api/codec.js';
 import { anyKey, spanOf } from '../../api/key-range.js';
 import type { Page, PageQuery } from '../../api/operation.js';
-import type { Key } from '../../api/store.js';
+import type { Consistency, Key } from '../../api/store.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { commandFlag, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
@@ -19,7 +19,7 @@ const partKeysMax = 4_096;
 export type Begun = Pick<BatchOptions, 'sinceMs'>;
 
 /** The options of the batch for a call. Throws if the client is closed. */
-type OptionsOf = (call: ReadCall & Begun) => BatchOptions;
+type OptionsOf = (call: ReadCall & Begun, instead?: Consistency) => BatchOptions;
 
 export class MessageReads {
   readonly #core: ClientCore;
@@ -32,11 +32,21 @@ export class MessageReads {
     this.#optionsOf = optionsOf;
   }
 
+  /**
+   * Whether a read has to ask, whatever shared memory says. The memory of a leader stays readable
+   * while most nodes are down. A read that fails then tells the caller of it.
+   */
+  isNeededFor({ node }: ReadCall): boolean {
+    return node !== undefined || !this.#core.hasMajority();
+  }
+
   async getMany(list: readonly Key[], call: CheckedRead): Promise<unknown[]> {
     const sinceMs = this.#core.requests.clock.nowMs();
     const numbers = call.revision === 0 ? undefined : [call.revision];
-    const read = await this.#core.reads.addWhole<WholeRead>(this.#optionsOf(call), (writer) =>
-      list.every((key) => writer.add(op.get, key, undefined, numbers)),
+    const encode = (writer: BatchWriter): boolean =>
+      list.every((key) => writer.add(op.get, key, undefined, numbers));
+    const read = await this.#ask(call, call.revision, (batchOptions) =>
+      this.#core.reads.addWhole<WholeRead>(batchOptions, encode),
     );
     const isWhole = read.answers.length === list.length;
     if (isWhole) return this.#valuesOf(read.answers, list, call.revision);
@@ -128,6 +138,24 @@ export class MessageReads {
   }
 
   /**
+   * Sends a read of `revision`. If shared memory proves which revision is the present, the node
+   * need not ask the others: any state from that one on is new enough. An older answer is dropped.
+   */
+  async #ask<Read extends WholeRead | CommandAnswer>(
+    call: ReadCall & Begun,
+    revision: number,
+    send: (batchOptions: BatchOptions) => Promise<Read>,
+  ): Promise<Read> {
+    const { memory, requests } = this.#core;
+    const mayProve = call.consistency === 'linearizable' && !this.isNeededFor(call);
+    const present = mayProve ? memory.provenRevision(revision) : undefined;
+    if (present === undefined) return await send(this.#optionsOf(call));
+    const sinceMs = call.sinceMs ?? requests.clock.nowMs();
+    const read = await send(this.#optionsOf(call, 'stale'));
+    return read.revision >= present ? read : await send(this.#optionsOf({ ...call, sinceMs }));
+  }
+
+  /**
    * Asks for a part of a long read. A node may lack the revision of the earlier parts. If it lags,
    * it has to catch up first. If it has caught up by a snapshot, the leader is asked instead.
    */
@@ -139,7 +167,7 @@ export class MessageReads {
     const { requests } = this.#core;
     const ask = (other?: Partial<ReadCall>): Promise<Read> =>
       send(this.#optionsOf({ ...call, ...other }));
-    const read = await ask();
+    const read = await this.#ask(call, revision, send);
     const code = read instanceof CommandAnswer ? read.outcome : read.answers[0]?.outcome;
     if (call.node !== undefined) return read;
     if (code === outcome.future && revision <= requests.newestRevision) {

@@ -10,6 +10,7 @@
 import type { ActorId, Space } from '../../actor/space.js';
 import type { Member, MemberTable } from '../../member-table.js';
 import { noActor } from '../../protocol/frames.js';
+import { majorityOf } from '../../raft/quorum.js';
 
 /** A node that did not answer gets no requests for this long. Then one batch tries it again. */
 const suspectMs = 1_000;
@@ -57,6 +58,17 @@ export class Routing {
   /** Whether a leader was ever known. */
   get hasHadLeader(): boolean {
     return this.#leaderTerm > 0;
+  }
+
+  /** Whether the threads of most nodes run. They may be paused or cut off. */
+  get hasLivingMajority(): boolean {
+    const { all } = this.#members;
+    let needed = majorityOf(all.length);
+    for (const { actor } of all) {
+      if (this.#space.incarnation(actor) !== 0) needed -= 1;
+      if (needed === 0) return true;
+    }
+    return false;
   }
 
   node(slot: number): Member {

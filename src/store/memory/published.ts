@@ -12,6 +12,8 @@
  *     word 10  the part of a hash table that is being resized, or 0; words 11 and 12: its old slots
  *     f64 at 16 bytes: the newest revision of all incarnations of the node, whole
  *     f64 at 64 bytes: the time of the store minus the clock of the nodes
+ *     f64 at 72 bytes: the oldest revision that `compact` has left
+ *     f64 at 80 bytes: the first deadline of a key, in the time of the store
  *
  * Words have the last 32 bits of a number. Two of them are compared by their distance, which is
  * small. An exchange, unlike a store, also keeps later writes from being seen earlier.
@@ -33,6 +35,8 @@ const membersWord = 9;
 const resizeWord = 10;
 const revisionFloat = 2;
 const shiftFloat = 8;
+const compactedFloat = 9;
+const deadlineFloat = 10;
 
 /**
  * The slots that a leader can publish. Both lists of voters are one word, so they change at once.
@@ -141,12 +145,31 @@ export function shiftOf({ floats }: MemoryView): number {
   return floats[shiftFloat] ?? 0;
 }
 
+/** Call this before the revision of a batch is published, and before a term is. */
+export function publishBounds({ floats }: MemoryView, compacted: number, keys: Deadlines): void {
+  floats[compactedFloat] = compacted;
+  floats[deadlineFloat] = keys.nextDeadlineMs;
+}
+
+interface Deadlines {
+  readonly nextDeadlineMs: number;
+}
+
+export function compactedOf({ floats }: MemoryView): number {
+  return floats[compactedFloat] ?? 0;
+}
+
+export function firstDeadlineOf({ floats }: MemoryView): number {
+  return floats[deadlineFloat] ?? 0;
+}
+
 export function tableOf({ words }: MemoryView): Address {
   return Atomics.load(words, tableWord);
 }
 
-export function oldestWordOf({ words }: MemoryView): number {
-  return Atomics.load(words, oldestWord);
+/** The oldest revision whose memory is not in use again, whole. `near` is a recent revision. */
+export function oldestRevision({ words }: MemoryView, near: number): number {
+  return near + ((Atomics.load(words, oldestWord) - near) | 0);
 }
 
 export function promiseWordOf({ words }: MemoryView): number {

@@ -1,4 +1,4 @@
-/** Reads whose answers are too long for one turn of a node. */
+/** Reads whose answers are too long for one turn of a node. `writer` reads by message only. */
 import test from 'ava';
 import { soak } from '../../soak.js';
 import { kibi, Simulated } from '../simulated.js';
@@ -15,7 +15,7 @@ async function filled(): Promise<Simulated> {
 
 soak('gets that travel together are answered a few at a time, each with its value', async (t) => {
   using cluster = await filled();
-  const { reader } = cluster;
+  const reader = cluster.writer;
   const { attempts } = reader.counters;
   const options = { timeoutMs: 10_000 };
 
@@ -30,7 +30,7 @@ soak('gets that travel together are answered a few at a time, each with its valu
 
 soak('the rest of such gets is answered by the next leader', async (t) => {
   using cluster = await filled();
-  const reads = keys.map((key) => cluster.reader.get(key, { timeoutMs: 10_000 }));
+  const reads = keys.map((key) => cluster.writer.get(key, { timeoutMs: 10_000 }));
 
   await cluster.run(reads[10] as Promise<unknown>);
   cluster.crash([cluster.leaderId]);
@@ -54,7 +54,7 @@ test('getMany reads all parts at one revision, while the keys are written', asyn
     for (let round = 1; round < 50; round += 1) await write(round);
   })();
 
-  const [first, ...values] = await cluster.run(cluster.reader.getMany(['first', ...keys, 'last']));
+  const [first, ...values] = await cluster.run(cluster.writer.getMany(['first', ...keys, 'last']));
   await cluster.run(writing);
 
   t.true(Number(first) < 49);
@@ -102,20 +102,20 @@ soak('a request that fits still does when its keys are asked for at a revision',
   using cluster = await filled();
   const absent = Array.from({ length: 220 }, (_, at) => `${at}`);
 
-  const values = await cluster.run(cluster.reader.getMany([...keys.slice(0, 12), ...absent]));
+  const values = await cluster.run(cluster.writer.getMany([...keys.slice(0, 12), ...absent]));
 
   t.deepEqual(values, [...keys.slice(0, 12).map(textOf), ...absent.map(() => undefined)]);
 });
 
 soak('getMany ends although the store is compacted all the time', async (t) => {
   using cluster = await filled();
-  const { reader, writer } = cluster;
+  const { writer } = cluster;
   let isRead = false;
   const compacting = (async () => {
     while (!isRead) await writer.compact((await writer.set('other', 1)).revision);
   })();
 
-  const values = await cluster.run(reader.getMany(keys, { timeoutMs: 200 }));
+  const values = await cluster.run(writer.getMany(keys, { timeoutMs: 200 }));
   isRead = true;
   await cluster.run(compacting);
 
@@ -124,15 +124,15 @@ soak('getMany ends although the store is compacted all the time', async (t) => {
 
 soak('the time limit of a read in parts is for all of them', async (t) => {
   using cluster = await filled();
-  const { reader, writer } = cluster;
+  const { writer } = cluster;
   for (let first = 0; first < 6_500; first += 50) {
     await cluster.run(Promise.all(keys.slice(0, 50).map((_, at) => writer.lock(`${first + at}`))));
   }
-  cluster.link({ between: { from: 'nodes', to: 'client 1' }, delayMs: 40 });
+  cluster.link({ between: { from: 'nodes', to: 'client 2' }, delayMs: 40 });
 
   for (const read of [
-    () => reader.getMany(keys, { timeoutMs: 100 }),
-    () => reader.locks({ timeoutMs: 100 }),
+    () => writer.getMany(keys, { timeoutMs: 100 }),
+    () => writer.locks({ timeoutMs: 100 }),
   ]) {
     const beganMs = cluster.time.nowMs();
     const error = await t.throwsAsync(cluster.run<unknown>(read()));

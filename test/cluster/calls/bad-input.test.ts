@@ -135,7 +135,8 @@ test.serial(
     await cluster.waitForLeader();
     await cluster.set('k', 1);
     using _ = cluster.isolate('all');
-    const pending = [cluster.set('k', 2), cluster.getMany(['k']), cluster.waitForApplied(1e9)];
+    const read = cluster.getMany(['k'], { node: 'n1' });
+    const pending = [cluster.set('k', 2), read, cluster.waitForApplied(1e9)];
     const settled = Promise.allSettled(pending);
 
     await cluster.close();

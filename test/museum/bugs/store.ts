@@ -36,11 +36,10 @@ export const store: readonly Exhibit[] = [
     edits: [
       {
         file: 'store/reader.js',
-        find: 'const version = key === 0 ? 0 : publishedVersion(leader, key);',
+        find: 'versionAt(leader, publishedVersion(leader, key), revision);',
         replace:
-          'const kept = (this.kept ??= new Map()); ' +
-          'const version = kept.get(hash) ?? (key === 0 ? 0 : publishedVersion(leader, key)); ' +
-          'if (version !== 0) kept.set(hash, version);',
+          '(this.kept ??= new Map()).get(hash) ?? publishedVersion(leader, key); ' +
+          'if (version !== 0) this.kept.set(hash, version);',
       },
     ],
   },
@@ -72,8 +71,60 @@ export const store: readonly Exhibit[] = [
       },
       {
         file: 'store/reader.js',
-        find: 'this.#isPassed(revision) || ',
-        replace: '',
+        find: '!this.#isPassed(present)',
+        replace: 'true',
+      },
+    ],
+  },
+  {
+    id: 'list-of-two-revisions',
+    pitfall: 48,
+    title: '`getMany` reads its first key at the chosen revision, and the others at the newest one',
+    seen: 'slatedb/slatedb #1810; apache/kvrocks #519',
+    edits: [
+      {
+        file: 'client/reads/memory-reads.js',
+        find: 'values.push(this.#decode(reader, key, length));',
+        replace: 'values.push(this.#decode(reader, key, length)); reader.begin();',
+      },
+    ],
+  },
+  {
+    id: 'past-is-present',
+    pitfall: 47,
+    title: 'a reader of shared memory takes the newest version, whatever revision it reads',
+    seen: 'facebook/rocksdb #5147',
+    edits: [
+      {
+        file: 'store/reader.js',
+        find: 'version === 0 || revisionOf(leader, version) <= revision',
+        replace: 'true',
+      },
+    ],
+  },
+  {
+    id: 'range-of-the-deposed',
+    pitfall: 49,
+    title: 'a range without heartbeats is believed, although its node is behind the present',
+    seen: 'etcd-io/etcd #741; deventlab/d-engine #381',
+    edits: [
+      {
+        file: 'client/reads/message-reads.js',
+        find: 'read.revision >= present',
+        replace: 'true',
+      },
+    ],
+  },
+  {
+    id: 'range-without-proof',
+    pitfall: 49,
+    title: 'a range needs no heartbeats even if shared memory proves nothing',
+    seen: 'etcd-io/etcd #7331',
+    edits: [
+      {
+        file: 'client/reads/memory-reads.js',
+        find: '? reader.present : undefined',
+        replace: '? reader.present : 0',
       },
     ],
   },

@@ -12,7 +12,7 @@ import {
   publishPromise,
   publishTerm,
 } from '../../../src/store/memory/published.js';
-import { isAbsent, isUnreadable, StoreReader } from '../../../src/store/reader.js';
+import { isAbsent, isOutdated, isUnreadable, StoreReader } from '../../../src/store/reader.js';
 import { StateMachine } from '../../../src/store/state-machine.js';
 import { apply, type Command, del, payloadOf, set } from '../../protocol/batches.js';
 import { times } from '../../soak.js';
@@ -43,12 +43,79 @@ function threeNodes(): [leader: Node, other: Node, third: Node] {
 const memoriesOf = (nodes: readonly Node[]): SharedArrayBuffer[] =>
   nodes.map(({ memory }) => memory);
 
-function read(reader: StoreReader, key: string): unknown {
+function read(reader: StoreReader, key: string, past = 0): unknown {
   const bytes = Buffer.from(key);
-  const length = reader.read({ bytes, view: viewOf(bytes) }, 0, bytes.length);
+  const length = reader.read({ bytes, view: viewOf(bytes) }, 0, bytes.length, past);
   if (length === isUnreadable) return 'unreadable';
   return length === isAbsent ? undefined : decodeValue(reader.bytes, 0, length);
 }
+
+/** Reads at the revision that `begin` has chosen. */
+function copy(reader: StoreReader, key: string): unknown {
+  const bytes = Buffer.from(key);
+  const length = reader.copy({ bytes, view: viewOf(bytes) }, 0, bytes.length);
+  if (length === isOutdated) return 'outdated';
+  return length === isAbsent ? undefined : decodeValue(reader.bytes, 0, length);
+}
+
+test('keys are copied as they were at the beginning, whatever is written in between', (t) => {
+  const nodes = threeNodes();
+  const [{ machine }] = nodes;
+  const reader = new StoreReader(memoriesOf(nodes));
+  apply(machine, 1, { commands: [set('changed', 1), set('deleted', 1), set('back', 1)] });
+  apply(machine, 2, { commands: [del('back')] });
+  t.true(reader.begin());
+
+  const many = Array.from({ length: 20_000 }, (_, at) => set(`${at}`, at));
+  apply(machine, 3, { commands: [set('changed', 2), del('deleted'), set('back', 2), ...many] });
+  apply(machine, 4, { commands: [set('changed', 3), set('new', 3)] });
+
+  t.deepEqual(
+    ['changed', 'deleted', 'back', 'new', '7'].map((key) => copy(reader, key)),
+    [1, 1, undefined, undefined, undefined],
+  );
+});
+
+test('a copy does not count if its revision is forgotten, or its node has started again', (t) => {
+  const nodes = threeNodes();
+  const [{ machine, memory }] = nodes;
+  const reader = new StoreReader(memoriesOf(nodes));
+  apply(machine, 1, { commands: [set('k', 1)] });
+
+  t.true(reader.begin());
+  apply(machine, 2, { commands: [set('k', 2), { kind: 'compact', key: '', args: [3] }] });
+  t.is(copy(reader, 'k'), 'outdated');
+
+  t.true(reader.begin());
+  apply(new StateMachine({}, { memory }), 1, { commands: [set('k', 'again')] });
+  t.is(copy(reader, 'k'), 'outdated');
+});
+
+test('the past is read from the oldest revision that a node would answer up to the present', (t) => {
+  const nodes = threeNodes();
+  const [{ machine }] = nodes;
+  const reader = new StoreReader(memoriesOf(nodes));
+  const readAll = (): unknown[] => [1, 2, 3, 4, 5, 2 ** 32 + 3].map((at) => read(reader, 'k', at));
+  const no = 'unreadable';
+  apply(machine, 1, { commands: [set('k', 2), del('k'), set('k', 4)] });
+  t.deepEqual(readAll(), [undefined, 2, undefined, 4, no, no]);
+
+  // The versions stay in memory for a snapshot. Readers are refused all the same.
+  machine.records.history.pin(machine, 1);
+  apply(machine, 2, { commands: [{ kind: 'compact', key: '', args: [3] }] });
+
+  t.deepEqual(readAll(), [no, no, undefined, 4, no, no]);
+});
+
+test('a past behind very many versions of its key has to be asked for', (t) => {
+  const nodes = threeNodes();
+  const reader = new StoreReader(memoriesOf(nodes));
+
+  apply(nodes[0].machine, 1, { commands: Array.from({ length: 20_000 }, (_, at) => set('k', at)) });
+
+  t.is(read(reader, 'k', 2), 'unreadable');
+  t.is(read(reader, 'k', 10_002), 10_000);
+});
 
 test('a reader finds what the leader has applied, whatever has grown since', (t) => {
   const nodes = threeNodes();
@@ -70,7 +137,7 @@ test('a reader finds what the leader has applied, whatever has grown since', (t)
   t.is(reader.newestRevision, machine.revision);
 });
 
-test('a value in memory that has grown since the reader looked is read whole', (t) => {
+test('a reader finds its revision behind a version in memory that has grown since', (t) => {
   const nodes = threeNodes();
   const [{ machine }] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -88,7 +155,8 @@ test('a value in memory that has grown since the reader looked is read whole', (
 
   const length = reader.read({ bytes, view }, 0, bytes.length);
 
-  t.is(length, 1 + long.length);
+  t.is(decodeValue(reader.bytes, 0, length), 'short');
+  t.is(read(reader, 'key1'), long);
 });
 
 test('a value that is longer than a reader copies has to be asked for', (t) => {
