@@ -61,8 +61,9 @@ export class Caller {
 
   /** Makes a call. Rejects only with what is an error neither of the store nor of the program. */
   async ask(request: Request, options: ReadOptions, earlyEnd?: EarlyEnd): Promise<Ended> {
-    const { writeName } = request;
-    const call = { ...options, ...(writeName && { once: { session: writeName, serial: 1 } }) };
+    const { writeName, revision } = request;
+    const name = writeName && { once: { session: writeName, serial: 1 } };
+    const call = { ...options, ...name, ...(revision && { revision }) };
     using _timer = earlyEnd && this.#interrupt(call, earlyEnd);
     const throws = earlyEnd?.kind === 'throw' ? errorFor(earlyEnd.reason) : undefined;
     const run: Run = { throws };
@@ -161,6 +162,11 @@ export class Caller {
       const result = await this.#store.delete(first.range, options);
       const { answer, index } = writtenBy(result);
       return { answer: { ...answer, results: [result.deleted] }, index };
+    }
+    const keys = steps.flatMap((step) => (step.op === 'get' ? [step.key] : []));
+    if (keys.length === steps.length) {
+      const values = await this.#store.getMany(keys, options);
+      return { answer: { type: 'ok', results: values.map((value) => (value ?? null) as Json) } };
     }
     if (steps.some(({ op }) => op === 'check')) {
       const write = this.#store.atomic();

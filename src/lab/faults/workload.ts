@@ -171,6 +171,8 @@ function exchange(keys: readonly string[], value: number): Request {
 /** Writes of several keys at once, some on conditions, and reads that may see half of them. */
 function* transactions(prng: Prng, shared: SharedState): Requester {
   const keys = ['t0', 't1', 't2', 't3', 't4', 't5'];
+  /** Some reads name the revision of the last conditional write of this process. */
+  let past: Pick<Request, 'revision'> = {};
   for (;;) {
     const [one = '', other = ''] = prng.shuffle(keys);
     const value = shared.unique();
@@ -189,10 +191,15 @@ function* transactions(prng: Prng, shared: SharedState): Requester {
         { op: 'delete', key: other },
         { op: 'increment', key: 'total', value: 1 },
       ] as const;
-      yield { op: 'transaction', key: '', steps: [...checks, ...writes] };
-    } else if (drawn < 0.6) yield { op: 'entries', key: '', range: { prefix: 't' } };
-    else if (drawn < 0.7) yield { op: 'increment', key: 'total', value: 1 };
-    else yield read(prng.pick([one, 'total']), prng);
+      const { revision } = yield { op: 'transaction', key: '', steps: [...checks, ...writes] };
+      if (revision !== undefined) past = { revision };
+    } else if (drawn < 0.6) {
+      yield { op: 'entries', key: '', range: { prefix: 't' }, ...(prng.chance(0.3) && past) };
+    } else if (drawn < 0.7) yield { op: 'increment', key: 'total', value: 1 };
+    else if (drawn < 0.85) {
+      const steps = keys.map((key) => ({ op: 'get', key }) as const);
+      yield { op: 'transaction', key: '', steps, ...(prng.chance(0.3) && past) };
+    } else yield read(prng.pick([one, 'total']), prng);
   }
 }
 

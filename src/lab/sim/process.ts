@@ -68,6 +68,8 @@ export class Process {
   readonly #caller: Caller;
   /** The revision that the own watch has told last. */
   #since: number | undefined;
+  /** The revision that any answer has told last. */
+  #revision: number | undefined;
   #lock: { readonly key: string; readonly value: Json } | undefined;
   readonly #name: string;
   #number: number;
@@ -178,8 +180,11 @@ export class Process {
     value = null,
     ttlMs,
     peek,
+    isReadOnly,
+    isPast,
   }: PlannedOperation): Request | undefined {
     const keys = [...new Set([key, other])];
+    const past = isPast && this.#revision !== undefined && { revision: this.#revision };
     switch (op) {
       case 'cas':
         return { op, key, expected: this.#seen.get(key) ?? null, value };
@@ -188,11 +193,12 @@ export class Process {
       case 'increment':
         return { op, key, value: 1 };
       case 'entries':
-        return { op, key: '', range: { lt: keysEnd } };
+        return { op, key: '', range: { lt: keysEnd }, ...past };
       case 'watch':
         return { op, key: '', range: { lt: keysEnd }, ...(this.#since && { since: this.#since }) };
       case 'transaction': {
         const reads = keys.map((one) => ({ op: 'get', key: one }) as const);
+        if (isReadOnly) return { op, key: '', steps: reads, ...past };
         const writes = keys.map((one) => ({ op: 'set', key: one, value }) as const);
         return { op, key: '', steps: [...reads, ...writes] };
       }
@@ -204,7 +210,7 @@ export class Process {
         return lock && { op, ...lock };
       }
       default:
-        return { op, key, ...(peek && { peek }) };
+        return { op, key, ...(peek ? { peek } : past) };
     }
   }
 
@@ -212,6 +218,7 @@ export class Process {
   #learn({ op, key, value = null }: Request, answer: Answer): void {
     if (answer.type !== 'ok' && answer.error !== precondition) return;
     const isOk = answer.type === 'ok';
+    this.#revision = answer.revision ?? this.#revision;
     if (op === 'watch' && isOk) this.#since = answer.revision;
     else if (op === 'lock' && isOk) this.#lock = { key, value: answer.value ?? null };
     else if (op === 'get' && isOk) this.#seen.set(key, answer.value ?? null);

@@ -104,6 +104,10 @@ export interface PlannedOperation {
   readonly ttlMs?: number;
   /** Of a get: it reads shared memory. */
   readonly peek?: boolean;
+  /** Of a transaction: it only reads, with `getMany`. */
+  readonly isReadOnly?: boolean;
+  /** Of a read in an observed run: it names the revision that the process has seen last. */
+  readonly isPast?: boolean;
   /** The node that is asked; default: the leader. */
   readonly node?: string;
   readonly consistency?: Consistency;

@@ -34,10 +34,18 @@ export function drawStoreOperations(prng: Prng, load: StoreLoad): PlannedOperati
     const base = { process: stream.int(0, processes - 1), at: stream.int(0, safetyMs), op, key };
     const ttl = hasTime && stream.chance(0.5) ? { ttlMs: stream.int(1, 800) } : {};
     const node = stream.chance(0.3) ? { node: `n${stream.int(1, nodes)}` } : {};
-    if (op === 'get') return { ...base, ...(stream.chance(0.6) ? { peek: true } : node) };
+    if (op === 'get' && stream.chance(0.6)) return { ...base, peek: true };
+    if (op === 'get' || op === 'entries') return drawRead(stream, { ...base, ...node }, keys);
     if (op === 'transaction') return { ...base, other: stream.pick(keys), value: position + 1 };
     if (op === 'set') return { ...base, value: position + 1, ...ttl, ...node };
     return op === 'cas' ? { ...base, value: position + 1, ...node } : base;
   });
   return operations.sort((one, other) => one.at - other.at);
+}
+
+/** Some reads name a revision, and some gets become a `getMany` of two keys. */
+function drawRead(prng: Prng, plain: PlannedOperation, keys: readonly string[]): PlannedOperation {
+  const read = prng.chance(0.3) ? { ...plain, isPast: true } : plain;
+  if (read.op !== 'get' || prng.chance(0.5)) return read;
+  return { ...read, op: 'transaction', other: prng.pick(keys), isReadOnly: true };
 }
