@@ -83,6 +83,20 @@ export class AnswerWriter {
     this.#write(code, value, start, end);
   }
 
+  /** Adds the same outcome, which is not `ok`, for many commands. */
+  repeat(code: Outcome, count: number): void {
+    if (this.#isPlain) this.#writeOut();
+    const end = this.#at + count * outcomeBytes;
+    if (end > this.#bytes.length) this.#grow(end);
+    const view = this.#view;
+    for (let at = this.#at; at < end; at += outcomeBytes) {
+      view.setUint32(at, code, true);
+      view.setUint32(at + 4, noValue, true);
+    }
+    this.#at = end;
+    this.#count += count;
+  }
+
   /** Adds an outcome without a value that is not known yet. Returns its place, for `fill`. */
   reserve(): number {
     this.push(outcome.done);

@@ -311,6 +311,21 @@ export class BatchReader {
     return true;
   }
 
+  /**
+   * Whether all further commands of the batch have this `op` and no arguments. The batch must have
+   * been read to its end before, because this checks no length.
+   */
+  isFollowedOnlyBy(code: number): boolean {
+    const view = this.view;
+    let at = this.#at;
+    for (let left = this.#commandsLeft; left > 0; left--) {
+      const head = view.getUint32(at, true);
+      if ((head & (0xff | (commandFlag.hasArguments << 8))) !== code) return false;
+      at += roundUp(8 + (head >>> 16) + view.getUint32(at + 4, true), 4);
+    }
+    return true;
+  }
+
   has(flag: number): boolean {
     return (this.flags & flag) !== 0;
   }

@@ -5,7 +5,7 @@
  * pause, and goes on at the reader when it is called again.
  */
 import type { AnswerWriter } from '../../protocol/answer.js';
-import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import { type BatchReader, op } from '../../protocol/command.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import { explain } from '../queries/explain.js';
@@ -24,14 +24,19 @@ interface Progress {
   isChanged: boolean;
 }
 
-/** Passing over a command costs this share of a step. */
-const skipSteps = 1 / 32;
-
 /** The reader stands at `op.atomic`, the first command of the batch. */
 export function* doAtomically(state: State, batch: BatchReader, answer: AnswerWriter): Work {
   const { contents, budget } = state;
   const { records } = contents;
   const hasRoom = hasRoomFor(batch, contents);
+  // Only a lack of room can stop a `set` without arguments.
+  if (hasRoom && batch.count > 1 && batch.isFollowedOnlyBy(op.set)) {
+    records.revision += 1;
+    while (!setAll(state, batch)) yield;
+    answer.push(outcome.ok);
+    answer.repeat(outcome.done, batch.count - 1);
+    return;
+  }
   const progress: Progress = { hasRoom, added: 0, problem: undefined, isChanged: false };
   while (!judge(state, batch, progress)) yield;
   batch.rewind();
@@ -60,16 +65,21 @@ function hasRoomFor(batch: BatchReader, { records, keysMax, bytesMax }: Contents
   return records.size + batch.count <= keysMax && wanted <= Math.min(bytesMax, stateBytesMax);
 }
 
+function setAll({ contents: { records }, budget }: State, batch: BatchReader): boolean {
+  while (batch.nextCommand()) {
+    const { keyStart, keyEnd, valueEnd } = batch;
+    records.set(records.keyOf(batch), batch, keyStart, keyEnd, keyEnd, valueEnd, 0);
+    if (budget.spend()) return false;
+  }
+  return true;
+}
+
 function judge({ contents, budget }: State, batch: BatchReader, progress: Progress): boolean {
   while (batch.nextCommand()) {
-    // Only a lack of room can stop a `set` without arguments.
-    const isSafe = progress.hasRoom && batch.op === op.set && !batch.has(commandFlag.hasArguments);
-    if (!isSafe) {
-      progress.problem ??= problemWith(contents, batch, progress.added);
-      if (exceeds(batch, contents)) progress.problem ??= outcome.full;
-      if (!progress.hasRoom && isNew(contents, batch)) progress.added += 1;
-    }
-    if (budget.spend(isSafe ? skipSteps : 1)) return false;
+    progress.problem ??= problemWith(contents, batch, progress.added);
+    if (exceeds(batch, contents)) progress.problem ??= outcome.full;
+    if (!progress.hasRoom && isNew(contents, batch)) progress.added += 1;
+    if (budget.spend()) return false;
   }
   return true;
 }

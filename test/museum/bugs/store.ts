@@ -56,6 +56,11 @@ export const store: readonly Exhibit[] = [
           'if (progress.isChanged) contents.records.revision += 1; ' +
           'const code = changeKey(contents, batch, time);',
       },
+      {
+        file: 'store/commands/atomic-batch.js',
+        find: 'keyEnd, valueEnd, 0);',
+        replace: 'keyEnd, valueEnd, 0); if (valueEnd + 8 < batch.batchEnd) records.revision += 1;',
+      },
     ],
   },
   {
