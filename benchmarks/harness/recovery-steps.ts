@@ -5,14 +5,14 @@ import { crc32 } from 'node:zlib';
 import { RaftError } from '../../src/errors.js';
 import { type Elapsed, stopwatch } from '../../src/lab/measure/stopwatch.js';
 import { type FileSystem, nodeFileSystem } from '../../src/storage/file-system/file-system.js';
-import { createMemory, openMemoryStorage, type Storage } from '../../src/storage/index.js';
-import { fillMemory, recoverState } from '../../src/storage/recovery.js';
+import { recoverState } from '../../src/storage/recovery.js';
+import { DiskLog } from '../../src/storage/wal/disk-log.js';
 import { segmentPath } from '../../src/storage/wal/wal-segment.js';
 import { StateMachine } from '../../src/store/state-machine.js';
 
 /**
  * `read`: from the disk or its cache. `crc`: the checksums. `decode`: the rest of finding the
- * records. `copy`: into the log in memory. `apply`: to the state machine.
+ * records. `copy`: their rows into memory. `apply`: reading each entry again, and applying it.
  */
 export const stepNames = ['read', 'crc', 'decode', 'copy', 'apply'] as const;
 
@@ -26,13 +26,15 @@ export async function measureSteps(
   directory: string,
   { logBytesMax, signal }: { readonly logBytesMax: number; readonly signal: AbortSignal },
 ): Promise<RecoverySteps> {
-  const [scanReads, fillReads] = [new Timer(), new Timer()];
+  const scanReads = new Timer();
   const [scan, fill, crc] = [new Timer(), new Timer(), new Timer()];
   const state = scan.add(() => recoverState(withTimedReads(scanReads), directory));
-  const memory = openMemoryStorage(createMemory({ logBytesMax, snapshotBytesMax: 4_096 }));
-  if (!state || !fill.add(() => fillMemory(withTimedReads(fillReads), directory, memory, state))) {
+  if (state === undefined) {
     throw new RaftError('RAFT_BROKEN_INVARIANT', `the log in ${directory} cannot be loaded`);
   }
+  const limits = { logBytesMax, entriesMax: 2 ** 18, entryBytesMax: 2 ** 20 };
+  const place = { fs: nodeFileSystem, directory, directoryId: state.wal.directoryId };
+  const log = fill.add(() => new DiskLog({ ...limits, ...place }, state));
   for (const { sequence } of state.wal.segments) {
     const bytes = readFileSync(segmentPath(directory, sequence));
     crc.add(() => crc32(bytes));
@@ -41,15 +43,15 @@ export async function measureSteps(
     return { ms: Math.max(0, of('ms')), cpuMs: Math.max(0, of('cpuMs')) };
   };
   return {
-    read: each((time) => scanReads[time] + fillReads[time]),
+    read: each((time) => scanReads[time]),
     crc: each((time) => crc[time]),
     decode: each((time) => scan[time] - scanReads[time] - crc[time]),
-    copy: each((time) => fill[time] - fillReads[time]),
-    apply: await applyAll(memory, signal),
+    copy: each((time) => fill[time]),
+    apply: await applyAll(log, signal),
   };
 }
 
-async function applyAll({ log }: Storage, signal: AbortSignal): Promise<Elapsed> {
+async function applyAll(log: DiskLog, signal: AbortSignal): Promise<Elapsed> {
   const machine = new StateMachine();
   const elapsed = stopwatch();
   for (let index = log.firstIndex; index <= log.lastIndex; index += 1) {

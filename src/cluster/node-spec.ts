@@ -163,6 +163,7 @@ function storageOf(
       syncPolicy,
       intervalMs: syncIntervalMs,
       logBytesMax,
+      logGrows: options.statedLogBytesMax === undefined,
       entryBytesMax,
       // Whatever a store holds can be saved. Its limit is kept where writes come in.
       snapshotBytesMax: Number.MAX_SAFE_INTEGER,

@@ -94,9 +94,10 @@ export interface ClusterOptions {
   /** The longest payload of a log entry, in bytes. 4 KiB to 16 MiB, default 1 MiB. */
   readonly entryBytesMax?: number;
   /**
-   * Log bytes that one node may hold, default 256 MiB. Memory is used only as the log grows. A
-   * quarter of it is kept for followers that lag; those that lag further get a snapshot. Writes
-   * wait while it is full, until a snapshot has made room.
+   * Log bytes that one node may hold. Default: 256 MiB; with a `dataDir`, twice the size of its
+   * snapshot if that is more. Memory is used only as the log grows, and with a `dataDir` only for
+   * its newest entries. A quarter of it is kept for followers that lag; those that lag further get
+   * a snapshot. Writes wait while it is full, until a snapshot has made room.
    */
   readonly logBytesMax?: number;
   /**
@@ -227,6 +228,8 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   readonly newClusterId: string;
   /** The codec of the values, if the caller or the stored data says it. */
   readonly statedCodec: CodecName | undefined;
+  /** `logBytesMax`, if the caller says it. Otherwise a log on disk grows with its snapshot. */
+  readonly statedLogBytesMax: number | undefined;
   /** Whether clients get values as their stored bytes, whatever codec these have. */
   readonly isRaw: boolean;
   /** @deprecated Read `dataDir`, `syncPolicy` and `syncIntervalMs`. */
@@ -340,6 +343,7 @@ export function resolveOptions(options: ClusterOptions = {}): ResolvedOptions {
     nodes: nodesOf(checked),
     newClusterId,
     statedCodec: options.codec === undefined ? undefined : checked.codec,
+    statedLogBytesMax: options.logBytesMax,
     isRaw: false,
     durability: directories && { directories, syncPolicy, syncIntervalMs },
     stateMachine,

@@ -36,6 +36,8 @@ export interface FileStorageOptions {
   readonly entriesMax?: number;
   readonly entryBytesMax?: number;
   readonly snapshotBytesMax?: number;
+  /** Whether the log may exceed `logBytesMax` beside a large snapshot. Default false. */
+  readonly logGrows?: boolean;
   /** Default: the disks of this machine. */
   readonly fileSystem?: FileSystem;
   /** For a file system that works later: calls `done` when everything so far is done. */

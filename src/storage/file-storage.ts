@@ -1,8 +1,8 @@
 /**
- * Storage on disk: a write-ahead log and snapshot files, with the log in memory beside them.
+ * Storage on disk: a write-ahead log and snapshot files.
  *
- *     change ──> memory (which knows the rules) ──> record gathered ──sync──> disk
- *     read   <── memory
+ *     change ──> `DiskLog` (which knows the rules) ──> record gathered ──sync──> disk
+ *     read   <── `DiskLog`: the newest entries from memory, older ones <──────── disk
  *
  * Any error of the disk ends this storage: it throws `RAFT_STORAGE_FAILED` then and at every later
  * call, and callers that wait for `sync` are never told that their data is durable. Opening it
@@ -12,30 +12,27 @@
  */
 
 import { RaftError } from '../errors.js';
-import type { Entry, EntryHeader, HardState } from '../raft/index.js';
+import type { Entry, HardState } from '../raft/index.js';
 import { identityPath } from './directory/identity.js';
 import { DiskSpace } from './disk-space.js';
 import type { FileStorageOptions } from './file-storage-options.js';
 import { type FileSystem, holding, nodeFileSystem } from './file-system/file-system.js';
-import { createMemory, footprint } from './memory/layout.js';
-import { openMemoryStorage } from './memory/memory-storage.js';
-import { fillMemory, recoverState } from './recovery.js';
+import { type RecoveredState, recoverState } from './recovery.js';
 import {
   listSnapshots,
   SnapshotFiles,
   SnapshotFileWriter,
   snapshotPath,
 } from './snapshot/snapshot-files.js';
-import {
-  type SnapshotName,
-  type SnapshotSink,
-  type Storage,
-  type StorageResult,
-  type StorageUsage,
-  type StoredLog,
-  saveSnapshot,
+import type {
+  SnapshotName,
+  SnapshotSink,
+  Storage,
+  StorageResult,
+  StorageUsage,
 } from './storage.js';
 import { lost, storageFailure, withRepair } from './storage-error.js';
+import { DiskLog } from './wal/disk-log.js';
 import { Wal } from './wal/wal.js';
 import { corrupt, isOutOfSpace, segmentPath } from './wal/wal-segment.js';
 
@@ -45,6 +42,11 @@ const mebi = 2 ** 20;
  * election timeout, so the first write after quiescence always looks.
  */
 const lookEveryMs = 10;
+/**
+ * A snapshot is due after a quarter of the log at the latest. In a log that grows like this, each
+ * byte of it costs about two bytes of snapshots, however large the state is.
+ */
+const logBytesPerSnapshotByte = 2;
 /** What a storage was doing when its disk failed. */
 const writingLog = 'writing to its log';
 const writingSnapshot = 'writing a snapshot';
@@ -67,12 +69,11 @@ export function openFileStorage(options: FileStorageOptions): Storage {
 }
 
 class FileStorage implements Storage {
-  readonly log: StoredLog;
+  readonly log: DiskLog;
   readonly snapshots: SnapshotFiles;
   readonly disk: DiskSpace;
   readonly #options: FileStorageOptions;
   readonly #fs: FileSystem;
-  readonly #memory: Storage;
   readonly #snapshotBytesMax: number;
   readonly #wal: Wal;
   #snapshotBytes = 0;
@@ -114,10 +115,9 @@ class FileStorage implements Storage {
         this.#syncNow();
       },
     });
-    const { wal, memory } = this.#attempt('opening it', () => this.#openNode());
+    const { wal, log } = this.#attempt('opening it', () => this.#openNode());
     this.#wal = wal;
-    this.#memory = memory;
-    this.log = memory.log;
+    this.log = log;
     this.snapshots = new SnapshotFiles(this.#fs, options, (action) => {
       this.#assertUsable();
       return this.#attempt('reading a snapshot', action);
@@ -128,8 +128,14 @@ class FileStorage implements Storage {
   }
 
   get usage(): StorageUsage {
+    const { logBytes, logBytesMax, entries, entriesMax, entryBytesMax } = this.log.usage;
+    // Written out: every turn asks, and a spread is slow.
     return {
-      ...this.#memory.usage,
+      logBytes,
+      logBytesMax,
+      entries,
+      entriesMax,
+      entryBytesMax,
       snapshotBytes: this.#snapshotBytes,
       snapshotBytesMax: this.#snapshotBytesMax,
     };
@@ -137,24 +143,22 @@ class FileStorage implements Storage {
 
   saveHardState(hardState: HardState): void {
     this.#assertUsable();
-    this.#memory.saveHardState(hardState);
+    this.log.saveHardState(hardState);
     this.#attempt(writingLog, () => this.#wal.saveHardState(hardState));
     this.#mustSync = true;
   }
 
   append(entries: readonly Entry[]): StorageResult {
     this.#assertUsable();
-    if (this.#memory.append(entries) === 'full') return 'full';
-    this.#attempt(writingLog, () => {
-      for (const entry of entries) this.#wal.append(entry);
-    });
-    return 'ok';
+    return this.log.append(entries, (entry) =>
+      this.#attempt(writingLog, () => this.#wal.append(entry)),
+    );
   }
 
   trim(index: number): void {
     this.#assertUsable();
     const before = this.log.firstIndex;
-    this.#memory.trim(index);
+    this.log.trim(index);
     if (this.log.firstIndex === before) return;
     this.#attempt(writingLog, () => this.#logBounds({ continues: true }));
     this.#hasGarbage = true;
@@ -219,11 +223,12 @@ class FileStorage implements Storage {
   #adopt({ byteLength }: SnapshotFileWriter, { index, term }: SnapshotName): void {
     const before = this.log.snapshotIndex;
     const continues = this.log.termAt(index) === term;
-    saveSnapshot(this.#memory, { index, term, bytes: new Uint8Array() });
+    this.log.adopt({ index, term });
     this.#attempt(writingSnapshot, () => this.#logBounds({ continues }));
     // Whoever has deleted most of a store wants its room back.
     const hasShrunk = this.#snapshotBytes > 4 * byteLength + 8 * mebi;
     this.#snapshotBytes = byteLength;
+    this.log.logBytesMax = Math.max(this.log.logBytesMax, this.#logBytesMax);
     this.#fallbackIndex = continues && !hasShrunk && !this.disk.isScarce ? before : index;
     this.#hasGarbage = true;
   }
@@ -241,6 +246,7 @@ class FileStorage implements Storage {
     const waiting = this.#waiting;
     this.#waiting = [];
     this.#isSyncing = true;
+    const { added } = this.log.cache;
     this.#attempt(what, () => {
       if (this.#isSyncDue()) this.#syncNow();
       else this.#wal.write();
@@ -252,6 +258,7 @@ class FileStorage implements Storage {
       this.#attempt(what, () => {
         if (error !== undefined) throw error;
       });
+      this.log.cache.written = added;
       for (const done of waiting) done();
       if (this.#waiting.length > 0) this.#syncWaiting();
     });
@@ -274,7 +281,6 @@ class FileStorage implements Storage {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#memory.close();
     using wal = this.#wal;
     using _snapshots = this.snapshots;
     using writer = this.#writer;
@@ -293,7 +299,7 @@ class FileStorage implements Storage {
   }
 
   /** Adds to an error about damage how to repair it. */
-  #openNode(): { readonly wal: Wal; readonly memory: Storage } {
+  #openNode(): { readonly wal: Wal; readonly log: DiskLog } {
     try {
       return this.#open();
     } catch (error) {
@@ -302,7 +308,7 @@ class FileStorage implements Storage {
     }
   }
 
-  #open(): { readonly wal: Wal; readonly memory: Storage } {
+  #open(): { readonly wal: Wal; readonly log: DiskLog } {
     const fs = this.#fs;
     const { directory, directoryId } = this.#options;
     fs.makeDirectory(directory);
@@ -311,24 +317,31 @@ class FileStorage implements Storage {
     const options = { fs, directory, ...this.disk.segments, beforeRoll };
     if (state === undefined) {
       if (this.#options.mustExist === true) throw lost(directory);
-      const memory = createFor(this.#options, []);
-      return { wal: Wal.create(options, directoryId), memory };
+      return { wal: Wal.create(options, directoryId), log: this.#logOf(undefined) };
     }
     if (state.wal.directoryId !== directoryId) {
       const path = segmentPath(directory, state.wal.segments[0]?.sequence ?? 1);
       throw corrupt(path, 16, 'this log belongs to another directory');
     }
-    const rows = state.wal.rows.filter(({ index }) => index >= state.firstIndex);
-    const held = { ...state, wal: { ...state.wal, rows } };
-    let memory = createFor(this.#options, []);
-    if (!fillMemory(fs, directory, memory, held)) {
-      // After an older snapshot there can be more entries than the options allow.
-      memory = createFor(this.#options, rows);
-      fillMemory(fs, directory, memory, held);
-    }
     this.#snapshotBytes = state.snapshotBytes;
     this.#fallbackIndex = state.fallbackIndex;
-    return { wal: Wal.resume(options, state.wal), memory };
+    const log = this.#logOf(state);
+    return { wal: Wal.resume(options, state.wal), log };
+  }
+
+  #logOf(state: RecoveredState | undefined): DiskLog {
+    const { directory, directoryId, entriesMax = 2 ** 18, entryBytesMax = mebi } = this.#options;
+    const attempt = (action: () => number): number => {
+      this.#assertUsable();
+      return this.#attempt('reading its log', action);
+    };
+    const limits = { logBytesMax: this.#logBytesMax, entriesMax, entryBytesMax };
+    return new DiskLog({ ...limits, fs: this.#fs, directory, directoryId, attempt }, state);
+  }
+
+  get #logBytesMax(): number {
+    const { logBytesMax = 256 * mebi, logGrows = false } = this.#options;
+    return Math.max(logBytesMax, logGrows ? logBytesPerSnapshotByte * this.#snapshotBytes : 0);
   }
 
   #logBounds({ continues }: { readonly continues: boolean }): void {
@@ -408,21 +421,4 @@ class FileStorage implements Storage {
     if (!this.#isClosed) return;
     throw new RaftError('RAFT_STOPPED', 'this storage was closed; open the directory once more');
   }
-}
-
-/** Memory for the log as large as the options say, or larger if these entries need it. */
-function createFor(options: FileStorageOptions, rows: readonly EntryHeader[]): Storage {
-  const { entryBytesMax = mebi } = options;
-  const longest = rows.reduce((max, { byteLength }) => Math.max(max, byteLength), entryBytesMax);
-  const held = rows.reduce((sum, { byteLength }) => sum + footprint(byteLength), 0);
-  // Each segment may have an empty end, at worst as large as the longest entry.
-  const bytesWanted = 2 * held + 4 * longest;
-  return openMemoryStorage(
-    createMemory({
-      logBytesMax: Math.max(options.logBytesMax ?? 256 * mebi, rows.length === 0 ? 0 : bytesWanted),
-      entriesMax: Math.max(options.entriesMax ?? 2 ** 18, rows.length + 1),
-      entryBytesMax: longest,
-      snapshotBytesMax: 8,
-    }),
-  );
 }

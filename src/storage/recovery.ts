@@ -13,7 +13,7 @@ import {
   SnapshotFileReader,
   snapshotPath,
 } from './snapshot/snapshot-files.js';
-import { type SnapshotName, type Storage, saveSnapshot } from './storage.js';
+import type { SnapshotName } from './storage.js';
 import type { RecoveredRow } from './wal/wal-record.js';
 import { type RecoveredWal, recoverWal } from './wal/wal-recovery.js';
 import { corrupt, segmentPath } from './wal/wal-segment.js';
@@ -64,26 +64,6 @@ export function recoverState(fs: FileSystem, directory: string): RecoveredState 
   function fallback(): number {
     return older.find((name) => reachesFrom(wal as RecoveredWal, name))?.index ?? snapshotIndex;
   }
-}
-
-/** Puts the recovered state into an empty storage in memory; false if that is too small. */
-export function fillMemory(
-  fs: FileSystem,
-  directory: string,
-  memory: Storage,
-  { wal, snapshot, firstIndex, termBeforeFirst }: RecoveredState,
-): boolean {
-  const bytes = new Uint8Array();
-  memory.saveHardState(wal.hardState);
-  if (firstIndex > 1) saveSnapshot(memory, { index: firstIndex - 1, term: termBeforeFirst, bytes });
-  using reader = new RowReader(fs, directory, wal);
-  for (const row of wal.rows) {
-    if (row.index < firstIndex) continue;
-    const payload = reader.read(row);
-    if (memory.append([{ ...row, payload }]) === 'full') return false;
-  }
-  if (snapshot.index >= firstIndex) saveSnapshot(memory, { ...snapshot, bytes });
-  return true;
 }
 
 /** Whether the log on disk continues after a snapshot without a gap. */

@@ -39,7 +39,7 @@ export interface StoredPayload {
 
 /** How full a storage is. */
 export interface StorageUsage {
-  /** Bytes of the segments that held entries occupy. */
+  /** Bytes that held entries occupy. */
   readonly logBytes: number;
   readonly logBytesMax: number;
   /** Entries held. */
@@ -121,7 +121,7 @@ export interface StoredLog {
   /** The term of an entry from `firstIndex - 1` to `lastIndex`, else `undefined`. */
   termAt(index: number): number | undefined;
 
-  /** The payload of a held entry. Valid until the next `append`, `trim` or new snapshot. */
+  /** The payload of a held entry. Valid until the next call, `append`, `trim` or snapshot. */
   payload(index: number): StoredPayload;
 }
 

@@ -1,4 +1,5 @@
 /** The storages, on simulated disks and real ones. */
+import '../storage/disk-log.test.js';
 import '../storage/faulty.both.test.js';
 import '../storage/file.both.test.js';
 import '../storage/full-disk.test.js';

@@ -28,6 +28,12 @@ const reserves = {
   store: { entryBytes: 3, entries: 1024, disk: 0.125 },
 } as const;
 
+/** What of the log proposals may fill: all but the reserve. */
+interface Capacity {
+  readonly bytes: number;
+  readonly entries: number;
+}
+
 /** A state that is being saved. */
 interface Saving {
   readonly index: number;
@@ -50,6 +56,11 @@ interface Saving {
 const closingBytesMin = 2 ** 20;
 /** Most pieces that one turn saves: each takes up to a few ms. */
 const piecesMax = 4;
+/**
+ * Until a snapshot ends, the history keeps every version that is replaced, and the log grows. So a
+ * turn saves more than one piece while fewer bytes than this are saved for each applied one.
+ */
+const savedPerAppliedByte = 16;
 /** What a snapshot takes on a disk beside its keys, if its sessions are few. */
 const snapshotHeadBytes = 2 ** 14;
 /** Ticks to wait after a snapshot that found no room, and after one that was to make room. */
@@ -64,8 +75,8 @@ export class Checkpoint {
   isShortOfDisk = false;
   readonly #parts: ReplicaParts;
   readonly #partials: PartialCheckpoints;
-  /** What of the log proposals may fill: all but the reserve. */
-  readonly #capacity: { readonly bytes: number; readonly entries: number };
+  /** A log on disk may grow with its snapshot. */
+  #capacity: Capacity;
   #bytesSince = 0;
   #entriesSince = 0;
   #saving: Saving | undefined;
@@ -86,13 +97,7 @@ export class Checkpoint {
   constructor(parts: ReplicaParts) {
     this.#parts = parts;
     this.#partials = new PartialCheckpoints(parts);
-    const { logBytesMax, entriesMax } = parts.storage.usage;
-    const { entryBytesMax } = parts.limits;
-    const reserve = reserves.add;
-    this.#capacity = {
-      bytes: Math.max(entryBytesMax, logBytesMax - reserve.entryBytes * entryBytesMax),
-      entries: Math.max(1, entriesMax - reserve.entries),
-    };
+    this.#capacity = capacityOf(parts);
   }
 
   /** Whether the log can take `byteLength` more and still has the reserve for this purpose. */
@@ -176,6 +181,7 @@ export class Checkpoint {
   forget(): void {
     this.#saving?.sink?.abandon();
     this.#giveUp();
+    this.#capacity = capacityOf(this.#parts);
     this.#partials.replace(undefined);
     this.#partials.noteBegin();
     this.#bytesSince = 0;
@@ -365,7 +371,6 @@ export class Checkpoint {
     const { snapshot } = saving;
     if (saving.sink?.isAbandoned) return this.#giveUp();
     const appliedBytes = this.#bytesSince - saving.bytesBefore;
-    // Saves as many bytes as were applied meanwhile: else the log could fill up before the end.
     for (let pieces = 1; ; pieces += 1) {
       const piece = snapshot.next();
       if (piece === undefined) break;
@@ -377,7 +382,8 @@ export class Checkpoint {
         if (saving.jobs.length === 0) return this.#end();
       }
       for (const job of saving.jobs) job.write(piece);
-      if (saving.byteLength >= appliedBytes || pieces === piecesMax) return true;
+      if (saving.byteLength >= savedPerAppliedByte * appliedBytes || pieces === piecesMax)
+        return true;
     }
     const { index, term, jobs, sink, partial } = saving;
     if (partial && !this.#partials.admit(partial, saving.byteLength)) sink?.abandon();
@@ -397,6 +403,7 @@ export class Checkpoint {
       return;
     }
     this.#partials.replace(partial);
+    this.#capacity = capacityOf(this.#parts);
     this.#bytesSince -= bytesBefore;
     this.#entriesSince = this.#entriesSinceTry;
     raft.snapshotTaken(index, term);
@@ -414,4 +421,13 @@ export class Checkpoint {
     this.#saving = undefined;
     return false;
   }
+}
+
+function capacityOf({ storage, limits: { entryBytesMax } }: ReplicaParts): Capacity {
+  const { logBytesMax, entriesMax } = storage.usage;
+  const reserve = reserves.add;
+  return {
+    bytes: Math.max(entryBytesMax, logBytesMax - reserve.entryBytes * entryBytesMax),
+    entries: Math.max(1, entriesMax - reserve.entries),
+  };
 }

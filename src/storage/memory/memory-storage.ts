@@ -337,20 +337,20 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
       ) {
         throw broken(`entry ${entry.index}, term ${entry.term} after ${index}, term ${term}`);
       }
-      this.#assertPayload(entry);
+      assertPayload(entry, this.#memory.buffers.entryBytesMax);
       index = entry.index;
       term = entry.term;
     }
   }
+}
 
-  #assertPayload({ index, byteLength, payload }: Entry): void {
-    const { entryBytesMax } = this.#memory.buffers;
-    if (payload.length === byteLength && byteLength <= entryBytesMax) return;
-    throw broken(
-      `entry ${index} says ${byteLength} bytes and has ${payload.byteLength}; ` +
-        `expected the same, and at most ${entryBytesMax}`,
-    );
-  }
+/** Throws `RAFT_BROKEN_INVARIANT` for a payload of another length than it says, or a long one. */
+export function assertPayload({ index, byteLength, payload }: Entry, entryBytesMax: number): void {
+  if (payload.length === byteLength && byteLength <= entryBytesMax) return;
+  throw broken(
+    `entry ${index} says ${byteLength} bytes and has ${payload.byteLength}; ` +
+      `expected the same, and at most ${entryBytesMax}`,
+  );
 }
 
 function broken(message: string): RaftError {

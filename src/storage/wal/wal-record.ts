@@ -204,11 +204,15 @@ export interface SegmentHead extends LogState {
   readonly previousEnd: number;
 }
 
-/** An entry and the place of its payload. */
-export interface RecoveredRow extends EntryHeader {
+/** Where the payload of an entry is: in which segment, and from which offset on. */
+export interface PayloadPlace {
   readonly sequence: number;
   readonly start: number;
+  readonly byteLength: number;
 }
+
+/** An entry and the place of its payload. */
+export type RecoveredRow = EntryHeader & PayloadPlace;
 
 export const emptyLog: LogState = {
   hardState: { currentTerm: 0 },
@@ -227,6 +231,8 @@ const f64 = 8;
 const boundsBytes = 6 * f64;
 /** Index, term, kind with a reserved half; the payload follows. */
 const entryHeadBytes = 3 * f64;
+/** Bytes of the record of an entry before its payload. */
+export const payloadOffset: number = recordHeaderBytes + entryHeadBytes;
 
 function numbers(...values: readonly number[]): Buffer {
   const bytes = Buffer.allocUnsafe(f64 * values.length);
@@ -279,6 +285,13 @@ export function entryHead({ index, term, kind }: Entry): Buffer {
   const bytes = numbers(index, term, 0);
   bytes.writeUInt32LE(entryKinds.indexOf(kind), 2 * f64);
   return bytes;
+}
+
+/** Whether these bytes are the undamaged record of the entry that was written to this place. */
+export function isEntryAt(record: Buffer, place: PayloadPlace, directoryId: number): boolean {
+  const found = readAnyRecord(record, 0, { sequence: place.sequence, directoryId });
+  const isHere = record.readUInt32LE(12) === place.start - payloadOffset;
+  return isHere && found?.bodyEnd === payloadOffset + place.byteLength;
 }
 
 export function readEntryRow(

@@ -18,6 +18,7 @@ import {
   headBody,
   type LogBounds,
   type LogState,
+  type PayloadPlace,
   recordBytes,
   recordHeaderBytes,
   recordType,
@@ -129,12 +130,14 @@ export class Wal implements Disposable {
     this.#state = { ...this.#state, bounds };
   }
 
-  append(entry: Entry): void {
-    const { index: lastIndex, payload } = entry;
+  append(entry: Entry): PayloadPlace {
+    const { index: lastIndex, payload, byteLength } = entry;
     this.#record(recordType.entry, entryHead(entry), payload);
     this.#state = { ...this.#state, bounds: { ...this.#state.bounds, lastIndex } };
     const segment = this.#segments.at(-1);
     if (segment) segment.highestIndex = Math.max(segment.highestIndex, lastIndex);
+    const start = this.#writtenTo + this.#staged - 8 * Math.ceil(byteLength / 8);
+    return { sequence: this.#name.sequence, start, byteLength };
   }
 
   /** Hands everything to the operating system: it survives the process, but not a loss of power. */

@@ -73,10 +73,10 @@ export const disks: readonly Exhibit[] = [
     edits: [
       {
         file: 'storage/file-storage.js',
-        find: 'this.#memory.saveHardState(hardState);',
+        find: 'this.log.saveHardState(hardState);',
         replace:
           'const old = this.log.hardState.currentTerm;\n' +
-          '        this.#memory.saveHardState(hardState);\n' +
+          '        this.log.saveHardState(hardState);\n' +
           '        if (hardState.votedFor && hardState.currentTerm > old) {\n' +
           '            const half = { currentTerm: old, votedFor: hardState.votedFor };\n' +
           '            this.#wal.saveHardState(half);\n' +

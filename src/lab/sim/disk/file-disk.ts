@@ -69,6 +69,7 @@ export class FileDisk implements Disk {
       directory,
       directoryId: 1,
       segmentBytes,
+      logGrows: true,
       mustExist: this.#isFounded,
       fileSystem: this.#fileSystem,
     });

@@ -1,0 +1,241 @@
+/**
+ * The log of a storage on disk, as its node reads it. Memory has a row for each entry, and the
+ * payloads of the newest ones. Older payloads are read from their segments, for a follower that
+ * lags and after a start. Each is checked again then, so a damaged disk never reaches another node.
+ *
+ * A storage in memory keeps term, vote and bounds, because it knows their rules. Its entries and
+ * snapshots are empty.
+ */
+import { RaftError } from '../../errors.js';
+import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
+import type { FileSystem } from '../file-system/file-system.js';
+import { createMemory, footprint } from '../memory/layout.js';
+import { assertPayload, openMemoryStorage } from '../memory/memory-storage.js';
+import type { RecoveredState } from '../recovery.js';
+import {
+  type SnapshotName,
+  type Storage,
+  type StorageResult,
+  type StorageUsage,
+  type StoredLog,
+  type StoredPayload,
+  saveSnapshot,
+} from '../storage.js';
+import { removed, withRepair } from '../storage-error.js';
+import { type CachedPayload, PayloadCache } from './payload-cache.js';
+import { isEntryAt, type PayloadPlace, payloadOffset } from './wal-record.js';
+import { corrupt, segmentPath } from './wal-segment.js';
+
+export interface DiskLogOptions extends Pick<StorageUsage, 'logBytesMax' | 'entriesMax'> {
+  readonly entryBytesMax: number;
+  readonly directoryId: number;
+  readonly fs: FileSystem;
+  readonly directory: string;
+  /** Uses the disk. Any error there ends the storage. Default: it is only thrown. */
+  readonly attempt?: (action: () => number) => number;
+}
+
+interface Row extends PayloadPlace {
+  sequence: number;
+  start: number;
+  /** Bytes of all payloads before this one, from any beginning. */
+  readonly bytesBefore: number;
+  readonly cached: CachedPayload | undefined;
+}
+
+/** The cache has this share of `logBytesMax`, and at most so many bytes. */
+const cacheShare = 1 / 64;
+const cacheBytesMax = 2 ** 22;
+/** Short entries that follow each other are read together, up to this length. */
+const windowBytes = 2 ** 18;
+const noBytes = Buffer.alloc(0);
+
+export class DiskLog implements StoredLog {
+  /** Bytes of payloads that it accepts. */
+  logBytesMax: number;
+  readonly cache: PayloadCache;
+  readonly #options: DiskLogOptions;
+  readonly #entryBytesMax: number;
+  readonly #memory: Storage;
+  /** Of the entries from `firstIndex` to `lastIndex`. */
+  readonly #rows: Row[] = [];
+  /** What was read last: `bytes[0]` is at `start` of that segment. */
+  readonly #window = { bytes: noBytes, sequence: 0, start: 0, end: 0 };
+  readonly #cursor = { bytes: noBytes as Buffer, start: 0, end: 0 };
+
+  /** The limits grow if the recovered log needs it, as it may after an older snapshot. */
+  constructor(options: DiskLogOptions, state?: RecoveredState) {
+    const rows = state?.wal.rows.filter(({ index }) => index >= state.firstIndex) ?? [];
+    for (const { sequence, start, byteLength } of rows) {
+      this.#addRow({ sequence, start, byteLength }, undefined);
+    }
+    const longest = rows.reduce((max, { byteLength }) => Math.max(max, byteLength), 0);
+    this.#options = options;
+    this.#entryBytesMax = Math.max(longest, options.entryBytesMax);
+    const heldBytes = this.#bytesOf(rows.length);
+    const fits = heldBytes <= options.logBytesMax;
+    this.logBytesMax = fits ? options.logBytesMax : 2 * heldBytes + 4 * this.#entryBytesMax;
+    this.cache = new PayloadCache(Math.min(cacheBytesMax, cacheShare * options.logBytesMax));
+    const entriesMax = rows.length > options.entriesMax ? rows.length + 1 : options.entriesMax;
+    const sizes = { logBytesMax: 16 * entriesMax + 64, entryBytesMax: 8, snapshotBytesMax: 8 };
+    this.#memory = openMemoryStorage(createMemory({ ...sizes, entriesMax }));
+    if (state === undefined) return;
+    const { wal, snapshot, firstIndex, termBeforeFirst } = state;
+    this.saveHardState(wal.hardState);
+    saveSnapshot(this.#memory, { index: firstIndex - 1, term: termBeforeFirst, bytes: noBytes });
+    this.#memory.append(rows.map(withoutPayload));
+    saveSnapshot(this.#memory, { ...snapshot, bytes: noBytes });
+  }
+
+  get hardState(): HardState {
+    return this.#memory.log.hardState;
+  }
+
+  get snapshotIndex(): number {
+    return this.#memory.log.snapshotIndex;
+  }
+
+  get snapshotTerm(): number {
+    return this.#memory.log.snapshotTerm;
+  }
+
+  get firstIndex(): number {
+    return this.#memory.log.firstIndex;
+  }
+
+  get lastIndex(): number {
+    return this.#memory.log.lastIndex;
+  }
+
+  get usage(): Omit<StorageUsage, 'snapshotBytes' | 'snapshotBytesMax'> {
+    const { entries, entriesMax } = this.#memory.usage;
+    const { logBytesMax } = this;
+    const logBytes = this.#bytesOf(entries);
+    return { logBytes, logBytesMax, entries, entriesMax, entryBytesMax: this.#entryBytesMax };
+  }
+
+  headers(): EntryHeader[] {
+    return this.#memory.log.headers().map(({ index, term, kind }, at) => {
+      return { index, term, kind, byteLength: this.#rows[at]?.byteLength ?? 0 };
+    });
+  }
+
+  termAt(index: number): number | undefined {
+    return this.#memory.log.termAt(index);
+  }
+
+  payload(index: number): StoredPayload {
+    const { firstIndex, lastIndex } = this;
+    const row = this.#rows[index - firstIndex];
+    if (row === undefined) {
+      const text = `entry ${index} is not held; ${firstIndex} to ${lastIndex} are`;
+      throw new RaftError('RAFT_BROKEN_INVARIANT', text);
+    }
+    const { cached } = row;
+    const { attempt = atOnce } = this.#options;
+    const isCached = cached !== undefined && cached.block.bytes.length > 0;
+    const cursor = this.#cursor;
+    cursor.start = isCached ? cached.start : attempt(() => this.#read(row, index));
+    cursor.bytes = isCached ? cached.block.bytes : this.#window.bytes;
+    cursor.end = cursor.start + row.byteLength;
+    return cursor;
+  }
+
+  saveHardState(hardState: HardState): void {
+    this.#memory.saveHardState(hardState);
+  }
+
+  /** As `Storage.append`. `write` gives an accepted entry to the segments. */
+  append(entries: readonly Entry[], write: (entry: Entry) => PayloadPlace): StorageResult {
+    const kept = (entries[0]?.index ?? this.lastIndex + 1) - this.firstIndex;
+    let logBytes = this.#bytesOf(kept);
+    for (const entry of entries) {
+      assertPayload(entry, this.#entryBytesMax);
+      logBytes += footprint(entry.byteLength);
+    }
+    if (logBytes > this.logBytesMax) return 'full';
+    if (this.#memory.append(entries.map(withoutPayload)) === 'full') return 'full';
+    this.#rows.length = kept;
+    // The log stays readable if the disk fails now.
+    for (const { byteLength, payload } of entries) {
+      this.#addRow({ sequence: 0, start: 0, byteLength }, this.cache.add(payload));
+    }
+    for (const [at, entry] of entries.entries()) {
+      const row = this.#rows[kept + at] as Row;
+      ({ sequence: row.sequence, start: row.start } = write(entry));
+    }
+    return 'ok';
+  }
+
+  trim(index: number): void {
+    const before = this.firstIndex;
+    this.#memory.trim(index);
+    if (this.firstIndex > before) this.#rows.splice(0, this.firstIndex - before);
+  }
+
+  /** This snapshot is the newest one from now on. The log goes if it does not continue it. */
+  adopt({ index, term }: SnapshotName): void {
+    saveSnapshot(this.#memory, { index, term, bytes: noBytes });
+    if (this.lastIndex < this.firstIndex) this.#rows.length = 0;
+  }
+
+  #addRow({ sequence, start, byteLength }: PayloadPlace, cached: CachedPayload | undefined): void {
+    const last = this.#rows.at(-1);
+    const bytesBefore = last === undefined ? 0 : last.bytesBefore + footprint(last.byteLength);
+    this.#rows.push({ sequence, start, byteLength, bytesBefore, cached });
+  }
+
+  /** Bytes of the first `count` payloads. */
+  #bytesOf(count: number): number {
+    const [first, last] = [this.#rows[0], this.#rows[count - 1]];
+    if (first === undefined || last === undefined) return 0;
+    return last.bytesBefore + footprint(last.byteLength) - first.bytesBefore;
+  }
+
+  /** Brings a payload into the window, and returns where it begins there. */
+  #read(row: Row, index: number): number {
+    const { fs, directory, directoryId } = this.#options;
+    const { sequence } = row;
+    const window = this.#window;
+    const start = row.start - payloadOffset;
+    if (window.sequence !== sequence || start < window.start || endOf(row) > window.end) {
+      const end = this.#windowEnd(row, index);
+      if (end - start > window.bytes.length) {
+        window.bytes = Buffer.allocUnsafeSlow(2 ** Math.ceil(Math.log2(end - start)));
+      }
+      const path = segmentPath(directory, sequence);
+      if (!fs.exists(path)) throw removed(path);
+      using file = fs.open(path, 'existing');
+      file.read(window.bytes.subarray(0, end - start), start);
+      Object.assign(window, { sequence, start, end });
+    }
+    const record = window.bytes.subarray(start - window.start, endOf(row) - window.start);
+    if (isEntryAt(record, row, directoryId)) return row.start - window.start;
+    const damage = corrupt(segmentPath(directory, sequence), start, `entry ${index} is damaged`);
+    throw withRepair(damage, directory);
+  }
+
+  /** Where to stop reading. Entries that are in the cache may not be in the file yet. */
+  #windowEnd(first: Row, index: number): number {
+    let end = endOf(first);
+    for (let at = index - this.firstIndex + 1; ; at += 1) {
+      const row = this.#rows[at];
+      if (row?.sequence !== first.sequence || row.cached?.block.bytes.length) return end;
+      if (endOf(row) - first.start > windowBytes) return end;
+      end = endOf(row);
+    }
+  }
+}
+
+/** The end of the record, with its padding. */
+function endOf({ start, byteLength }: PayloadPlace): number {
+  return start + 8 * Math.ceil(byteLength / 8);
+}
+
+function atOnce(action: () => number): number {
+  return action();
+}
+
+function withoutPayload({ index, term, kind }: EntryHeader): Entry {
+  return { index, term, kind, byteLength: 0, payload: noBytes };
+}
