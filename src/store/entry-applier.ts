@@ -14,6 +14,7 @@ import { BatchReader, op } from '../protocol/command.js';
 import { type Outcome, outcome } from '../protocol/outcome.js';
 import { beginFormat2Term } from './commands/clock-commands.js';
 import { doCommand } from './commands/dispatch.js';
+import { doPlainSet } from './commands/plain-set.js';
 import { expire, nextEndMs } from './expiry.js';
 import type { Publisher } from './publisher.js';
 import type { Session } from './sessions/session.js';
@@ -180,8 +181,12 @@ export class EntryApplier {
     const answer = this.#answer;
     const state = this.#state;
     while (batch.nextCommand()) {
-      const work = doCommand(state, batch, index, answer);
-      if (work) return work;
+      if (doPlainSet(state.contents, batch)) {
+        answer.push(outcome.ok);
+      } else {
+        const work = doCommand(state, batch, index, answer);
+        if (work) return work;
+      }
       if (state.budget.spend()) return pause();
     }
     return undefined;

@@ -8,6 +8,7 @@ import '../store/machine-host.test.js';
 import '../store/model.both.test.js';
 import '../store/partial-snapshot.test.js';
 import '../store/pauses.both.test.js';
+import '../store/plain-set.test.js';
 import '../store/records/copies.test.js';
 import '../store/records/history.test.js';
 import '../store/records/key-order.test.js';

@@ -38,7 +38,8 @@ const blockBits = 10;
 const blockRows = 2 ** blockBits;
 /** A row has four numbers of 8 bytes. The middle two are read as the four words of `column`. */
 const rowNumbers = 4;
-const column = { key: 2, version: 3, before: 4, valueBytes: 5 } as const;
+export const rowWords: number = 2 * rowNumbers;
+export const column = { key: 2, version: 3, before: 4, valueBytes: 5 } as const;
 /** The numbers of a row. `offset` is the sum of the bytes of all earlier changes. */
 const field = { revision: 0, offset: 3 } as const;
 
@@ -47,9 +48,14 @@ interface Block {
   readonly words: Int32Array;
 }
 
+/** Gets rows that lie together: `rowWords` words each, from the word `start` up to `end`. */
+export type RowVisitor = (words: Int32Array, start: number, end: number) => void;
+
 /** How many changes were ever made before this one. */
 export type ChangeNumber = number;
 
+/** Changes that `#pass` moves over with one look. */
+const strideRows = 16;
 const none = Number.POSITIVE_INFINITY;
 
 export class History {
@@ -139,7 +145,7 @@ export class History {
     valueBytes: number,
     countedBytes: number = valueBytes,
   ): void {
-    const position = this.end - this.#base;
+    const position = (this.end - this.#base) | 0;
     const { numbers, words } = this.#blocks[position >>> blockBits] ?? this.#addBlock();
     const row = rowNumbers * (position & (blockRows - 1));
     numbers[row + field.revision] = revision;
@@ -180,6 +186,18 @@ export class History {
   /** The length of the new value; negative if the key was deleted. */
   valueBytesOf(change: ChangeNumber): number {
     return this.#word(change, column.valueBytes);
+  }
+
+  /** Visits the changes from `first` up to `end`. It is quicker than to ask for each one. */
+  visit(first: ChangeNumber, end: ChangeNumber, visitor: RowVisitor): void {
+    const last = (end - this.#base) | 0;
+    for (let position = (first - this.#base) | 0; position < last; ) {
+      const row = position & (blockRows - 1);
+      const count = Math.min(blockRows - row, last - position);
+      const { words } = this.#blocks[position >>> blockBits] as Block;
+      visitor(words, rowWords * row, rowWords * (row + count));
+      position += count;
+    }
   }
 
   /** Bytes of this change and all later ones. */
@@ -243,23 +261,29 @@ export class History {
     return [first, change];
   }
 
-  /** Moves `oldest` over the changes that are due. This runs for every write, so it reads rows. */
+  /** Moves `oldest` over the changes that are due. A revision goes as a whole. */
   #pass(end: ChangeNumber, pinned: number): ChangeNumber {
     const base = this.#base;
     const last = (end - base) | 0;
     let position = (this.first - base) | 0;
+    while (position + strideRows < last && this.#isPassed(position + strideRows, pinned)) {
+      position += strideRows;
+    }
     let newest = 0;
     for (; position < last; position += 1) {
-      const { numbers } = this.#blocks[position >>> blockBits] as Block;
-      const row = rowNumbers * (position & (blockRows - 1));
-      const revision = numbers[row + field.revision] ?? 0;
-      if (revision !== newest) {
-        if (revision > pinned || !this.#isDueAt(revision, numbers[row + field.offset] ?? 0)) break;
-        newest = revision;
-      }
+      const revision = this.revisionOf(base + position);
+      if (revision !== newest && !this.#isPassed(position, pinned)) break;
+      newest = revision;
     }
     this.oldest = Math.max(this.oldest, newest);
     return base + position;
+  }
+
+  #isPassed(position: number, pinned: number): boolean {
+    const { numbers } = this.#blocks[position >>> blockBits] as Block;
+    const row = rowNumbers * (position & (blockRows - 1));
+    const revision = numbers[row + field.revision] ?? 0;
+    return revision <= pinned && this.#isDueAt(revision, numbers[row + field.offset] ?? 0);
   }
 
   /** Invariant: if a change is due, so are all before it. */

@@ -65,17 +65,6 @@ export function findKey(
   return 0;
 }
 
-/** The most likely key with this hash, or 0. `prefetch` can live with a wrong one. */
-export function guessKey({ words }: MemoryView, part: number, hash: number): Address {
-  const slots = 2 * (words[part + 1] ?? 0);
-  const bits = words[part + 2] ?? 0;
-  // A part is never full.
-  for (let at = homeOf(hash, bits); ; at = (at + 1) & ((1 << bits) - 1)) {
-    const key = words[slots + 2 * at + 1] ?? 0;
-    if (key === 0 || words[slots + 2 * at] === hash) return key;
-  }
-}
-
 /** The keys in the table at `root`, whose thread has ended. One that was moving may come twice. */
 export function keysOfTable(memory: MemoryView, root: Address): Uint32Array {
   const { words } = memory;
@@ -110,6 +99,32 @@ export class KeyTable {
     for (let part = 2 * this.root; part < 2 * this.root + parts * wordsOfPart; part += 4) {
       const slots = this.#emptySlots(slotBitsMin);
       pages.words.set([0, slots, slotBitsMin, 0], part);
+    }
+  }
+
+  /** Replaces each of the first `count` hashes by the most likely key with it, or by 0. */
+  guessKeys(hashes: Int32Array, count: number): void {
+    const { root } = this;
+    const { words } = this.#pages;
+    let sum = 0;
+    // No branch depends on these reads, so the processor waits for many slots at the same time.
+    for (let next = 0; next < count; next += 1) {
+      const hash = hashes[next] ?? 0;
+      const part = partOf(root, hash);
+      sum ^= words[2 * ((words[part + 1] ?? 0) + homeOf(hash, words[part + 2] ?? 0))] ?? 0;
+    }
+    this.#pages.prefetched = sum;
+    for (let next = 0; next < count; next += 1) {
+      const hash = hashes[next] ?? 0;
+      const part = partOf(root, hash);
+      const slots = 2 * (words[part + 1] ?? 0);
+      const bits = words[part + 2] ?? 0;
+      let at = homeOf(hash, bits);
+      // A part is never full.
+      while (words[slots + 2 * at] !== hash && words[slots + 2 * at + 1] !== 0) {
+        at = (at + 1) & ((1 << bits) - 1);
+      }
+      hashes[next] = words[slots + 2 * at + 1] ?? 0;
     }
   }
 

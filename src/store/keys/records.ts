@@ -23,17 +23,9 @@ import {
 } from '../memory/published.js';
 import { Slab } from '../memory/slab.js';
 import { copyIn, unitCopyBytesMax } from '../memory/unit-copy.js';
-import { type ChangeNumber, History } from './history.js';
+import { type ChangeNumber, column, History, type RowVisitor, rowWords } from './history.js';
 import { ByteOrdering, isBefore, KeyOrder, type KeyPosition } from './key-order.js';
-import {
-  type ByteSource,
-  findKey,
-  guessKey,
-  hashOf,
-  isKey,
-  KeyTable,
-  partOf,
-} from './key-table.js';
+import { type ByteSource, findKey, hashOf, isKey, KeyTable, partOf } from './key-table.js';
 import { KeyView, keyHeadBytes } from './key-view.js';
 import {
   createRevisionOf,
@@ -67,7 +59,7 @@ export class Records extends KeyView<Pages> {
   /** Bytes of all keys and their newest values, each with what a snapshot adds. */
   byteLength = 0;
   /** The keys of the entry that is applied, probably; none once a key was removed. */
-  readonly #prefetched = new Uint32Array(prefetchedMax);
+  readonly #prefetched = new Int32Array(prefetchedMax);
   #prefetchedCount = 0;
   /** The first change that readers do not see yet. */
   #published: ChangeNumber = 0;
@@ -157,6 +149,7 @@ export class Records extends KeyView<Pages> {
     valueEnd: number,
     leaseId: number,
   ): void {
+    if (key !== 0 && leaseId === 0 && this.#replace(key, source, valueStart, valueEnd)) return;
     const { memory, revision } = this;
     const own = key || this.#addKey(source, keyStart, keyEnd);
     const version = this.#slab.allocate(versionBytes(valueEnd - valueStart, leaseId));
@@ -181,7 +174,7 @@ export class Records extends KeyView<Pages> {
   restore(entry: EntryReader): void {
     const { keyStart, keyEnd, valueStart, valueBytes } = entry;
     const key = this.#restoreKey(entry, keyStart, keyEnd);
-    this.revision = Math.max(this.revision, entry.revision);
+    if (entry.revision > this.revision) this.revision = entry.revision;
     const version = this.#slab.allocate(versionBytes(Math.max(0, valueBytes), entry.leaseId));
     this.memory.floats[version + 2] = entry.createRevision;
     this.memory.words[2 * version + 6] = entry.version;
@@ -195,7 +188,7 @@ export class Records extends KeyView<Pages> {
    * after the other. If the state is larger than its caches, a replica spends most of its time
    * waiting for memory.
    */
-  prefetch(entry: BatchReader): number {
+  prefetch(entry: BatchReader): void {
     const { memory } = this;
     const { words } = memory;
     const keys = this.#prefetched;
@@ -203,18 +196,18 @@ export class Records extends KeyView<Pages> {
     while (entry.nextBatch()) {
       while (entry.nextCommand()) {
         if (count === prefetchedMax) continue;
-        const hash = hashOf(entry, entry.keyStart, entry.keyEnd);
-        keys[count] = guessKey(memory, partOf(this.#table.root, hash), hash);
+        keys[count] = hashOf(entry, entry.keyStart, entry.keyEnd);
         count += 1;
       }
     }
+    this.#table.guessKeys(keys, count);
     this.#prefetchedCount = count;
     let sum = 0;
     for (let at = 0; at < count; at += 1) sum ^= words[2 * (keys[at] ?? 0)] ?? 0;
     for (let at = 0; at < count; at += 1) {
       sum ^= words[2 * (words[2 * (keys[at] ?? 0)] ?? 0) + 1] ?? 0;
     }
-    return sum;
+    memory.prefetched = sum;
   }
 
   /** As `find`, for the key of a command. Mostly `prefetch` has found it. */
@@ -279,14 +272,44 @@ export class Records extends KeyView<Pages> {
     if (first === end) return;
     // A reader that finds its revision forgotten does not trust what it has copied.
     publishOldest(memory, history.oldest);
-    for (let change = first; change < end; change += 1) {
-      const before = history.beforeOf(change);
+    history.visit(first, end, this.#free);
+  }
+
+  /** Frees what forgotten changes have replaced, and the keys that they have left deleted. */
+  readonly #free: RowVisitor = (rows, start, end) => {
+    for (let row = start; row < end; row += rowWords) {
+      const before = rows[row + column.before] ?? 0;
       if (before !== 0) this.#slab.free(before);
-      if (history.valueBytesOf(change) !== deleted) continue;
-      const key = history.keyOf(change);
-      const version = history.versionOf(change);
-      if (memory.words[2 * key] === version) this.#removeKey(key, version);
+      if (rows[row + column.valueBytes] !== deleted) continue;
+      const key = rows[row + column.key] ?? 0;
+      const version = rows[row + column.version] ?? 0;
+      if (this.memory.words[2 * key] === version) this.#removeKey(key, version);
     }
+  };
+
+  /** What `set` and `#link` do if the key has a value without a lease. False if it has not. */
+  #replace(key: Address, source: ByteSource, start: number, end: number): boolean {
+    const { memory, revision } = this;
+    const before = memory.words[2 * key] as number;
+    // It is 0 in a deletion, and negative with a deadline.
+    const createRevision = memory.floats[before + 2] as number;
+    if (createRevision <= 0 || memory.words[2 * before + 7] !== 0) return false;
+    const valueBytes = end - start;
+    const version = this.#slab.allocate(versionHeadBytes + valueBytes);
+    const { words, floats } = memory;
+    const bytesBefore = words[2 * before + 1] as number;
+    words[2 * version] = before;
+    words[2 * version + 1] = valueBytes;
+    floats[version + 1] = revision;
+    floats[version + 2] = createRevision;
+    words[2 * version + 6] = (words[2 * before + 6] as number) + 1;
+    words[2 * version + 7] = 0;
+    copy(source, start, end, memory, version);
+    words[2 * key] = version;
+    this.byteLength += valueBytes - bytesBefore;
+    const counted = (words[2 * key + 1] as number) + Math.max(valueBytes, bytesBefore);
+    this.history.add(revision, key, version, before, valueBytes, counted);
+    return true;
   }
 
   /** Writes the rest of a version, and makes it the newest one of its key. */

@@ -21,7 +21,7 @@
 
 import type { SlotConfiguration } from '../../member-table.js';
 import { hasQuorumOfBits } from '../../raft/quorum.js';
-import type { ChangeNumber, History } from '../keys/history.js';
+import { type ChangeNumber, column, type History, rowWords } from '../keys/history.js';
 import type { Address, MemoryView } from './memory.js';
 
 const tableWord = 0;
@@ -77,9 +77,11 @@ export function publishVersions(
   const { words } = memory;
   // One exchange for all: a store for each would wait for the memory of each version.
   Atomics.exchange(words, fenceWord, 0);
-  for (let change = first; change < end; change += 1) {
-    publishVersion(memory, history.keyOf(change), history.versionOf(change));
-  }
+  history.visit(first, end, (rows, start, stop) => {
+    for (let row = start; row < stop; row += rowWords) {
+      publishVersion(memory, rows[row + column.key] ?? 0, rows[row + column.version] ?? 0);
+    }
+  });
 }
 
 export function publishVersion({ words }: MemoryView, key: Address, version: Address): void {

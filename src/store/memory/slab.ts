@@ -52,7 +52,7 @@ export class Slab {
     if (units > slotUnitsMax) return this.#allocateLarge(units);
     const sizeClass = classOf(units);
     const row = this.#withSpace[sizeClass] as Block[];
-    const block = row.at(-1) ?? this.#addBlock(sizeClass);
+    const block = row.length > 0 ? (row[row.length - 1] as Block) : this.#addBlock(sizeClass);
     block.live += 1;
     const address = block.free;
     if (address === 0) {

@@ -2,8 +2,8 @@
  * Copies short values into the memory of a store and out of it, 8 bytes at a time.
  *
  * A call into the runtime takes longer than the copy of such a value. The only numbers of 8 bytes
- * that need no allocation are floats. A float keeps its bits unless it is a NaN, so those bytes are
- * copied as two words.
+ * that need no allocation are floats. A float keeps its bits unless it is a NaN, so such bytes are
+ * copied again as words.
  *
  * Both functions copy whole units, and so up to 7 bytes more than the value has.
  */
@@ -21,12 +21,29 @@ export function copyIn(
   address: Address,
 ): void {
   const { floats } = memory;
-  for (let from = start, to = address; from < end; from += 8, to += 1) {
+  let hasNaN = false;
+  let from = start;
+  let to = address;
+  // Four at a time, which is quicker than a plain loop.
+  for (; from + 24 < end; from += 32, to += 4) {
+    const a = source.getFloat64(from, true);
+    const b = source.getFloat64(from + 8, true);
+    const c = source.getFloat64(from + 16, true);
+    const d = source.getFloat64(from + 24, true);
+    floats[to] = a;
+    floats[to + 1] = b;
+    floats[to + 2] = c;
+    floats[to + 3] = d;
+    if (Number.isNaN(a) || Number.isNaN(b) || Number.isNaN(c) || Number.isNaN(d)) hasNaN = true;
+  }
+  for (; from < end; from += 8, to += 1) {
     const unit = source.getFloat64(from, true);
     floats[to] = unit;
-    if (!Number.isNaN(unit)) continue;
-    memory.words[2 * to] = source.getInt32(from, true);
-    memory.words[2 * to + 1] = source.getInt32(from + 4, true);
+    if (Number.isNaN(unit)) hasNaN = true;
+  }
+  if (!hasNaN) return;
+  for (let at = start, word = 2 * address; at < end; at += 4, word += 1) {
+    memory.words[word] = source.getInt32(at, true);
   }
 }
 
