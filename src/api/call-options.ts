@@ -15,7 +15,7 @@ import {
 import { type Consistency, consistencyCode } from '../protocol/frames.js';
 import { isWellFormed } from '../protocol/text.js';
 import type { NodeId } from '../raft/index.js';
-import type { LeaseId, ReadOptions, WriteName } from './store.js';
+import type { LeaseId, ReadOptions, SetOptions, WriteName } from './store.js';
 
 /** `CallOptions`, checked. */
 export interface CheckedCall {
@@ -180,15 +180,15 @@ export function methodOptions({ requestTimeoutMs, hasSessions }: MethodSettings)
   };
   return {
     call: withDefaults(call),
-    write: group(write, {}),
-    read: quickRead(withDefaults(read), requestTimeoutMs),
+    write: withDefaults(write),
+    read: quick(withDefaults(read), (given) => usualRead(given, requestTimeoutMs)),
     range: withDefaults(range),
     expiry: withDefaults(expiry),
-    set: group(set, {}),
-    delete: group<CheckedDelete>({ ...write, ifRevision: revision }, {}),
-    increment: group<CheckedIncrement>({ ...write, ...ttl }, {}),
-    ttl: group(ttl, {}),
-    lease: group(lease, {}),
+    set: quick(withDefaults(set), (given) => usualSet(given, requestTimeoutMs)),
+    delete: withDefaults<CheckedDelete>({ ...write, ifRevision: revision }),
+    increment: withDefaults<CheckedIncrement>({ ...write, ...ttl }),
+    ttl: withDefaults(ttl),
+    lease: withDefaults(lease),
     breakLock: group<CheckedBreak>({ ...call, token: optional(whole({ min: 1 })) }, {}),
     watch: group<CheckedWatch>({ since: revision, node, signal: optional(abortSignal) }, {}),
   };
@@ -201,17 +201,18 @@ function withDefaults<T>(table: OptionTable<T>): Option<T> {
 }
 
 /**
- * The same option. The general check takes longer than a read of shared memory, so this accepts
- * the usual cases itself. It leaves every other one, and so every refusal, to `general`.
+ * The same option. The general check takes longer than a read of shared memory, so `usual`
+ * accepts the usual cases. It leaves every other one, and so every refusal, to `general`.
  */
-function quickRead(general: Option<CheckedRead>, standardMs: number): Option<CheckedRead> {
-  const accept = (given: unknown, name: string): CheckedRead | undefined =>
-    usualRead(given, standardMs) ?? general.accept(given, name);
+function quick<T>(general: Option<T>, usual: (given: object) => T | undefined): Option<T> {
+  const accept = (given: unknown, name: string): T | undefined => {
+    const isObject = typeof given === 'object' && given !== null && !Array.isArray(given);
+    return (isObject ? usual(given) : undefined) ?? general.accept(given, name);
+  };
   return { ...general, accept };
 }
 
-function usualRead(given: unknown, standardMs: number): CheckedRead | undefined {
-  if (typeof given !== 'object' || given === null || Array.isArray(given)) return undefined;
+function usualRead(given: object, standardMs: number): CheckedRead | undefined {
   for (const key in given) {
     const isKnown = key === 'timeoutMs' || key === 'signal' || key === 'consistency';
     if (!isKnown && key !== 'revision') return undefined;
@@ -219,14 +220,45 @@ function usualRead(given: unknown, standardMs: number): CheckedRead | undefined 
   const options: ReadOptions = given;
   const { timeoutMs = standardMs, signal, node, consistency = 'linearizable', revision } = options;
   const isUsual =
+    isUsualLimit(timeoutMs, signal) &&
+    node === undefined &&
+    (consistency === 'linearizable' || consistency === 'lease' || consistency === 'stale') &&
+    isAbsentOrFrom(revision, 1);
+  return isUsual ? { timeoutMs, signal, node, consistency, revision: revision ?? 0 } : undefined;
+}
+
+function usualSet(given: object, standardMs: number): CheckedSet | undefined {
+  for (const key in given) {
+    const isOfCall = key === 'timeoutMs' || key === 'signal';
+    const isOfKey = key === 'ttlMs' || key === 'leaseId' || key === 'ifAbsent';
+    if (!isOfCall && !isOfKey && key !== 'ifRevision') return undefined;
+  }
+  const options: SetOptions = given;
+  const { timeoutMs = standardMs, signal, node, once, ttlMs, leaseId: id } = options;
+  const { ifAbsent = false, ifRevision: wanted } = options;
+  const isUsual =
+    isUsualLimit(timeoutMs, signal) &&
+    node === undefined &&
+    once === undefined &&
+    isAbsentOrFrom(ttlMs, timeLimit.min) &&
+    (id === undefined || (ttlMs === undefined && leaseId.accept(id, '') !== undefined)) &&
+    (ifAbsent === false ? isAbsentOrFrom(wanted, 0) : ifAbsent === true && wanted === undefined);
+  if (!isUsual) return undefined;
+  const ifRevision = ifAbsent ? 0 : wanted;
+  return { timeoutMs, signal, node, once, ttlMs, leaseId: id, ifAbsent, ifRevision };
+}
+
+function isUsualLimit(timeoutMs: number, signal: unknown): boolean {
+  return (
     Number.isInteger(timeoutMs) &&
     timeoutMs >= timeLimit.min &&
     timeoutMs <= timeLimit.max &&
-    (signal === undefined || signal instanceof AbortSignal) &&
-    node === undefined &&
-    (consistency === 'linearizable' || consistency === 'lease' || consistency === 'stale') &&
-    (revision === undefined || (Number.isSafeInteger(revision) && revision >= 1));
-  return isUsual ? { timeoutMs, signal, node, consistency, revision: revision ?? 0 } : undefined;
+    (signal === undefined || signal instanceof AbortSignal)
+  );
+}
+
+function isAbsentOrFrom(value: number | undefined, min: number): boolean {
+  return value === undefined || (Number.isSafeInteger(value) && value >= min);
 }
 
 function nothingBeside<T>(name: string, standard: T): Option<T> {

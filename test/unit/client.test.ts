@@ -14,4 +14,5 @@ import '../client/writes/many-sets.test.js';
 import '../client/writes/outcomes.test.js';
 import '../client/writes/repeats.test.js';
 import '../client/writes/serials.test.js';
+import '../client/writes/set-options.test.js';
 import '../client/writes/true-outcomes.test.js';
