@@ -26,6 +26,7 @@ import type { BatchWriter } from '../protocol/batch-writer.js';
 import { op } from '../protocol/command.js';
 import { numberAt } from '../protocol/number.js';
 import { outcome } from '../protocol/outcome.js';
+import { isWellFormed } from '../protocol/text.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
 import { type CommandAnswer, setResultOf } from './batches/answers.js';
 import type { BatchOptions } from './batches/batch.js';
@@ -382,7 +383,9 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   /** On etcd, the name begins a key. It has to leave room for the rest here, too. */
   #lockName(name: string): string {
-    keyBytes(`${checkOption(lockName, 'name', name)}/0`, this.common);
+    const bytesMax = 3 * checkOption(lockName, 'name', name).length + 2;
+    const fits = bytesMax <= this.common.keyBytesMax && isWellFormed(name);
+    if (!fits) keyBytes(`${name}/0`, this.common);
     return name;
   }
 

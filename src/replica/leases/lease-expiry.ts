@@ -55,6 +55,8 @@ export class LeaseExpiry {
   /** Threads whose end it has proposed. */
   #ended = new Set<string>();
   #nextLook = Number.POSITIVE_INFINITY;
+  /** A thread that takes one lock after the other is looked at for each. Its name is read once. */
+  #lastOwner = { name: '', ...ownerOf('') };
 
   constructor(options: LeaseExpiryOptions) {
     this.#options = options;
@@ -176,7 +178,8 @@ export class LeaseExpiry {
   }
 
   #hasEnded(owner: string, ticks: number, unknown: ReadonlyMap<string, number>): boolean {
-    const { ownersRun, actor, incarnation } = ownerOf(owner);
+    if (owner !== this.#lastOwner.name) this.#lastOwner = { name: owner, ...ownerOf(owner) };
+    const { ownersRun, actor, incarnation } = this.#lastOwner;
     const client = ownersRun === this.#options.run ? this.#clients.get(actor) : undefined;
     if (client !== undefined && client.incarnation >= incarnation) {
       return client.isOver || client.incarnation !== incarnation;

@@ -7,6 +7,7 @@
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
+import { readUtf8 } from '../../protocol/text.js';
 import { ticketState, writeTicketUpdates } from '../../protocol/ticket.js';
 import { endLease } from '../expiry.js';
 import type { LeaseRow, TicketRow } from '../leases/lease-row.js';
@@ -48,10 +49,22 @@ export function doForLeases(
     const isByTicket = command.op === op.release;
     const number = command.argument(0);
     const lease = isByTicket ? leases.byTicket(command.key(), number) : leases.get(number);
-    if (lease !== undefined && command.op !== op.renew) return end(state, [lease], answer);
-    if (lease !== undefined) leases.renew(nowMs, lease.leaseId, command.key());
-    answer.push(lease === undefined && number !== 0 ? outcome.leaseEnded : outcome.done);
+    if (lease === undefined) answer.push(number === 0 ? outcome.done : outcome.leaseEnded);
+    else if (command.op !== op.renew) return endOne(state, lease, answer);
+    else {
+      leases.renew(nowMs, lease.leaseId, command.key());
+      answer.push(outcome.done);
+    }
   }
+  return undefined;
+}
+
+/** A lease without keys, as a lock is, ends at once. */
+function endOne(state: State, lease: LeaseRow, answer: AnswerWriter): Work | undefined {
+  const { records, leases } = state.contents;
+  if (records.leased.firstOf(lease.leaseId) !== 0) return end(state, [lease], answer);
+  leases.end(lease.leaseId);
+  answer.push(outcome.done);
   return undefined;
 }
 
@@ -72,7 +85,7 @@ function openLease(
  */
 function joinLine({ contents, time }: State, command: BatchReader, answer: AnswerWriter): void {
   const { leases, records } = contents;
-  const owner = command.bytes.toString('utf8', command.keyEnd, command.valueEnd);
+  const owner = readUtf8(command.bytes, command.keyEnd, command.valueEnd);
   const ticket = command.argument(1);
   const known = leases.byTicket(owner, ticket) as TicketRow | undefined;
   if (known === undefined) records.revision += 1;

@@ -97,10 +97,11 @@ export class LeaseTable {
   open<Row extends LeaseRow>(nowMs: number, opening: Opening<Row>): Row {
     do this.lastLeaseId = (this.lastLeaseId % leaseIdMax) + 1;
     while (this.#leases.has(this.lastLeaseId));
-    const endsAtMs = endOf(opening.owner, nowMs + opening.ttlMs);
-    const lease = Object.assign(opening, { leaseId: this.lastLeaseId, endsAtMs }) as Row;
-    this.restore(lease);
-    return lease;
+    const lease = opening as Opening<Row> & { leaseId: number; endsAtMs: number };
+    lease.leaseId = this.lastLeaseId;
+    lease.endsAtMs = endOf(opening.owner, nowMs + opening.ttlMs);
+    this.restore(lease as Row);
+    return lease as Row;
   }
 
   /** Gives a lease to a thread, or to none: then its whole time begins at `sinceMs`. */
