@@ -2,7 +2,7 @@
 import type { Clock, Timer } from '../clock.js';
 
 export interface CallDeadlineOptions {
-  readonly clock: Clock;
+  readonly clock: Pick<Clock, 'setTimer'>;
   readonly signals: readonly (AbortSignal | undefined)[];
   /** `undefined`: no limit. */
   readonly timeoutMs: number | undefined;
@@ -12,19 +12,14 @@ export interface CallDeadlineOptions {
 
 /** Disposing it removes its timer and its listeners. */
 export class CallDeadline implements Disposable {
-  /** Rejects with the reason, and never resolves. */
-  readonly reached: Promise<never>;
   readonly #listeners: Disposable[] = [];
   readonly #timer: Timer | undefined;
   /** Made when somebody asks for it: it costs more than all the rest. */
   #controller: AbortController | undefined;
   #end: { readonly reason: unknown } | undefined;
-  #reject!: (reason: unknown) => void;
+  #interrupt: ((reason: unknown) => void) | undefined;
 
   constructor({ clock, signals, timeoutMs, late }: CallDeadlineOptions) {
-    this.reached = new Promise((_, reject) => {
-      this.#reject = reject;
-    });
     for (const given of signals) {
       if (given) this.#listeners.push(onAbort(given, () => this.#reach(given.reason)));
     }
@@ -35,6 +30,15 @@ export class CallDeadline implements Disposable {
     this.#controller ??= new AbortController();
     if (this.#end) this.#controller.abort(this.#end.reason);
     return this.#controller.signal;
+  }
+
+  /** Settles as the promise does, or rejects with the reason. One such wait at a time. */
+  race<T>(promise: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#interrupt = reject;
+      promise.then(resolve, reject);
+      if (this.#end) reject(this.#end.reason);
+    });
   }
 
   throwIfReached(): void {
@@ -49,9 +53,7 @@ export class CallDeadline implements Disposable {
   #reach(reason: unknown): void {
     if (this.#end) return;
     this.#end = { reason };
-    // It may come while nobody waits for it.
-    this.reached.catch(() => undefined);
-    this.#reject(reason);
+    this.#interrupt?.(reason);
     this.#controller?.abort(reason);
   }
 }
@@ -76,11 +78,24 @@ export function onAbort(signal: AbortSignal, callback: () => void): Disposable {
     signal.addEventListener('abort', callAll);
   }
   callbacks.add(callback);
-  return {
-    [Symbol.dispose]: () => {
-      if (!callbacks.delete(callback) || callbacks.size > 0) return;
-      waiting.delete(signal);
-      signal.removeEventListener('abort', callAll);
-    },
-  };
+  return new AbortListener(signal, callbacks, callback);
+}
+
+/** A class, because an object literal with a symbol for a key is slow to make. */
+class AbortListener implements Disposable {
+  readonly #signal: AbortSignal;
+  readonly #callbacks: Set<() => void>;
+  readonly #callback: () => void;
+
+  constructor(signal: AbortSignal, callbacks: Set<() => void>, callback: () => void) {
+    this.#signal = signal;
+    this.#callbacks = callbacks;
+    this.#callback = callback;
+  }
+
+  [Symbol.dispose](): void {
+    if (!this.#callbacks.delete(this.#callback) || this.#callbacks.size > 0) return;
+    waiting.delete(this.#signal);
+    this.#signal.removeEventListener('abort', callAll);
+  }
 }

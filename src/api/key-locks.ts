@@ -72,7 +72,7 @@ export class KeyLocker {
   #wait: Promise<void> | undefined;
   /** What it has told, and what it was told by those whose locks it took over. */
   readonly #told = new Map<string, Observation>();
-  readonly #heard = new Map<string, Observation>();
+  #heard: Map<string, Observation> | undefined;
   isOver = false;
 
   constructor(locks: KeyLocks) {
@@ -82,18 +82,8 @@ export class KeyLocker {
   /** Waits for the key, and resolves to what is known of it. */
   async take(key: string): Promise<Observation | undefined> {
     for (;;) {
-      const { byKey } = this.#locks;
-      const lock = byKey.get(key);
-      if (lock === undefined && !this.isOver) {
-        byKey.set(key, {
-          key,
-          holder: this,
-          waiting: [],
-          observation: undefined,
-          timer: undefined,
-        });
-        this.#held.add(key);
-      }
+      const lock = this.#locks.byKey.get(key);
+      if (lock === undefined) this.takeIfFree(key);
       if (lock === undefined || this.isOver || this.#isInCircle(lock)) break;
       if (this.#waitsFor === undefined) {
         await this.#join(lock);
@@ -101,7 +91,16 @@ export class KeyLocker {
       }
       await this.#wait;
     }
-    return newest(this.latest(key), this.#heard.get(key));
+    return newest(this.latest(key), this.#heard?.get(key));
+  }
+
+  /** Takes the key if nobody holds it. True if so, and if `take` would know nothing of it. */
+  takeIfFree(key: string): boolean {
+    const { byKey } = this.#locks;
+    if (this.isOver || byKey.has(key)) return false;
+    byKey.set(key, { key, holder: this, waiting: [], observation: undefined, timer: undefined });
+    this.#held.add(key);
+    return !this.#heard?.has(key);
   }
 
   holds(key: string): boolean {
@@ -160,6 +159,7 @@ export class KeyLocker {
 
   #letGo({ locker, go }: Waiting): void {
     locker.#waitsFor = undefined;
+    locker.#heard ??= new Map();
     for (const [key, observation] of this.#told) locker.#heard.set(key, observation);
     go();
   }

@@ -5,21 +5,23 @@
  * code runs in a function with a name of its own, and the name is looked for in the stack. An
  * `AsyncLocalStorage` would make every promise of the thread slower on Node.js 20.
  */
+import type { CallDeadline } from './call-deadline.js';
+
 export class Nesting {
   readonly #names = new Set<string>();
   /** Functions whose code has ended. A function with a new name is slow to make. */
   readonly #spare: Runner[] = [];
 
   /**
-   * Runs the code until its promise settles, or `end` rejects. Meanwhile `isInside` finds the calls
-   * that come from it.
+   * Runs the code until its promise settles, or until the deadline. Meanwhile `isInside` finds the
+   * calls that come from it.
    */
-  async run<T>(code: () => Promise<T> | T, end: Promise<never>): Promise<T> {
+  async run<T>(code: () => Promise<T> | T, deadline: CallDeadline): Promise<T> {
     const runner = this.#spare.pop() ?? namedRunner();
     this.#names.add(runner.name);
     try {
-      const result = await Promise.race([runner.run(code), end]);
-      // Not after an error: if `end` came first, the code still runs under this name.
+      const result = await deadline.race(runner.run(code));
+      // Not after an error: if the deadline came first, the code still runs under this name.
       if (this.#spare.length < sparesMax) this.#spare.push(runner);
       return result;
     } finally {

@@ -28,11 +28,14 @@ import type { CommitResult, Page, PageQuery, StoreOperation } from './operation.
 import { type Hold, oneEntry, pagesOf } from './pages.js';
 import type * as api from './store.js';
 import type { Key, KeyRange, Value } from './store.js';
+import { TimeLimits } from './time-limits.js';
 import { runTransaction, type TransactionEngine } from './transaction.js';
 
 /** What the methods have to know of their engine. */
 export interface EngineOptions extends MethodSettings {
   readonly clock: Clock;
+  /** A clock that stands still while the process is frozen. Default: `clock` does. */
+  readonly limitClock?: Clock;
   readonly codec: Codec;
   readonly keyBytesMax: number;
   /** The most checks, and the most writes, of one atomic write. */
@@ -73,16 +76,17 @@ export abstract class StoreMethods implements api.Store {
             keyLocks: new KeyLocks(origin.clock),
             nesting: new Nesting(),
           };
+    const limits = new TimeLimits(this.common.limitClock ?? this.common.clock);
     this.#engine = {
       ...this.common,
+      limits,
       closing: this.closing.signal,
       readPage: (query, call) => this.readPage(query, call),
       observe: (key, revision, call) => this.observe(key, revision, call),
       hold: (revision) => this.hold(revision),
       commit: (operations, call) => this.commit(operations, call),
     };
-    // Each transaction waits for this signal. So its listener stays, and is not added for each.
-    onAbort(this.closing.signal, () => undefined);
+    onAbort(this.closing.signal, () => limits[Symbol.dispose]());
   }
 
   abstract get<T = Value>(key: Key, options?: api.ReadOptions): Promise<T | undefined>;

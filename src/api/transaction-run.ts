@@ -70,9 +70,11 @@ export class TransactionRun implements Transaction {
     const name = nameOf(key, bytes);
     const written = this.writes.get(name);
     if (written) return this.#decode(name, written.kind === 'set' ? written.value : undefined);
-    const observation = await this.#look(name, bytes);
-    // Another `get` of the same key may have been faster.
-    if (!this.reads.has(name)) this.reads.set(name, observation);
+    if (!this.reads.has(name)) {
+      const observation = this.#lookAtOnce(name) ?? (await this.#look(name, bytes));
+      // Another `get` of the same key may have been faster.
+      if (!this.reads.has(name)) this.reads.set(name, observation);
+    }
     return this.#decode(name, this.reads.get(name)?.value);
   }
 
@@ -101,6 +103,11 @@ export class TransactionRun implements Transaction {
     this.#hold?.[Symbol.dispose]();
   }
 
+  /** The revision of the next read; 0 stands for the present. */
+  get #revision(): number {
+    return Number.isFinite(this.#to) ? this.#to : 0;
+  }
+
   #keyOf(key: Key): Uint8Array {
     if (this.#isOver) {
       throw invalidOption('tx', 'is used after its transaction', 'only calls that the code awaits');
@@ -113,10 +120,15 @@ export class TransactionRun implements Transaction {
     return value && (decodeAt(this.#engine.codec, value, name) as T);
   }
 
-  async #look(name: string, key: Uint8Array): Promise<Observation> {
-    const read = this.reads.get(name);
-    if (read) return read;
+  /** The usual case: no other transaction has the key, and the engine need not ask for it. */
+  #lookAtOnce(name: string): Observation | undefined {
     this.#hold ??= this.#engine.hold(0);
+    if (this.#known.observations.has(name) || !this.#locker.takeIfFree(name)) return undefined;
+    const observation = this.#engine.observe(name, this.#revision, this.#call);
+    return observation && this.#agrees(observation) ? observation : undefined;
+  }
+
+  async #look(name: string, key: Uint8Array): Promise<Observation> {
     const told = await this.#locker.take(name);
     const known = this.#known.observations.get(name);
     if (known && known.seenAt >= (told?.seenAt ?? 0) && this.#agrees(known)) return known;
@@ -125,7 +137,7 @@ export class TransactionRun implements Transaction {
       return told;
     }
     for (;;) {
-      const revision = Number.isFinite(this.#to) ? this.#to : 0;
+      const revision = this.#revision;
       const observation =
         this.#engine.observe(name, revision, this.#call) ?? (await this.#ask(key, revision));
       // Of two reads at once, the later one may have seen more. It has to look again.

@@ -5,7 +5,6 @@
  *                        ^                               │
  *                        └── with the current values ────┘
  */
-import type { Clock } from '../clock.js';
 import { RaftError, type Settled } from '../errors.js';
 import { callback, checkOption, invalidOption } from '../options.js';
 import { CallDeadline } from './call-deadline.js';
@@ -15,12 +14,13 @@ import { keyBytes } from './key-range.js';
 import type { Nesting } from './nesting.js';
 import type { CommitResult, StoreOperation } from './operation.js';
 import type { CallOptions, Transaction } from './store.js';
+import type { TimeLimits } from './time-limits.js';
 import { type Known, type RunEngine, TransactionRun } from './transaction-run.js';
 import { failureOf, outcomeSaidBy } from './write-outcome.js';
 
 /** What a transaction needs of its store. */
 export interface TransactionEngine extends RunEngine {
-  readonly clock: Clock;
+  readonly limits: TimeLimits;
   /** Aborted when the store is closed. */
   readonly closing: AbortSignal;
   readonly keyLocks: KeyLocks;
@@ -76,7 +76,7 @@ class Runs<T> {
     this.#code = code;
     this.#locker = new KeyLocker(engine.keyLocks);
     this.#deadline = new CallDeadline({
-      clock: engine.clock,
+      clock: engine.limits,
       signals: [call.signal, engine.closing],
       timeoutMs: call.timeoutMs,
       late: () => late(this.#progress, call),
@@ -92,7 +92,7 @@ class Runs<T> {
       this.#progress.runs += 1;
       let result: PromiseSettledResult<T>;
       try {
-        const value = await this.#engine.nesting.run(() => this.#code(run), this.#deadline.reached);
+        const value = await this.#engine.nesting.run(() => this.#code(run), this.#deadline);
         result = { status: 'fulfilled', value };
       } catch (reason) {
         result = { status: 'rejected', reason };
@@ -101,7 +101,7 @@ class Runs<T> {
       this.#deadline.throwIfReached();
       // An error may come from old values. So what was read is checked, but nothing is written.
       if (result.status === 'rejected') run.writes.clear();
-      const next = await Promise.race([this.#finish(run), this.#deadline.reached]);
+      const next = await this.#deadline.race(this.#finish(run));
       if (next) known = next;
       else if (result.status === 'rejected') throw result.reason;
       else return result.value;
@@ -135,7 +135,8 @@ class Runs<T> {
     }
     const lacking: string[] = [];
     for (const key of writes.keys()) if (!this.#locker.holds(key)) lacking.push(key);
-    for (const key of lacking.sort()) await this.#locker.take(key);
+    if (lacking.length > 1) lacking.sort();
+    for (const key of lacking) await this.#locker.take(key);
     // The caller may have heard meanwhile that nothing is done.
     this.#deadline.throwIfReached();
     const newer: Observation[] = [];
@@ -165,7 +166,9 @@ class Runs<T> {
     checkCount('writes', writes.size, operationsMax);
     const operations: StoreOperation[] = [];
     for (const [name, { revision }] of reads) {
-      operations.push({ kind: 'check', key: keyBytes(name, this.#engine), revision });
+      const write = writes.get(name);
+      const key = write?.kind === 'set' ? write.key : keyBytes(name, this.#engine);
+      operations.push({ kind: 'check', key, revision });
     }
     for (const write of writes.values()) operations.push(write);
     const request = commit(operations, this.#call);

@@ -11,7 +11,7 @@ import type * as api from '../api/store.js';
 import type { Key, KeyRange, Value } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
 import { failureOf } from '../api/write-outcome.js';
-import { sleep, systemClock } from '../clock.js';
+import { limitClock, sleep, systemClock } from '../clock.js';
 import { RaftError } from '../errors.js';
 import { checkOption, invalidOption, whole } from '../options.js';
 import { refuseClusterMethods } from './cluster-methods.js';
@@ -75,6 +75,7 @@ export class EtcdStore extends StoreMethods {
     const { codec, requestTimeoutMs, exactlyOnce } = options;
     super({
       clock: connection.clock,
+      limitClock,
       codec: codecs[codec],
       requestTimeoutMs,
       keyBytesMax,
@@ -160,7 +161,7 @@ export class EtcdStore extends StoreMethods {
       late: () => late(call),
     });
     try {
-      const seen = await Promise.race([locker.take(name), deadline.reached]).catch((reason) => {
+      const seen = await deadline.race(locker.take(name)).catch((reason) => {
         throw failureOf(reason, 'rejected');
       });
       const { revision, sums } = await this.#writer.commit([add], remaining(), seen && [seen]);

@@ -25,11 +25,21 @@ export interface HoldParts {
   readonly collector: FinalizationRegistry<Disposable> | undefined;
 }
 
-interface Reader extends Disposable {
+class Reader implements Disposable {
   revision: number;
   /** If not, it will read this revision or a later one. */
-  isExact: boolean;
+  isExact = false;
   listeners: readonly Disposable[] | undefined;
+  readonly #end: (reader: Reader) => void;
+
+  constructor(revision: number, end: (reader: Reader) => void) {
+    this.revision = revision;
+    this.#end = end;
+  }
+
+  [Symbol.dispose](): void {
+    this.#end(this);
+  }
 }
 
 type Keep = (hold: Hold, reader: Reader, revision: number, signals: readonly AbortSignal[]) => void;
@@ -66,12 +76,8 @@ export class Holds {
 
   /** Holds a revision; 0 stands for the one that the next read will see. */
   take(revision: number): Hold {
-    const reader: Reader = {
-      revision: revision || this.#parts.newestRevision(),
-      isExact: revision !== 0,
-      listeners: undefined,
-      [Symbol.dispose]: () => this.#end(reader),
-    };
+    const reader = new Reader(revision || this.#parts.newestRevision(), this.#end);
+    reader.isExact = revision !== 0;
     this.#readers.add(reader);
     this.need(reader.revision);
     return new ReaderHold(reader, this.#keep);
@@ -110,12 +116,12 @@ export class Holds {
     if (signals.some(({ aborted }) => aborted)) this.#end(reader);
   };
 
-  #end(reader: Reader): void {
+  readonly #end = (reader: Reader): void => {
     if (this.#readers.delete(reader)) this.release();
     if (reader.listeners === undefined) return;
     this.#parts.collector?.unregister(reader);
     for (const listener of reader.listeners) listener[Symbol.dispose]();
-  }
+  };
 
   /** `fresh` is a revision that new readers may need. */
   #wanted(fresh: number = none): Buffer {

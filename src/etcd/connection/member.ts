@@ -75,7 +75,7 @@ export class EtcdMember {
   async prepare({ timeoutMs, signal }: MemberCall): Promise<void> {
     const late = (): Error => new Error('Deadline exceeded after a login');
     using deadline = new CallDeadline({ clock: this.#clock, signals: [signal], timeoutMs, late });
-    if (this.login.isNeeded) await Promise.race([this.login.ready(), deadline.reached]);
+    if (this.login.isNeeded) await deadline.race(this.login.ready());
     if (this.isConnected) return;
     await this.call('status', {}, { timeoutMs, signal }).catch((failure) => {
       if (!this.isConnected) throw failure;
