@@ -68,7 +68,7 @@ export const ratios: Benchmark = benchmark({
   method: [
     'Divides each figure by a reference from the same run. Every part runs in fresh processes, ' +
       'on three nodes with values of 100 bytes, through the public API. All parts together take ' +
-      'two to three minutes.',
+      'a few minutes.',
     `\`memory\` writes every key ${passes} times, 1,024 at a time, and closes the cluster. The ` +
       'figure is the peak of the whole process, and the data are the bytes of keys and values.',
     `\`calls\` makes one call at a time, on ${count(smallKeys)} keys. The kinds of calls take ` +

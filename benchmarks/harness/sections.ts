@@ -51,7 +51,11 @@ function ofFixedSize(one: Benchmark): Section {
 /** Each row names the command that measures only its part. */
 const ratiosByPart: Section = {
   ...ofFixedSize(ratios),
-  examples: Object.fromEntries(partNames.map((name) => [name, `--only ${name}`])),
+  examples: {
+    ...Object.fromEntries(partNames.map((name) => [name, `--only ${name}`])),
+    // An opening takes long, and varies less than a speed.
+    opening: '--only opening --rounds 3',
+  },
 };
 
 const byBenchmark: Readonly<Record<string, readonly [string, Section]>> = {

@@ -46,7 +46,7 @@ export const reportCommand: CommandMaker = define({
     'a page with the medians, the machine, the commit and the commands, and its plots to the ' +
     'folder plots beside it. Each section is written as soon as it is measured, and the other ' +
     'sections of the page stay. Bytecode of balsa compile is not used. One run of all ' +
-    'benchmarks with --seconds 2 --trials 30 takes about 25 minutes.',
+    'benchmarks with --seconds 2 --trials 30 takes about half an hour.',
   words: { '[names...]': `what to measure: ${[...sections.keys()].join(', ')} (default: all)` },
   options: settings,
   examples: `
