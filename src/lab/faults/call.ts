@@ -163,8 +163,8 @@ export class Caller {
       const { answer, index } = writtenBy(result);
       return { answer: { ...answer, results: [result.deleted] }, index };
     }
-    const keys = steps.flatMap((step) => (step.op === 'get' ? [step.key] : []));
-    if (keys.length === steps.length) {
+    if (steps.every(isGet)) {
+      const keys = steps.map(({ key }) => key);
       const values = await this.#store.getMany(keys, options);
       return { answer: { type: 'ok', results: values.map((value) => (value ?? null) as Json) } };
     }
@@ -229,6 +229,11 @@ export class Caller {
   }
 }
 
+/** A transaction of nothing else is a `getMany`. */
+function isGet(step: SeenStep): step is Extract<SeenStep, { op: 'get' }> {
+  return step.op === 'get';
+}
+
 function writtenBy(result: WriteResult & { readonly entry?: StoreEntry }): Required<Done> {
   const { succeeded, revision, index, entry } = result;
   if (succeeded) return { answer: { type: 'ok', revision }, index };
@@ -249,13 +254,14 @@ function seenChange(change: Change): SeenEntry {
 
 /** A read that failed has done nothing; a write has, unless the store is sure that it has not. */
 function failureOf(request: Request, error: unknown, { throws, results }: Run): Ended {
-  const { op } = request;
+  const { op, steps } = request;
+  const isRead = reads.has(op) || steps?.every(isGet);
   // A transaction that throws must write nothing, whatever its error says.
-  const type = reads.has(op) || throws ? 'fail' : 'info';
+  const type = isRead || throws ? 'fail' : 'info';
   if (error instanceof Interrupted) return { answer: { type, error: interrupted } };
   if (!isRaftError(error)) throw error;
   const answer = { type, error: error.code } as const;
-  if (reads.has(op)) return { answer };
+  if (isRead) return { answer };
   if (error.details.outcome !== 'rejected') {
     return { answer, outcome: new UnknownOutcome(request, error, answer, results) };
   }
