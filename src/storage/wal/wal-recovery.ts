@@ -49,7 +49,7 @@ export interface RecoveredWal extends LogState {
   readonly previousEnd: number;
 }
 
-/** Called for each record of the log, in order. */
+/** Called for each record of the log, in order. `bytes` are valid during the call. */
 export type RecordVisitor = (position: RecordPosition, bytes: Buffer, sequence: number) => void;
 
 /** Reads a log; `undefined` if the directory has none. Throws `RAFT_STORAGE_CORRUPT`. */
@@ -91,7 +91,8 @@ class Recovery {
       throw corrupt(segmentPath(this.#directory, expected), 0, 'this segment of the log is gone');
     }
     using file = this.#fs.open(path, 'existing');
-    const { bytes, name } = readSegment(file, sequence);
+    // New memory for each segment would cost more than reading it.
+    const { bytes, name } = readSegment(file, sequence, this.#active?.bytes);
     if (this.#segments.length > 0 && name.directoryId !== this.#directoryId) {
       throw corrupt(path, 16, 'this segment belongs to another directory');
     }

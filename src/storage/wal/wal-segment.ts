@@ -40,13 +40,18 @@ export function listSegments(fs: FileSystem, directory: string): number[] {
     .sort((a, b) => a - b);
 }
 
-/** The whole file of a segment, and its name. Throws `RAFT_STORAGE_CORRUPT` or `_NEWER`. */
+/**
+ * The whole file of a segment, and its name. It is read into `spare` if that has its length. Throws
+ * `RAFT_STORAGE_CORRUPT` or `_NEWER`.
+ */
 export function readSegment(
   file: OpenFile,
   sequence: number,
+  spare?: Buffer,
 ): { readonly bytes: Buffer; readonly name: SegmentName } {
-  const bytes = Buffer.allocUnsafeSlow(file.size());
-  file.read(bytes, 0);
+  const size = file.size();
+  const bytes = spare?.length === size ? spare : Buffer.allocUnsafeSlow(size);
+  bytes.fill(0, file.read(bytes, 0));
   return { bytes, name: readSegmentHeader(bytes, sequence, file.path) };
 }
 
