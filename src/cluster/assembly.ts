@@ -20,6 +20,7 @@ import { failoverCandidate } from '../replica/failover.js';
 import { prepareInputLogs } from '../replica/input-log/input-log-file.js';
 import type { LeadershipNotice } from '../replica/node/node.js';
 import type { StorageNotice } from '../replica/node/refused-node.js';
+import { savingMsMax } from '../replica/node/saving-limit.js';
 import type { UsageNotice } from '../replica/usage-warning.js';
 import { assertSyncAllowed } from '../storage/directory/directory-lock.js';
 import type { DiskFaults } from '../storage/file-system/faulty.js';
@@ -38,6 +39,8 @@ import type { ResolvedOptions } from './options.js';
 const actorsMax = 1024;
 /** A process that exits waits so long for the turn of a node to end. */
 const lastTurnMsMax = 500;
+/** A node saves a smaller state in the time that it gets when it stops. */
+const largeStateBytes = 2 ** 23;
 
 /** The error with which the storage of a node gave up. */
 interface StorageFailure {
@@ -350,6 +353,7 @@ export class Assembly implements AsyncDisposable {
   async #close(before: AsyncDisposable | undefined): Promise<void> {
     this.#closing.abort(stopped());
     await before?.[Symbol.asyncDispose]();
+    await this.#saveLargeStates();
     this.networkFaults[Symbol.dispose]();
     await this.supervisor[Symbol.asyncDispose]();
     for (const host of this.#hosts) await host.close();
@@ -358,6 +362,21 @@ export class Assembly implements AsyncDisposable {
     this.members.release();
     this.emit({ kind: 'closed', at: systemClock.nowMs() });
     this.events.close(stopped());
+  }
+
+  /** Nodes stop one after the other, each with little time to save. Here they save together. */
+  async #saveLargeStates(): Promise<void> {
+    const { supervisor, members, options } = this;
+    // An input log has no record of this call.
+    if (options.dataDir === undefined || options.recordTo !== undefined) return;
+    const large = members.nodes.filter(({ actor, gauges }) => {
+      return gauges().storeBytes >= largeStateBytes && !supervisor.space.isPaused(actor);
+    });
+    const saving = large.map(async ({ id }) => {
+      await supervisor.child(id).call('saveLargeState', [], { timeoutMs: savingMsMax });
+    });
+    // A node that is down, or does not answer, has it all in its log.
+    await Promise.allSettled(saving);
   }
 
   #onSupervisor(event: SupervisorEvent): void {

@@ -261,6 +261,11 @@ export class Replica {
     };
   }
 
+  /** See `Checkpoint.closingShare`. */
+  get closingShare(): number | undefined {
+    return this.#checkpoint.closingShare;
+  }
+
   /** Does a piece of what makes the next start short; true when there is more. */
   prepareClose(): boolean {
     if (this.#options.machine.isBusy) return false;

@@ -46,6 +46,7 @@ import {
   type StorageRecord,
 } from './node-storage.js';
 import { packRefusal, RefusedNode, type StorageNotice } from './refused-node.js';
+import { SavingLimit, stoppingMsMax } from './saving-limit.js';
 import { Timekeeper } from './timekeeper.js';
 import { TurnMeter, type TurnReport } from './turn-meter.js';
 
@@ -95,6 +96,8 @@ export interface NodeControl {
   exportSnapshot(options: ExportJobOptions): Promise<ExportedSnapshot>;
   /** Gives up the file that goes to this path: nobody waits for it. */
   cancelExport(partPath: string): void;
+  /** The cluster is about to close. Saves the state if a long log follows the last snapshot. */
+  saveLargeState(): Promise<void>;
   /** Makes the disk of this node fail like this from now on; false if it has none. */
   failDisk(faults: DiskFaults): boolean;
 }
@@ -134,9 +137,6 @@ function openNode(context: ActorContext<NodeRecord>, machines: Machines): Behavi
     throw error;
   }
 }
-
-/** A node that closes takes no longer than this to save its state. */
-const savingMsMax = 250;
 
 /** True for an error that starting the thread again would not mend. */
 function mustRefuse(error: unknown): boolean {
@@ -239,6 +239,7 @@ class Node implements Behavior {
       return this.#meter.take();
     },
     refusal: () => undefined,
+    saveLargeState: () => this.#saveLargeState(),
     failDisk: (faults: DiskFaults) => {
       if (this.#opened.disk === undefined) return false;
       this.#opened.disk.faults = faults;
@@ -338,12 +339,31 @@ class Node implements Behavior {
 
   /** The next incarnation reads a saved state; what is only in the log it has to apply again. */
   async #saveState(): Promise<void> {
-    const endMs = systemClock.nowMs() + savingMsMax;
+    const endMs = systemClock.nowMs() + stoppingMsMax;
     try {
       while (this.#booted.replica.prepareClose() && systemClock.nowMs() < endMs) {
         // The thread does other work until the disk has caught up.
         await this.#opened.queue?.settled();
         if (this.#isAbandoned) return;
+      }
+    } catch (error) {
+      // Nothing is lost: the log has all of it.
+      if (!mustRefuse(error)) throw error;
+    }
+  }
+
+  /** The node has its turns meanwhile, so the others do not miss it. */
+  async #saveLargeState(): Promise<void> {
+    const { replica } = this.#booted;
+    const limit = new SavingLimit(systemClock.nowMs());
+    try {
+      while (!this.#isAbandoned && !this.#refused) {
+        const share = replica.closingShare;
+        if (share === undefined || !limit.allows({ nowMs: systemClock.nowMs(), share })) return;
+        replica.prepareClose();
+        this.#context.wake();
+        await this.#opened.queue?.settled();
+        await nextTurn();
       }
     } catch (error) {
       // Nothing is lost: the log has all of it.

@@ -230,6 +230,17 @@ export class Checkpoint {
     return false;
   }
 
+  /**
+   * How much of the state `stepBeforeClose` has saved, from 0 to 1. `undefined` if the log is too
+   * short to be worth a long wait: the next start applies it in a small part of its time.
+   */
+  get closingShare(): number | undefined {
+    const { snapshotBytes } = this;
+    if (this.#bytesSince < snapshotBytes / 16) return undefined;
+    if (this.#saving === undefined && !this.#isWorthSavingAtClose()) return undefined;
+    return Math.min(1, this.savedBytes / snapshotBytes);
+  }
+
   #isWorthSavingAtClose(): boolean {
     if (this.#hasFailed && this.#entriesSinceTry === 0) return false;
     const isLong = this.#bytesSince >= closingBytesMin && this.#fitsOnDisk();

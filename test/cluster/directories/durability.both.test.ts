@@ -324,3 +324,17 @@ test.serial('a name that would lead out of the data directory is refused', async
 
   await t.throwsAsync(() => createCluster(options), { code: 'RAFT_INVALID_OPTION' });
 });
+
+test.serial('a large store closes while a node is paused, and opens whole', async (t) => {
+  const dataDir = directoryOf(t);
+  const value = 'v'.repeat(500_000);
+  {
+    await using cluster = await createCluster({ dataDir });
+    for (let at = 0; at < 20; at += 1) await cluster.set(`key ${at}`, value);
+    await cluster.pause('n3');
+  }
+
+  await using cluster = await createCluster({ dataDir });
+
+  for (let at = 0; at < 20; at += 1) t.true((await cluster.get(`key ${at}`)) === value);
+});

@@ -176,3 +176,24 @@ test('the frames of one turn share the room that is left in the log', (t) => {
   checkpoint.noteStored();
   t.is(accepted(), 13);
 });
+
+test('a closing cluster waits for a snapshot only if the log is long beside the state', (t) => {
+  const storage = openMemoryStorage(createMemory({}));
+  const machine = new StateMachine();
+  for (let index = 1; index <= 24; index += 1) {
+    storage.append([makeEntry(index, 1, 8)]);
+    apply(machine, index, { commands: [set(`k${index}`, 'v'.repeat(1_000_000))] });
+  }
+  const checkpoint = new Checkpoint({ raft, storage, machine, limits });
+
+  checkpoint.note(2 ** 20);
+  const afterShortLog = checkpoint.closingShare;
+  checkpoint.note(2 ** 20);
+  const shares = [checkpoint.closingShare];
+  while (checkpoint.stepBeforeClose(24)) shares.push(checkpoint.closingShare);
+
+  t.is(afterShortLog, undefined);
+  t.is(shares[0], 0);
+  t.true((shares.at(-1) ?? 0) > 0.9);
+  t.is(checkpoint.closingShare, undefined);
+});

@@ -1,0 +1,29 @@
+/** How long a node that closes may take to save its state. */
+
+/** For a node that is being stopped. Others may wait for their turn. */
+export const stoppingMsMax = 250;
+/** For all nodes together, before the cluster stops them. */
+export const savingMsMax = 4_000;
+/** After so long, the pace tells whether they will be in time. */
+export const trialMs = 500;
+
+/** A snapshot that is not finished is worth nothing. So one that will be late is given up early. */
+export class SavingLimit {
+  readonly #beganMs: number;
+  #share: number | undefined;
+  /** Shares that were saved since the beginning. They may be of more than one snapshot. */
+  #saved = 0;
+
+  constructor(nowMs: number) {
+    this.#beganMs = nowMs;
+  }
+
+  /** Whether to go on with a snapshot of which this share is saved, from 0 to 1. */
+  allows({ nowMs, share }: { readonly nowMs: number; readonly share: number }): boolean {
+    this.#saved += Math.max(0, share - (this.#share ?? share));
+    this.#share = share;
+    const elapsedMs = nowMs - this.#beganMs;
+    if (elapsedMs < trialMs) return true;
+    return elapsedMs + (elapsedMs * (1 - share)) / this.#saved < savingMsMax;
+  }
+}
