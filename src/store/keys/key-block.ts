@@ -29,8 +29,10 @@ export class KeyBlock {
   readonly #ordering: Ordering;
   /** Head and address of each key. */
   #pairs: Uint32Array;
-  /** Invariant: all keys agree in so many bytes, and their heads begin there. */
+  /** Invariant: all keys with a head agree in so many bytes, and their heads begin there. */
   #shared = 0;
+  /** So many keys at the end have no head yet. */
+  #headless = 0;
 
   /** It has room for `capacity` keys, and grows if it must. */
   constructor(ordering: Ordering, capacity: number) {
@@ -44,6 +46,7 @@ export class KeyBlock {
 
   /** How many keys are less than this one. */
   rankOf(key: Address): number {
+    if (this.#headless > 0) this.#addHeads();
     const ordering = this.#ordering;
     const pairs = this.#pairs;
     const shared = this.#shared;
@@ -74,8 +77,16 @@ export class KeyBlock {
     return low;
   }
 
+  /** Adds a key after all others, where there is room. It gets its head when that is needed. */
+  push(key: Address): void {
+    this.#pairs[2 * this.count + 1] = key;
+    this.count += 1;
+    this.#headless += 1;
+  }
+
   /** Adds a key at its rank. */
   insert(at: number, key: Address): void {
+    this.#addHeads();
     const { count } = this;
     if (2 * count === this.#pairs.length) this.#grow();
     const head = this.#admit(key);
@@ -88,17 +99,20 @@ export class KeyBlock {
 
   /** Puts a key in the place of another one. It must have the same rank. */
   replace(at: number, key: Address): void {
+    this.#addHeads();
     this.#pairs[2 * at] = this.#admit(key);
     this.#pairs[2 * at + 1] = key;
   }
 
   remove(at: number): void {
+    this.#addHeads();
     this.#pairs.copyWithin(2 * at, 2 * at + 2, 2 * this.count);
     this.count -= 1;
   }
 
   /** Moves the upper half of the keys to a new block. */
   split(): KeyBlock {
+    this.#addHeads();
     const upper = new KeyBlock(this.#ordering, this.#pairs.length / 2);
     const half = this.count >>> 1;
     upper.#pairs.set(this.#pairs.subarray(2 * half, 2 * this.count));
@@ -108,6 +122,19 @@ export class KeyBlock {
     this.#shareMore();
     upper.#shareMore();
     return upper;
+  }
+
+  #addHeads(): void {
+    const { count } = this;
+    const first = count - this.#headless;
+    if (first === count) return;
+    this.#headless = 0;
+    if (first === 0) this.#shared = sharedBytesMax;
+    // No key shares less with the first one than the last one does.
+    this.#admit(this.keyAt(count - 1));
+    for (let at = first; at < count; at += 1) {
+      this.#pairs[2 * at] = this.#ordering.headOf(this.keyAt(at), this.#shared);
+    }
   }
 
   /** Returns the head of a new key. If it shares less than the others, their heads move forward. */

@@ -81,11 +81,11 @@ export class KeyOrder {
     const last = blocks.length === 0 ? undefined : blocks[blocks.length - 1];
     if (last && this.#ordering.compare(last.keyAt(last.count - 1), key) >= 0) return false;
     if (last && last.count < blockMax) {
-      last.insert(last.count, key);
+      last.push(key);
       return true;
     }
     const block = new KeyBlock(this.#ordering, blockMax);
-    block.insert(0, key);
+    block.push(key);
     this.#addBlock(blocks.length, block);
     return true;
   }
@@ -131,7 +131,7 @@ export class KeyOrder {
     const next = this.#blocks[index + 1];
     if (block === undefined || next === undefined) return false;
     if (block.count + next.count >= blockMin) return false;
-    for (let at = 0; at < next.count; at += 1) block.insert(block.count, next.keyAt(at));
+    for (let at = 0; at < next.count; at += 1) block.push(next.keyAt(at));
     this.#removeBlock(index + 1);
     return true;
   }

@@ -172,14 +172,27 @@ export class Records extends KeyView<Pages> {
 
   /** Adds the version at a reader of a snapshot. `find` may miss its key until `publishAll`. */
   restore(entry: EntryReader): void {
-    const { keyStart, keyEnd, valueStart, valueBytes } = entry;
+    const { keyStart, keyEnd, valueStart, valueBytes, revision, leaseId } = entry;
     const key = this.#restoreKey(entry, keyStart, keyEnd);
-    if (entry.revision > this.revision) this.revision = entry.revision;
-    const version = this.#slab.allocate(versionBytes(Math.max(0, valueBytes), entry.leaseId));
-    this.memory.floats[version + 2] = entry.createRevision;
-    this.memory.words[2 * version + 6] = entry.version;
+    if (revision > this.revision) this.revision = revision;
+    const version = this.#slab.allocate(versionBytes(Math.max(0, valueBytes), leaseId));
+    const { words, floats } = this.memory;
+    floats[version + 2] = entry.createRevision;
+    words[2 * version + 6] = entry.version;
     copy(entry, valueStart, valueStart + Math.max(0, valueBytes), this.memory, version);
-    this.#link(key, version, valueBytes, entry.revision, entry.leaseId);
+    if (words[2 * key] !== 0 || leaseId !== 0 || valueBytes < 0 || revision > this.history.oldest) {
+      this.#link(key, version, valueBytes, revision, leaseId);
+      return;
+    }
+    // Nearly every entry is a first value, without a lease, and older than the history.
+    words[2 * version] = 0;
+    words[2 * version + 1] = valueBytes;
+    floats[version + 1] = revision;
+    words[2 * version + 7] = 0;
+    words[2 * key] = version;
+    publishVersion(this.memory, key, version);
+    this.size += 1;
+    this.byteLength += versionHeadBytes + keyEnd - keyStart + valueBytes;
   }
 
   /**
