@@ -133,4 +133,28 @@ export const store: readonly Exhibit[] = [
       },
     ],
   },
+  {
+    id: 'replaced-keeps-lease',
+    title: 'the short way of a set forgets to take its key from a lease',
+    seen: 'every fast path that skips a rule of the slow one',
+    edits: [
+      {
+        file: 'store/keys/records.js',
+        find: 'createRevision <= 0 || memory.words[2 * before + 7] !== 0',
+        replace: 'createRevision === 0',
+      },
+    ],
+  },
+  {
+    id: 'heads-not-moved',
+    title: 'a block of keys skips a beginning that its new key does not share',
+    seen: 'trees that leave out common prefixes',
+    edits: [
+      {
+        file: 'store/keys/key-block.js',
+        find: 'if (first === 0)\n            this.#shared = sharedBytesMax;',
+        replace: 'this.#shared = sharedBytesMax; if (first === 0) return;',
+      },
+    ],
+  },
 ];
