@@ -257,7 +257,6 @@ export const everyday: readonly Exhibit[] = [
     id: 'guessed-key-is-trusted',
     title: 'a command or a read gets the key that was looked up ahead for another one',
     seen: 'every cache that is not checked',
-    scenario: running('sweeps'),
     edits: [
       {
         file: 'store/keys/records.js',
