@@ -4,6 +4,7 @@ import { disks } from './bugs/disks.js';
 import { elections } from './bugs/elections.js';
 import { everyday } from './bugs/everyday.js';
 import { logs } from './bugs/logs.js';
+import { memory } from './bugs/memory.js';
 import { outcomes } from './bugs/outcomes.js';
 import { storage } from './bugs/storage.js';
 import { store } from './bugs/store.js';
@@ -14,6 +15,7 @@ export const exhibits: readonly Exhibit[] = [
   ...logs,
   ...storage,
   ...disks,
+  ...memory,
   ...clients,
   ...store,
   ...outcomes,
