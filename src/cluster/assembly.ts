@@ -34,6 +34,7 @@ import { ClusterMembers } from './members.js';
 import { inheritanceOf } from './node-preloads.js';
 import { bulkBytesOf, hostsOf, isNew, serialWindowOf, specOf, threadOf } from './node-spec.js';
 import type { ResolvedOptions } from './options.js';
+import { waitForReplay } from './replay-wait.js';
 
 /** Ids of threads: nodes, the supervisor, and as many clients as may be open at once. */
 const actorsMax = 1024;
@@ -181,6 +182,7 @@ export class Assembly implements AsyncDisposable {
       if (isNew(this.options)) return;
       const terms = nodes.map((node) => node.gauges().currentTerm);
       this.#callElection(Math.max(...terms));
+      await waitForReplay(() => nodes.map((node) => node.gauges()), systemClock);
     } else {
       for (const spec of specs) this.supervisor.prepare(spec);
     }

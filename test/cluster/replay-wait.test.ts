@@ -1,0 +1,36 @@
+/** The start of a cluster whose nodes have a long log to apply. */
+import test from 'ava';
+import type { Clock } from '../../src/clock.js';
+import { waitForReplay } from '../../src/cluster/replay-wait.js';
+
+/** Its timers come at once. */
+const clock = {
+  setTimer: (_: number, callback: () => void) => {
+    queueMicrotask(callback);
+    return { [Symbol.dispose]: () => {} };
+  },
+} as unknown as Clock;
+
+/** How many of 5,000 entries are applied when the wait ends. The leader stops at `stopsAt`. */
+async function appliedAtEnd(log: { logBytes: number; stopsAt: number }): Promise<number> {
+  const { logBytes, stopsAt } = log;
+  const follower = { role: 'follower', lastApplied: 10, lastLogIndex: 10, logBytes: 0 } as const;
+  let lastApplied = 0;
+  await waitForReplay(() => {
+    lastApplied = Math.min(stopsAt, lastApplied + 1);
+    return [follower, { role: 'leader', lastApplied, lastLogIndex: 5_000, logBytes }];
+  }, clock);
+  return lastApplied;
+}
+
+test('a start waits for a long log, for as long as the leader goes on', async (t) => {
+  t.is(await appliedAtEnd({ logBytes: 2 ** 28, stopsAt: 9_000 }), 5_000);
+});
+
+test('a start does not wait for a short log', async (t) => {
+  t.is(await appliedAtEnd({ logBytes: 2 ** 20, stopsAt: 9_000 }), 1);
+});
+
+test('a start does not wait for ever for nodes that stand still', async (t) => {
+  t.is(await appliedAtEnd({ logBytes: 2 ** 28, stopsAt: 100 }), 100);
+});
