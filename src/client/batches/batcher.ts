@@ -24,12 +24,10 @@ import { pooledBytes } from './batch-pool.js';
 import type { Requests } from './requests.js';
 
 // The executor runs within `new Promise`. One executor for all saves a closure for each call.
-const ignore = (): void => {};
-let lastResolve: Resolve = ignore;
-let lastReject: Reject = ignore;
+let filling: Batch | undefined;
 const keepSettlers = (resolve: Resolve, reject: Reject): void => {
-  lastResolve = resolve;
-  lastReject = reject;
+  filling?.resolves.push(resolve);
+  filling?.rejects.push(reject);
 };
 
 /** Subscribers are told of each call that is sent, and how it ends. */
@@ -138,9 +136,8 @@ export class Batcher {
     const batch = this.#batch;
     const { pool } = this.#requests;
     this.#batch = undefined;
-    // They would keep the result of the last call alive.
-    lastResolve = ignore;
-    lastReject = ignore;
+    // It would keep its client alive.
+    filling = undefined;
     if (batch === undefined) return;
     if (batch.codes.length === 0) {
       pool.give(batch.memory);
@@ -230,11 +227,10 @@ export class Batcher {
     const batch = this.#batch;
     // Encoding the value may have run code that stopped the client.
     if (batch === undefined) throw stopped('rejected');
+    if (filling !== batch) filling = batch;
     const promise = new Promise<T>(keepSettlers as (resolve: (value: T) => void) => void);
     batch.codes.push(code);
     if (code !== op.set) batch.isOfSets = false;
-    batch.resolves.push(lastResolve);
-    batch.rejects.push(lastReject);
     this.#requests.countCalls(1);
     return promise;
   }
