@@ -19,6 +19,7 @@
  * §6.3). The leader writes its time when it takes the batch into its log.
  */
 import { RaftError } from '../errors.js';
+import { asInteger } from '../integer.js';
 import { type ByteRange, viewOf } from './bytes.js';
 import { readAscii, readUtf8 } from './text.js';
 
@@ -223,8 +224,8 @@ export class BatchReader {
     if (payload.start < 0 || payload.end < payload.start || payload.end > payload.bytes.length) {
       throw malformed(`a payload from ${payload.start} to ${payload.end} of its memory`);
     }
-    this.batchEnd = payload.start;
-    this.#end = payload.end;
+    this.batchEnd = asInteger(payload.start);
+    this.#end = asInteger(payload.end);
     this.#commandsLeft = 0;
     this.#commandsSoFar = 0;
   }

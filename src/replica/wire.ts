@@ -13,6 +13,7 @@
  */
 
 import type { Frame } from '../actor/mailbox/mailbox.js';
+import { asInteger } from '../integer.js';
 import { bytesIn, copyBytes, viewOf } from '../protocol/bytes.js';
 import { clientFrame } from '../protocol/frames.js';
 import {
@@ -261,10 +262,8 @@ function decodeEntries(bytes: Buffer, view: DataView, start: number, firstIndex:
   return entries;
 }
 
-/** Returns small whole numbers as integers, which V8 stores without an allocation. */
 function numberAt(view: DataView, at: number): number {
-  const value = view.getFloat64(at, true);
-  return (value | 0) === value ? value | 0 : value;
+  return asInteger(view.getFloat64(at, true));
 }
 
 function align8(byteLength: number): number {

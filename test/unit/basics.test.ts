@@ -12,3 +12,4 @@ import '../member-table.test.js';
 import '../options.test.js';
 import '../prng.test.js';
 import '../shared-copy.test.js';
+import '../integer.test.js';

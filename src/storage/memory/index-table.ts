@@ -2,6 +2,7 @@
  * The index of the log: one row for each entry, in a ring, so that an entry is found by its number.
  */
 
+import { asInteger } from '../../integer.js';
 import type { EntryHeader } from '../../raft/index.js';
 import { entryKinds } from '../format.js';
 import { rowCells } from './layout.js';
@@ -29,11 +30,11 @@ export class IndexTable {
   read(index: number): Row {
     const { rows } = this.#memory;
     const at = this.#rowAt(index);
-    const lengthAndKind = rows[at + 3] ?? 0;
+    const lengthAndKind = asInteger(rows[at + 3] ?? 0);
     return {
-      index: rows[at] ?? 0,
-      term: rows[at + 1] ?? 0,
-      start: rows[at + 2] ?? 0,
+      index: asInteger(rows[at] ?? 0),
+      term: asInteger(rows[at + 1] ?? 0),
+      start: asInteger(rows[at + 2] ?? 0),
       byteLength: Math.floor(lengthAndKind / kindsMax),
       kind: entryKinds[lengthAndKind % kindsMax] ?? 'command',
     };
@@ -41,7 +42,7 @@ export class IndexTable {
 
   /** Only the term, which is needed much more often than the rest. */
   termAt(index: number): number {
-    return this.#memory.rows[this.#rowAt(index) + 1] ?? 0;
+    return asInteger(this.#memory.rows[this.#rowAt(index) + 1] ?? 0);
   }
 
   write({ index, term, start, byteLength, kind }: Row): void {

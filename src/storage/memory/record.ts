@@ -11,6 +11,7 @@
  */
 
 import { RaftError } from '../../errors.js';
+import { asInteger } from '../../integer.js';
 import type { HardState } from '../../raft/index.js';
 import {
   boundsLocation,
@@ -39,7 +40,8 @@ export class SwitchedRecord<T> {
     this.#memory = memory;
     this.#form = form;
     const at = this.#slotAt(memory.published(form.location.word));
-    this.#current = form.decode([...memory.cells.subarray(at, at + form.location.length)]);
+    const cells = memory.cells.subarray(at, at + form.location.length);
+    this.#current = form.decode(Array.from(cells, asInteger));
   }
 
   get current(): T {

@@ -12,6 +12,7 @@
 
 import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { asInteger } from '../../integer.js';
 import { type FileSystem, holding, type OpenFile } from '../file-system/file-system.js';
 import type { SnapshotName } from '../storage.js';
 import { attempt } from '../storage-error.js';
@@ -154,9 +155,9 @@ function readHead(file: OpenFile, magic: string): FoundHead | undefined {
   return {
     magic,
     version: header.readUInt32LE(8),
-    name: { index: header.readDoubleLE(16), term: header.readDoubleLE(24) },
+    name: { index: asInteger(header.readDoubleLE(16)), term: asInteger(header.readDoubleLE(24)) },
     metadata,
-    byteLength: header.readDoubleLE(32),
+    byteLength: asInteger(header.readDoubleLE(32)),
     isSound: found === headerBytes && header.readUInt32LE(crcAt) === checksum(header, metadata),
   };
 }

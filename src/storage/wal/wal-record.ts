@@ -17,6 +17,7 @@
  */
 
 import { crc32 } from 'node:zlib';
+import { asInteger } from '../../integer.js';
 import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
 import { entryKinds } from '../format.js';
 
@@ -246,7 +247,7 @@ export function hardStateBody({ currentTerm, votedFor = '' }: HardState): Buffer
 }
 
 export function readHardState(bytes: Buffer, at: number, end: number): HardState {
-  const currentTerm = bytes.readDoubleLE(at);
+  const currentTerm = numberAt(bytes, at);
   const votedFor = bytes.toString('utf8', at + f64, end);
   return votedFor === '' ? { currentTerm } : { currentTerm, votedFor };
 }
@@ -259,12 +260,12 @@ export function boundsBody(bounds: LogBounds): Buffer {
 
 export function readBounds(bytes: Buffer, at: number): LogBounds {
   return {
-    firstIndex: bytes.readDoubleLE(at),
-    lastIndex: bytes.readDoubleLE(at + f64),
-    termBeforeFirst: bytes.readDoubleLE(at + 2 * f64),
-    snapshotIndex: bytes.readDoubleLE(at + 3 * f64),
-    snapshotTerm: bytes.readDoubleLE(at + 4 * f64),
-    continues: bytes.readDoubleLE(at + 5 * f64) === 1,
+    firstIndex: numberAt(bytes, at),
+    lastIndex: numberAt(bytes, at + f64),
+    termBeforeFirst: numberAt(bytes, at + 2 * f64),
+    snapshotIndex: numberAt(bytes, at + 3 * f64),
+    snapshotTerm: numberAt(bytes, at + 4 * f64),
+    continues: numberAt(bytes, at + 5 * f64) === 1,
   };
 }
 
@@ -274,7 +275,7 @@ export function headBody({ previousEnd, bounds, hardState }: SegmentHead): Buffe
 
 export function readHead(bytes: Buffer, at: number, end: number): SegmentHead {
   return {
-    previousEnd: bytes.readDoubleLE(at),
+    previousEnd: numberAt(bytes, at),
     bounds: readBounds(bytes, at + f64),
     hardState: readHardState(bytes, at + f64 + boundsBytes, end),
   };
@@ -301,11 +302,15 @@ export function readEntryRow(
 ): RecoveredRow {
   const { bodyStart, bodyEnd } = position;
   return {
-    index: bytes.readDoubleLE(bodyStart),
-    term: bytes.readDoubleLE(bodyStart + f64),
+    index: numberAt(bytes, bodyStart),
+    term: numberAt(bytes, bodyStart + f64),
     kind: entryKinds[bytes.readUInt32LE(bodyStart + 2 * f64)] ?? 'command',
     byteLength: bodyEnd - bodyStart - entryHeadBytes,
     sequence,
     start: bodyStart + entryHeadBytes,
   };
+}
+
+function numberAt(bytes: Buffer, at: number): number {
+  return asInteger(bytes.readDoubleLE(at));
 }

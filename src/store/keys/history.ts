@@ -35,7 +35,7 @@ const changeBytes = 64;
 
 /** Rows are kept in blocks, so that a history grows and shrinks without a copy. */
 const blockBits = 10;
-const blockRows = 2 ** blockBits;
+const blockRows = 1 << blockBits;
 /** A row has four numbers of 8 bytes. The middle two are read as the four words of `column`. */
 const rowNumbers = 4;
 export const rowWords: number = 2 * rowNumbers;

@@ -26,7 +26,7 @@ export interface ByteSource {
 }
 
 const partBits = 8;
-const parts = 2 ** partBits;
+const parts = 1 << partBits;
 const partShift = 32 - partBits;
 const wordsOfPart = 4;
 const slotBitsMin = 2;
@@ -217,7 +217,7 @@ export class KeyTable {
     const target = this.#emptySlots(bits);
     const { words } = this.#pages;
     const old = words[part + 1] ?? 0;
-    const end = 2 * old + 2 * 2 ** (words[part + 2] ?? 0);
+    const end = 2 * old + (2 << (words[part + 2] ?? 0));
     publishResize(this.#pages, part);
     Atomics.add(words, part, 1);
     words[part + 1] = target;
@@ -232,8 +232,8 @@ export class KeyTable {
   }
 
   #emptySlots(bits: number): Address {
-    const slots = this.#slab.allocate(8 * 2 ** bits);
-    this.#pages.words.fill(0, 2 * slots, 2 * slots + 2 * 2 ** bits);
+    const slots = this.#slab.allocate(8 << bits);
+    this.#pages.words.fill(0, 2 * slots, 2 * slots + (2 << bits));
     return slots;
   }
 }

@@ -12,7 +12,7 @@ export type Address = number;
 export const unitBytes = 8;
 /** The number of the page of an address `a` is `a >>> pageBits`. */
 export const pageBits = 13;
-export const pageUnits: number = 2 ** pageBits;
+export const pageUnits: number = 1 << pageBits;
 const pageBytes = pageUnits * unitBytes;
 export const memoryBytesMax: number = 2 ** 32;
 /** Enough for an empty store. */

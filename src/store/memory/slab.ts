@@ -33,7 +33,7 @@ const shortUnitsMax = pageUnits / 8;
 const classUnits: readonly number[] = [
   0,
   ...Array.from({ length: 32 }, (_, at) => at + 1),
-  ...Array.from({ length: 40 }, (_, at) => 2 ** (5 + (at >> 2)) * (1.25 + 0.25 * (at & 3))),
+  ...Array.from({ length: 40 }, (_, at) => (5 + (at & 3)) << (3 + (at >> 2))),
 ];
 
 export class Slab {

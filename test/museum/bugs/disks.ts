@@ -266,7 +266,7 @@ export const disks: readonly Exhibit[] = [
     edits: [
       {
         file: 'storage/wal/wal-record.js',
-        find: 'termBeforeFirst: bytes.readDoubleLE(at + 2 * f64),',
+        find: 'termBeforeFirst: numberAt(bytes, at + 2 * f64),',
         replace: 'termBeforeFirst: 0,',
       },
     ],
