@@ -29,7 +29,8 @@ export function pageOf(score: MuseumScore): string {
     '',
     '`npm run museum` writes this page and its figures, [museum.json](museum.json); do not edit',
     'them. `npm run museum -- --check` runs only the recorded seed and scenario of each bug, and',
-    'fails if one of them no longer breaks the same invariant.',
+    'fails if one of them no longer breaks the same invariant. `--renew --only ID,…` measures some',
+    'bugs again.',
     '',
     `Of ${bugs.length} bugs the swarm found ${found} within ${seedsMax} seeds each, in ` +
       `${simulatedHours.toFixed(1)} simulated hours in all. A pinned scenario shows ${shown} more` +

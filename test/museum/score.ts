@@ -7,6 +7,10 @@
  * if a bug was found by neither the swarm nor a pinned scenario, and has no safeguard that would
  * explain it.
  *
+ *     npm run museum -- --renew --only ID,…
+ *
+ * Measures these exhibits, and puts them into the record beside the others.
+ *
  *     npm run museum -- --check [--threads 2] [--only ID,…]
  *
  * Runs only the seed and the scenario that docs/museum.json records for each bug, and writes
@@ -39,6 +43,7 @@ const { values: options } = parseArgs({
     seeds: { type: 'string', default: '60' },
     threads: { type: 'string', default: String(availableParallelism()) },
     only: { type: 'string' },
+    renew: { type: 'boolean' },
     check: { type: 'boolean' },
     page: { type: 'boolean' },
   },
@@ -65,15 +70,33 @@ async function measure(): Promise<boolean> {
       minutes: rounded((performance.now() - startMs) / 60_000),
       commit: (await describeCommit()) ?? 'unknown',
       machine: `${cores} cores of ${cpu}, ${system}, Node.js ${node}`,
-      simulatedHours: rounded(bugs.reduce((sum, bug) => sum + bug.simulatedMinutes, 0) / 60),
+      simulatedHours: hoursOf(bugs),
       bugs,
     };
-    await writeFile(scoreFile, `${JSON.stringify(score, undefined, 2)}\n`);
-    await writeFile(pageFile, pageOf(score));
+    await write(score);
+  } else if (options.renew) {
+    await renew(bugs);
   }
   const missed = bugs.filter((bug) => !isCaught(bug) && bug.safeguard === null);
   for (const { id } of missed) console.log(`not found: ${id}`);
   return missed.length === 0;
+}
+
+async function renew(measured: readonly ScoredBug[]): Promise<void> {
+  const score = readScore();
+  const renewedAt = (await describeCommit()) ?? 'unknown';
+  const known = [...measured.map((bug) => ({ ...bug, renewedAt })), ...score.bugs];
+  const bugs = exhibits.flatMap(({ id }) => known.find((bug) => bug.id === id) ?? []);
+  await write({ ...score, simulatedHours: hoursOf(bugs), bugs });
+}
+
+function hoursOf(bugs: readonly ScoredBug[]): number {
+  return rounded(bugs.reduce((sum, bug) => sum + bug.simulatedMinutes, 0) / 60);
+}
+
+async function write(score: MuseumScore): Promise<void> {
+  await writeFile(scoreFile, `${JSON.stringify(score, undefined, 2)}\n`);
+  await writeFile(pageFile, pageOf(score));
 }
 
 async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {

@@ -35,6 +35,8 @@ export interface ScoredBug {
   readonly pinned: { readonly invariant: string | null } | null;
   /** What makes up for the bug, so that nothing can break. */
   readonly safeguard: string | null;
+  /** The commit at which it was measured alone, after the others. */
+  readonly renewedAt?: string;
 }
 
 export const scoreFile: URL = builtFile('../docs/museum.json');
@@ -49,7 +51,12 @@ export function isCaught({ swarm, pinned }: ScoredBug): boolean {
 }
 
 /** The command, the commit and the machine. Code stands between backticks. */
-export function methodOf({ seedsMax, threads, commit, minutes, machine }: MuseumScore): string {
+export function methodOf(score: MuseumScore): string {
+  const { seedsMax, threads, commit, minutes, machine, bugs } = score;
   const command = `npm run museum -- --seeds ${seedsMax} --threads ${threads}`;
-  return `\`${command}\` at commit \`${commit}\`, in ${minutes.toFixed(1)} minutes on ${machine}`;
+  const renewed = bugs.filter(({ renewedAt }) => renewedAt !== undefined).length;
+  return (
+    `\`${command}\` at commit \`${commit}\`, in ${minutes.toFixed(1)} minutes on ${machine}` +
+    (renewed === 0 ? '' : `; ${renewed} of the bugs at a later commit, with \`--renew\``)
+  );
 }
