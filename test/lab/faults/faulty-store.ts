@@ -5,6 +5,7 @@ import type {
   CallOptions,
   DeleteResult,
   KeyRange,
+  ReadOptions,
   RevisionChanges,
   SetOptions,
   Store,
@@ -60,7 +61,7 @@ class FaultyStore {
   readonly #prng: Prng;
   readonly #defect: Defect | undefined;
   readonly #unknownRate: number;
-  readonly #entries = new ReferenceStore(false);
+  readonly #entries = new ReferenceStore(true);
   readonly #formers = new Map<string, Json>();
   readonly #held = new Set<string>();
   /** The first answer to each named write. */
@@ -140,8 +141,15 @@ class FaultyStore {
     }, options);
   }
 
-  async *entries(range: SeenRange): AsyncGenerator<StoreEntry> {
-    yield* (await this.#around(() => this.#entries.list(range))) as unknown as StoreEntry[];
+  async *entries(range: SeenRange, { revision }: ReadOptions = {}): AsyncGenerator<StoreEntry> {
+    const entries = await this.#around(() => this.#entries.list(range, revision));
+    yield* entries as unknown as StoreEntry[];
+  }
+
+  getMany(keys: string[], { revision }: ReadOptions = {}): Promise<(Value | undefined)[]> {
+    return this.#around(() => {
+      return keys.map((key) => this.#entries.list({ gte: key, lte: key }, revision)[0]?.value);
+    });
   }
 
   atomic(): Pick<Atomic, 'check' | 'set' | 'delete' | 'increment' | 'commit'> {
