@@ -7,7 +7,7 @@ import {
   overwritten,
   stalledWithinLease,
 } from './pinned.js';
-import { confirmedLate, replacedUnderWaiters } from './pinned-logs.js';
+import { answersWithoutRoom, confirmedLate, replacedUnderWaiters } from './pinned-logs.js';
 
 export const clients: readonly Exhibit[] = [
   {
@@ -261,6 +261,7 @@ export const clients: readonly Exhibit[] = [
     pitfall: 42,
     title: 'an answer that waits for room is a view of memory that is used again',
     seen: 'balsa, seed 3009 of the simulator',
+    scenario: answersWithoutRoom,
     edits: [
       {
         file: 'replica/replies.js',

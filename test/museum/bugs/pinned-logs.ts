@@ -191,3 +191,18 @@ export const confirmedLate: Scenario = {
     }),
   ],
 };
+
+/** The answers to many reads at once are longer than the ring to their client. */
+export const answersWithoutRoom: Scenario = {
+  ...base,
+  clients: 1,
+  options: { ...base.options, bulkBytes: 2 ** 14 },
+  faults: [campaign(500, 'n1')],
+  operations: [
+    ...writes({ at: 1_000, count: 16, everyMs: 5, bytes: 1_500, keys: 16 }),
+    ...Array.from({ length: 32 }, (_, place) => ({
+      ...{ process: place, at: 1_500, op: 'get', key: `k${place % 16}`, node: 'n1' },
+      consistency: place % 2 === 0 ? 'stale' : 'linearizable',
+    })),
+  ],
+};
