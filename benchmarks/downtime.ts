@@ -57,7 +57,7 @@ export const downtime: Benchmark = benchmark({
     rate: { ...settings.rate, default: 5_000 },
     dataDir: settings.dataDir,
   },
-  examples: { '3 nodes on disk': '--trials 10' },
+  examples: { '3 nodes on disk': '' },
   tiny: '--trials 1',
   readsBack: true,
   run: async ({ nodes: size, trials, rate, dataDir }, { seed, signal, tell }: Context) => {

@@ -19,7 +19,7 @@ export const simulation: Benchmark = benchmark({
     '`balsa sim`. `calm` has three nodes, no faults, and 100 calls a simulated second. `speed` ' +
     'is the simulated time divided by the real time, or by the CPU time of the process.',
   options: { seeds: setting('runs of each', whole({ min: 1, max: 100_000, default: 200 })) },
-  examples: { 'one thread': '--seeds 50' },
+  examples: { 'one thread': '' },
   tiny: '--seeds 1',
   run: async ({ seeds }, { signal, tell }) => {
     const kinds = [];

@@ -4,6 +4,7 @@ import { mebibytes } from '../../src/format/figures.js';
 import { benchmarks } from '../catalogue.js';
 import { pauses } from '../pauses.js';
 import { partNames, ratios } from '../ratios.js';
+import { simulation } from '../simulation.js';
 import { snapshot } from '../snapshot.js';
 import { type Throughput, throughput } from '../throughput.js';
 import { type Benchmark, benchmark, type Result } from './benchmark.js';
@@ -44,8 +45,8 @@ const memory: Section = {
 };
 
 /** For a benchmark whose size is not only a time. Less than a second asks for a trial run. */
-function ofFixedSize(one: Benchmark): Section {
-  return { ...one, wordsFor: (seconds = 1) => (seconds < 1 ? one.tiny : '') };
+function ofFixedSize(one: Benchmark, words = ''): Section {
+  return { ...one, wordsFor: (seconds = 1) => (seconds < 1 ? one.tiny : words) };
 }
 
 /** Each row names the command that measures only its part. */
@@ -61,11 +62,12 @@ const ratiosByPart: Section = {
 const byBenchmark: Readonly<Record<string, readonly [string, Section]>> = {
   [ratios.name]: ['ratios', ratiosByPart],
   [pauses.name]: ['snapshot', ofFixedSize(pauses)],
+  [simulation.name]: ['simulation', ofFixedSize(simulation, '--seeds 50')],
   [snapshot.name]: ['saving', ofFixedSize(snapshot)],
 };
 
 function sectionOf(one: Benchmark): readonly [string, Section] {
-  const isFixed = ['growth', 'backup', 'simulation'].includes(one.name);
+  const isFixed = ['growth', 'backup'].includes(one.name);
   return byBenchmark[one.name] ?? [one.name, isFixed ? ofFixedSize(one) : one];
 }
 
