@@ -48,6 +48,8 @@ export class TransactionRun implements Transaction {
   /** The history that the run needs is forgotten. */
   isOutdated = false;
   #isOver = false;
+  /** The engine has declined a look. It does so now and then, to let the rest of the thread run. */
+  #mustAsk = false;
   /** Keeps the history for the later reads of the run. */
   #hold: Hold | undefined;
   readonly #engine: RunEngine;
@@ -125,6 +127,7 @@ export class TransactionRun implements Transaction {
     this.#hold ??= this.#engine.hold(0);
     if (this.#known.observations.has(name) || !this.#locker.takeIfFree(name)) return undefined;
     const observation = this.#engine.observe(name, this.#revision, this.#call);
+    this.#mustAsk ||= observation === undefined;
     return observation && this.#agrees(observation) ? observation : undefined;
   }
 
@@ -138,8 +141,8 @@ export class TransactionRun implements Transaction {
     }
     for (;;) {
       const revision = this.#revision;
-      const observation =
-        this.#engine.observe(name, revision, this.#call) ?? (await this.#ask(key, revision));
+      const seen = this.#mustAsk ? undefined : this.#engine.observe(name, revision, this.#call);
+      const observation = seen ?? (await this.#ask(key, revision));
       // Of two reads at once, the later one may have seen more. It has to look again.
       if (this.#agrees(observation)) return observation;
     }

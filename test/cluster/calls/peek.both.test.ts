@@ -120,6 +120,8 @@ soak('a loop of reads lets the rest of its thread work', async (t) => {
     () => cluster.get('is done'),
     async () => (await cluster.entry('is done'))?.value,
     () => cluster.transaction((tx) => tx.get('is done')),
+    () => cluster.get('is done', { timeoutMs: 60_000 }),
+    async () => (await cluster.getMany(['is done']))[0],
   ]) {
     await cluster.set('is done', false);
     const written = setImmediate().then(() => cluster.set('is done', true));
