@@ -321,6 +321,7 @@ export class Replica {
     const oldest = this.#raft.ticks - this.#options.limits.patienceTicks;
     this.#forwards.giveUpOlderThan(oldest);
     this.#reads.giveUpOlderThan(oldest);
+    this.watches.askAgain(this.#raft.ticks);
     this.#checkpoint.trim();
     this.#needsMaintenance = this.#storage.maintain();
     if (this.#usage.look()) this.#needsMaintenance = true;

@@ -32,6 +32,11 @@ export class HistoryHolds {
     return holds.filter((one) => one.lowerBound < none || one.revisions.length > 0).length;
   }
 
+  /** The clients that `expect` has named, and that have said nothing since. */
+  get unheard(): ActorId[] {
+    return Array.from(this.#clients).flatMap(([actor, { serial }]) => (serial === 0 ? actor : []));
+  }
+
   /** The client may have readers that an earlier incarnation of this node knew. */
   expect(actor: ActorId, history: History): void {
     this.#clients.set(actor, { serial: 0, lowerBound: none, revisions: [history.available] });

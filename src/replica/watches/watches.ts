@@ -46,7 +46,13 @@ interface Group {
   readonly feeds: Set<WatchFeed>;
 }
 
+/** How often, and how many times, a restarted node asks a silent client for its holds again. */
+const askEveryTicks = 10;
+const asksMax = 500;
+
 export class Watches {
+  #askAtTick = askEveryTicks;
+  #asksLeft = 0;
   readonly #parts: NodeWatchParts;
   readonly #replies: Pick<Replies, 'send'>;
   readonly #holds = new HistoryHolds();
@@ -101,6 +107,20 @@ export class Watches {
   /** This node has restarted. It keeps its history until the client has said what it needs. */
   askForHolds(actor: ActorId): void {
     this.#holds.expect(actor, this.#presentHistory());
+    this.#asksLeft = asksMax;
+    this.#ask(actor);
+  }
+
+  /** The question may have been lost. A client that is only busy is not asked for ever. */
+  askAgain(ticks: number): void {
+    if (this.#asksLeft === 0 || ticks < this.#askAtTick) return;
+    const { unheard } = this.#holds;
+    this.#asksLeft = unheard.length === 0 ? 0 : this.#asksLeft - 1;
+    this.#askAtTick = ticks + askEveryTicks;
+    for (const actor of unheard) this.#ask(actor);
+  }
+
+  #ask(actor: ActorId): void {
     const origin = { actor, incarnation: 0, requestId: 0 };
     this.#replies.send(origin, 'control', clientFrame.hold, new Uint8Array(0));
   }
