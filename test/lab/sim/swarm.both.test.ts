@@ -128,6 +128,10 @@ test.serial(
   },
 );
 
+test.serial('seed 3079452597200: a lost question for holds is asked again', async (t) => {
+  t.is((await runScenario(drawScenario(3_079_452_597_200))).violation, undefined);
+});
+
 test.serial('seed 802248: answers that wait to be settled fit into a snapshot', async (t) => {
   t.is((await runScenario(drawScenario(802_248))).violation, undefined);
 });
