@@ -29,6 +29,12 @@ const entries = {
   raft: 'raft/index.js',
 };
 
+/** The same for the adapters. They get their store from the program, and have none of its code. */
+const adapters = {
+  'express-rate-limit': 'adapters/express-rate-limit.js',
+  'express-session': 'adapters/express-session.js',
+};
+
 /** The commands, and the threads and processes that they and the library start. */
 const programs = [
   'src/cli/main',
@@ -168,12 +174,11 @@ async function buildLibrary() {
     chunkNames: 'src/[name]-[hash]',
     alias: comlink.module,
   };
-  const doors = Object.entries(entries).map(([name, module]) => {
-    return { in: `dist/src/${module}`, out: `src/${name}` };
-  });
-  // The programs share no chunks with the library, which loads faster from fewer files.
+  const doors = doorsOf(entries);
+  // Programs and adapters share no chunks with the library, which loads faster from fewer files.
   await Promise.all([
     bundle({ ...modules, entryPoints: doors, define: { ...thread, ...version } }),
+    bundle({ ...library, entryPoints: doorsOf(adapters) }),
     bundle({
       ...modules,
       ...dense,
@@ -183,12 +188,19 @@ async function buildLibrary() {
     bundle({
       ...library,
       ...commonJs,
-      entryPoints: doors,
+      entryPoints: [...doors, ...doorsOf(adapters)],
       outExtension: { '.js': '.cjs' },
       define: { ...thread, ...version, ...commonJs.define },
       alias: comlink.commonJs,
     }),
   ]);
+}
+
+/** @param {Record<string, string>} modules */
+function doorsOf(modules) {
+  return Object.entries(modules).map(([name, module]) => {
+    return { in: `dist/src/${module}`, out: `src/${name}` };
+  });
 }
 
 /** @param {string} path */
@@ -219,6 +231,6 @@ await Promise.all([
   buildPages('lib/web'),
   buildLibrary(),
 ]);
-writeDeclarations(entries);
+writeDeclarations({ ...entries, ...adapters });
 copyExamples();
 writeFileSync('lib/THIRD-PARTY-NOTICES.txt', noticeFile([...bundled].sort()));

@@ -14,7 +14,7 @@ import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { transform } from 'esbuild';
 import { examplesOf, type Page, pages } from './markdown.js';
-import { emptyProject, root } from './package/project.js';
+import { emptyProject, link, root } from './package/project.js';
 
 /** Imports the modules that its arguments name, and prints what each has printed, as JSON. */
 const runner = `
@@ -33,6 +33,9 @@ for (const name of process.argv.slice(2)) {
 process.stdout.write(JSON.stringify(printed), () => process.exit());
 `;
 
+/** What the examples of the adapters import. */
+const frameworks = ['express', 'express-rate-limit', 'express-session'];
+
 const timeout = 100_000;
 /** Without `STORE_URL`, no example finds an etcd. */
 const env = { TMPDIR: process.env['TMPDIR'] };
@@ -46,6 +49,7 @@ async function runAll(t: ExecutionContext, page: Page): Promise<void> {
   const cwd = emptyProject(t, { 'runner.js': runner });
   mkdirSync(join(cwd, 'node_modules'));
   symlinkSync(root, join(cwd, 'node_modules/balsa'));
+  for (const name of frameworks) link(cwd, name);
   const examples = examplesOf(page);
   for (const { line, text, file = `line-${line}.js` } of examples) {
     const { code } = await transform(text, { loader: 'ts', target: 'node20.19' });

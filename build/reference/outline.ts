@@ -203,6 +203,17 @@ const dashboard: PageOutline = {
   sections: [section('Serving the page', '', 'dashboard DashboardOptions Dashboard')],
 };
 
+function adapter(name: string, summary: string, names: string): PageOutline {
+  return {
+    file: `${name}.md`,
+    title: `\`balsa/${name}\``,
+    summary,
+    introduction: `${summary}. docs/guide/adapters.md has examples and limits.`,
+    entry: `balsa/${name}`,
+    sections: [section('The adapter', '', names)],
+  };
+}
+
 export const outline: readonly PageOutline[] = [
   store,
   cluster,
@@ -213,6 +224,12 @@ export const outline: readonly PageOutline[] = [
   actor,
   chaos,
   dashboard,
+  adapter('express-session', 'A store for express-session', 'SessionStore SessionStoreOptions'),
+  adapter(
+    'express-rate-limit',
+    'A store for express-rate-limit',
+    'RateLimitStore RateLimitHits AdapterOptions',
+  ),
 ];
 
 export const commandsOutline: PageHead = {

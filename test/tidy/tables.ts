@@ -96,6 +96,8 @@ export const importTable: ImportTable = {
     'errors',
     'waiting',
   ],
+  // An adapter knows only the interface of a store.
+  adapters: ['api (types)', 'clock', 'errors', 'options'],
   // The laboratory imports the database, never the reverse.
   'lab/faults': ['raft/quorum', 'storage (types)', 'api', 'network', 'lab/check', ...leaves],
   'lab/text': [],
@@ -200,6 +202,9 @@ export const packageTable: PackageTable = {
   commander: ['src/cli/', 'build/reference/'],
   // Examples of the documentation are in TypeScript, too.
   esbuild: ['test/docs.test.ts'],
+  express: ['examples/', 'test/'],
+  'express-rate-limit': ['examples/', 'test/'],
+  'express-session': ['src/adapters/express-session.ts', 'examples/', 'test/'],
   'fast-check': ['test/'],
   msgpackr: ['test/protocol/value-bytes.both.test.ts'],
   picocolors: ['src/cli/'],
@@ -227,8 +232,13 @@ export const packageTable: PackageTable = {
     'benchmarks/',
     'test/',
   ],
-  // For names that nobody can guess.
-  'node:crypto': ['src/storage/directory/process-mark.ts', 'src/lab/live/', 'test/'],
+  // For names that nobody can guess, and for the hashes of long keys.
+  'node:crypto': [
+    'src/adapters/namespace.ts',
+    'src/storage/directory/process-mark.ts',
+    'src/lab/live/',
+    'test/',
+  ],
   'node:diagnostics_channel': ['src/client/', 'src/cluster/', 'src/lab/live/', 'test/'],
   'node:events': ['src/actor/', 'src/etcd/transport/', 'benchmarks/', 'test/'],
   'node:fs': [

@@ -2,6 +2,7 @@
 import { askOptions } from '../../../src/actor/messages/messenger.js';
 import { childSpec } from '../../../src/actor/supervisor/child-spec.js';
 import { supervisorOptions } from '../../../src/actor/supervisor/supervisor-options.js';
+import { adapterOptions, sessionStoreOptions } from '../../../src/adapters/options.js';
 import { methodOptions } from '../../../src/api/call-options.js';
 import { wantedOption } from '../../../src/client/open-clusters.js';
 import { exportOptions } from '../../../src/cluster/backups/backup.js';
@@ -82,6 +83,8 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   CheckOptions: limitsOf(bounds),
   HistoryCheckOptions: limitsOf(historyCheckOptions),
   DashboardOptions: limitsOf(dashboardOptions),
+  AdapterOptions: limitsOf(adapterOptions),
+  SessionStoreOptions: limitsOf(sessionStoreOptions),
 };
 
 function variantsOf(type: string, { tables = {} }: Option<unknown>): Record<string, LimitTable> {

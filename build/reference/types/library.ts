@@ -19,6 +19,8 @@ export const entryFiles: Readonly<Record<string, string>> = {
   'balsa/actor': 'src/actor/index',
   'balsa/chaos': 'src/lab/index',
   'balsa/dashboard': 'src/lab/live/index',
+  'balsa/express-rate-limit': 'src/adapters/express-rate-limit',
+  'balsa/express-session': 'src/adapters/express-session',
   'balsa/raft': 'src/raft/index',
 };
 

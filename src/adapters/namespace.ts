@@ -1,0 +1,107 @@
+/**
+ * The part of a store that one adapter uses.
+ *
+ *     ADAPTER/NAMESPACE/KEY
+ *
+ * A slash in the namespace is escaped. So no prefix is the beginning of another one, and `clear`
+ * can delete a range.
+ */
+import { createHash } from 'node:crypto';
+import type { CodecName } from '../api/codec.js';
+import type { SetOptions, Store, Value } from '../api/store.js';
+import { isRaftError } from '../errors.js';
+import { invalidValue, type Option } from '../options.js';
+
+/** A store that is open, and how it keeps values. */
+export interface OpenedStore {
+  readonly store: Store;
+  readonly codec: CodecName;
+}
+
+const namespaceBytesMax = 128;
+
+/** With the longest prefix, such a key still fits into the 1,024 bytes of a key of the store. */
+const plainKeyBytesMax = 512;
+
+/** A hundred years. etcd refuses leases that are much longer. */
+const ttlMsMax = 100 * 365 * 86_400_000;
+
+const loneSurrogate = /\p{Surrogate}/u;
+
+export const namespaceOption: Option<string> = {
+  expected: `a well-formed text of 1 to ${namespaceBytesMax} bytes`,
+  default: 'default',
+  accept: (name) => {
+    return typeof name === 'string' && name !== '' && fits(name, namespaceBytesMax)
+      ? name
+      : undefined;
+  },
+};
+
+export function prefixOf(adapter: string, namespace: string): string {
+  return `${adapter}/${namespace.replace(/[%/]/g, encodeURIComponent)}/`;
+}
+
+/**
+ * Frameworks accept any text as a key, and a visitor may choose it. One that the store would refuse
+ * becomes `#` and its hash. So does one that looks like that.
+ */
+export function storableKey(key: string): string {
+  if (typeof key !== 'string') throw invalidValue('key', key, 'a text');
+  if (fits(key, plainKeyBytesMax) && !key.startsWith('#')) return key;
+  return `#${createHash('sha256').update(key, 'utf16le').digest('hex')}`;
+}
+
+/** The option of `set` for a time above 0, which may have a fraction or be infinite. */
+export function expiryAfter(ms: number): Pick<SetOptions, 'ttlMs'> {
+  return ms > ttlMsMax ? {} : { ttlMs: Math.ceil(ms) };
+}
+
+/** Throws at once if it is neither a store nor a promise. Other failures reach each call. */
+export function whenOpen(given: Store | PromiseLike<Store>): Promise<OpenedStore> {
+  if (!hasMethod(given, 'then')) checkStore(given);
+  const opening = Promise.resolve(given).then(async (store) => {
+    checkStore(store);
+    return { store, codec: await codecOf(store) };
+  });
+  opening.catch(() => undefined);
+  return opening;
+}
+
+/** What JSON can say, as a value that the codec accepts. */
+export function jsonToValue(json: unknown, codec: CodecName): Value {
+  return codec === 'bytes' ? Buffer.from(JSON.stringify(json)) : json;
+}
+
+/** The inverse of `jsonToValue`. A key that does not exist stays `undefined`. */
+export function valueToJson<T>(value: Value | undefined, codec: CodecName): T | undefined {
+  if (codec !== 'bytes' || value === undefined) return value as T | undefined;
+  return JSON.parse(Buffer.from(value as Uint8Array).toString());
+}
+
+/**
+ * Each codec answers a bigint in its own way. Nothing is sent: if the codec accepts the value, the
+ * store refuses the second write of the key.
+ */
+async function codecOf(store: Store): Promise<CodecName> {
+  const probe = store.atomic().set('codec', 0n).delete('codec');
+  const refusal: unknown = await probe.commit().catch((error) => error);
+  if (!isRaftError(refusal)) throw refusal;
+  if (refusal.code === 'RAFT_VALUE_NOT_CLONEABLE') return 'json';
+  if (refusal.details.option === 'value') return 'bytes';
+  if (refusal.details.option === 'key') return 'balsa';
+  throw refusal;
+}
+
+function checkStore(store: unknown): void {
+  if (hasMethod(store, 'atomic')) return;
+  throw invalidValue('store', store, 'a store of balsa, or a promise of one');
+}
+
+function hasMethod(value: unknown, name: string): boolean {
+  return typeof Object(value)[name] === 'function';
+}
+
+function fits(text: string, bytesMax: number): boolean {
+  return Buffer.byteLength(text) <= bytesMax && !loneSurrogate.test(text);
+}

@@ -1,0 +1,22 @@
+/** The options of the adapters. They are here so that reading them loads no framework. */
+import { type OptionTable, whole } from '../options.js';
+import { namespaceOption } from './namespace.js';
+
+/** Which keys of the store an adapter uses. */
+export interface AdapterOptions {
+  /** Adapters of one kind share their data if they have the same namespace. */
+  readonly namespace?: string;
+}
+
+/** Where sessions are kept, and for how long. */
+export interface SessionStoreOptions extends AdapterOptions {
+  /** How long a session lasts after its last request, if its cookie does not expire. */
+  readonly ttlMs?: number;
+}
+
+export const adapterOptions: OptionTable<Required<AdapterOptions>> = { namespace: namespaceOption };
+
+export const sessionStoreOptions: OptionTable<Required<SessionStoreOptions>> = {
+  ...adapterOptions,
+  ttlMs: whole({ min: 1, default: 86_400_000 }),
+};
