@@ -213,6 +213,8 @@ export class Sender {
     if (batch.registers === undefined) return;
     batch.registers.registration = undefined;
     this.#registrations -= 1;
+    // To the end of the line, or it would overtake routes whose sessions have opened before.
+    this.#routes.delete(batch.options.route);
     this.#routes.add(batch.options.route);
   }
 

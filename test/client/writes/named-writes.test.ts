@@ -61,10 +61,12 @@ test('a burst of writes with a session each is done once', async (t) => {
   const pay = (order: number): Promise<number> =>
     cluster.increment('paid', 1, { once: { session: `${order}`, serial: 1 }, timeoutMs: 60_000 });
 
-  await Promise.all(Array.from({ length: 3_000 }, (_, order) => pay(order)));
+  const sums = await Promise.all(Array.from({ length: 3_000 }, (_, order) => pay(order)));
 
-  const error = await t.throwsAsync(pay(0));
+  // Writes that start together may be done in any order. The sums say which was first and last.
+  t.is(new Set(sums).size, 3_000);
+  const error = await t.throwsAsync(pay(sums.indexOf(1)));
   t.like(error, { code: 'RAFT_SESSION_EXPIRED', details: { outcome: 'unknown' } });
-  t.is(await pay(2_999), 3_000);
+  t.is(await pay(sums.indexOf(3_000)), 3_000);
   t.is(await cluster.get('paid'), 3_000);
 });

@@ -182,3 +182,20 @@ test('a write that waits for its repeat when its session expires is sent once', 
   t.deepEqual(first.value, { index: cluster.lastIndex - 1, revision: 3, succeeded: true });
   t.deepEqual(writes(cluster), ['n1 3+1', 'n1 1+1', 'n1 2+1']);
 });
+
+test('named writes that wait for their sessions leave in the order in which those open', async (t) => {
+  await using cluster = await ready();
+  const pay = (session: string): Promise<number> =>
+    cluster.client.increment('paid', 1, { once: { session, serial: 1 } });
+  cluster.reaction = (request) => (isRegistration(request) ? 'hold' : 'answer');
+  const first = watch(pay('first'));
+  await cluster.settle();
+
+  // Both sessions open in the turn that follows the second call.
+  cluster.reaction = () => 'answer';
+  const second = watch(pay('second'));
+  cluster.node('n1').release();
+  await cluster.settle();
+
+  t.deepEqual([first.value, second.value], [1, 2]);
+});
