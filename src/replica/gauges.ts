@@ -2,8 +2,9 @@
  * What a replica shows of itself in shared memory, so that anybody may look at any time: also
  * when the replica's thread is paused, busy or dead.
  *
- * Written by one thread under a sequence word (odd while a write is under way), read by any:
- * a reader that saw the word move reads again, so it never sees half of an update.
+ * One thread writes, and any may read. There are two copies, and a sequence word says which one is
+ * whole. The writer fills the other, and then moves the word. So a writer that stalls or dies hides
+ * nothing. A reader that saw the word move reads again, so it never sees half of an update.
  */
 import type { MemberTable } from '../member-table.js';
 import type { NodeId, Role } from '../raft/index.js';
@@ -66,71 +67,76 @@ const f64 = 8;
 const roleAt = fields.length;
 const leaderAt = fields.length + 1;
 const votedForAt = fields.length + 2;
+const copyLength = fields.length + 3;
 
 export function allocateGauges(): SharedArrayBuffer {
-  return new SharedArrayBuffer(sequenceBytes + (fields.length + 3) * f64);
+  return new SharedArrayBuffer(sequenceBytes + 2 * copyLength * f64);
 }
 
 /** Both ends of one replica's gauges. */
 export class GaugeBoard {
   readonly #sequence: Int32Array;
-  readonly #values: Float64Array;
+  readonly #even: Float64Array;
+  readonly #odd: Float64Array;
   readonly #members: MemberTable;
 
   constructor(memory: SharedArrayBuffer, members: MemberTable) {
     this.#sequence = new Int32Array(memory, 0, 1);
-    this.#values = new Float64Array(memory, sequenceBytes);
+    this.#even = new Float64Array(memory, sequenceBytes, copyLength);
+    this.#odd = new Float64Array(memory, sequenceBytes + copyLength * f64, copyLength);
     this.#members = members;
   }
 
   write(gauges: Gauges): void {
-    // A predecessor that was killed in the middle of a write left the word odd.
-    Atomics.or(this.#sequence, 0, 1);
+    const values = this.#valuesAt(Atomics.load(this.#sequence, 0) + 1);
     // In the order of `counts`. Every turn writes them, and a loop over the names is slow.
-    this.#values[0] = gauges.currentTerm;
-    this.#values[1] = gauges.commitIndex;
-    this.#values[2] = gauges.lastApplied;
-    this.#values[3] = gauges.lastLogIndex;
-    this.#values[4] = gauges.lastLogTerm;
-    this.#values[5] = gauges.firstLogIndex;
-    this.#values[6] = gauges.replicatedByAll;
-    this.#values[7] = gauges.logBytes;
-    this.#values[8] = gauges.commandsApplied;
-    this.#values[9] = gauges.entriesProposed;
-    this.#values[10] = gauges.readsServed;
-    this.#values[11] = gauges.campaigns;
-    this.#values[12] = gauges.electionsWon;
-    this.#values[13] = gauges.forwarded;
-    this.#values[14] = gauges.messagesRefused;
-    this.#values[15] = gauges.pending;
-    this.#values[16] = gauges.storeBytes;
-    this.#values[17] = gauges.usedRatio;
-    this.#values[roleAt] = roles.indexOf(gauges.role);
-    this.#values[leaderAt] = this.#numberOf(gauges.leaderId);
-    this.#values[votedForAt] = this.#numberOf(gauges.votedFor);
+    values[0] = gauges.currentTerm;
+    values[1] = gauges.commitIndex;
+    values[2] = gauges.lastApplied;
+    values[3] = gauges.lastLogIndex;
+    values[4] = gauges.lastLogTerm;
+    values[5] = gauges.firstLogIndex;
+    values[6] = gauges.replicatedByAll;
+    values[7] = gauges.logBytes;
+    values[8] = gauges.commandsApplied;
+    values[9] = gauges.entriesProposed;
+    values[10] = gauges.readsServed;
+    values[11] = gauges.campaigns;
+    values[12] = gauges.electionsWon;
+    values[13] = gauges.forwarded;
+    values[14] = gauges.messagesRefused;
+    values[15] = gauges.pending;
+    values[16] = gauges.storeBytes;
+    values[17] = gauges.usedRatio;
+    values[roleAt] = roles.indexOf(gauges.role);
+    values[leaderAt] = this.#numberOf(gauges.leaderId);
+    values[votedForAt] = this.#numberOf(gauges.votedFor);
     Atomics.add(this.#sequence, 0, 1);
   }
 
-  /** `undefined` when the writer was killed, or is being paused, in the middle of a write. */
+  /** `undefined` if the writer has overtaken every attempt to read. */
   read(): Gauges | undefined {
     const triesMax = 64;
     for (let tries = 0; tries < triesMax; tries += 1) {
       const before = Atomics.load(this.#sequence, 0);
-      if ((before & 1) === 1) continue;
-      const gauges = this.#copy();
+      const gauges = this.#copy(this.#valuesAt(before));
       if (Atomics.load(this.#sequence, 0) === before) return gauges;
     }
     return undefined;
   }
 
-  #copy(): Gauges {
+  #valuesAt(sequence: number): Float64Array {
+    return (sequence & 1) === 0 ? this.#even : this.#odd;
+  }
+
+  #copy(values: Float64Array): Gauges {
     const copy = { ...counts };
-    for (const [at, field] of fields.entries()) copy[field] = this.#values[at] ?? 0;
+    for (const [at, field] of fields.entries()) copy[field] = values[at] ?? 0;
     return {
       ...copy,
-      role: roles[this.#values[roleAt] ?? 0] ?? 'follower',
-      leaderId: this.#memberAt(leaderAt),
-      votedFor: this.#memberAt(votedForAt),
+      role: roles[values[roleAt] ?? 0] ?? 'follower',
+      leaderId: this.#memberOf(values[leaderAt]),
+      votedFor: this.#memberOf(values[votedForAt]),
     };
   }
 
@@ -139,7 +145,7 @@ export class GaugeBoard {
     return member === undefined ? 0 : this.#members.slotOf(member) + 1;
   }
 
-  #memberAt(at: number): NodeId | undefined {
-    return this.#members.atSlot((this.#values[at] ?? 0) - 1)?.id;
+  #memberOf(number = 0): NodeId | undefined {
+    return this.#members.atSlot(number - 1)?.id;
   }
 }
