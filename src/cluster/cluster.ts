@@ -73,7 +73,7 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
     this.#client = client;
     this.#observer = observer;
     this.#waits = new Waits(assembly, observer);
-    this.#nodeFaults = new NodeFaults(assembly);
+    this.#nodeFaults = new NodeFaults({ assembly, observer, waits: this.#waits });
   }
 
   /** @internal Programs use `createCluster`. */
@@ -297,6 +297,9 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
   /**
    * Ends the threads of these nodes at any instruction, and resolves to the names of the nodes when
    * the threads are gone.
+   *
+   * If `who` needs a leader during an election, `crash`, `restart`, `pause` and `disk` wait for it.
+   * They reject with `RAFT_NO_LEADER` if none can be elected, or after `requestTimeoutMs`.
    */
   crash(who: Selector, options: CrashOptions = {}): Promise<NodeId[]> {
     return this.#nodeFaults.crash(who, options);

@@ -5,7 +5,7 @@
 
 import { RaftError } from '../errors.js';
 import { checkOption, invalidOption, type Option, unknownNode } from '../options.js';
-import type { Prng } from '../prng.js';
+import { Prng } from '../prng.js';
 import { majorityOf, minorityOf } from '../raft/quorum.js';
 
 /**
@@ -70,6 +70,15 @@ export function resolve(selector: Selector, context: SelectorContext): string[] 
     for (const id of resolveOne(one, context)) selected.add(id);
   }
   return context.nodes.filter((id) => selected.has(id));
+}
+
+/**
+ * Whether a selector cannot be resolved without a leader. It draws nothing, and throws for a
+ * mistake as `resolve` does.
+ */
+export function needsLeader(selector: Selector, nodes: readonly string[]): boolean {
+  resolve(selector, { nodes, leaderId: nodes[0], prng: new Prng(0) });
+  return [selector].flat().some((one) => one.endsWith('leader') && !nodes.includes(one));
 }
 
 function resolveOne(one: string, context: SelectorContext): readonly string[] {

@@ -29,13 +29,7 @@ import { frameOfRecord } from '../../replica/records/record-frame.js';
 import { decodeMessage, frameName } from '../../replica/wire.js';
 import type { ClusterMembers } from '../members.js';
 import type { ResolvedOptions } from '../options.js';
-import {
-  checkCut,
-  checkLinkScope,
-  checkRuleScope,
-  refuseNobody,
-  withPresentKinds,
-} from './fault-scope.js';
+import { checkCut, checkLinkScope, checkRuleScope, withPresentKinds } from './fault-scope.js';
 import { SlowMotion } from './slow-motion.js';
 
 /**
@@ -162,15 +156,9 @@ export class NetworkFaults implements Disposable {
     if (name !== undefined) this.#router.network.removeEnd(name);
   }
 
-  /** The nodes that a selector means at this moment. */
-  resolve(who: Selector): NodeId[] {
-    return resolve(who, this.#context);
-  }
-
-  /** The same for a method that hurts nodes. It refuses an empty list. */
-  victims(who: Selector): NodeId[] {
-    refuseNobody('selector', who);
-    return this.resolve(who);
+  /** The nodes that a selector means at this moment. `leaderId`: the caller has just seen it. */
+  resolve(who: Selector, leaderId?: NodeId): NodeId[] {
+    return resolve(who, { ...this.#context, ...(leaderId !== undefined && { leaderId }) });
   }
 
   /** `standardName` is the name of a partition whose options have none. */

@@ -4,11 +4,13 @@
  */
 import { systemClock } from '../../clock.js';
 import { RaftError } from '../../errors.js';
-import type { Selector } from '../../network/selector.js';
+import { needsLeader, type Selector } from '../../network/selector.js';
 import { checkOptions, flag, type OptionTable } from '../../options.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Assembly } from '../assembly.js';
 import { checkFaults, type DiskFaults } from './disk-faults.js';
+import { refuseNobody } from './fault-scope.js';
+import { type LeaderWaitParts, nextLeader } from './leader-wait.js';
 
 /** What follows a crash. */
 export interface CrashOptions {
@@ -18,37 +20,42 @@ export interface CrashOptions {
 
 export const crashOptions: OptionTable<Required<CrashOptions>> = { restart: flag(true) };
 
+type Act = (ids: readonly NodeId[]) => Promise<unknown>;
+
 export class NodeFaults {
+  readonly #parts: LeaderWaitParts;
   readonly #assembly: Assembly;
 
-  constructor(assembly: Assembly) {
-    this.#assembly = assembly;
+  constructor(parts: LeaderWaitParts) {
+    this.#parts = parts;
+    this.#assembly = parts.assembly;
   }
 
   async crash(who: Selector, options: CrashOptions = {}): Promise<NodeId[]> {
     const { restart } = checkOptions(crashOptions, options);
-    const ids = this.#victims(who);
-    await Promise.all(ids.map((id) => this.#assembly.supervisor.crash(id, { restart })));
-    return ids;
+    return await this.#hurt(who, (ids) =>
+      Promise.all(ids.map((id) => this.#assembly.supervisor.crash(id, { restart }))),
+    );
   }
 
-  async restart(who: Selector): Promise<NodeId[]> {
-    const ids = this.#resolve(who);
-    for (const id of ids) this.#assembly.supervisor.resume(id);
-    await this.#assembly.restart(ids);
-    return ids;
+  restart(who: Selector): Promise<NodeId[]> {
+    return this.#select(who, (ids) => {
+      for (const id of ids) this.#assembly.supervisor.resume(id);
+      return this.#assembly.restart(ids);
+    });
   }
 
   async pause(who: Selector): Promise<NodeId[]> {
-    const ids = this.#victims(who);
-    await Promise.all(ids.map((id) => this.#assembly.supervisor.pause(id)));
-    for (const nodeId of ids)
-      this.#assembly.emit({ kind: 'node-paused', nodeId, at: systemClock.nowMs() });
-    return ids;
+    return await this.#hurt(who, async (ids) => {
+      await Promise.all(ids.map((id) => this.#assembly.supervisor.pause(id)));
+      for (const nodeId of ids)
+        this.#assembly.emit({ kind: 'node-paused', nodeId, at: systemClock.nowMs() });
+    });
   }
 
   resume(who: Selector): NodeId[] {
-    const ids = this.#resolve(who);
+    this.#assembly.assertOpen();
+    const ids = this.#assembly.networkFaults.resolve(who);
     for (const nodeId of ids) {
       this.#assembly.supervisor.resume(nodeId);
       this.#assembly.emit({ kind: 'node-resumed', nodeId, at: systemClock.nowMs() });
@@ -58,25 +65,36 @@ export class NodeFaults {
 
   async disk(who: Selector, faults: DiskFaults): Promise<NodeId[]> {
     const { seed = this.#assembly.options.seed, ...checked } = checkFaults(faults);
-    const ids = this.#victims(who);
-    for (const [at, nodeId] of ids.entries()) {
-      // With the same seed, all disks would fail at the same moment.
-      const own = { ...checked, seed: seed + at };
-      if (await this.#assembly.failDisk(nodeId, own)) continue;
-      throw new RaftError('RAFT_INVALID_OPTION', `${nodeId} has no disk; expected a dataDir`, {
-        details: { option: 'dataDir', nodeId },
-      });
+    return await this.#hurt(who, async (ids) => {
+      for (const [at, nodeId] of ids.entries()) {
+        // With the same seed, all disks would fail at the same moment.
+        const own = { ...checked, seed: seed + at };
+        if (await this.#assembly.failDisk(nodeId, own)) continue;
+        throw new RaftError('RAFT_INVALID_OPTION', `${nodeId} has no disk; expected a dataDir`, {
+          details: { option: 'dataDir', nodeId },
+        });
+      }
+    });
+  }
+
+  /** As `#select`, for a method that hurts nodes. It refuses an empty list. */
+  #hurt(who: Selector, act: Act): Promise<NodeId[]> {
+    this.#assembly.assertOpen();
+    refuseNobody('selector', who);
+    return this.#select(who, act);
+  }
+
+  /** Calls `act` before it returns, unless it has to wait for a leader. */
+  async #select(who: Selector, act: Act): Promise<NodeId[]> {
+    const { members, networkFaults } = this.#assembly;
+    this.#assembly.assertOpen();
+    let { leaderId } = this.#parts.observer.status();
+    if (leaderId === undefined && needsLeader(who, members.table.ids)) {
+      leaderId = await nextLeader(this.#parts);
+      this.#assembly.assertOpen();
     }
+    const ids = networkFaults.resolve(who, leaderId);
+    await act(ids);
     return ids;
-  }
-
-  #victims(who: Selector): NodeId[] {
-    this.#assembly.assertOpen();
-    return this.#assembly.networkFaults.victims(who);
-  }
-
-  #resolve(who: Selector): NodeId[] {
-    this.#assembly.assertOpen();
-    return this.#assembly.networkFaults.resolve(who);
   }
 }
