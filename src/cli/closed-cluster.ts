@@ -1,14 +1,21 @@
 /** Opens a cluster on disk for a command that does not know the program behind it. */
 import { Cluster } from '../cluster/cluster.js';
+import { recordedLimits } from '../cluster/directories/stored-limits.js';
 import { type ClusterOptions, resolveOptions } from '../cluster/options.js';
 import { copyDirectories } from '../storage/directory/directory-copy.js';
 
 /**
  * Opens a cluster whose values are read and written as their stored bytes. `options.codec` says
- * which codec these have; without it, none is checked or recorded.
+ * which codec these have; without it, none is checked or recorded. The limits are those that the
+ * directories record.
  */
 export function openRaw(options: ClusterOptions): Promise<Cluster> {
-  return Cluster.open({ ...resolveOptions(options), codec: 'bytes', isRaw: true });
+  const limits = recordedLimits(Object.values(resolveOptions(options).dataDir ?? {}));
+  return Cluster.open({
+    ...resolveOptions({ ...limits, ...options }),
+    codec: 'bytes',
+    isRaw: true,
+  });
 }
 
 /** Disposing it closes the cluster. */

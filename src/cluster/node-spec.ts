@@ -7,10 +7,12 @@ import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { builtFile } from '../built-file.js';
 import { calendarMs } from '../clock.js';
 import { packError } from '../errors.js';
+import { isAbsentMachine } from '../replica/node/absent-machine.js';
 import type { NodeRecord } from '../replica/node/node.js';
 import { loadNode, scriptPath } from '../replica/node/node-script.js';
 import type { NodeStorage } from '../replica/node/node-storage.js';
 import type { NodeDirectories } from './directories/node-directories.js';
+import { limitsToRecord } from './directories/stored-limits.js';
 import type { ClusterMembers, MemberNode } from './members.js';
 import type { ResolvedOptions } from './options.js';
 import { threadLimits } from './reservation.js';
@@ -122,6 +124,7 @@ export function specOf(
       // An input log must not depend on memory that its playback does not have.
       ...(node.memory && recordTo === undefined && { partialBytesMin }),
       storeBytesMax: options.storeBytesMax,
+      ...(Object.values(options.machines).some(isAbsentMachine) && { isIncomplete: true }),
       forwardsMax,
       patienceTicks: 2 * Math.ceil(options.electionTimeout.maxMs / options.tickMs),
     },
@@ -156,6 +159,7 @@ function storageOf(
   const { logBytesMax, entryBytesMax, syncPolicy, syncIntervalMs } = options;
   return {
     kind: 'file',
+    limits: limitsToRecord(options),
     options: {
       directory: own?.directory ?? '',
       directoryId: own?.directoryId ?? 0,

@@ -23,6 +23,8 @@ export interface ReplicaLimits {
   readonly partialBytesMin?: number;
   /** Bytes above which the store takes no new data. Default: 1.75 GiB. */
   readonly storeBytesMax?: number;
+  /** The state lacks a custom machine, so it is never saved. Default: false. */
+  readonly isIncomplete?: boolean;
   /** Client batches that may be on their way to the leader through this node. */
   readonly forwardsMax: number;
   /** Ticks after which a forwarded request or a read that got no word is given up. */

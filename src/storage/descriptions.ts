@@ -13,6 +13,8 @@ export interface Identity {
   readonly machines?: MachineNames;
   /** The codec of the values. Absent: it is not known. */
   readonly codec?: StoredCodec | undefined;
+  /** The limits of the last start that differ from the defaults. Absent: none does. */
+  readonly limits?: StoredLimits | undefined;
   /** The id that the cluster had before its files were replaced. */
   readonly formerClusterId?: string;
   /** Present while the log has commands of data format 1. No node may run on it. */
@@ -25,6 +27,9 @@ export interface Format1Log {
   /** Whether it has commands of format 2 as well. */
   readonly isMixed: boolean;
 }
+
+/** Options of a cluster by their names. */
+export type StoredLimits = Readonly<Record<string, number>>;
 
 export type StoredCodec = 'balsa' | 'json' | 'bytes';
 

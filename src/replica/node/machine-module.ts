@@ -3,6 +3,7 @@ import { RaftError } from '../../errors.js';
 import { describe } from '../../options.js';
 import { messageWithFlag } from '../../permission.js';
 import type { Machine, MachineFactory } from '../../protocol/custom-machine.js';
+import { absentMachineOf, isAbsentMachine } from './absent-machine.js';
 
 /** Replaces `import()`. It is defined only in the script of a node (`node-script.ts`). */
 declare const importModule: ((url: string) => Promise<unknown>) | undefined;
@@ -15,6 +16,7 @@ const methods = ['apply', 'query', 'snapshot', 'restore'] as const;
 
 /** Rejects with `RAFT_MACHINE_FAILED` if the module, its factory or the machine is not right. */
 export async function loadMachine(url: string): Promise<Machine> {
+  if (isAbsentMachine(url)) return absentMachineOf(url);
   const machine = make(url, await factoryOf(url)) as Partial<Machine> | null | undefined;
   const lacking = methods.find((method) => typeof machine?.[method] !== 'function');
   if (lacking !== undefined) throw failed(`the machine of ${url} has no method ${lacking}`);

@@ -10,6 +10,7 @@ import type { StateSnapshot } from '../../protocol/snapshot-format.js';
 import type { SnapshotSink, StorageResult } from '../../storage/storage.js';
 import { keyPaddingBytes } from '../../store/capacity.js';
 import type { PartialSnapshot } from '../../store/snapshot/partial-snapshot.js';
+import { machineIsAbsent } from '../node/absent-machine.js';
 import type { ReplicaParts } from '../parts.js';
 import type { ExportJob } from './export-job.js';
 import { PartialCheckpoints } from './partial-checkpoints.js';
@@ -190,7 +191,8 @@ export class Checkpoint {
 
   /** Queues an export. It starts once `minIndex` is applied. */
   queueExport(job: ExportJob): void {
-    this.#jobs.push(job);
+    if (this.#parts.limits.isIncomplete) job.fail(machineIsAbsent());
+    else this.#jobs.push(job);
   }
 
   /** Nobody waits any longer for these exports. */
@@ -242,6 +244,7 @@ export class Checkpoint {
   }
 
   #isWorthSavingAtClose(): boolean {
+    if (this.#parts.limits.isIncomplete) return false;
     if (this.#hasFailed && this.#entriesSinceTry === 0) return false;
     const isLong = this.#bytesSince >= closingBytesMin && this.#fitsOnDisk();
     return isLong || (this.isShortOfDisk && this.#wouldRelieve());
@@ -288,6 +291,7 @@ export class Checkpoint {
   }
 
   #isDue(): boolean {
+    if (this.#parts.limits.isIncomplete) return false;
     if (this.#hasFailed) {
       // Others may make room on a disk. In memory, only a smaller state helps.
       const mayWork = this.#entriesSinceTry > 0 || this.#parts.storage.disk !== undefined;
@@ -322,6 +326,7 @@ export class Checkpoint {
   #wouldRelieve(): boolean {
     const { disk } = this.#parts.storage;
     if (disk === undefined || this.#entriesSince === 0) return false;
+    if (this.#parts.limits.isIncomplete) return false;
     const share = this.isShortOfDisk ? 1 / 16 : 1;
     const gainMin = Math.max(reliefBytesMin, share * this.snapshotBytes);
     return disk.replacedBytes - this.snapshotBytes >= gainMin && this.#fitsOnDisk();

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { RaftError } from '../../errors.js';
 import { oldIdentityOf } from '../../legacy/identity.js';
-import type { Identity, MachineNames, StoredCodec } from '../descriptions.js';
+import type { Identity, MachineNames, StoredCodec, StoredLimits } from '../descriptions.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import { dataFormat, mayBeFlipped, refuseNewer } from '../format.js';
 import { attempt } from '../storage-error.js';
@@ -77,18 +77,25 @@ export function writeIdentity(fs: FileSystem, directory: string, identity: Ident
 /**
  * Binds the log of a directory to its state machines, because its commands mean nothing to others.
  * More machines may come, and one that had no name may get one. A directory of format 2 gets the
- * present format here, before its node writes anything, so earlier releases refuse it.
+ * present format here, before its node writes anything, so earlier releases refuse it. The
+ * limits of this start replace those of the last one.
  *
  * Throws `RAFT_WRONG_MACHINE` if one is missing or has another name, `RAFT_STORAGE_CORRUPT`, and
  * `RAFT_STORAGE_FAILED` if it cannot be written.
  */
-export function claimDirectory(fs: FileSystem, directory: string, machines: MachineNames): void {
+export function claimDirectory(
+  fs: FileSystem,
+  directory: string,
+  machines: MachineNames,
+  limits?: StoredLimits,
+): void {
   const identity = readIdentity(fs, directory);
   if (identity === undefined) return;
   checkMachines(identity.machines, machines, directory);
-  const isSame = JSON.stringify(identity.machines) === JSON.stringify(machines);
+  const isSame =
+    JSON.stringify([identity.machines, identity.limits]) === JSON.stringify([machines, limits]);
   if (isSame && identity.format === dataFormat) return;
-  writeIdentity(fs, directory, { ...identity, machines });
+  writeIdentity(fs, directory, { ...identity, machines, limits });
 }
 
 /** Throws `RAFT_WRONG_MACHINE` unless `own` can continue what the `written` machines have done. */
