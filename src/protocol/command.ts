@@ -103,7 +103,10 @@ export const op = {
   release: 24,
   /** Ends the holder of the lock that the key names. Arguments: its token, or 0 for any. */
   breakLock: 25,
-  /** Ends all leases and locks of the thread that the key names. */
+  /**
+   * Ends all leases and locks of the thread that the key names. Arguments: 1 if nobody saw it end.
+   * Then each of them lasts for its `ttlMs`.
+   */
   leave: 26,
   /** Reads a page of the locks that are held. Arguments: the shard at which it begins. */
   locks: 27,

@@ -4,7 +4,7 @@
  *
  *     write           client -> node   a client batch (command.ts)
  *     redirect-write  node -> leader   the same bytes; the correlation id is the forwarding node's
- *     read            client -> node   u32 consistency, u32 reserved, then a get batch
+ *     read            client -> node   u32 consistency, u32 is for this node only, a get batch
  *     write-reply     node -> client   a write response (answer.ts)
  *     part-of-reply   node -> client   u32 offset, u32 total, then that part of a response: to a
  *                                      read always, to a write if it is long
@@ -30,6 +30,24 @@ export const clientFrame = {
   watch: 80,
   hold: 81,
 } as const;
+
+/**
+ * Frames between a node and the gateway, which is one client that stands for many.
+ *
+ *     started         gateway -> node   empty: it knows nothing of earlier frames
+ *     owner           node -> gateway   the name of an owner: does it live?
+ *                     gateway -> node   the same; the correlation id is its `ownerState`
+ *     owner-news      node -> gateway   the name of an owner, then the body of a `lock-news`
+ *     watches-ended   gateway -> node   empty; the correlation id is the first topic of a client
+ */
+export const gatewayFrame = { started: 96, owner: 97, ownerNews: 98, watchesEnded: 99 } as const;
+
+/** `lost`: nobody can tell whether it lives. */
+export const ownerState = { alive: 1, dead: 2, lost: 3 } as const;
+export type OwnerState = (typeof ownerState)[keyof typeof ownerState];
+
+/** A client has a channel for its usual watches, and one for those at one node only. */
+export const topicsOfClient = 2;
 
 /** Bytes before the get batch in a `read`. */
 export const readHeaderBytes = 8;
@@ -79,6 +97,14 @@ export function refusalReason(code: number): RefusalReason {
 /** The thread of a client, as a lease names it. `run` names the run of the cluster. */
 export function ownerName(run: string, actor: number, incarnation: number): string {
   return `${run} ${actor} ${incarnation}`;
+}
+
+/** The length of the name of a peer. */
+export const peerOwnerBytes = 17;
+
+/** A client that can outlive a run of the cluster is a peer. It draws its name at random. */
+export function isPeerOwner(name: string): boolean {
+  return name[0] === '@' && /^@[0-9a-f]{16}$/.test(name);
 }
 
 export function ownerOf(name: string): {

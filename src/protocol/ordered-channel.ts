@@ -36,6 +36,11 @@ export function topicOf({ bytes, start, end }: ByteRange): number | undefined {
   return end - start < channelHeaderBytes ? undefined : bytes.readUInt32LE(start + 20);
 }
 
+/** Gives a frame that has a topic another one. */
+export function setTopic(frame: Buffer, start: number, topic: number): void {
+  frame.writeUInt32LE(topic, start + 20);
+}
+
 export class OrderedChannel {
   /** Bytes of the frames that the other end has not confirmed. */
   unconfirmedBytes = 0;

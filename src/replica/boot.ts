@@ -33,6 +33,10 @@ export interface ReplicaRecord {
   readonly run: string;
   /** All nodes live in this process, and no earlier process has them any longer. */
   readonly isOneProcess?: boolean;
+  /**
+   * `hasPeers`: clients of the last run may be waiting, with their watches. Default: no gateway.
+   */
+  readonly gateway?: { readonly actor: ActorId; readonly hasPeers: boolean };
 }
 
 /** What belongs to one incarnation. */
@@ -63,7 +67,7 @@ export interface BootedReplica {
 
 /** Restores the state machine and the core from storage, and joins them. */
 export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedReplica {
-  const { self, limits } = record;
+  const { self, limits, gateway } = record;
   const { members, storage, exchange, onLeadership, onDurable } = own;
   const { machines, memory } = own;
   // A new machine writes over the keys that the last one has left.
@@ -81,6 +85,7 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
     machine,
     exchange,
     limits,
+    gateway: gateway?.actor,
     clock: { ...record, startedAtMs },
     usage: { shortages: record.shortages, onWarning: own.onWarning },
     onLeadership,
@@ -89,7 +94,8 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
   for (const [actor, incarnation] of own.clients) {
     replica.attachClient(actor, incarnation);
     const isClient = members.withActor(actor) === undefined;
-    if (isClient && own.incarnation > 1) replica.watches.askForHolds(actor);
+    const mayRead = actor === gateway?.actor && gateway.hasPeers;
+    if (isClient && (mayRead || own.incarnation > 1)) replica.watches.askForHolds(actor);
   }
   return { raft, machine, replica, startedAtMs };
 }

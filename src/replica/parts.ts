@@ -1,4 +1,5 @@
 /** What a replica is made of, and its limits. */
+import type { ActorId } from '../actor/space.js';
 import type { Member, MemberTable } from '../member-table.js';
 import type { Raft, Ready } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
@@ -42,8 +43,10 @@ export interface ReplicaOptions extends ReplicaParts {
   readonly self: Member;
   readonly members: MemberTable;
   readonly exchange: Exchange;
+  /** The actor through which other processes come. Default: there is none. */
+  readonly gateway?: ActorId | undefined;
   readonly usage?: UsageOptions;
-  readonly clock: Omit<LeaseExpiryOptions, 'machine'>;
+  readonly clock: Omit<LeaseExpiryOptions, 'machine' | 'peers'>;
   /** Called when role, leader or term changed. */
   readonly onLeadership: (leadership: NonNullable<Ready['leadership']>) => void;
   /** Called when durability came later than the call that asked for it: flush again. */

@@ -16,7 +16,7 @@ import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ActorId } from '../actor/space.js';
 import { RaftError } from '../errors.js';
 import type { MemberTable } from '../member-table.js';
-import { clientFrame, leaderHintBytes, noActor } from '../protocol/frames.js';
+import { clientFrame, gatewayFrame, leaderHintBytes, noActor } from '../protocol/frames.js';
 import type { NodeId, OutboundMessage, Raft, Ready, TickOptions } from '../raft/index.js';
 import { isResponse } from '../raft/message.js';
 import type { Storage } from '../storage/storage.js';
@@ -28,6 +28,7 @@ import { Forwards } from './forwards.js';
 import type { Gauges } from './gauges.js';
 import { LeaseExpiry } from './leases/lease-expiry.js';
 import { LockNotifier } from './leases/lock-notifier.js';
+import { PeerOwners } from './leases/peer-owners.js';
 import type { ReplicaOptions } from './parts.js';
 import { Proposals } from './proposals.js';
 import { Proposer } from './proposer.js';
@@ -61,6 +62,7 @@ export class Replica {
   readonly #usage: UsageMonitor;
   readonly #applier: Applier;
   readonly #leases: LeaseExpiry;
+  readonly #peers: PeerOwners | undefined;
   readonly #proposer: Proposer;
   readonly #lockNotifier: LockNotifier;
   readonly #source: MessageSource;
@@ -90,7 +92,7 @@ export class Replica {
   };
 
   constructor(options: ReplicaOptions) {
-    const { members, raft, storage, exchange, limits } = options;
+    const { members, raft, storage, exchange, limits, machine, gateway } = options;
     this.#options = options;
     this.#raft = raft;
     this.#storage = storage;
@@ -109,7 +111,8 @@ export class Replica {
     this.#checkpoint = new Checkpoint(options);
     this.#usage = new UsageMonitor(options, this.#checkpoint);
     this.#applier = new Applier(options, this.#checkpoint, this.#proposals, this.#replies);
-    this.#leases = new LeaseExpiry({ ...options.clock, machine: options.machine });
+    this.#peers = gateway === undefined ? undefined : new PeerOwners(this.#replies, gateway);
+    this.#leases = new LeaseExpiry({ ...options.clock, machine, peers: this.#peers });
     this.#proposer = new Proposer({
       ...options,
       proposals: this.#proposals,
@@ -119,8 +122,8 @@ export class Replica {
       admission: new Admission(options, this.#usage, this.#checkpoint),
       pump: () => this.#pump(),
     });
-    this.#lockNotifier = new LockNotifier(this.#replies, options.clock.run);
-    options.machine.onLockUpdate = (ticket, state) => {
+    this.#lockNotifier = new LockNotifier(this.#replies, options.clock.run, gateway);
+    machine.onLockUpdate = (ticket, state) => {
       if (this.#isLeader) this.#lockNotifier.add(ticket, state);
     };
     const partBytesMax = Math.min(snapshotPartBytes, limits.entryBytesMax);
@@ -370,7 +373,21 @@ export class Replica {
     } else if (frame.kind === clientFrame.watch || frame.kind === clientFrame.hold) {
       // What a client has sent before its end would be kept for ever.
       if (!this.#leases.hasLeft(frame.source, frame.sourceIncarnation)) this.watches.receive(frame);
+    } else if (frame.source === this.#options.gateway) {
+      this.#receiveFromGateway(frame);
     }
+  }
+
+  #receiveFromGateway(frame: Frame): void {
+    const { kind, source, correlationId } = frame;
+    if (kind === gatewayFrame.watchesEnded) this.watches.endChannels(source, correlationId);
+    if (kind === gatewayFrame.owner) this.#peers?.hear(frame);
+    if (kind === gatewayFrame.started) {
+      this.watches.endChannels(source);
+      this.#peers?.forget();
+      this.#hint(source);
+    }
+    this.#leases.peersChanged();
   }
 
   /** Any other node's side of a write: the leader is asked to do it. */

@@ -94,6 +94,17 @@ export class StoreReader {
     return newest;
   }
 
+  /** Whether it has the memory of any node. */
+  get isOpen(): boolean {
+    return this.#nodes.length > 0;
+  }
+
+  /** Reads these memories from now on: the cluster has come into this process. */
+  open(memories: readonly SharedArrayBuffer[]): void {
+    this.#nodes = memories.map((memory) => new MemoryView(memory));
+    this.#leader = undefined;
+  }
+
   /** Lets go of the memory of the nodes. Nothing can be read afterwards. */
   close(): void {
     this.#nodes = [];

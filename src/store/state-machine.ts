@@ -154,6 +154,7 @@ export class StateMachine {
   /** Begins to read another state. */
   restore(): SnapshotReader {
     const state = this.#state;
+    state.lastRun = undefined;
     this.#coming?.records.clear();
     const contents = this.#newContents();
     this.#coming = contents;
@@ -184,6 +185,11 @@ export class StateMachine {
 
   get time(): StoreTime {
     return this.#state.time;
+  }
+
+  /** See `State.lastRun`. */
+  get lastRun(): State['lastRun'] {
+    return this.#state.lastRun;
   }
 
   get sessionCount(): number {

@@ -5,6 +5,13 @@ import type { SessionTable } from './sessions/session.js';
 import type { StoreTime } from './store-time.js';
 import type { Budget } from './work.js';
 
+/** How an earlier run of the cluster has left the store. */
+export interface EndedRun {
+  /** The time in its last batch, on the monotonic clock of the machine. */
+  readonly endMs: number;
+  readonly revision: number;
+}
+
 export interface State {
   sessions: SessionTable;
   time: StoreTime;
@@ -14,4 +21,6 @@ export interface State {
   readonly machines: Machines;
   /** What is left of this turn. It is not replicated. */
   readonly budget: Budget;
+  /** The run before that of `time`, if this node has applied its end. It is not replicated. */
+  lastRun?: EndedRun | undefined;
 }

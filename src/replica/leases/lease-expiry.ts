@@ -5,14 +5,16 @@
  *     it begins to lead                    its first batch says which run it is, and the calendar
  *     something ends while nobody writes   the leader proposes a batch without commands
  *     a thread has ended                   the leader ends the leases and locks of that thread
+ *     a peer has ended                     the same, when the gateway says so
  */
 import type { ActorId } from '../../actor/space.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import type { ByteRange } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
 import { overdueMs } from '../../protocol/entry.js';
-import { ownerOf } from '../../protocol/frames.js';
+import { isPeerOwner, ownerOf, ownerState } from '../../protocol/frames.js';
 import type { StateMachine } from '../../store/state-machine.js';
+import type { PeerOwners } from './peer-owners.js';
 
 /** A leader may hear of a client so much later than it gets the client's first command. */
 const noticeDelayMs = 1_000;
@@ -33,6 +35,8 @@ export interface LeaseExpiryOptions {
   /** The calendar minus that clock when the run began. Default 0. */
   readonly calendarOffsetMs?: number;
   readonly tickMs: number;
+  /** Absent without a directory. Then the leases of peers have come with a backup. */
+  readonly peers?: Pick<PeerOwners, 'stateOf'> | undefined;
 }
 
 export class LeaseExpiry {
@@ -81,7 +85,7 @@ export class LeaseExpiry {
   /** What has to come before all other batches of a leader. */
   clockBatch(ticks: number): ByteRange {
     const { run, calendarOffsetMs = 0 } = this.#options;
-    return this.#batchOf(op.clock, [run], [this.timeMs(ticks), calendarOffsetMs]);
+    return this.#batchOf(op.clock, [run], () => [this.timeMs(ticks), calendarOffsetMs]);
   }
 
   clientCame(actor: ActorId, incarnation: number): void {
@@ -91,6 +95,11 @@ export class LeaseExpiry {
   clientLeft(actor: ActorId): void {
     const incarnation = this.#clients.get(actor)?.incarnation ?? 0;
     this.#clients.set(actor, { incarnation, isOver: true });
+    this.#mayBeOrphaned = true;
+  }
+
+  /** The gateway has said something of a peer. */
+  peersChanged(): void {
     this.#mayBeOrphaned = true;
   }
 
@@ -134,15 +143,22 @@ export class LeaseExpiry {
     if (isOver) this.#calledMs = nowMs;
     if (isOver && nextEndMs + overdueMs < nowMs && !this.isLate) this.#awaitedMs = nowMs;
     const orphans = this.#mustLook(ticks) ? this.#orphans(ticks) : undefined;
-    return isOver || orphans?.length ? this.#batchOf(op.leave, orphans ?? []) : undefined;
+    if (!isOver && !orphans?.length) return undefined;
+    return this.#batchOf(op.leave, orphans ?? [], (owner) =>
+      isPeerOwner(owner) && this.#stateOf(owner) === ownerState.lost ? [1] : undefined,
+    );
   }
 
   /** A batch with a command for each key. */
-  #batchOf(code: number, keys: readonly string[], args?: readonly number[]): ByteRange {
+  #batchOf(
+    code: number,
+    keys: readonly string[],
+    argsOf?: (key: string) => readonly number[] | undefined,
+  ): ByteRange {
     const commandsBytes = keys.reduce((sum, key) => sum + commandBytes + Buffer.byteLength(key), 0);
     const bytes = Buffer.alloc(commandBytes + commandsBytes);
     this.#writer.reset(bytes);
-    for (const key of keys) this.#writer.add(code, key, undefined, args);
+    for (const key of keys) this.#writer.add(code, key, undefined, argsOf?.(key));
     const end = this.#writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
     return { bytes, start: 0, end };
   }
@@ -177,7 +193,12 @@ export class LeaseExpiry {
     return orphans;
   }
 
+  #stateOf(peer: string): number {
+    return this.#options.peers?.stateOf(peer) ?? ownerState.lost;
+  }
+
   #hasEnded(owner: string, ticks: number, unknown: ReadonlyMap<string, number>): boolean {
+    if (isPeerOwner(owner)) return this.#stateOf(owner) !== ownerState.alive;
     if (owner !== this.#lastOwner.name) this.#lastOwner = { name: owner, ...ownerOf(owner) };
     const { ownersRun, actor, incarnation } = this.#lastOwner;
     const client = ownersRun === this.#options.run ? this.#clients.get(actor) : undefined;

@@ -2,7 +2,8 @@
  * The leader tells a thread unasked when it gets a lock or loses one. A frame may be lost, so the
  * thread also asks now and then (`client/leases/tickets.ts`).
  */
-import { clientFrame, ownerOf } from '../../protocol/frames.js';
+import type { ActorId } from '../../actor/space.js';
+import { clientFrame, gatewayFrame, isPeerOwner, ownerOf } from '../../protocol/frames.js';
 import { type TicketState, type TicketUpdate, writeTicketUpdates } from '../../protocol/ticket.js';
 import type { TicketRow } from '../../store/leases/lease-row.js';
 import type { Replies } from '../replies.js';
@@ -13,9 +14,11 @@ const updatesMax = 128;
 export class LockNotifier {
   readonly #replies: Replies;
   readonly #run: string;
+  readonly #gateway: ActorId | undefined;
   readonly #byOwner = new Map<string, TicketUpdate[]>();
 
-  constructor(replies: Replies, run: string) {
+  constructor(replies: Replies, run: string, gateway?: ActorId) {
+    this.#gateway = gateway;
     this.#replies = replies;
     this.#run = run;
   }
@@ -30,14 +33,22 @@ export class LockNotifier {
   send(): void {
     if (this.#byOwner.size === 0) return;
     for (const [owner, updates] of this.#byOwner) {
-      const { ownersRun, actor, incarnation } = ownerOf(owner);
-      if (ownersRun !== this.#run) continue;
       for (let at = 0; at < updates.length; at += updatesMax) {
-        const body = writeTicketUpdates(updates.slice(at, at + updatesMax));
-        const origin = { actor, incarnation, requestId: 0 };
-        this.#replies.send(origin, 'control', clientFrame.lockNews, body);
+        this.#tell(owner, writeTicketUpdates(updates.slice(at, at + updatesMax)));
       }
     }
     this.#byOwner.clear();
+  }
+
+  #tell(owner: string, body: Uint8Array): void {
+    const { ownersRun, actor, incarnation } = ownerOf(owner);
+    if (ownersRun === this.#run) {
+      const origin = { actor, incarnation, requestId: 0 };
+      this.#replies.send(origin, 'control', clientFrame.lockNews, body);
+    } else if (this.#gateway !== undefined && isPeerOwner(owner)) {
+      const origin = { actor: this.#gateway, incarnation: 0, requestId: 0 };
+      const named = Buffer.concat([Buffer.from(owner), body]);
+      this.#replies.send(origin, 'control', gatewayFrame.ownerNews, named);
+    }
   }
 }

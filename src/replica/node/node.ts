@@ -46,6 +46,7 @@ import {
   type StorageRecord,
 } from './node-storage.js';
 import { packRefusal, RefusedNode, type StorageNotice } from './refused-node.js';
+import { RevisionTimeline } from './revision-timeline.js';
 import { SavingLimit, stoppingMsMax } from './saving-limit.js';
 import { Timekeeper } from './timekeeper.js';
 import { TurnMeter, type TurnReport } from './turn-meter.js';
@@ -63,6 +64,8 @@ export interface NodeRecord extends ReplicaRecord, StorageRecord {
   readonly machines: Readonly<Record<string, string>>;
   /** Where the store keeps its keys. */
   readonly memory: SharedArrayBuffer;
+  /** The memory of its `RevisionTimeline`, if there is a gateway. */
+  readonly timeline?: SharedArrayBuffer;
 }
 
 /** What a node tells its supervisor when role, leader or term changed. */
@@ -149,6 +152,7 @@ class Node implements Behavior {
   readonly #booted: LoggedReplica;
   readonly #board: GaugeBoard;
   readonly #time: Timekeeper;
+  readonly #timeline: RevisionTimeline | undefined;
   readonly #opened: OpenedStorage;
   /** What the disk has done since the last turn. */
   readonly #late: (() => void)[] = [];
@@ -160,9 +164,10 @@ class Node implements Behavior {
   #refused: RefusedNode | undefined;
 
   constructor(context: ActorContext<NodeRecord>, machines: Machines) {
-    const { self, gauges, tickMs } = context.data;
+    const { self, gauges, tickMs, timeline } = context.data;
     const members = new MemberTable(context.data.members);
     this.#context = context;
+    this.#timeline = timeline && new RevisionTimeline(timeline);
     this.#names = Object.fromEntries(Array.from(machines, ([at, { name }]) => [at, name ?? '']));
     const opened = openNodeStorage(context.data, this.#names, (work) => {
       this.#late.push(work);
@@ -216,12 +221,21 @@ class Node implements Behavior {
   #work(): boolean {
     const { mailbox } = this.#context;
     if (this.#late.length > 0) for (const work of this.#late.splice(0)) work();
-    const time = this.#time.turn(() => mailbox.drain(this.#receive));
+    const time = this.#time.turn(this.#drain);
     mailbox.release();
     this.#booted.inputLog?.turn(time, this.#booted);
     this.#board.write(this.#booted.replica.gauges);
     return time.hasMore;
   }
+
+  readonly #drain = (): void => {
+    const { mailbox, data } = this.#context;
+    mailbox.drain(this.#receive);
+    if (this.#timeline === undefined) return;
+    const { revision, lastRun, time } = this.#booted.machine;
+    this.#timeline.note(systemClock.nowMs(), revision);
+    if (lastRun !== undefined && time.run === data.run) this.#timeline.noteLastRun(lastRun);
+  };
 
   readonly #receive = (frame: Frame): void => {
     if (this.#context.messenger.accept(frame)) return;

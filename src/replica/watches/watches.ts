@@ -8,7 +8,7 @@
  */
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
-import { clientFrame } from '../../protocol/frames.js';
+import { clientFrame, topicsOfClient } from '../../protocol/frames.js';
 import { OrderedChannel, topicOf } from '../../protocol/ordered-channel.js';
 import { decodeRequest } from '../../protocol/watch-message.js';
 import type { ChangeNumber, History } from '../../store/keys/history.js';
@@ -22,14 +22,14 @@ import { WatchIndex } from './watch-index.js';
 export interface NodeWatchParts {
   readonly machine: { readonly records: Records };
   readonly limits: { readonly entryBytesMax: number };
+  /** This actor has the topics of many clients. */
+  readonly gateway?: ActorId | undefined;
 }
 
 /** Changes, ranges and watches that one turn looks at. */
 const looksMax = 40_000;
 /** Watches of ended feeds that one turn removes. */
 const removalsMax = 1_000;
-/** A client has a channel for its usual watches, and one for those at this node only. */
-const topics = 2;
 
 interface Connection {
   /** Its request id names the channel. A client replaces a channel by one with a higher id. */
@@ -127,10 +127,20 @@ export class Watches {
 
   /** The client is gone. */
   forget(actor: ActorId): void {
-    for (let topic = 0; topic < topics; topic += 1) this.#end(actor * topics + topic);
-    const history = this.#presentHistory();
-    this.#holds.forget(actor, history);
-    this.#pin(history);
+    this.#holds.forget(actor, this.#presentHistory());
+    this.endChannels(actor, 0);
+  }
+
+  /**
+   * Ends the watches of the client whose topics begin at `firstTopic`. Default: all of the actor.
+   */
+  endChannels(actor: ActorId, firstTopic?: number): void {
+    if (firstTopic === undefined) {
+      for (const [key, { origin }] of this.#connections) if (origin.actor === actor) this.#end(key);
+    } else {
+      for (let at = 0; at < topicsOfClient; at += 1) this.#end(keyOf(actor, firstTopic + at));
+    }
+    this.#pin(this.#presentHistory());
   }
 
   /**
@@ -221,8 +231,9 @@ export class Watches {
   /** `undefined` for a frame of a channel that was replaced, or that no client can have sent. */
   #connectionOf(frame: Frame): Connection | undefined {
     const topic = topicOf(frame);
-    if (topic === undefined || topic >= topics) return undefined;
-    const key = frame.source * topics + topic;
+    if (topic === undefined) return undefined;
+    if (topic >= topicsOfClient && frame.source !== this.#parts.gateway) return undefined;
+    const key = keyOf(frame.source, topic);
     const known = this.#connections.get(key);
     if (known?.origin.incarnation === frame.sourceIncarnation) {
       if (frame.correlationId === known.origin.requestId) return known;
@@ -259,4 +270,8 @@ export class Watches {
     }
     this.#ended.shift();
   }
+}
+
+function keyOf(actor: ActorId, topic: number): number {
+  return topic * 2 ** 16 + actor;
 }

@@ -20,6 +20,7 @@ export function* setClock(state: State, command: BatchReader, answer: AnswerWrit
   const run = command.key();
   if (run === time.run) return;
   const { run: lastRun, nowMs: lastMs } = time;
+  state.lastRun = { endMs: lastMs - time.shiftMs, revision: contents.records.revision };
   time.beginRun({ run, clockMs: command.argument(0), offsetMs: command.argument(1) });
   // Data format 2 has promised each lease and key its whole time after a start.
   if (lastRun === undefined) yield* contents.leases.renewAll(time.nowMs, budget);

@@ -43,7 +43,7 @@ export function doForLeases(
   state.budget.spend(leaseSteps);
   if (command.op === op.lease) openLease(leases, command, nowMs, answer);
   else if (command.op === op.lock) joinLine(state, command, answer);
-  else if (command.op === op.leave) return end(state, leases.of(command.key()), answer);
+  else if (command.op === op.leave) return leave(state, command, answer);
   else if (command.op === op.breakLock) return breakLock(state, command, answer);
   else {
     const isByTicket = command.op === op.release;
@@ -57,6 +57,17 @@ export function doForLeases(
     }
   }
   return undefined;
+}
+
+function* leave(state: State, command: BatchReader, answer: AnswerWriter): Work {
+  const { leases } = state.contents;
+  const rows = leases.of(command.key());
+  if (command.argument(0) === 0) return yield* end(state, rows, answer);
+  for (const lease of rows) {
+    leases.orphan(state.time.nowMs, lease);
+    if (state.budget.spend(leaseSteps)) yield;
+  }
+  answer.push(outcome.done);
 }
 
 /** A lease without keys, as a lock is, ends at once. */

@@ -8,6 +8,7 @@
 
 import { type Due, DueHeap } from '../../due-heap.js';
 import { firstDeadlineId } from '../../protocol/entry.js';
+import { isPeerOwner } from '../../protocol/frames.js';
 import { type TicketState, ticketState } from '../../protocol/ticket.js';
 import type { Budget, Work } from '../work.js';
 import { isTicket, type LeaseRow, type TicketRow } from './lease-row.js';
@@ -124,13 +125,20 @@ export class LeaseTable {
     }
   }
 
-  /** All threads are gone. Those that waited for a lock leave its line at once. */
+  /** All threads of the last run are gone. Its peers may live. */
   *orphanAll(sinceMs: number, budget: Budget): Work {
     for (const lease of this.#leases.values()) {
-      if (isTicket(lease) && !this.locks.isHolder(lease)) this.end(lease.leaseId);
-      else if (lease.owner !== '') this.renew(sinceMs, lease.leaseId, '');
+      if (!isPeerOwner(lease.owner)) this.orphan(sinceMs, lease);
       if (budget.spend()) yield;
     }
+  }
+
+  /**
+   * Its owner is gone, and nobody saw when. If it waited for a lock, it leaves the line at once.
+   */
+  orphan(sinceMs: number, lease: LeaseRow): void {
+    if (isTicket(lease) && !this.locks.isHolder(lease)) this.end(lease.leaseId);
+    else if (lease.owner !== '') this.renew(sinceMs, lease.leaseId, '');
   }
 
   /** Ends a lease. The caller deletes its keys. */

@@ -1,0 +1,47 @@
+/**
+ * What a node knows of the owners of leases in other processes. Their leases outlive a run of the
+ * cluster. The gateway sees whether they live (`gateway/owners.ts`), and the leader asks it.
+ */
+import type { Frame } from '../../actor/mailbox/mailbox.js';
+import type { ActorId } from '../../actor/space.js';
+import { gatewayFrame, type OwnerState, ownerState } from '../../protocol/frames.js';
+import type { Replies } from '../replies.js';
+
+/** From so many owners on, those that have ended are forgotten. The gateway can be asked again. */
+const knownMax = 4_096;
+
+export class PeerOwners {
+  readonly #replies: Pick<Replies, 'send'>;
+  readonly #gateway: ActorId;
+  readonly #known = new Map<string, OwnerState>();
+
+  constructor(replies: Pick<Replies, 'send'>, gateway: ActorId) {
+    this.#replies = replies;
+    this.#gateway = gateway;
+  }
+
+  /** An owner counts as alive until the gateway says something else. */
+  stateOf(owner: string): OwnerState {
+    const known = this.#known.get(owner);
+    if (known !== undefined) return known;
+    this.#known.set(owner, ownerState.alive);
+    const origin = { actor: this.#gateway, incarnation: 0, requestId: 0 };
+    this.#replies.send(origin, 'control', gatewayFrame.owner, Buffer.from(owner));
+    return ownerState.alive;
+  }
+
+  /** Reads an `owner` frame of the gateway. */
+  hear({ bytes, start, end, correlationId }: Frame): void {
+    const owner = bytes.toString('latin1', start, end);
+    if (this.#known.size >= knownMax) {
+      for (const [name, state] of this.#known)
+        if (state !== ownerState.alive) this.#known.delete(name);
+    }
+    this.#known.set(owner, correlationId as OwnerState);
+  }
+
+  /** The gateway has started, and knows of no question. */
+  forget(): void {
+    this.#known.clear();
+  }
+}
