@@ -38,21 +38,27 @@ export interface IncarnationEnd {
  *
  * Resolves when the actor lives. An error of `start` ends the thread, and rejects the supervisor's
  * `start` with `RAFT_WORKER_FAILED`.
+ *
+ * The thread waits up to 1 ms for mail before it returns to its event loop. An actor that also
+ * serves sockets switches that off with `canBlock: false`.
  */
-export async function runActor<Data = unknown>(start: StartActor<Data>): Promise<void> {
+export async function runActor<Data = unknown>(
+  start: StartActor<Data>,
+  { canBlock = true }: { readonly canBlock?: boolean } = {},
+): Promise<void> {
   // Only the author of the child spec knows the type of the data.
   const begin = start as StartActor<never>;
   if (!workerData) {
     let loop: Loop | undefined;
     parentPort?.on('message', (record: HostedRecord) => {
-      loop ??= new Loop(new Space(record.space), record.id, { canBlock: true });
+      loop ??= new Loop(new Space(record.space), record.id, { canBlock });
       startHosted(record, begin, loop);
     });
     return;
   }
   const { control, ...record } = workerData as WorkerRecord;
   const context = new LiveContext(record, {
-    loop: new Loop(new Space(record.space), record.id, { canBlock: true }),
+    loop: new Loop(new Space(record.space), record.id, { canBlock }),
     exit(reason) {
       // An error that is thrown ends the thread, and tells the supervisor why.
       if (reason === undefined) void context.close().then(() => process.exit(0));

@@ -34,14 +34,15 @@ export interface ClientCore {
 }
 
 export function coreOf(setup: ClientSetup): ClientCore {
-  const { whenTickEnds = nextTick, stores, machines = [], actor, failures } = setup;
+  const { whenTickEnds = nextTick, stores, machines = [], actor, failures, peer } = setup;
   const requests = new Requests(setup);
   const timeoutMs = requests.limits.requestTimeoutMs;
   const routes = new Routes(requests);
   const route = routes.usual;
   const options = { route, timeoutMs, signal: undefined, consistency: 'linearizable' } as const;
   const readOptions = { ...options, isRead: true };
-  const reader = stores && new StoreReader(stores, requests.clock.steady ?? requests.clock);
+  const { steady = requests.clock } = requests.clock;
+  const reader = peer?.reader ?? (stores && new StoreReader(stores, steady));
   const watches = new ClientWatches({ setup, requests, reader, readOptions });
   requests.background = watches;
   const batcher = (own: Batcher['options']): Batcher => new Batcher(requests, whenTickEnds, own);
@@ -55,7 +56,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
     memory: new MemoryReads(reader, engine),
     routes,
     machines,
-    owner: ownerName(setup.run ?? '', actor.id, actor.space.incarnation(actor.id)),
+    owner: peer?.owner ?? ownerName(setup.run ?? '', actor.id, actor.space.incarnation(actor.id)),
     tickMs: setup.tickMs ?? 0,
     hasMajority: () => requests.routing.hasLivingMajority && !failures?.lostMajority(),
     isStopped: false,

@@ -140,7 +140,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     if (this.isClosed) throw stopped('rejected');
     const value = this.#core.memory.value(key);
     if (value !== unreadable) return value as T | undefined;
-    throw tryGet('no leader can be read now: there is an election, or a node has just started');
+    throw tryGet(this.#core.memory.obstacle);
   }
 
   override entry<T = Value>(
@@ -429,6 +429,11 @@ export class EmbeddedClient extends StoreMethods implements Client {
   /** A node has died: its requests are sent elsewhere at once. */
   peerDown(): void {
     this.#core.requests.lookForDeaths();
+  }
+
+  /** Ends its leases and locks, because the nodes have given them a deadline. */
+  endHoldings(): Promise<void> {
+    return this.#holdings.close();
   }
 
   /** Rejects all pending calls, and every later call, but keeps the actor. */

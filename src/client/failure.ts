@@ -3,7 +3,7 @@
  * outcome.
  */
 
-import { type ErrorCode, RaftError, unpackError } from '../errors.js';
+import { type ErrorCode, isRaftError, RaftError, unpackError } from '../errors.js';
 import type { Batch, LastWord } from './batches/batch.js';
 import type { NodeFailure } from './routing/failure-board.js';
 
@@ -53,11 +53,19 @@ export function timedOut(batch: Batch, known: LastWord | undefined): RaftError {
   });
 }
 
+/** Begins the failure of each node, for a client that can neither join a host nor become one. */
+export const lostHost = 'this process cannot reach its shared store: ';
+
 /** Too many nodes have failed for good: no answer can come until somebody starts them again. */
 export function majorityLost(batch: Batch, failures: readonly NodeFailure[]): RaftError {
   const ids = failures.map(({ nodeId }) => nodeId).join(', ');
   const [first] = failures;
   const cause = first && unpackError({ name: 'RaftError', ...first });
+  if (isRaftError(cause) && cause.message.startsWith(lostHost)) {
+    return new RaftError(cause.code, cause.message, {
+      details: { outcome: batch.failedOutcome },
+    });
+  }
   const message =
     `${ids} failed and will not start by themselves, which leaves no majority; repair them and ` +
     `call restart; ${attemptsOf(batch)}; ${first?.nodeId}: ${first?.message}`;

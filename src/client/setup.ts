@@ -1,9 +1,20 @@
 /** What the host of a client provides: a thread of a live cluster, the simulator, or a test. */
 import type { Clock } from '../clock.js';
 import type { MemberTable } from '../member-table.js';
+import type { StoreReader } from '../store/reader.js';
 import type { ClientActor } from './batches/sender.js';
 import type { ClientOptions } from './options.js';
 import type { FailureBoard } from './routing/failure-board.js';
+
+/** What a client needs whose cluster may be in another process. */
+export interface PeerSetup {
+  /** The name of its leases and locks, in all runs of the cluster. */
+  readonly owner: string;
+  /** It has the memory of the nodes while they are in this process. */
+  readonly reader: StoreReader;
+  /** Finds out a revision that has no change which begins after this call. 0 will always do. */
+  readonly findRevision: (onFound: (revision: number) => void) => void;
+}
 
 export interface ClientSetup {
   readonly actor: ClientActor;
@@ -17,6 +28,8 @@ export interface ClientSetup {
   readonly failures?: FailureBoard;
   /** Where the nodes keep their keys. Default: out of reach, so all reads need a message. */
   readonly stores?: readonly SharedArrayBuffer[] | undefined;
+  /** For a client that goes on when the cluster moves to another process. */
+  readonly peer?: PeerSetup;
   /** The names of the custom state machines. Default: none. */
   readonly machines?: readonly string[] | undefined;
   /** Names the run of the cluster, for leases. */

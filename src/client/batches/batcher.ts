@@ -251,7 +251,7 @@ const idle = Buffer.alloc(batchHeaderBytes);
 
 function writeReadHeader({ memory, options }: Batch): void {
   memory.writeUInt32LE(consistencyCode[options.consistency], 0);
-  memory.writeUInt32LE(0, 4);
+  memory.writeUInt32LE(options.route.pin === undefined ? 0 : 1, 4);
 }
 
 function areEqual(a: BatchOptions, b: BatchOptions): boolean {

@@ -49,6 +49,12 @@ export class MemoryReads {
     return true;
   }
 
+  /** Why a read has returned `unreadable`. */
+  get obstacle(): string {
+    if (this.#reader?.isOpen === false) return 'the keys are in the memory of another process';
+    return 'no leader can be read now: there is an election, or a node has just started';
+  }
+
   /** The value of a key after the revision `past`, or at present if that is 0. */
   value(key: Key, past = 0): unknown {
     const reader = this.#reader;

@@ -49,7 +49,7 @@ const releaseMs = 20;
 /** A frame that may have been lost is sent again after this time. */
 const repeatMs = 250;
 /** Revisions that a frame names. A lower bound stands for all later ones. */
-const revisionsMax = 24;
+export const revisionsMax = 24;
 
 const none = Number.POSITIVE_INFINITY;
 
@@ -57,7 +57,7 @@ export class Holds {
   readonly #parts: HoldParts;
   readonly #readers = new Set<Reader>();
   /** What the nodes were told last, and the revision from which that surely keeps everything. */
-  #body: Buffer = bodyOf(none, []);
+  #body: Buffer = holdBody(none, []);
   #keptFrom = none;
   #serial = 0;
   /** The incarnation of each node that surely has `#body`. */
@@ -134,7 +134,7 @@ export class Holds {
     const revisions = [...exact].sort((a, b) => a - b);
     // Only the lower bound is sure to stay: a node drops a revision that its history has passed.
     this.#keptFrom = Math.min(lowerBound, revisions[revisionsMax] ?? none);
-    return bodyOf(this.#keptFrom, revisions.slice(0, revisionsMax));
+    return holdBody(this.#keptFrom, revisions.slice(0, revisionsMax));
   }
 
   #send(body: Buffer): void {
@@ -194,7 +194,8 @@ function listen(signals: readonly AbortSignal[], reader: Reader): Disposable[] {
   return signals.map((signal) => onAbort(signal, () => reader[Symbol.dispose]()));
 }
 
-function bodyOf(lowerBound: number, revisions: readonly number[]): Buffer {
+/** The body of a `hold`, without its serial. */
+export function holdBody(lowerBound: number, revisions: readonly number[]): Buffer {
   const body = Buffer.alloc(holdHeaderBytes + 8 * revisions.length);
   let at = body.writeDoubleLE(lowerBound, 8);
   for (const revision of revisions) at = body.writeDoubleLE(revision, at);

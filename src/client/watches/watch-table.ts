@@ -90,7 +90,8 @@ export class WatchTable implements WatchOwner, LinkOwner {
   }
 
   remove(watch: ClientWatch): void {
-    this.#watches.delete(watch.id);
+    // It may end before it was added.
+    if (!this.#watches.delete(watch.id)) return;
     this.#new.delete(watch);
     this.#unfinished.delete(watch);
     for (const link of this.#links.values()) link.close(watch);

@@ -41,7 +41,8 @@ export interface WatchParts {
 }
 
 export class ClientWatch implements Disposable {
-  readonly id: number;
+  /** It has its id from the moment at which it joins its table. */
+  id: number;
   readonly start: KeyString;
   readonly end: KeyString | undefined;
   readonly backlog: Backlog;
@@ -65,6 +66,10 @@ export class ClientWatch implements Disposable {
     this.seen = since;
     this.#codec = codec;
     this.#owner = owner;
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
   }
 
   /** The signals end the watch with their reason. None of them may be aborted yet. */

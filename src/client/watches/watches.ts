@@ -14,7 +14,7 @@ import { Batch, type BatchOptions } from '../batches/batch.js';
 import { traceReport } from '../batches/batcher.js';
 import type { Background, Requests } from '../batches/requests.js';
 import { majorityLost, nodeDown } from '../failure.js';
-import type { ClientSetup } from '../setup.js';
+import type { ClientSetup, PeerSetup } from '../setup.js';
 import { Backlog, type BacklogMemory } from './backlog.js';
 import { Holds } from './history-holds.js';
 import { ClientWatch } from './watch.js';
@@ -103,9 +103,8 @@ export class ClientWatches implements Background {
     for (const signal of signals) signal.throwIfAborted();
     const table = this.#tables.get(pin) ?? new WatchTable(this.#tableParts, pin);
     this.#tables.set(pin, table);
-    this.#lastId += 1;
     const watch = new ClientWatch({
-      id: this.#lastId,
+      id: 0,
       since: since ?? this.#newestRevision,
       start: bufferOf(span.start).toString('latin1'),
       end: span.end && bufferOf(span.end).toString('latin1'),
@@ -116,8 +115,26 @@ export class ClientWatches implements Background {
     this.#watches.add(watch);
     this.#collector?.register(iterator, watch, watch);
     watch.listen(signals);
-    table.add(watch);
+    const { peer } = this.#parts.setup;
+    if (since !== undefined || peer === undefined || peer.reader.isOpen) this.#add(watch, table);
+    else this.#addAtPresent(watch, table, peer);
     return watch;
+  }
+
+  #add(watch: ClientWatch, table: WatchTable): void {
+    this.#lastId += 1;
+    watch.id = this.#lastId;
+    table.add(watch);
+  }
+
+  /** Only the process of the nodes knows the present revision. */
+  #addAtPresent(watch: ClientWatch, table: WatchTable, { findRevision }: PeerSetup): void {
+    const hold = this.holds.take(0);
+    findRevision((revision) => {
+      watch.seen = Math.max(watch.seen, revision);
+      if (!watch.isOver) this.#add(watch, table);
+      hold[Symbol.dispose]();
+    });
   }
 
   receive(slot: number, frame: Frame): void {
@@ -150,7 +167,7 @@ export class ClientWatches implements Background {
   /** Every change that begins later has a higher revision. */
   get #newestRevision(): number {
     const { reader, requests } = this.#parts;
-    return reader?.newestRevision ?? requests.newestRevision;
+    return reader?.isOpen ? reader.newestRevision : requests.newestRevision;
   }
 
   /** The process must live until the changes that have happened are read. */
