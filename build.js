@@ -2,6 +2,7 @@
  * Bundles what the compiler has left in dist/. `npm run build` runs it.
  *
  *     dist/workers/replica-*  a node as one script (`src/replica/node/node-script.ts`)
+ *     dist/workers/gateway-*  the gateway for other processes as one script
  *     dist/web/               the pages
  *     lib/                    the same program as the package has it, with types and source maps
  *     examples/*.js           the examples, because Node.js runs no TypeScript in node_modules
@@ -150,6 +151,20 @@ async function buildNode(folder, options) {
 }
 
 /**
+ * @param {string} folder
+ * @param {BuildOptions} options
+ */
+function buildGateway(folder, options) {
+  return bundle({
+    ...published,
+    ...options,
+    format: 'cjs',
+    entryPoints: ['dist/workers/gateway.js'],
+    outfile: `${folder}/workers/gateway-bundle.cjs`,
+  });
+}
+
+/**
  * Users save and share pages, so these carry the licence of balsa, too.
  * @param {string} outdir
  */
@@ -163,7 +178,11 @@ async function buildLibrary() {
   const outfile = 'lib/workers/replica-bundle.js';
   await bundle({ ...published, ...short, entryPoints: ['dist/workers/replica.js'], outfile });
   // A program that is bundled itself has lost the file, so its text is in the program as well.
-  const thread = { NODE_THREAD: JSON.stringify(withoutMap(outfile)) };
+  await buildGateway('lib', short);
+  const thread = {
+    NODE_THREAD: JSON.stringify(withoutMap(outfile)),
+    GATEWAY_THREAD: JSON.stringify(withoutMap('lib/workers/gateway-bundle.cjs')),
+  };
   const version = { BALSA_VERSION: JSON.stringify(manifest.version) };
   const external = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
   const library = { ...published, outdir: 'lib', external };
@@ -227,6 +246,7 @@ removeBytecode();
 await Promise.all([
   buildNode('dist', {}),
   buildNode('lib', short),
+  buildGateway('dist', {}),
   buildPages('dist/web'),
   buildPages('lib/web'),
   buildLibrary(),

@@ -2,9 +2,13 @@
 import { mainProcess } from './clock.js';
 
 /** All that writes is stopped before anything is unlocked. */
-const steps: Record<'stop' | 'unlock', Set<() => void>> = { stop: new Set(), unlock: new Set() };
+const steps: Record<'stop' | 'unlock' | 'last', Set<() => void>> = {
+  stop: new Set(),
+  unlock: new Set(),
+  last: new Set(),
+};
 
-const isEmpty = (): boolean => steps.stop.size + steps.unlock.size === 0;
+const isEmpty = (): boolean => steps.stop.size + steps.unlock.size + steps.last.size === 0;
 
 /** Calls `action` at the exit, unless disposed before. It cannot wait for a promise. */
 export function atExit(step: keyof typeof steps, action: () => void): Disposable {
@@ -19,7 +23,7 @@ export function atExit(step: keyof typeof steps, action: () => void): Disposable
 }
 
 function exit(): void {
-  for (const action of [...steps.stop, ...steps.unlock]) {
+  for (const action of [...steps.stop, ...steps.unlock, ...steps.last]) {
     try {
       action();
     } catch {

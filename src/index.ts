@@ -81,6 +81,12 @@ export type { PartitionOptions, ReleaseOptions } from './network/installed.js';
 export type { PartitionShape } from './network/partition.js';
 export type { Effect, LinkOptions, Rule } from './network/rule.js';
 export type { Selector } from './network/selector.js';
-export { type EtcdCredentials, type EtcdOptions, openStore } from './open-store.js';
+export {
+  type EtcdCredentials,
+  type EtcdOptions,
+  type OpenOptions,
+  openStore,
+  type SharedStore,
+} from './open-store.js';
 export type { Machine, MachineContext, MachineFactory } from './protocol/custom-machine.js';
 export type { WaitOptions } from './waiting.js';

@@ -4,9 +4,20 @@ import { createCluster } from './cluster/cluster.js';
 import type { ClusterOptions } from './cluster/options.js';
 import type { EtcdCredentials, EtcdOptions } from './etcd/options.js';
 import { openEtcdStore } from './etcd/store.js';
-import { invalidOption } from './options.js';
+import { checkOption, flag, invalidOption } from './options.js';
+import type { SharedStore } from './remote/shared-client.js';
+import { openShared } from './remote/shared-store.js';
 
-export type { EtcdCredentials, EtcdOptions };
+export type { EtcdCredentials, EtcdOptions, SharedStore };
+
+/** The options of `openStore` without a URL. */
+export interface OpenOptions extends ClusterOptions {
+  /**
+   * Whether all processes of the machine that open this `dataDir` use one store. One of them runs
+   * the nodes, and another one takes over when that ends. Default false: a second one is refused.
+   */
+  readonly shared?: boolean;
+}
 
 /**
  * Opens a store: a cluster in this process, or with a URL a real etcd, version 3.4 or newer.
@@ -25,7 +36,22 @@ export type { EtcdCredentials, EtcdOptions };
  * await using store = await openStore(process.env.STORE_URL);
  * await store.set('answer', 42);
  */
-export function openStore(options?: ClusterOptions): Promise<Store>;
+export function openStore(options?: OpenOptions & { readonly shared?: false }): Promise<Store>;
+/**
+ * Opens the store in `dataDir` together with other processes (docs/guide/processes.md). It keeps
+ * the process alive until it is closed. Rejects as `createCluster` does, and with:
+ *
+ * - `RAFT_INVALID_OPTION` without a `dataDir`, and for an option that differs from that of the host
+ * - `RAFT_STORAGE_LOCKED` if a process has the directory without `shared`
+ * - `RAFT_WRONG_SERVER` if the host runs a release with another protocol
+ * - `RAFT_TIMEOUT` if the host is frozen, and `RAFT_OVERLOADED` if it has 1,024 clients
+ *
+ * @example
+ * await using store = await openStore({ dataDir: './data', shared: true });
+ */
+export function openStore(options: OpenOptions & { readonly shared: true }): Promise<SharedStore>;
+/** Opens a store that is shared or not, as the options say. */
+export function openStore(options?: OpenOptions): Promise<Store>;
 /**
  * Opens a store in the etcd at `etcd://HOST:PORT`, or at `etcd://HOST:PORT,HOST:PORT` with several
  * members. The port is 2379 by default. With `undefined` and no options, it opens a cluster in
@@ -33,10 +59,15 @@ export function openStore(options?: ClusterOptions): Promise<Store>;
  */
 export function openStore(url: string | undefined, options?: EtcdOptions): Promise<Store>;
 export async function openStore(
-  target?: string | ClusterOptions,
+  target?: string | OpenOptions,
   options?: EtcdOptions,
 ): Promise<Store> {
   if (typeof target === 'string') return await openEtcdStore(target, options);
-  if (options === undefined) return await createCluster(target);
-  throw invalidOption('options', 'are given without a URL', 'them as the only argument');
+  if (options !== undefined) {
+    throw invalidOption('options', 'are given without a URL', 'them as the only argument');
+  }
+  if (!('shared' in Object(target))) return await createCluster(target);
+  const { shared, ...own } = target ?? {};
+  const isShared = checkOption(flag(false), 'shared', shared ?? undefined);
+  return isShared ? await openShared(own) : await createCluster(own);
 }

@@ -18,6 +18,7 @@ const ownClocks = [
 
 /** Seeds that nobody has given, and the name of a file that nobody may guess. */
 const ownChance = [
+  'src/socket/socket-folder.ts',
   'src/cluster/options.ts',
   'src/cli/sim/sim.ts',
   'src/lab/live/gate.ts',

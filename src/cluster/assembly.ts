@@ -14,6 +14,7 @@ import { type Clock, calendarMs, systemClock } from '../clock.js';
 import { type ErrorRecord, RaftError, unpackError } from '../errors.js';
 import { EventHub } from '../events.js';
 import { atExit } from '../exit.js';
+import type { Access } from '../gateway/record.js';
 import type { NodeId } from '../raft/index.js';
 import { hasQuorum } from '../raft/quorum.js';
 import { failoverCandidate } from '../replica/failover.js';
@@ -30,6 +31,7 @@ import { NodeDirectories } from './directories/node-directories.js';
 import { withStoredCodec } from './directories/stored-codec.js';
 import { type ClusterEvent, eventKinds } from './event.js';
 import { NetworkFaults } from './faults/network-faults.js';
+import { GatewayThread } from './gateway-thread.js';
 import { ClusterMembers } from './members.js';
 import { inheritanceOf } from './node-preloads.js';
 import { bulkBytesOf, hostsOf, isNew, serialWindowOf, specOf, threadOf } from './node-spec.js';
@@ -70,12 +72,15 @@ export class Assembly implements AsyncDisposable {
   /** Failures, in shared memory, so that clients see them at once. */
   readonly #board: FailureBoard;
   #data: NodeDirectories | undefined;
+  readonly #access: Access | undefined;
+  #gateway: GatewayThread | undefined;
   #hosts: readonly Host[] = [];
   #exit: Disposable | undefined;
   #disposal: Promise<void> | undefined;
 
-  /** `leaderId` is asked when a fault says "the leader". */
-  constructor(options: ResolvedOptions, leaderId: () => NodeId | undefined) {
+  /** `leaderId` is asked when a fault says "the leader". Without `access` it has no gateway. */
+  constructor(options: ResolvedOptions, leaderId: () => NodeId | undefined, access?: Access) {
+    this.#access = access;
     this.options = withStoredCodec(options);
     this.supervisor = new Supervisor({
       strategy: 'one-for-one',
@@ -148,7 +153,7 @@ export class Assembly implements AsyncDisposable {
    */
   async start(): Promise<void> {
     const { nodes } = this.members;
-    const { dataDir, recordTo, restoreFrom, machines } = this.options;
+    const { dataDir, recordTo, restoreFrom } = this.options;
     if (dataDir !== undefined) this.#prepareDisk(dataDir);
     if (restoreFrom !== undefined) {
       await restoreCluster(
@@ -168,24 +173,33 @@ export class Assembly implements AsyncDisposable {
       hosts: this.#hosts,
       worker,
       calendarOffsetMs,
+      gateway: this.#gateway,
     };
     const connecting = nodes.flatMap((node, at) =>
       nodes.slice(at + 1).map((peer) => this.supervisor.connect(node.actor, peer.actor)),
     );
     const specs = nodes.map((node) => ({ ...specOf(node, shared, this.options), inheritance }));
-    if (this.options.autostart) {
-      // The threads start first, because they take longest.
-      const starting = specs.map((spec) => this.supervisor.start(spec));
-      await Promise.all([...connecting, ...starting]);
-      const hasMachines = Object.keys(machines).length > 0;
-      if (dataDir !== undefined || hasMachines) await this.#assertServed();
-      if (isNew(this.options)) return;
-      const terms = nodes.map((node) => node.gauges().currentTerm);
-      this.#callElection(Math.max(...terms));
-      await waitForReplay(() => nodes.map((node) => node.gauges()), systemClock);
-    } else {
-      for (const spec of specs) this.supervisor.prepare(spec);
-    }
+    // The threads start first, because they take longest.
+    const { autostart } = this.options;
+    const starting = specs.map((spec) => this.supervisor[autostart ? 'start' : 'prepare'](spec));
+    const listen = (): Promise<void> | undefined =>
+      this.#gateway?.start(this.#data?.clusterId ?? '', inheritance);
+    const isPrivate = this.#access === 'private';
+    await Promise.all([...connecting, ...starting, isPrivate || listen()]);
+    if (autostart) await this.#catchUp();
+    // Only operators come. The program does not wait for that, and runs where there is no socket.
+    if (isPrivate) listen()?.catch(() => undefined);
+  }
+
+  /** Waits until the nodes have what the last run has left. */
+  async #catchUp(): Promise<void> {
+    const { nodes } = this.members;
+    const { dataDir, machines } = this.options;
+    if (dataDir !== undefined || Object.keys(machines).length > 0) await this.#assertServed();
+    if (isNew(this.options)) return;
+    const terms = nodes.map((node) => node.gauges().currentTerm);
+    this.#callElection(Math.max(...terms));
+    await waitForReplay(() => nodes.map((node) => node.gauges()), systemClock);
   }
 
   /** The start has failed. Closing takes back what it has written to the disk. */
@@ -197,17 +211,23 @@ export class Assembly implements AsyncDisposable {
     assertSyncAllowed(Object.values(dataDir).join(', '));
     this.#data = new NodeDirectories(directoryOptionsOf(this.options, dataDir));
     this.#data.noteFootprint();
-    if (this.options.threads > 0) this.#exit = atExit('stop', () => this.#stopForExit());
+    const { supervisor, members, options } = this;
+    const access = this.#access;
+    this.#gateway = access && new GatewayThread({ supervisor, members, options, access });
+    this.#exit = atExit('stop', () => this.#stopForExit());
   }
 
   /** The directories are about to be unlocked. No thread may write there afterwards. */
   #stopForExit(): void {
     const { space, children } = this.supervisor;
-    const running = children.filter(({ state }) => state === 'ready');
+    // Nodes on this thread get no turn any more.
+    const hasThreads = this.options.threads > 0;
+    const running = children.filter(({ state }) => state === 'ready' && hasThreads);
     for (const { actor } of running) space.pause(actor);
     for (const { actor } of running) space.blockForPause(actor, lastTurnMsMax);
     for (const { id } of children) void this.supervisor.crash(id, { restart: false });
     for (const host of this.#hosts) void host.close();
+    this.#gateway?.removeSocket();
   }
 
   /**
@@ -360,6 +380,7 @@ export class Assembly implements AsyncDisposable {
     await this.supervisor[Symbol.asyncDispose]();
     for (const host of this.#hosts) await host.close();
     this.#exit?.[Symbol.dispose]();
+    this.#gateway?.removeSocket();
     await this.#data?.close();
     this.members.release();
     this.emit({ kind: 'closed', at: systemClock.nowMs() });
@@ -383,6 +404,7 @@ export class Assembly implements AsyncDisposable {
 
   #onSupervisor(event: SupervisorEvent): void {
     if (event.kind === 'connected' || event.kind === 'disconnected') return;
+    if (event.actor === this.#gateway?.actor) return;
     const { id: nodeId, at } = event;
     if (event.kind === 'started') {
       this.#board.clear(nodeId);

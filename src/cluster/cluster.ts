@@ -9,6 +9,7 @@ import type { EmbeddedClient } from '../client/embedded-client.js';
 import { openClusters } from '../client/open-clusters.js';
 import type { ClientPort } from '../client/port.js';
 import type { EventOf, EventSource, Listener, OnceOptions } from '../events.js';
+import type { Access } from '../gateway/record.js';
 import type { PartitionOptions, ReleaseOptions } from '../network/installed.js';
 import type { PartitionShape } from '../network/partition.js';
 import type { LinkOptions, Rule } from '../network/rule.js';
@@ -29,6 +30,7 @@ import { transferLeadership } from './leadership-transfer.js';
 import type { ClusterObserver } from './observer.js';
 import { type ClusterParts, openWith, startParts } from './opening.js';
 import type { ClusterOptions, ResolvedOptions } from './options.js';
+import { openAfterCommands, refuseShared, warnInClusterWorker } from './other-processes.js';
 import { prometheusText } from './prometheus.js';
 import type {
   ClusterMetrics,
@@ -55,7 +57,9 @@ import { type LeaderOptions, Waits } from './waits.js';
  * await cluster.set('answer', 42);
  */
 export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  return openWith(options, Cluster.open);
+  refuseShared(options);
+  warnInClusterWorker();
+  return openWith(options, (own) => openAfterCommands(own, () => Cluster.open(own)));
 }
 
 /** A running cluster. Closing it settles every request, stops every thread and frees everything. */
@@ -77,8 +81,8 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
   }
 
   /** @internal Programs use `createCluster`. */
-  static async open(options: ResolvedOptions): Promise<Cluster> {
-    return new Cluster(await startParts(options));
+  static async open(options: ResolvedOptions, access: Access = 'private'): Promise<Cluster> {
+    return new Cluster(await startParts(options, access));
   }
 
   // ── the store ──

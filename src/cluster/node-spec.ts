@@ -13,6 +13,7 @@ import { loadNode, scriptPath } from '../replica/node/node-script.js';
 import type { NodeStorage } from '../replica/node/node-storage.js';
 import type { NodeDirectories } from './directories/node-directories.js';
 import { limitsToRecord } from './directories/stored-limits.js';
+import type { GatewayThread } from './gateway-thread.js';
 import type { ClusterMembers, MemberNode } from './members.js';
 import type { ResolvedOptions } from './options.js';
 import { threadLimits } from './reservation.js';
@@ -85,11 +86,12 @@ interface SharedParts {
   readonly worker: URL;
   /** The calendar minus the clock of the nodes. */
   readonly calendarOffsetMs?: number;
+  readonly gateway?: GatewayThread | undefined;
 }
 
 export function specOf(
   node: MemberNode,
-  { members, data, hosts, worker, calendarOffsetMs = 0 }: SharedParts,
+  { members, data, hosts, worker, calendarOffsetMs = 0, gateway }: SharedParts,
   options: ResolvedOptions,
 ): ChildSpec {
   const host = hosts[node.slot % hosts.length];
@@ -105,6 +107,7 @@ export function specOf(
     isFirst: isNew(options) && node.slot === 0,
     machines: options.machines,
     memory: node.storeMemory,
+    ...gateway?.describeTo(node),
     run: newClusterId,
     calendarOffsetMs,
     tickMs: options.tickMs,

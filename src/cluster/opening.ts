@@ -3,6 +3,7 @@ import type { EmbeddedClient } from '../client/embedded-client.js';
 import { openClusters } from '../client/open-clusters.js';
 import { openClient } from '../client/port.js';
 import { isRaftError } from '../errors.js';
+import type { Access } from '../gateway/record.js';
 import { copyDirectories } from '../storage/directory/directory-copy.js';
 import { readIdentity } from '../storage/directory/identity.js';
 import { refuseNewerFiles } from '../storage/directory/newer-files.js';
@@ -40,8 +41,8 @@ export async function openWith<T extends Pick<ClusterObserver, 'status'>>(
 }
 
 /** Starts the nodes and the client. If it rejects, nothing is left behind. */
-export async function startParts(options: ResolvedOptions): Promise<ClusterParts> {
-  const assembly: Assembly = new Assembly(options, () => observer.status().leaderId);
+export async function startParts(options: ResolvedOptions, access: Access): Promise<ClusterParts> {
+  const assembly: Assembly = new Assembly(options, () => observer.status().leaderId, access);
   const observer = new ClusterObserver(assembly);
   assembly.events.onAny((event) => publishEvent(options.name, event));
   openClusters().join();

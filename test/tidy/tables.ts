@@ -67,7 +67,33 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   replica: ['raft', 'storage', 'store', 'protocol', 'actor', 'network', ...leaves],
+  socket: ['api (types)', 'client (types)', 'protocol', ...leaves],
+  gateway: [
+    'raft (types)',
+    'storage',
+    'store',
+    'protocol',
+    'client',
+    'actor',
+    'replica',
+    'socket',
+    ...leaves,
+  ],
+  remote: [
+    'storage',
+    'store',
+    'protocol',
+    'api',
+    'client',
+    'actor',
+    'socket',
+    'cluster',
+    'waiting',
+    ...leaves,
+  ],
   cluster: [
+    'socket',
+    'gateway (types)',
     'raft (types)',
     'raft/quorum',
     'legacy',
@@ -84,7 +110,7 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   etcd: ['protocol', 'api', 'actor', 'waiting', ...leaves],
-  'open-store': ['cluster', 'api (types)', 'etcd', 'options'],
+  'open-store': ['cluster', 'remote', 'api (types)', 'etcd', 'options'],
   index: [
     'open-store',
     'cluster',
@@ -152,6 +178,7 @@ export const importTable: ImportTable = {
   cli: ['*'],
   // The rest of the project stands outside; only `cli`, the threads and the tests look into it.
   workers: [
+    'gateway',
     'replica',
     'etcd',
     'lab/sim',
@@ -234,6 +261,7 @@ export const packageTable: PackageTable = {
   ],
   // For names that nobody can guess, and for the hashes of long keys.
   'node:crypto': [
+    'src/socket/socket-folder.ts',
     'src/adapters/namespace.ts',
     'src/storage/directory/process-mark.ts',
     'src/lab/live/',
@@ -252,6 +280,10 @@ export const packageTable: PackageTable = {
     'src/replica/node/node-script.ts',
     // Whether the thread of a node is still beside a program that was bundled.
     'src/cluster/node-spec.ts',
+    'src/cluster/gateway-thread.ts',
+    'src/cluster/other-processes.ts',
+    'src/remote/sign.ts',
+    'src/socket/socket-folder.ts',
     'src/lab/check/page/web-page.ts',
     'src/lab/chistributed/',
     'src/cli/',
@@ -271,6 +303,9 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   'node:net': [
+    'src/socket/',
+    'src/gateway/',
+    'src/remote/',
     'src/etcd/connection/dialer.ts',
     'src/lab/live/',
     'src/storage/directory/directory-lock.ts',
@@ -278,6 +313,7 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   'node:os': [
+    'src/socket/socket-folder.ts',
     'src/lab/chistributed/',
     'src/lab/measure/',
     'src/cli/',
@@ -286,6 +322,8 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   'node:path': [
+    'src/socket/socket-folder.ts',
+    'src/remote/',
     'build/reference/',
     'src/lab/measure/',
     'src/actor/supervisor/preloads.ts',

@@ -82,6 +82,11 @@ export class NodeDirectories {
     this.#names = Object.keys(options.directories);
   }
 
+  /** The name of the cluster in the directories, once they are open. */
+  get clusterId(): string {
+    return this.#clusterId;
+  }
+
   /** The codec that the directories record. */
   get codec(): StoredCodec | undefined {
     return this.#codec;

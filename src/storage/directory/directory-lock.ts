@@ -67,6 +67,11 @@ export async function lockDirectory(directory: string): Promise<Disposable> {
   throw new RaftError('RAFT_STORAGE_LOCKED', `others keep taking ${directory}; try again`);
 }
 
+/** Whether a process that may live has locked a directory. */
+export async function isLocked(directory: string): Promise<boolean> {
+  return fs.existsSync(directory) && (await findSign(directory)) !== undefined;
+}
+
 /** Another container or machine cannot find out that the process of a file has ended. */
 function untilExit(lock: Disposable): Disposable {
   let isHeld = true;

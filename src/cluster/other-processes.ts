@@ -1,0 +1,61 @@
+/** What a cluster that is not shared does about other processes. */
+import { existsSync } from 'node:fs';
+import { limitClock, mainProcess, sleep } from '../clock.js';
+import { isRaftError, RaftError } from '../errors.js';
+import { invalidOption } from '../options.js';
+import { askToYield, SocketFolder, socketFolderOf } from '../socket/socket-folder.js';
+import type { ResolvedOptions } from './options.js';
+
+const askEveryMs = 20;
+/** ES modules and CommonJS load a copy of this package each. */
+const hasWarned = Symbol.for('balsa has warned of node:cluster');
+
+/** A process that joins has no nodes to look at or to hurt, so it cannot have a `Cluster`. */
+export function refuseShared(options: unknown): void {
+  if (!Object.hasOwn(Object(options), 'shared')) return;
+  throw invalidOption('shared', 'is no option of createCluster', 'openStore({ dataDir, shared })');
+}
+
+/** A command of balsa gives a directory up to a program. Any other process keeps it. */
+export async function openAfterCommands<T>(
+  { dataDir, startTimeoutMs }: ResolvedOptions,
+  open: () => Promise<T>,
+): Promise<T> {
+  const endMs = limitClock.nowMs() + startTimeoutMs;
+  for (;;) {
+    try {
+      return await open();
+    } catch (error) {
+      if (dataDir === undefined || !isRaftError(error, 'RAFT_STORAGE_LOCKED')) throw error;
+      const folder = new SocketFolder(socketFolderOf(dataDir));
+      const { file } = error.details;
+      const isGone = (): boolean => typeof file === 'string' && !existsSync(file);
+      let mayOpen = false;
+      for (; limitClock.nowMs() < endMs && (await askToYield(folder)); mayOpen = true) {
+        await sleep(limitClock, askEveryMs);
+      }
+      if (!(mayOpen || isGone()) || limitClock.nowMs() >= endMs) throw withAdvice(error);
+    }
+  }
+}
+
+function withAdvice({ code, message, details }: RaftError): RaftError {
+  const advice = 'To share the store, use openStore({ dataDir, shared: true }) in all processes';
+  const [found, ...rest] = message.split(/(?<=at a time)\. /);
+  return new RaftError(code, [found, advice, ...rest].join('. '), { details });
+}
+
+/** Under node:cluster, which PM2 also uses, each worker would silently have its own store. */
+export function warnInClusterWorker(): void {
+  const noted = mainProcess as NodeJS.Process & { [hasWarned]?: boolean };
+  // Only a forked process can be a worker. The others need not load the module.
+  if (noted[hasWarned] || noted.send === undefined) return;
+  const processes = process.getBuiltinModule('node:cluster') as { readonly isWorker?: boolean };
+  if (!processes.isWorker) return;
+  noted[hasWarned] = true;
+  process.emitWarning(
+    'this process is a worker of node:cluster, and its balsa store is its own: the other workers ' +
+      'see neither its keys nor its locks. Use openStore({ dataDir, shared: true }) in all of them',
+    { code: 'BALSA_NOT_SHARED' },
+  );
+}

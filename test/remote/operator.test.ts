@@ -1,0 +1,26 @@
+/** An operator joins any cluster with a directory, and stands in no program's way. */
+import { readdirSync } from 'node:fs';
+import test from 'ava';
+import { createCluster } from '../../src/cluster/cluster.js';
+import { openAsOperator } from '../../src/remote/operator.js';
+import { directoryOf } from '../directory.js';
+
+test('an operator opens a closed directory, gives it up to a program, and keeps its lock', async (t) => {
+  const dataDir = directoryOf(t);
+  const options = { dataDir, requestTimeoutMs: 60_000 };
+  await (await createCluster({ ...options, size: 1 })).close();
+  const operator = await openAsOperator(dataDir, { timeoutMs: 60_000 });
+  const { token } = await operator.store.lock('deploy', { ttlMs: 50 });
+  const changes = operator.store.watch('a');
+  t.true(operator.isHost);
+
+  const cluster = await createCluster(options);
+  await cluster.set('a', 1);
+
+  t.false(operator.isHost);
+  t.like((await changes.next()).value?.changes[0], { key: 'a', value: 1 });
+  t.deepEqual(await cluster.locks(), [{ name: 'deploy', token, waiters: 0 }]);
+  await operator.close();
+  await cluster.close();
+  t.deepEqual(readdirSync(dataDir), ['n1']);
+});
