@@ -1,8 +1,8 @@
 /**
  * `balsa/express-rate-limit`: counts the requests for express-rate-limit in a store.
  *
- *     window/KEY          when the window of a client ends, in ms since 1970
- *     hits/REVISION/KEY   its requests in the window that this revision has opened
+ *     WINDOW_MS/window/KEY          when the window of a client ends, in ms since 1970
+ *     WINDOW_MS/hits/REVISION/KEY   its requests in the window that this revision has opened
  *
  * Processes compete only to open a window. They count with `increment`, which cannot conflict. A
  * count that comes late goes to its own window, and never to the next one.
@@ -58,29 +58,37 @@ const dateMsMax = 8.64e15;
 const windowOption = decimal({ min: Number.MIN_VALUE });
 
 /**
- * A store for express-rate-limit. The window of a client begins with its first request. Give each
- * limiter a `RateLimitStore` with a namespace of its own.
+ * A store for express-rate-limit. The window of a client begins with its first request. Limiters
+ * share their counts if they have the same namespace and the same `windowMs`.
  *
  * @example
  * app.use(rateLimit({ windowMs: 60_000, limit: 100, store: new RateLimitStore(store) }));
  */
 export class RateLimitStore {
-  /** What its keys in the store begin with. express-rate-limit tells limiters apart by it. */
-  readonly prefix: string;
   /** False, because other processes see the same counters. */
   readonly localKeys: boolean = false;
   readonly #opening: Promise<OpenedStore>;
   readonly #writes = new KeyQueues();
   readonly #batches = new Map<string, Batch>();
+  readonly #namespacePrefix: string;
   #windowMs: number | undefined;
 
   /** Uses a store, and never closes it. Throws `RAFT_INVALID_OPTION`. */
   constructor(store: Store | PromiseLike<Store>, options: AdapterOptions = {}) {
-    this.prefix = prefixOf('express-rate-limit', checkOptions(adapterOptions, options).namespace);
+    const { namespace } = checkOptions(adapterOptions, options);
+    this.#namespacePrefix = prefixOf('express-rate-limit', namespace);
     this.#opening = whenOpen(store);
   }
 
-  /** The limiter calls it with its options. Throws `RAFT_INVALID_OPTION` unless `windowMs` > 0. */
+  /** What its keys in the store begin with. express-rate-limit tells limiters apart by it. */
+  get prefix(): string {
+    return `${this.#namespacePrefix}${this.#windowMs ?? ''}/`;
+  }
+
+  /**
+   * The limiter calls it with its options. Throws `RAFT_INVALID_OPTION` unless `windowMs` is above
+   * 0. Until then, the other methods reject with that code.
+   */
   init(options: { readonly windowMs: number }): void {
     this.#windowMs = checkOption(windowOption, 'windowMs', options?.windowMs);
   }
@@ -125,8 +133,9 @@ export class RateLimitStore {
     await (await this.#opening).store.delete(this.#windowKey(nameOf(key)));
   }
 
-  /** Ends the windows of all clients in this namespace. */
+  /** Ends the windows of all clients of this limiter. */
   async resetAll(): Promise<void> {
+    this.#checkInit();
     await (await this.#opening).store.delete({ prefix: this.prefix });
   }
 
@@ -159,10 +168,7 @@ export class RateLimitStore {
   }
 
   async #openWindow(name: string): Promise<Window> {
-    const windowMs = this.#windowMs;
-    if (windowMs === undefined) {
-      throw invalidOption('windowMs', 'is not known', 'a call of init with a number above 0');
-    }
+    const windowMs = this.#checkInit();
     const opened = await this.#opening;
     const { store, codec } = opened;
     const key = this.#windowKey(name);
@@ -191,7 +197,14 @@ export class RateLimitStore {
   }
 
   #windowKey(name: string): string {
+    this.#checkInit();
     return `${this.prefix}window/${name}`;
+  }
+
+  /** Returns `windowMs`. */
+  #checkInit(): number {
+    if (this.#windowMs !== undefined) return this.#windowMs;
+    throw invalidOption('windowMs', 'is not known', 'a call of init with a number above 0');
   }
 }
 

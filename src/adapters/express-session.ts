@@ -1,7 +1,9 @@
 /** `balsa/express-session`: keeps the sessions of express-session in a store. */
 import { Store as BaseStore, type SessionData } from 'express-session';
-import type { Store } from '../api/store.js';
+import type { CodecName } from '../api/codec.js';
+import type { Store, Transaction } from '../api/store.js';
 import { calendarMs } from '../clock.js';
+import { RaftError } from '../errors.js';
 import { checkOptions, invalidValue } from '../options.js';
 import { KeyQueues } from './key-queues.js';
 import {
@@ -43,8 +45,8 @@ export class SessionStore extends BaseStore {
   readonly #ttlMs: number;
   /** A `save` that nobody waits for must not overtake a `destroy`, nor be missed by a `get`. */
   readonly #writes = new KeyQueues();
-  /** The end that a session had when it was read, by the session and then by its cookie. */
-  readonly #endsWhenRead = new WeakMap<object, number>();
+  /** What was read, by the session that `get` has returned, and then by the cookie of a request. */
+  readonly #reads = new WeakMap<object, Omit<SessionRecord, 'session'>>();
 
   /** Uses a store, and never closes it. Throws `RAFT_INVALID_OPTION`. */
   constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions = {}) {
@@ -65,21 +67,27 @@ export class SessionStore extends BaseStore {
       const { store, codec } = await this.#opening;
       const record = valueToJson<SessionRecord>(await store.get(this.#keyOf(id)), codec);
       if (!isAlive(record)) return null;
-      this.#endsWhenRead.set(record.session, record.expiresAt);
+      this.#reads.set(record.session, { id, expiresAt: record.expiresAt });
       return record.session;
     });
   }
 
-  /** Saves a session as JSON. If its cookie has expired, it deletes the session. */
+  /**
+   * Saves a session as JSON. If its cookie has expired, it deletes the session. A request cannot
+   * bring back a session that was destroyed after the request had read it.
+   */
   set(id: string, session: SessionData, callback?: (error?: unknown) => void): Promise<void> {
     return answer(callback, async () => {
       const key = this.#keyOf(id);
       const record = this.#recordOf(id, session);
+      const endWhenRead = this.#endWhenRead(id, session);
       await this.#writes.add(id, async () => {
         const { store, codec } = await this.#opening;
-        const leftMs = record.expiresAt - calendarMs();
-        if (leftMs > 0) await store.set(key, jsonToValue(record, codec), expiryAfter(leftMs));
-        else await store.delete(key);
+        await store.transaction(async (tx) => {
+          // If the session is gone before its end, somebody has destroyed it.
+          const isGone = endWhenRead !== undefined && (await tx.get(key)) === undefined;
+          if (!isGone || endWhenRead <= calendarMs()) write(tx, key, record, codec);
+        });
       });
     });
   }
@@ -95,7 +103,7 @@ export class SessionStore extends BaseStore {
       const { expiresAt, session: touched } = this.#recordOf(id, session);
       const { cookie } = touched;
       const isEnded = (cookie?.originalMaxAge ?? 1) <= 0;
-      const endWhenRead = isEnded ? undefined : this.#endsWhenRead.get(session.cookie);
+      const endWhenRead = isEnded ? undefined : this.#endWhenRead(id, session);
       await this.#writes.drained(id);
       const { store, codec } = await this.#opening;
       await store.transaction(async (tx) => {
@@ -104,10 +112,7 @@ export class SessionStore extends BaseStore {
         // A slow request must not take back the time that another one has given meanwhile.
         const isOvertaken = endWhenRead !== undefined && endWhenRead !== stored.expiresAt;
         if (isOvertaken && expiresAt < stored.expiresAt) return;
-        const record = { id, expiresAt, session: { ...stored.session, cookie } };
-        const leftMs = expiresAt - calendarMs();
-        if (leftMs > 0) tx.set(key, jsonToValue(record, codec), expiryAfter(leftMs));
-        else tx.delete(key);
+        write(tx, key, { id, expiresAt, session: { ...stored.session, cookie } }, codec);
       });
     });
   }
@@ -147,12 +152,18 @@ export class SessionStore extends BaseStore {
     });
   }
 
-  /** @internal express-session copies what it has read. Only the cookie reaches `touch`. */
+  /** @internal express-session copies what it has read. The cookie stays one object. */
   override createSession(...[request, read]: Parameters<CreateSession>): ReturnType<CreateSession> {
     const session = super.createSession(request, read);
-    const end = this.#endsWhenRead.get(read);
-    if (end !== undefined) this.#endsWhenRead.set(session.cookie, end);
+    const known = this.#reads.get(read);
+    if (known) this.#reads.set(session.cookie, known);
     return session;
+  }
+
+  /** `undefined` for a new session, also one that has got the cookie of the session before it. */
+  #endWhenRead(id: string, { cookie }: SessionData): number | undefined {
+    const read = this.#reads.get(cookie);
+    return read?.id === id ? read.expiresAt : undefined;
   }
 
   #keyOf(id: string): string {
@@ -164,7 +175,7 @@ export class SessionStore extends BaseStore {
     if (typeof given !== 'object' || given === null) {
       throw invalidValue('session', given, 'an object');
     }
-    const session = JSON.parse(JSON.stringify(given));
+    const session = copyOf(given);
     const expires = session.cookie?.expires;
     const end = typeof expires === 'number' ? expires : Date.parse(expires);
     return { id, expiresAt: Number.isNaN(end) ? calendarMs() + this.#ttlMs : end, session };
@@ -177,6 +188,22 @@ export class SessionStore extends BaseStore {
       if (isAlive(record)) yield record;
     }
   }
+}
+
+function copyOf(session: SessionData) {
+  try {
+    return JSON.parse(JSON.stringify(session));
+  } catch (cause) {
+    const message = `the session cannot be written as JSON: ${Object(cause).message}`;
+    const details = { outcome: 'rejected' } as const;
+    throw new RaftError('RAFT_VALUE_NOT_CLONEABLE', message, { cause, details });
+  }
+}
+
+function write(tx: Transaction, key: string, record: SessionRecord, codec: CodecName): void {
+  const leftMs = record.expiresAt - calendarMs();
+  if (leftMs > 0) tx.set(key, jsonToValue(record, codec), expiryAfter(leftMs));
+  else tx.delete(key);
 }
 
 function isAlive(record: SessionRecord | undefined): record is SessionRecord {

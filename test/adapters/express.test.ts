@@ -35,7 +35,15 @@ async function shop(t: ExecutionContext, store: Store | Promise<Store> = opening
     response.send(session.user ?? 'nobody');
   });
   app.get('/logout', ({ session }, response) => session.destroy(() => response.send('gone')));
-  app.get('/slow', (_, response) => app.emit('slow', () => response.send('at last')));
+  app.get('/slow', ({ session, query }, response) => {
+    Object.assign(session, query);
+    app.emit('slow', () => response.send('at last'));
+  });
+  // As Passport does with `keepSessionInfo`: the new session gets the old cookie object.
+  app.get('/renew', (request, response) => {
+    const old = { ...request.session };
+    request.session.regenerate(() => response.send(Object.assign(request.session, old).user));
+  });
   const url = await serve(t, app);
   const ask = async (path: string, cookie = '') => {
     return await (await fetch(url + path, { headers: { cookie } })).text();
@@ -49,8 +57,8 @@ async function shop(t: ExecutionContext, store: Store | Promise<Store> = opening
       return response.headers.get('set-cookie')?.split(';')[0] ?? '';
     },
     /** Resolves when the request has read its session. Calling the result ends the request. */
-    async beginSlow(cookie: string): Promise<() => Promise<string>> {
-      const answered = ask('/slow', cookie);
+    async beginSlow(cookie: string, query = ''): Promise<() => Promise<string>> {
+      const answered = ask(`/slow${query}`, cookie);
       const [end] = await once(app, 'slow');
       return () => {
         end();
@@ -70,15 +78,25 @@ test('a session that one application has saved is known to the other', async (t)
   t.is(await other.sessions.length(), 1);
 });
 
-test('a request that ends after the logout does not bring the session back', async (t) => {
+test('requests that touch or save after the logout do not bring the session back', async (t) => {
   const [one, other] = [await shop(t), await shop(t)];
   const cookie = await one.login();
-  const end = await one.beginSlow(cookie);
+  const ends = [await one.beginSlow(cookie), await one.beginSlow(cookie, '?cart=tea')];
 
   await other.ask('/logout', cookie);
-  await end();
+  for (const end of ends) await end();
 
   t.is(await one.ask('/', cookie), 'nobody');
+});
+
+test('a regenerated session is saved, also with the cookie of the destroyed one', async (t) => {
+  const { ask, login, sessions } = await shop(t);
+  const cookie = await login();
+
+  await ask('/renew', cookie);
+
+  t.like(await sessions.all(), [{ user: 'ann' }]);
+  t.is(await ask('/', cookie), 'nobody');
 });
 
 test('a slow request takes back neither newer data nor a longer cookie', async (t) => {
@@ -138,6 +156,7 @@ test('skipSuccessfulRequests leaves only the failed requests in the count', asyn
   const options = { skipSuccessfulRequests: true, keyGenerator: () => 7 };
   const url = await serve(t, limited('login', options));
   const counts = new RateLimitStore(opening, { namespace: 'login' });
+  counts.init({ windowMs: hourMs });
 
   for (const path of ['/', '/wrong', '/', '/wrong', '/']) await fetch(url + path);
 

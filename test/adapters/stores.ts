@@ -1,0 +1,85 @@
+/** Runs a test on each kind of store: `npm test` on a cluster, the soak on the others, too. */
+import test, { type ExecutionContext } from 'ava';
+import { openStore, type Store } from '../../src/index.js';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
+import { sized, soak } from '../soak.js';
+
+export const hourMs = 3_600_000;
+
+/** Texts that a store refuses as keys, or that an adapter might confuse with each other. */
+export const oddKeys: readonly string[] = [
+  ...['', '#', '/', 'a/b', '%2F', '__proto__', '\0', 'é', '😀', '\ufffd'],
+  ...['\ud800', '\ud801', '\udcff', 'x'.repeat(5_000), `${'x'.repeat(5_000)}y`, '€'.repeat(400)],
+];
+
+/** Each but the last is the beginning of another one, or would be without an escape. */
+export const nestedNamespaces: readonly string[] = ['a', 'a:b', 'a/b', 'a%2Fb', 'a0'];
+
+const requestTimeoutMs = 60_000;
+const etcd = etcdOfFile(quickEtcd);
+let etcdStores = 0;
+
+async function openOnEtcd(codec: 'balsa' | 'bytes'): Promise<Store> {
+  etcdStores += 1;
+  return await openStore(urlOf(await etcd()), {
+    codec,
+    requestTimeoutMs,
+    prefix: `${etcdStores}/`,
+  });
+}
+
+const kinds = [
+  ['cluster', sized, () => openStore({ threads: 0, requestTimeoutMs })],
+  ['json', soak, () => openStore({ threads: 0, requestTimeoutMs, codec: 'json' })],
+  ['bytes', soak, () => openStore({ threads: 1, requestTimeoutMs, codec: 'bytes' })],
+  ['etcd', soakWithEtcd, () => openOnEtcd('balsa')],
+  ['etcd, bytes', soakWithEtcd, () => openOnEtcd('bytes')],
+] as const;
+
+const opened = new Map<string, Promise<Store>>();
+test.serial.after.always(async () => {
+  for (const opening of opened.values()) await (await opening).close();
+});
+
+/** The store is empty when the test begins. */
+export function onEachStore(
+  title: string,
+  run: (t: ExecutionContext, store: Store, kind: string) => Promise<void>,
+): void {
+  for (const [kind, register, open] of kinds) {
+    register(`${title} (${kind})`, async (t) => {
+      if (!opened.has(kind)) opened.set(kind, open());
+      const store = await opened.get(kind);
+      await store.delete({});
+      await run(t, store, kind);
+    });
+  }
+}
+
+/** Stops the calendar, and returns what moves it. The store then deletes late, as etcd does. */
+export function holdCalendar(t: ExecutionContext): (byMs: number) => void {
+  const { now } = Date;
+  let nowMs = now();
+  Date.now = () => nowMs;
+  t.teardown(() => {
+    Date.now = now;
+  });
+  return (byMs) => {
+    nowMs += byMs;
+  };
+}
+
+/** Resolves when the store has deleted all keys by itself. */
+export async function emptied(store: Store): Promise<void> {
+  const { revision } = await store.atomic().commit();
+  if ((await store.count()) === 0) return;
+  for await (const _ of store.watch({}, { since: revision })) {
+    if ((await store.count()) === 0) return;
+  }
+}
+
+export async function listOf<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const list: T[] = [];
+  for await (const item of items) list.push(item);
+  return list;
+}
