@@ -34,6 +34,8 @@ const entries = {
 const adapters = {
   'express-rate-limit': 'adapters/express-rate-limit.js',
   'express-session': 'adapters/express-session.js',
+  keyv: 'adapters/keyv.js',
+  level: 'adapters/level/index.js',
 };
 
 /** The commands, and the threads and processes that they and the library start. */

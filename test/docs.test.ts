@@ -34,7 +34,7 @@ process.stdout.write(JSON.stringify(printed), () => process.exit());
 `;
 
 /** What the examples of the adapters import. */
-const frameworks = ['express', 'express-rate-limit', 'express-session'];
+const frameworks = ['express', 'express-rate-limit', 'express-session', 'keyv'];
 
 const timeout = 100_000;
 /** Without `STORE_URL`, no example finds an etcd. */

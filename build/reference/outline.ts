@@ -230,6 +230,8 @@ export const outline: readonly PageOutline[] = [
     'A store for express-rate-limit',
     'RateLimitStore RateLimitHits AdapterOptions',
   ),
+  adapter('keyv', 'A storage adapter for Keyv', 'KeyvStore KeyvWrite'),
+  adapter('level', 'A database of abstract-level', 'BalsaLevel LevelOptions'),
 ];
 
 export const commandsOutline: PageHead = {

@@ -48,8 +48,12 @@ export function prefixOf(adapter: string, namespace: string): string {
  */
 export function storableKey(key: string): string {
   if (typeof key !== 'string') throw invalidValue('key', key, 'a text');
-  if (fits(key, plainKeyBytesMax) && !key.startsWith('#')) return key;
+  if (fits(key, plainKeyBytesMax) && !isHashed(key)) return key;
   return `#${createHash('sha256').update(key, 'utf16le').digest('hex')}`;
+}
+
+export function isHashed(storable: string): boolean {
+  return storable.startsWith('#');
 }
 
 /** The option of `set` for a time above 0, which may have a fraction or be infinite. */

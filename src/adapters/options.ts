@@ -1,5 +1,5 @@
 /** The options of the adapters. They are here so that reading them loads no framework. */
-import { type OptionTable, whole } from '../options.js';
+import { flag, type OptionTable, whole } from '../options.js';
 import { namespaceOption } from './namespace.js';
 
 /** Which keys of the store an adapter uses. */
@@ -14,9 +14,23 @@ export interface SessionStoreOptions extends AdapterOptions {
   readonly ttlMs?: number;
 }
 
+/** Where a database of Level is kept, and how it writes. */
+export interface LevelOptions extends AdapterOptions {
+  /**
+   * Writes a batch in several parts if it is too large for one atomic write of the store. Such a
+   * batch is not atomic. Without this option, it is refused.
+   */
+  readonly splitBatches?: boolean;
+}
+
 export const adapterOptions: OptionTable<Required<AdapterOptions>> = { namespace: namespaceOption };
 
 export const sessionStoreOptions: OptionTable<Required<SessionStoreOptions>> = {
   ...adapterOptions,
   ttlMs: whole({ min: 1, default: 86_400_000 }),
+};
+
+export const levelOptions: OptionTable<Required<LevelOptions>> = {
+  ...adapterOptions,
+  splitBatches: flag(false),
 };

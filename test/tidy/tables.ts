@@ -122,8 +122,8 @@ export const importTable: ImportTable = {
     'errors',
     'waiting',
   ],
-  // An adapter knows only the interface of a store.
-  adapters: ['api (types)', 'clock', 'errors', 'options'],
+  // An adapter knows only the interface of a store, and the bytes of the keys that it returns.
+  adapters: ['api (types)', 'api/key-range', 'clock', 'errors', 'options'],
   // The laboratory imports the database, never the reverse.
   'lab/faults': ['raft/quorum', 'storage (types)', 'api', 'network', 'lab/check', ...leaves],
   'lab/text': [],
@@ -217,6 +217,7 @@ export const importTable: ImportTable = {
 /** Who may use which package, by how paths begin. A package without a row is used by nobody. */
 export const packageTable: PackageTable = {
   '@grpc/grpc-js': ['src/etcd/', 'test/etcd/'],
+  'abstract-level': ['src/adapters/level/'],
   ava: ['test/'],
   balsa: [
     'examples/',
@@ -233,6 +234,7 @@ export const packageTable: PackageTable = {
   'express-rate-limit': ['examples/', 'test/'],
   'express-session': ['src/adapters/express-session.ts', 'examples/', 'test/'],
   'fast-check': ['test/'],
+  keyv: ['src/adapters/keyv.ts', 'test/adapters/'],
   msgpackr: ['test/protocol/value-bytes.both.test.ts'],
   picocolors: ['src/cli/'],
   'playwright-core': ['test/web/'],
@@ -250,7 +252,7 @@ export const packageTable: PackageTable = {
   yaml: ['src/lab/chistributed/configuration.ts'],
   zeromq: ['src/lab/chistributed/broker/', 'test/lab/chistributed/broker/'],
   'node:assert': ['test/'],
-  'node:buffer': ['src/lab/text/'],
+  'node:buffer': ['src/adapters/level/', 'src/lab/text/'],
   'node:child_process': [
     'build/reference/',
     'src/cli/pages/browser.ts',
@@ -268,7 +270,13 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   'node:diagnostics_channel': ['src/client/', 'src/cluster/', 'src/lab/live/', 'test/'],
-  'node:events': ['src/actor/', 'src/etcd/transport/', 'benchmarks/', 'test/'],
+  'node:events': [
+    'src/adapters/keyv.ts',
+    'src/actor/',
+    'src/etcd/transport/',
+    'benchmarks/',
+    'test/',
+  ],
   'node:fs': [
     'build/reference/',
     'src/lab/measure/',

@@ -2,7 +2,11 @@
 import { askOptions } from '../../../src/actor/messages/messenger.js';
 import { childSpec } from '../../../src/actor/supervisor/child-spec.js';
 import { supervisorOptions } from '../../../src/actor/supervisor/supervisor-options.js';
-import { adapterOptions, sessionStoreOptions } from '../../../src/adapters/options.js';
+import {
+  adapterOptions,
+  levelOptions,
+  sessionStoreOptions,
+} from '../../../src/adapters/options.js';
 import { methodOptions } from '../../../src/api/call-options.js';
 import { wantedOption } from '../../../src/client/open-clusters.js';
 import { exportOptions } from '../../../src/cluster/backups/backup.js';
@@ -84,6 +88,7 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   HistoryCheckOptions: limitsOf(historyCheckOptions),
   DashboardOptions: limitsOf(dashboardOptions),
   AdapterOptions: limitsOf(adapterOptions),
+  LevelOptions: limitsOf(levelOptions),
   SessionStoreOptions: limitsOf(sessionStoreOptions),
 };
 

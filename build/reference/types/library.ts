@@ -21,6 +21,8 @@ export const entryFiles: Readonly<Record<string, string>> = {
   'balsa/dashboard': 'src/lab/live/index',
   'balsa/express-rate-limit': 'src/adapters/express-rate-limit',
   'balsa/express-session': 'src/adapters/express-session',
+  'balsa/keyv': 'src/adapters/keyv',
+  'balsa/level': 'src/adapters/level/index',
   'balsa/raft': 'src/raft/index',
 };
 

@@ -1,0 +1,204 @@
+/** `balsa/level`: a database of abstract-level in a store. */
+import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
+import type { KeyRange, Store, Value } from '../../api/store.js';
+import { checkOptions } from '../../options.js';
+import { type OpenedStore, prefixOf, whenOpen } from '../namespace.js';
+import { type LevelOptions, levelOptions } from '../options.js';
+import { type LevelWrite, lastWrites, writeInParts, writeWhole } from './batch.js';
+import { LevelIterator, type LevelScan } from './iterator.js';
+import { LevelSpace, rangeBetween } from './level-space.js';
+import { HeldRevision, LevelSnapshot } from './snapshot.js';
+
+export type { LevelOptions };
+
+type Operation =
+  | { readonly type: 'put'; readonly key: Buffer; readonly value: Buffer }
+  | { readonly type: 'del'; readonly key: Buffer };
+
+type Read = Pick<LevelScan, 'snapshot'>;
+
+const manifest = {
+  encodings: { buffer: true },
+  implicitSnapshots: true,
+  explicitSnapshots: true,
+  has: true,
+  // Only some stores can answer at once, and those not always.
+  getSync: false,
+  // A namespace has no existence apart from its keys.
+  createIfMissing: false,
+  errorIfExists: false,
+  signals: { iterators: false },
+};
+
+/** Keys that a `clear` with a limit or a snapshot deletes together. Any store accepts so many. */
+const deletesMax = 100;
+
+/**
+ * A database of abstract-level 3, with all its methods except `getSync`.
+ *
+ * @example
+ * const db = new BalsaLevel(store, { namespace: 'books', valueEncoding: 'json' });
+ */
+export class BalsaLevel<K = string, V = string> extends AbstractLevel<
+  string | Buffer | Uint8Array,
+  K,
+  V
+> {
+  readonly #opening: Promise<OpenedStore>;
+  readonly #options: Required<LevelOptions>;
+  /** abstract-level calls no other method before `_open` has set it. */
+  #space!: LevelSpace;
+  /** Settles when all reads so far have their revision. A read must not see a later write. */
+  #reads: Promise<unknown> = Promise.resolve();
+  /** Settles when all writes so far have ended. */
+  #writes: Promise<unknown> = Promise.resolve();
+
+  /**
+   * Uses a store, and never closes it. Other options than those of `LevelOptions` go to
+   * abstract-level. Throws `RAFT_INVALID_OPTION`.
+   */
+  constructor(
+    store: Store | PromiseLike<Store>,
+    options?: LevelOptions & AbstractDatabaseOptions<K, V>,
+  ) {
+    const { namespace, splitBatches, ...others } = options ?? {};
+    const checked = checkOptions(levelOptions, { namespace, splitBatches });
+    const opening = whenOpen(store);
+    super(manifest, others);
+    this.#options = checked;
+    this.#opening = opening;
+  }
+
+  /** @internal */
+  protected async _open(): Promise<void> {
+    this.#space = new LevelSpace(await this.#opening, prefixOf('level', this.#options.namespace));
+  }
+
+  /** @internal The program may close the store next. */
+  protected async _close(): Promise<void> {
+    await Promise.all([this.#reads, this.#writes]);
+  }
+
+  /** @internal */
+  protected async _get(key: Buffer, options: Read): Promise<Buffer | undefined> {
+    const [value] = await this._getMany([key], options);
+    return value;
+  }
+
+  /** @internal */
+  protected async _getMany(keys: Buffer[], options: Read): Promise<(Buffer | undefined)[]> {
+    const values = await this.#read(this.#valuesOf(keys, options));
+    return values.map((value) => (value === undefined ? value : this.#space.levelValue(value)));
+  }
+
+  /** @internal */
+  protected async _has(key: Buffer, options: Read): Promise<boolean> {
+    const [isThere = false] = await this._hasMany([key], options);
+    return isThere;
+  }
+
+  /** @internal */
+  protected async _hasMany(keys: Buffer[], options: Read): Promise<boolean[]> {
+    const values = await this.#read(this.#valuesOf(keys, options));
+    return values.map((value) => value !== undefined);
+  }
+
+  /** @internal */
+  protected async _put(key: Buffer, value: Buffer): Promise<void> {
+    const space = this.#space;
+    const write = [space.storeKey(key), space.storeValue(value)] as const;
+    await this.#write(() => space.store.set(...write));
+  }
+
+  /** @internal */
+  protected async _del(key: Buffer): Promise<void> {
+    const storeKey = this.#space.storeKey(key);
+    await this.#write(() => this.#space.store.delete(storeKey));
+  }
+
+  /** @internal */
+  protected async _batch(operations: readonly Operation[]): Promise<void> {
+    const space = this.#space;
+    const writes = operations.map((one): LevelWrite => {
+      const value = one.type === 'put' ? space.storeValue(one.value) : undefined;
+      return [space.storeKey(one.key), value];
+    });
+    const write = this.#options.splitBatches ? writeInParts : writeWhole;
+    await this.#write(() => write(space.store, lastWrites(writes)));
+  }
+
+  /** @internal */
+  protected async _clear(options: LevelScan): Promise<void> {
+    const { store } = this.#space;
+    const { limit, reverse, snapshot } = options;
+    const range = rangeBetween(this.#space.boundsOf(options));
+    if (range === undefined || limit === 0) return;
+    const isAll = !Number.isSafeInteger(limit) || limit < 0;
+    if (isAll && !snapshot) return await this.#write(() => store.delete(range));
+    const held = snapshot?.held ?? this.#hold(range);
+    await this.#write(async () => {
+      try {
+        const revision = await held.revision;
+        if (revision === undefined) return;
+        await deleteAll(store, store.keys(range, { revision, reverse, ...(!isAll && { limit }) }));
+      } finally {
+        if (!snapshot) await held.close();
+      }
+    });
+  }
+
+  /** @internal */
+  protected _iterator(options: LevelScan): LevelIterator {
+    const held = options.snapshot?.held ?? this.#hold(rangeBetween(this.#space.boundsOf(options)));
+    return new LevelIterator(this, options, this.#space, held);
+  }
+
+  /** @internal */
+  protected _snapshot(options: object): LevelSnapshot {
+    return new LevelSnapshot(options, this.#hold(rangeBetween(this.#space.boundsOf({}))));
+  }
+
+  async #valuesOf(keys: readonly Buffer[], { snapshot }: Read): Promise<(Value | undefined)[]> {
+    const { store } = this.#space;
+    const storeKeys = keys.map((key) => this.#space.storeKey(key));
+    if (!snapshot) return await store.getMany(storeKeys);
+    const revision = await snapshot.held.revision;
+    if (revision === undefined) return keys.map(() => undefined);
+    return await store.getMany(storeKeys, { revision });
+  }
+
+  #hold(range: KeyRange | undefined): HeldRevision {
+    const held = new HeldRevision(this.#space.store, range);
+    void this.#read(held.revision);
+    return held;
+  }
+
+  #read<T>(reading: Promise<T>): Promise<T> {
+    this.#reads = bothSettled(this.#reads, reading);
+    return reading;
+  }
+
+  async #write(write: () => Promise<unknown>): Promise<void> {
+    const writing = this.#reads.then(write);
+    this.#writes = bothSettled(this.#writes, writing);
+    await writing;
+  }
+}
+
+/** It resolves to nothing, so that a long chain keeps no results. */
+async function bothSettled(earlier: Promise<unknown>, later: Promise<unknown>): Promise<void> {
+  await Promise.allSettled([earlier, later]);
+}
+
+async function deleteAll(store: Store, keys: AsyncIterable<string>): Promise<void> {
+  let atomic = store.atomic();
+  let count = 0;
+  for await (const key of keys) {
+    atomic.delete(key);
+    count += 1;
+    if (count % deletesMax !== 0) continue;
+    await atomic.commit();
+    atomic = store.atomic();
+  }
+  if (count % deletesMax !== 0) await atomic.commit();
+}

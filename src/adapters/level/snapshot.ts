@@ -1,0 +1,48 @@
+/** A snapshot of Level is a revision of the store. */
+import { AbstractSnapshot } from 'abstract-level';
+import type { KeyRange, Store } from '../../api/store.js';
+
+/** A revision that the store remembers for a range, until it is closed. */
+export class HeldRevision {
+  /** Resolves to `undefined` if the range had no keys. */
+  readonly revision: Promise<number | undefined>;
+  /** The store keeps the history for a scan that has begun and has not ended. */
+  #scan: AsyncIterableIterator<string> | undefined;
+
+  constructor(store: Store, range: KeyRange | undefined) {
+    this.revision = this.#hold(store, range);
+    // Each read gets the error.
+    this.revision.catch(() => undefined);
+  }
+
+  async close(): Promise<void> {
+    await this.revision.catch(() => undefined);
+    await this.#scan?.return?.();
+  }
+
+  async #hold(store: Store, range: KeyRange | undefined): Promise<number | undefined> {
+    if (range === undefined) return undefined;
+    // A commit without writes changes nothing, and tells the revision.
+    const { revision } = await store.atomic().commit();
+    if (revision === 0) return undefined;
+    this.#scan = store.keys(range, { revision, limit: 1 });
+    return (await this.#scan.next()).done ? undefined : revision;
+  }
+}
+
+/** abstract-level declares the class without its constructor. */
+const BaseSnapshot: new (options: object) => AbstractSnapshot = AbstractSnapshot;
+
+/** What `db.snapshot()` returns. */
+export class LevelSnapshot extends BaseSnapshot {
+  readonly held: HeldRevision;
+
+  constructor(options: object, held: HeldRevision) {
+    super(options);
+    this.held = held;
+  }
+
+  async _close(): Promise<void> {
+    await this.held.close();
+  }
+}
