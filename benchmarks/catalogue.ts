@@ -11,6 +11,7 @@ import { idle } from './idle.js';
 import { mailbox } from './mailbox.js';
 import { outgrow } from './outgrow.js';
 import { pauses } from './pauses.js';
+import { processes } from './processes.js';
 import { ratios } from './ratios.js';
 import { recovery } from './recovery.js';
 import { reelection } from './reelection.js';
@@ -34,6 +35,7 @@ export const benchmarks: readonly Benchmark[] = [
   start,
   idle,
   compare,
+  processes,
   mailbox,
   sync,
   etcd,

@@ -5,7 +5,6 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { systemClock } from '../src/clock.js';
 import { createCluster } from '../src/cluster/cluster.js';
@@ -16,6 +15,7 @@ import { whole } from '../src/options.js';
 import { setting, type ValuesOf } from '../src/setting.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
+import { loadInstalled } from './harness/installed-package.js';
 
 /** What all stores can do. Some return the answer, others a promise. */
 interface Peer {
@@ -74,13 +74,7 @@ type Foreign = { readonly [Name in Entry | Method]: Foreign } & {
   new (...args: unknown[]): Foreign;
 };
 
-function load(name: string): Foreign | undefined {
-  try {
-    return createRequire(join(process.cwd(), 'any'))(name);
-  } catch {
-    return undefined;
-  }
-}
+const load = loadInstalled<Foreign>;
 
 /** Opens a peer in an empty directory, or resolves to `undefined` if it is not installed. */
 type Open = (directory: string, signal: AbortSignal) => Promise<Peer | undefined>;

@@ -14,6 +14,11 @@ export interface JobOptions {
 const program = fileURLToPath(builtFile('workers/job.js'));
 const ownEntry = builtFile('src/index.js').href;
 
+/** The arguments of Node.js that run a job. */
+export function jobWords(name: keyof Jobs, input: object, entry: string = ownEntry): string[] {
+  return [program, entry, name, JSON.stringify(input)];
+}
+
 /**
  * Resolves to the result of the job. Rejects with a `PeerFailure`, or with the signal's reason.
  * Either way its process is gone by then, so its directory can be removed.
@@ -26,7 +31,7 @@ export async function runJob<Name extends keyof Jobs>(
   signal.throwIfAborted();
   let kill = (): void => {};
   const ended = new Promise<{ failure: string | undefined; stdout: string }>((resolve) => {
-    const words = [program, entry, name, JSON.stringify(input)];
+    const words = jobWords(name, input, entry);
     const child = execFile(process.execPath, words, (error, stdout, stderr) => {
       const how = `its process ended with ${error?.signal ?? error?.code}`;
       resolve({ failure: error === null ? undefined : stderr.trim() || how, stdout });

@@ -9,6 +9,7 @@ import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import { type CallName, type CallsInput, timeCalls } from './calls.js';
 import { assertCount, fill, type KeysInput, openCluster, type PublicEntry } from './keys.js';
 import { type LoadInput, latenciesAtRate, noStore, setsPerSecond } from './loads.js';
+import { participate } from './participant.js';
 import { peakResidentBytes } from './peak-memory.js';
 
 /** Writes all keys several times and closes the cluster. Gives the peak of memory, in bytes. */
@@ -84,9 +85,10 @@ export interface Jobs {
   readonly calls: typeof calls;
   readonly tail: typeof tail;
   readonly speeds: typeof speeds;
+  readonly participate: typeof participate;
 }
 
-const jobs: Jobs = { write, open, calls, tail, speeds };
+const jobs: Jobs = { write, open, calls, tail, speeds, participate };
 
 /** Runs the job that the words of this process name, prints its result, and ends the process. */
 export async function serveJob([entry = '', name, input = '']: readonly string[]): Promise<void> {

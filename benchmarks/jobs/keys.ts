@@ -1,10 +1,12 @@
 /** The cluster of a job, and the keys in it: `key0`, `key1` and so on, with values of 100 bytes. */
 import type { Store } from '../../src/api/store.js';
 import type { Cluster, createCluster } from '../../src/cluster/cluster.js';
+import type { openStore } from '../../src/open-store.js';
 
 /** All that a job gets of a build of balsa: its public entry. */
 export interface PublicEntry {
   readonly createCluster: typeof createCluster;
+  readonly openStore: typeof openStore;
 }
 
 export interface KeysInput {
@@ -16,8 +18,8 @@ export interface KeysInput {
 export const value: Uint8Array = new Uint8Array(100).fill(0x61);
 
 /** Longer time limits make nothing faster. They only let a slow machine finish. */
-const patience = { requestTimeoutMs: 600_000, startTimeoutMs: 600_000 };
-const outstanding = 1_024;
+export const patience = { requestTimeoutMs: 600_000, startTimeoutMs: 600_000 } as const;
+export const outstanding = 1_024;
 
 /** Three nodes with the default options. */
 export function openCluster(balsa: PublicEntry, { dataDir }: KeysInput): Promise<Cluster> {

@@ -189,6 +189,7 @@ export const importTable: ImportTable = {
   ],
   benchmarks: [
     'format',
+    'open-store (types)',
     'lab/load',
     'lab/measure',
     'raft (types)',

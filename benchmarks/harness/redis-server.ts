@@ -1,0 +1,51 @@
+/** A redis on a Unix socket that syncs each write before it answers. */
+import { execFile, spawn } from 'node:child_process';
+import { loadInstalled } from './installed-package.js';
+import { PeerFailure } from './peer-failure.js';
+
+/** The shell ends redis when its input closes. So redis ends with this process, even if killed. */
+const script = 'redis-server "$@" 2>&1 & exec >&-; read _; kill -9 $!; wait';
+
+/** Whether both the server and its client are there. */
+export async function isRedisInstalled(): Promise<boolean> {
+  if (loadInstalled('ioredis') === undefined) return false;
+  return await new Promise((resolve) => {
+    execFile('redis-server', ['--version'], (error) => resolve(error === null));
+  });
+}
+
+/** Resolves when it listens. Rejects with a `PeerFailure`, or with the signal's reason. */
+export async function startRedis(
+  { directory, socket }: Readonly<Record<'directory' | 'socket', string>>,
+  signal: AbortSignal,
+): Promise<AsyncDisposable> {
+  signal.throwIfAborted();
+  const place = ['--port', '0', '--unixsocket', socket, '--dir', directory];
+  const durability = ['--save', '', '--appendonly', 'yes', '--appendfsync', 'always'];
+  const shell = spawn('/bin/sh', ['-c', script, 'sh', ...place, ...durability], {
+    stdio: ['pipe', 'pipe', 'ignore'],
+    detached: true,
+  });
+  let said = '';
+  shell.on('error', ({ message }) => {
+    said += message;
+  });
+  const closed = new Promise((resolve) => shell.once('close', resolve));
+  const stop = async (): Promise<void> => {
+    signal.removeEventListener('abort', stop);
+    shell.stdin.destroy();
+    await closed;
+  };
+  signal.addEventListener('abort', stop);
+  const isReady = await new Promise<boolean>((resolve) => {
+    shell.stdout.on('close', () => resolve(false));
+    shell.stdout.on('data', (chunk) => {
+      said = `${said}${chunk}`.slice(-4_096);
+      if (/ready to accept connections/i.test(said)) resolve(true);
+    });
+  });
+  if (isReady) return { [Symbol.asyncDispose]: stop };
+  await stop();
+  signal.throwIfAborted();
+  throw new PeerFailure(`redis-server did not start: ${said.trim().split('\n').at(-1)}`);
+}

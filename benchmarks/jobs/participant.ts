@@ -1,0 +1,170 @@
+/**
+ * A participant: a job that stays, and does what its parent orders. So several processes can take
+ * turns in short slices, and all of them run the same loops.
+ */
+import type { Store } from '../../src/api/store.js';
+import { systemClock } from '../../src/clock.js';
+import { stopwatch } from '../../src/lab/measure/stopwatch.js';
+import type { SharedStore } from '../../src/open-store.js';
+import { assertCount, fill, outstanding, type PublicEntry, patience, value } from './keys.js';
+import {
+  type CallTarget,
+  connectEcho,
+  connectRedis,
+  type RedisInput,
+  serveEcho,
+} from './targets.js';
+
+export interface ParticipantReply {
+  readonly result?: unknown;
+  readonly failure?: string;
+}
+
+export interface OpenInput {
+  readonly dataDir: string;
+  readonly shared: boolean;
+}
+
+/** The keys of `sets` and `gets`. */
+export const loadKeys = 10_000;
+/** The clock costs a good part of a read from memory, so it is not read after each. */
+const getsTogether = 32;
+
+export class Participant {
+  readonly #balsa: PublicEntry;
+  /** No other participant writes them. Their length is the same in all. */
+  readonly #keys = Array.from({ length: loadKeys }, (_, at) => `${ownName()}/${at}`);
+  #opened: Store | undefined;
+  #connected: CallTarget | undefined;
+  #sets = 0;
+  #gets = 0;
+
+  constructor(balsa: PublicEntry) {
+    this.#balsa = balsa;
+  }
+
+  get #store(): Store {
+    if (this.#opened === undefined) throw new Error('no store is open');
+    return this.#opened;
+  }
+
+  get #target(): CallTarget {
+    return this.#connected ?? this.#store;
+  }
+
+  /** The CPU time of this process until now. */
+  cpuMs(): number {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1_000;
+  }
+
+  /** Gives the ms until the store is open and has acknowledged a write of a new key. */
+  async open(input: OpenInput & { readonly key: string }): Promise<number> {
+    const { key, ...options } = input;
+    const elapsed = stopwatch();
+    this.#opened = await this.#balsa.openStore({ ...patience, ...options });
+    await this.#opened.set(key, value);
+    return elapsed().ms;
+  }
+
+  /** Kills the host. Gives the ms until this process, as the host, has a write acknowledged. */
+  async takeOver({ pid, key }: { readonly pid: number; readonly key: string }): Promise<number> {
+    const store = this.#store as SharedStore;
+    if (store.isHost) throw new Error('a process that should have joined is the host');
+    const elapsed = stopwatch();
+    process.kill(pid, 'SIGKILL');
+    // The old host may answer once more before the signal reaches it.
+    do await store.set(key, value);
+    while (!store.isHost);
+    return elapsed().ms;
+  }
+
+  async fill(keys: number): Promise<void> {
+    await fill(this.#store, { keys });
+  }
+
+  async assertCount(keys: number): Promise<void> {
+    await assertCount(this.#store, keys);
+  }
+
+  async connectRedis(input: RedisInput): Promise<void> {
+    this.#connected = await connectRedis(input);
+  }
+
+  async serveEcho(path: string): Promise<void> {
+    await serveEcho(path);
+  }
+
+  async connectEcho(path: string): Promise<void> {
+    this.#connected = await connectEcho(path);
+  }
+
+  /** Sets a second. It writes the keys in turn, and the first slice writes all of them. */
+  async sets(sliceMs: number): Promise<number> {
+    const [target, before, beganMs] = [this.#target, this.#sets, systemClock.nowMs()];
+    let stamped = valueOfSet(before);
+    const write = async (): Promise<void> => {
+      do {
+        const at = this.#sets % loadKeys;
+        if (at === 0) stamped = valueOfSet(this.#sets);
+        this.#sets += 1;
+        await target.set(this.#keys[at] as string, stamped);
+      } while (this.#sets < loadKeys || systemClock.nowMs() - beganMs < sliceMs);
+    };
+    await Promise.all(Array.from({ length: outstanding }, write));
+    return (1_000 * (this.#sets - before)) / (systemClock.nowMs() - beganMs);
+  }
+
+  /** Gets a second, one at a time, of the keys that `sets` has written. */
+  async gets(sliceMs: number): Promise<number> {
+    const [target, before, beganMs] = [this.#target, this.#gets, systemClock.nowMs()];
+    do {
+      for (const end = this.#gets + getsTogether; this.#gets < end; this.#gets += 1) {
+        const key = this.#keys[this.#gets % loadKeys] as string;
+        if (!(await target.get(key))) throw new Error(`the key ${key} is missing`);
+      }
+    } while (systemClock.nowMs() - beganMs < sliceMs);
+    return (1_000 * (this.#gets - before)) / (systemClock.nowMs() - beganMs);
+  }
+
+  /** Throws unless each key has what `sets` wrote last. */
+  async verify(): Promise<void> {
+    const check = async (_: unknown, back: number): Promise<void> => {
+      const set = this.#sets - 1 - back;
+      const key = this.#keys[set % loadKeys] as string;
+      const found = await this.#target.get(key);
+      if (found instanceof Uint8Array && valueOfSet(set).equals(found)) return;
+      throw new Error(`the key ${key} lacks its last write`);
+    };
+    await Promise.all(this.#keys.map(check));
+  }
+}
+
+function ownName(): string {
+  return process.pid.toString(36).padStart(5, '0');
+}
+
+/** The value of the set with this number. It changes with each pass over the keys. */
+function valueOfSet(set: number): Buffer {
+  const stamped = Buffer.from(value);
+  stamped.writeUInt32LE(Math.floor(set / loadKeys));
+  return stamped;
+}
+
+interface Message {
+  readonly order: keyof Participant;
+  readonly input: readonly unknown[];
+}
+
+/** Follows orders until the parent ends this process. */
+export function participate(balsa: PublicEntry, _: object): Promise<never> {
+  const participant = new Participant(balsa);
+  process.on('message', async ({ order, input }: Message) => {
+    try {
+      process.send?.({ result: await Reflect.apply(participant[order], participant, input) });
+    } catch (error) {
+      process.send?.({ failure: String(error) });
+    }
+  });
+  return new Promise(() => {});
+}

@@ -1,0 +1,60 @@
+/** What a participant calls beside a store: redis, and the echo on a bare socket. */
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
+import { loadInstalled } from '../harness/installed-package.js';
+
+export interface CallTarget {
+  set(key: string, value: Buffer): Promise<unknown>;
+  get(key: string): Promise<unknown>;
+}
+
+interface Redis {
+  set: CallTarget['set'];
+  getBuffer: CallTarget['get'];
+  connect(): Promise<void>;
+}
+
+export interface RedisInput {
+  readonly path: string;
+  readonly enableAutoPipelining: boolean;
+}
+
+export async function connectRedis(input: RedisInput): Promise<CallTarget> {
+  const ioredis = loadInstalled<{ Redis: new (options: object) => Redis }>('ioredis');
+  if (ioredis === undefined) throw new Error('ioredis is not installed');
+  // Without a retry, calls fail when the server is gone.
+  const redis = new ioredis.Redis({ ...input, lazyConnect: true, retryStrategy: null });
+  await redis.connect();
+  return { set: (key, value) => redis.set(key, value), get: (key) => redis.getBuffer(key) };
+}
+
+export async function serveEcho(path: string): Promise<void> {
+  const server = createServer((socket) => socket.on('data', (chunk) => socket.write(chunk)));
+  await once(server.listen(path), 'listening');
+}
+
+/** Between the lengths of the frames of a `get` and of its answer. */
+export const echoBytes = 128;
+
+/** Its `get` is one round trip, and only one may be under way. It stores nothing. */
+export async function connectEcho(path: string): Promise<CallTarget> {
+  const socket = connect(path);
+  await once(socket, 'connect');
+  const message = Buffer.alloc(echoBytes, 'e');
+  let missingBytes = 0;
+  let answer: (chunk: Buffer) => void = () => {};
+  socket.on('data', (chunk: Buffer) => {
+    missingBytes -= chunk.length;
+    if (missingBytes === 0) answer(chunk);
+  });
+  socket.on('end', () => socket.destroy(new Error('the echo has ended')));
+  return {
+    set: () => Promise.reject(new Error('an echo stores nothing')),
+    get: () =>
+      new Promise((resolve) => {
+        answer = resolve;
+        missingBytes = echoBytes;
+        socket.write(message);
+      }),
+  };
+}

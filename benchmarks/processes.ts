@@ -1,0 +1,260 @@
+/** What a store costs that processes share, each figure against a reference from the same run. */
+import { join } from 'node:path';
+import { systemClock } from '../src/clock.js';
+import { count, micros, ms, ratioText } from '../src/format/figures.js';
+import { spreadOf } from '../src/format/spread.js';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
+import { decimal, whole } from '../src/options.js';
+import { setting, type ValuesOf } from '../src/setting.js';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
+import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
+import { isRedisInstalled, startRedis } from './harness/redis-server.js';
+import * as settings from './harness/settings.js';
+import { Subject } from './harness/subject.js';
+import { loadKeys, type OpenInput } from './jobs/participant.js';
+import { echoBytes } from './jobs/targets.js';
+
+const units = { micros, ms, perSecond: count };
+
+interface Row {
+  readonly what: string;
+  readonly unit: keyof typeof units;
+  readonly figure: number;
+  /** What the figure is divided by, in the same unit. It has no figure if it is not installed. */
+  readonly reference: { readonly what: string; readonly figure: number | undefined };
+  readonly ratio: number | undefined;
+}
+
+const smallKeys = 1_000;
+const sliceMs = { sets: 200, gets: 20 } as const;
+const idleJoiners = 2;
+
+const options = {
+  seconds: setting(
+    'time that is measured for each speed, after a warm-up of half that time',
+    decimal({ min: 0.1, max: 600, default: 1.6 }),
+  ),
+  keys: setting(
+    'keys of the large directory',
+    whole({ min: smallKeys, max: settings.keysMax, default: 250_000 }),
+  ),
+  rounds: setting('takeovers and openings of a directory', whole({ min: 1, max: 100, default: 5 })),
+  dataDir: settings.dataDir,
+};
+
+export const processes: Benchmark = benchmark({
+  name: 'processes',
+  question: 'What does it cost to share a store between processes, beside redis?',
+  method: [
+    'Divides each figure by a reference from the same run. Every contestant is a process of its ' +
+      'own, and every store has three nodes on disk. A run takes about a minute.',
+    `Gets are made one at a time, and sets 1,024 at a time, on ${count(loadKeys)} keys with ` +
+      `values of 100 bytes. After a warm-up the contestants take turns, in slices of ` +
+      `${sliceMs.gets} ms for gets and ${sliceMs.sets} ms for sets. A figure is the median of ` +
+      'its slices. At the end each key must have its last value. On the bare Unix socket, one ' +
+      `Node.js process sends ${echoBytes} bytes and another one sends them back.`,
+    'redis is reached through ioredis on a Unix socket. Both stores sync a write before they ' +
+      "answer: redis has `appendfsync always`, and balsa `syncPolicy: 'always'`. redis writes " +
+      'one copy, and balsa three. `pipelined` is ioredis with `enableAutoPipelining`. It needs ' +
+      'the program redis-server, and ioredis in the working directory or in `NODE_PATH`.',
+    'A takeover lasts from SIGKILL of the host until a write of a joined process is ' +
+      'acknowledged. An opening lasts from the call of `openStore` until the first write is ' +
+      'acknowledged. They take turns on one directory, always as a killed process has left it, ' +
+      'and no key may be missing afterwards. The figures are medians.',
+    'The idle stores are opened first. Their CPU time is measured during the takeovers. That ' +
+      `of the shared one is the sum of its host and ${idleJoiners} joined processes.`,
+  ].join('\n\n'),
+  options,
+  examples: { '3 nodes on disk': '' },
+  tiny: `--seconds 0.1 --keys ${smallKeys} --rounds 1`,
+  run: measure,
+  rows: (result: { readonly ratios: readonly Row[] }) => result.ratios,
+  columns: [
+    { head: 'what', of: ({ what }) => what },
+    { head: 'figure', show: inUnit, of: ({ figure }) => figure },
+    { head: 'reference', of: ({ reference }) => reference.what },
+    {
+      head: 'its figure',
+      show: inUnit,
+      of: ({ reference }) => reference.figure ?? 'not installed',
+    },
+    { head: 'ratio', show: ratioText, hasRange: true, of: ({ ratio }) => ratio },
+  ],
+});
+
+function inUnit(figure: number, { unit }: Row): string {
+  return units[unit](figure);
+}
+
+type Run = ValuesOf<typeof options> & Context;
+
+async function measure(size: ValuesOf<typeof options>, context: Context) {
+  using subject = new Subject(size, context);
+  const run = { ...size, ...context, dataDir: subject.path };
+  await using idlers = new ParticipantGroup(run.signal);
+  run.tell(0, 'opening the idle stores');
+  const idle = await openIdle(idlers, run);
+  const { joined, alone } = await calls(run);
+  // By now V8 has tidied the memory of the idle processes, which it does once.
+  const meters = { shared: await cpuMeter(idle.shared), plain: await cpuMeter(idle.plain) };
+  const takeovers: Row[] = [];
+  for (const keys of new Set([smallKeys, run.keys])) {
+    run.tell(keys === smallKeys ? 0.5 : 0.7, `takeovers with ${count(keys)} keys`);
+    const { takeover, opening } = await handOver({ ...run, keys });
+    takeovers.push(takeover);
+    alone.push(opening);
+  }
+  const what = `CPU in a second, idle host and ${idleJoiners} joined`;
+  const idling = rowsOf(
+    { what, unit: 'micros', figure: await meters.shared() },
+    { 'idle, not shared': await meters.plain() },
+  );
+  return { ratios: [...joined, ...takeovers, ...alone, ...idling], disk: subject.disk };
+}
+
+/** One row for each reference. */
+function rowsOf(
+  own: Pick<Row, 'what' | 'unit' | 'figure'>,
+  references: Readonly<Record<string, number | undefined>>,
+): Row[] {
+  return Object.entries(references).map(([what, figure]) => {
+    return { ...own, reference: { what, figure }, ratio: figure ? own.figure / figure : undefined };
+  });
+}
+
+async function opened(group: ParticipantGroup, input: OpenInput): Promise<ParticipantProcess> {
+  const one = await group.start();
+  await one.ask('open', { ...input, key: 'key0' });
+  return one;
+}
+
+async function calls(run: Run): Promise<Record<'joined' | 'alone', Row[]>> {
+  const { dataDir, signal, tell } = run;
+  // The path of a socket must be short, whatever `--data-dir` is.
+  using sockets = new ScratchDirectory();
+  const [redisPath, echoPath] = [join(sockets.path, 'redis'), join(sockets.path, 'echo')];
+  await using server = (await isRedisInstalled())
+    ? await startRedis({ directory: dataDir, socket: redisPath }, signal)
+    : undefined;
+  await using group = new ParticipantGroup(signal);
+  const shared = { dataDir: join(dataDir, 'shared'), shared: true };
+
+  tell(0.05, 'a store that nobody joins');
+  const host = await opened(group, shared);
+  const plain = await opened(group, { dataDir: join(dataDir, 'plain'), shared: false });
+  const alone: Row[] = [];
+  for (const order of ['sets', 'gets'] as const) {
+    const speeds = await inTurns(order, { host, plain }, run);
+    const what = `${order} a second, shared but alone`;
+    alone.push(
+      ...rowsOf({ what, unit: 'perSecond', figure: speeds.host }, { 'not shared': speeds.plain }),
+    );
+  }
+  await plain.ask('verify');
+  await plain.kill();
+
+  tell(0.2, 'calls from another process');
+  const joiner = await opened(group, shared);
+  const [redis, pipelined] = server ? [await group.start(), await group.start()] : [];
+  await redis?.ask('connectRedis', { path: redisPath, enableAutoPipelining: false });
+  await pipelined?.ask('connectRedis', { path: redisPath, enableAutoPipelining: true });
+  const [echo, bare] = [await group.start(), await group.start()];
+  await echo.ask('serveEcho', echoPath);
+  await bare.ask('connectEcho', echoPath);
+  const sets = await inTurns('sets', { joiner, host, redis, pipelined }, run);
+  const gets = await inTurns('gets', { joiner, bare, redis }, run);
+  for (const one of [joiner, host, redis, pipelined]) await one?.ask('verify');
+  const joined = [
+    ...rowsOf(
+      { what: 'a get from another process', unit: 'micros', figure: 1e6 / gets.joiner },
+      { 'a bare round trip': 1e6 / gets.bare, redis: gets.redis && 1e6 / gets.redis },
+    ),
+    ...rowsOf(
+      { what: 'sets a second from another process', unit: 'perSecond', figure: sets.joiner },
+      { 'those of the host': sets.host, redis: sets.redis, 'redis, pipelined': sets.pipelined },
+    ),
+  ];
+  return { joined, alone };
+}
+
+type Contestants = Readonly<Record<string, ParticipantProcess | undefined>>;
+type Speeds<All> = {
+  [Name in keyof All]: undefined extends All[Name] ? number | undefined : number;
+};
+
+/** The calls a second of each contestant that is there. They also take turns in going first. */
+async function inTurns<All extends Contestants>(
+  order: keyof typeof sliceMs,
+  contestants: All,
+  { seconds }: Run,
+): Promise<Speeds<All>> {
+  const turns = Object.entries(contestants).flatMap(([name, one]) =>
+    one === undefined ? [] : { name, one, speeds: [] as number[] },
+  );
+  for (const { one } of turns) await one.ask(order, 500 * seconds);
+  const slices = Math.ceil((1_000 * seconds) / sliceMs[order]);
+  for (let slice = 0; slice < slices; slice += 1) {
+    for (const { one, speeds } of turns) speeds.push(await one.ask(order, sliceMs[order]));
+    turns.reverse();
+  }
+  const medians = turns.map(({ name, speeds }) => [name, spreadOf(speeds).median]);
+  return Object.fromEntries(medians);
+}
+
+/**
+ * Passes one directory from process to process, and kills each. In a round, one opens it without
+ * `shared`, one opens it with `shared`, and one takes over. Each of them adds a key.
+ */
+async function handOver(run: Run): Promise<Record<'takeover' | 'opening', Row>> {
+  using directory = new ScratchDirectory(run.dataDir);
+  await using group = new ParticipantGroup(run.signal);
+  const dataDir = directory.path;
+  let owner = await opened(group, { dataDir, shared: false });
+  await owner.ask('fill', run.keys);
+  let { keys } = run;
+  const times = { plain: [] as number[], shared: [] as number[], takeover: [] as number[] };
+  for (let round = 0; round < run.rounds; round += 1) {
+    for (const [way, found] of Object.entries(times)) {
+      const key = `key${keys}`;
+      const isTakeover = way === 'takeover';
+      const next = await (isTakeover ? opened(group, { dataDir, shared: true }) : group.start());
+      if (isTakeover) found.push(await next.ask('takeOver', { pid: owner.pid, key }));
+      await owner.kill();
+      if (!isTakeover)
+        found.push(await next.ask('open', { dataDir, shared: way !== 'plain', key }));
+      keys += 1;
+      await next.ask('assertCount', keys);
+      owner = next;
+    }
+  }
+  const rowOf = (what: string, found: readonly number[]): Row => {
+    const own = { what: `${what}, ${count(run.keys)} keys`, figure: spreadOf(found).median };
+    const references = { 'an opening, not shared': spreadOf(times.plain).median };
+    return rowsOf({ ...own, unit: 'ms' }, references)[0] as Row;
+  };
+  return {
+    takeover: rowOf('a takeover', times.takeover),
+    opening: rowOf('an opening, shared', times.shared),
+  };
+}
+
+/** The processes of a shared store, and that of one that is not shared. */
+async function openIdle(
+  group: ParticipantGroup,
+  run: Run,
+): Promise<Record<'shared' | 'plain', ParticipantProcess[]>> {
+  const plain = [await opened(group, { dataDir: join(run.dataDir, 'idle-plain'), shared: false })];
+  const shared: ParticipantProcess[] = [];
+  while (shared.length <= idleJoiners) {
+    shared.push(await opened(group, { dataDir: join(run.dataDir, 'idle-shared'), shared: true }));
+  }
+  return { shared, plain };
+}
+
+/** Gives the CPU time that these processes have used since this call, in µs for each second. */
+async function cpuMeter(all: readonly ParticipantProcess[]): Promise<() => Promise<number>> {
+  const cpuMs = async (): Promise<number> =>
+    (await Promise.all(all.map((one) => one.ask('cpuMs')))).reduce((sum, one) => sum + one);
+  const [beforeMs, beganMs] = [await cpuMs(), systemClock.nowMs()];
+  return async () => (1e6 * ((await cpuMs()) - beforeMs)) / (systemClock.nowMs() - beganMs);
+}

@@ -1,0 +1,90 @@
+/** These tests start processes, because every contestant of `balsa bench processes` is one. */
+import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { Participant } from '../../../benchmarks/jobs/participant.js';
+import { processes } from '../../../benchmarks/processes.js';
+import { directoryOf } from '../../directory.js';
+import { until } from '../../until.js';
+import { balsa, start } from '../balsa.js';
+
+const tiny = ['bench', 'processes', ...processes.tiny.split(' ')];
+
+test.serial('without redis its cells say so, and all other rows have a ratio', async (t) => {
+  const env = { PATH: directoryOf(t), TMPDIR: directoryOf(t) };
+
+  const ended = await balsa([...tiny, '--json'], { env });
+
+  t.like(ended, { exitCode: 0, stderr: '' });
+  const { rows } = processes.table([JSON.parse(ended.stdout)]);
+  t.deepEqual(
+    rows.map(
+      ([what, , reference, its, ratio]) => `${what} / ${reference}${ratio ? '' : `: ${its}`}`,
+    ),
+    [
+      'a get from another process / a bare round trip',
+      'a get from another process / redis: not installed',
+      'sets a second from another process / those of the host',
+      'sets a second from another process / redis: not installed',
+      'sets a second from another process / redis, pipelined: not installed',
+      'a takeover, 1,000 keys / an opening, not shared',
+      'sets a second, shared but alone / not shared',
+      'gets a second, shared but alone / not shared',
+      'an opening, shared, 1,000 keys / an opening, not shared',
+      'CPU in a second, idle host and 2 joined / idle, not shared',
+    ],
+  );
+  t.deepEqual(readdirSync(env.TMPDIR), []);
+});
+
+/** An environment with an empty ioredis, and this script in the place of redis-server. */
+function withRedis(t: ExecutionContext, script: string) {
+  const folder = directoryOf(t);
+  const [program, SEEN] = [join(folder, 'redis-server'), join(folder, 'seen')];
+  mkdirSync(join(folder, 'ioredis'));
+  writeFileSync(join(folder, 'ioredis', 'index.js'), '');
+  writeFileSync(SEEN, '');
+  writeFileSync(program, `#!/bin/sh\nif [ "$1" = --version ]; then exit; fi\n${script}\n`);
+  chmodSync(program, 0o755);
+  const PATH = `${folder}:${process.env['PATH']}`;
+  return { PATH, NODE_PATH: folder, SEEN, TMPDIR: directoryOf(t) };
+}
+
+test.serial('a redis that does not start fails the run, with what it said', async (t) => {
+  const env = withRedis(t, 'echo "$@" > "$SEEN"; echo no room >&2; exit 1');
+
+  const ended = await balsa(tiny, { env });
+
+  const stderr = 'balsa: redis-server did not start: no room\n';
+  t.deepEqual(ended, { exitCode: 1, stdout: '', stderr });
+  t.regex(readFileSync(env.SEEN, 'utf8'), /--appendonly yes --appendfsync always/);
+  t.deepEqual(readdirSync(env.TMPDIR), []);
+});
+
+test.serial('SIGINT leaves neither redis nor a directory', async (t) => {
+  const env = withRedis(t, 'echo $$ > "$SEEN"; echo Ready to accept connections; exec sleep 600');
+  const running = start(tiny, { env });
+  const pid = (): number => Number(readFileSync(env.SEEN, 'utf8'));
+  await until(() => pid() > 0);
+
+  running.process.kill('SIGINT');
+
+  t.deepEqual(await running.ended, { exitCode: 130, stdout: '', stderr: '' });
+  t.throws(() => process.kill(pid(), 0), { code: 'ESRCH' });
+  t.deepEqual(readdirSync(env.TMPDIR), []);
+});
+
+test('a participant notices a key that has an earlier value', async (t) => {
+  const kept = new Map<string, Buffer>();
+  const participant = new Participant({ openStore: async () => kept });
+  await participant.open({ dataDir: '', shared: false, key: 'first' });
+  await participant.sets(0);
+  await participant.verify();
+  const earlier = new Map(kept);
+  await participant.sets(0);
+  await participant.verify();
+
+  for (const [key, value] of earlier) kept.set(key, value);
+
+  await t.throwsAsync(participant.verify(), { message: /lacks its last write/ });
+});
