@@ -5,10 +5,13 @@
 import type { CodecName } from '../api/codec.js';
 import type { EmbeddedClient } from '../client/embedded-client.js';
 import { Cluster } from '../cluster/cluster.js';
-import { withStoredNodes } from '../cluster/directories/stored-nodes.js';
+import { type StoredCluster, storedClusterIn } from '../cluster/directories/stored-cluster.js';
 import { type ClusterOptions, resolveOptions } from '../cluster/options.js';
-import { RaftError } from '../errors.js';
+import { isRaftError, RaftError } from '../errors.js';
+import { invalidOption } from '../options.js';
+import { scriptPath } from '../replica/node/node-script.js';
 import { SocketFolder, socketFolderOf, yieldName } from '../socket/socket-folder.js';
+import { actAsOwner } from '../storage/directory/directory-owner.js';
 import type { WaitOptions } from '../waiting.js';
 import type { Hosted } from './host-search.js';
 import { Peer } from './peer.js';
@@ -20,6 +23,10 @@ export interface OperatorOptions {
   readonly isRaw?: boolean;
   /** Whether it opens a directory that nobody runs. Default true. */
   readonly mayHost?: boolean;
+  /** Whether it opens a directory of an earlier release, and so upgrades it. Default false. */
+  readonly mayUpgrade?: boolean;
+  /** Ends the wait for a process that has the directory. */
+  readonly signal?: AbortSignal;
 }
 
 export interface Operator extends AsyncDisposable {
@@ -37,46 +44,97 @@ export interface Operator extends AsyncDisposable {
 const graceMs = 1_000;
 
 /**
- * Rejects with `RAFT_INVALID_OPTION` if the directory has no store, with `RAFT_NODE_DOWN` if nobody
- * runs it and this may not, with `RAFT_TIMEOUT` if its process is frozen, and as `createCluster`
- * does.
+ * Rejects as `storedClusterIn` does, with `RAFT_NODE_DOWN` if nobody runs the directory and this
+ * may not, with `RAFT_TIMEOUT` if its process is frozen, and as `createCluster` does.
+ *
+ * If it may host, root acts as the owner of the files until the close. If it cannot, it only joins,
+ * and rejects with `RAFT_ACCESS_DENIED` for a directory that nobody runs.
  */
 export async function openAsOperator(
   dataDir: string,
-  { timeoutMs, isRaw = false, mayHost = true }: OperatorOptions = {},
+  options: OperatorOptions = {},
 ): Promise<Operator> {
-  const given = withStoredNodes({ dataDir, ...(timeoutMs && { requestTimeoutMs: timeoutMs }) });
-  const { dataDir: directories = {}, requestTimeoutMs, startTimeoutMs } = resolveOptions(given);
-  if (given.nodes === undefined) {
-    throw new RaftError('RAFT_INVALID_OPTION', `${dataDir} has no store; expected a dataDir`, {
-      details: { option: 'dataDir', directory: dataDir },
+  const { mayHost = true } = options;
+  const stored = storedClusterIn(dataDir);
+  if (!mayHost) return await open(dataDir, stored, options);
+  checkUpgrade(dataDir, stored, options);
+  let owner: Disposable;
+  try {
+    owner = actAsOwner(stored.directory, [scriptPath()]);
+  } catch (denial) {
+    return await open(dataDir, stored, { ...options, mayHost: false }).catch((error: unknown) => {
+      throw isRaftError(error, 'RAFT_NODE_DOWN') ? denial : error;
     });
   }
+  try {
+    return await open(dataDir, stored, options, owner);
+  } catch (error) {
+    owner[Symbol.dispose]();
+    throw error;
+  }
+}
+
+/** `owner` is disposed after the close. */
+async function open(
+  dataDir: string,
+  stored: StoredCluster,
+  options: OperatorOptions,
+  owner?: Disposable,
+): Promise<Operator> {
+  const { timeoutMs, isRaw = false, mayHost = true, signal } = options;
+  const limit = timeoutMs === undefined ? {} : { requestTimeoutMs: timeoutMs };
+  const resolved = resolveOptions({ ...stored.options, ...limit });
+  const { dataDir: directories = {}, requestTimeoutMs, startTimeoutMs } = resolved;
   let peer: Peer | undefined;
-  const host = (): Promise<Hosted> =>
-    hostUntilAsked({ ...given, dataDir: directories }, () => peer?.yield());
-  peer = await Peer.open({
+  const host = async (): Promise<Hosted> => {
+    // A program may have run meanwhile, with other limits or more machines.
+    const present = storedClusterIn(dataDir);
+    checkUpgrade(dataDir, present, options);
+    return await hostUntilAsked({ ...present.options, ...limit }, () => peer?.yield());
+  };
+  const plan = {
     directories,
     host: mayHost ? host : undefined,
     isOperator: true,
     settings: {},
-    options: { requestTimeoutMs, ...(isRaw && { codec: 'bytes' }) },
+    options: { requestTimeoutMs, ...(isRaw && { codec: 'bytes' as const }) },
     requestTimeoutMs,
     startTimeoutMs,
     graceMs,
-  });
+  };
+  peer = await Peer.open(plan, signal);
   const { store, codec, calls } = peer;
+  const close = (): Promise<void> => store.close().finally(() => owner?.[Symbol.dispose]());
   return {
     store,
     codec,
     get isHost() {
       return store.isHost;
     },
-    call: (method, args = [], options = {}) =>
-      calls.call(method, args, { ...options, timeoutMs: options.timeoutMs ?? requestTimeoutMs }),
-    close: () => store.close(),
-    [Symbol.asyncDispose]: () => store.close(),
+    call: (method, args = [], wait = {}) =>
+      calls.call(method, args, { ...wait, timeoutMs: wait.timeoutMs ?? requestTimeoutMs }),
+    close,
+    [Symbol.asyncDispose]: close,
   };
+}
+
+/** The earlier release cannot open an upgraded directory, and an upgrade needs the machines. */
+function checkUpgrade(
+  dataDir: string,
+  { isOld, hasMachines }: StoredCluster,
+  { mayUpgrade = false }: OperatorOptions,
+): void {
+  if (!isOld) return;
+  if (hasMachines) {
+    const message =
+      `${dataDir} is of an earlier release, and has a custom state machine; ` +
+      'expected that its program upgrades it first';
+    throw new RaftError('RAFT_WRONG_MACHINE', message, { details: { outcome: 'rejected' } });
+  }
+  if (mayUpgrade) return;
+  const found = `names ${dataDir}, which an earlier release has written`;
+  const expected = 'that its program upgrades it first, or --upgrade for set, delete and lock';
+  throw invalidOption('dataDir', found, expected);
 }
 
 /** `onAsked` is called whenever a program wants the directory. */

@@ -103,7 +103,10 @@ export class Peer {
   }
 
   /** Rejects as `HostSearch.find` does. Then nothing of it is left in the directory. */
-  static async open(options: PeerOptions): Promise<Peer> {
+  static async open(
+    options: PeerOptions,
+    signal: AbortSignal = new AbortController().signal,
+  ): Promise<Peer> {
     const folder = new SocketFolder(socketFolderOf(options.directories));
     const silenceMsMax = Math.max(silenceMsMin, options.requestTimeoutMs);
     const plan = { ...options, folder, silenceMsMax };
@@ -112,7 +115,6 @@ export class Peer {
     let found: Found | undefined;
     let peer: Peer;
     try {
-      const { signal } = new AbortController();
       const timeoutMs = plan.startTimeoutMs;
       found = await search.find({ hello: helloOf(plan, sign), signal, timeoutMs, graceMs: 0 });
       peer = new Peer(plan, sign, search, found.welcome);

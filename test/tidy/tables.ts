@@ -80,6 +80,7 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   remote: [
+    'replica/node/node-script',
     'storage',
     'store',
     'protocol',
@@ -253,9 +254,10 @@ export const packageTable: PackageTable = {
   yaml: ['src/lab/chistributed/configuration.ts'],
   zeromq: ['src/lab/chistributed/broker/', 'test/lab/chistributed/broker/'],
   'node:assert': ['test/'],
-  'node:buffer': ['src/adapters/level/', 'src/lab/text/'],
+  'node:buffer': ['src/adapters/level/', 'src/cli/', 'src/lab/text/'],
   'node:child_process': [
     'build/reference/',
+    'src/cli/commands/store/process-group.ts',
     'src/cli/pages/browser.ts',
     'src/cli/report/pdf.ts',
     'src/lab/measure/',
@@ -343,6 +345,7 @@ export const packageTable: PackageTable = {
     'src/cluster/backups/backup.ts',
     'src/cluster/backups/import.ts',
     'src/cluster/options.ts',
+    'src/cluster/directories/stored-cluster.ts',
     'src/cluster/directories/stored-nodes.ts',
     'src/replica/input-log/input-log-file.ts',
     'src/storage/',
@@ -351,6 +354,7 @@ export const packageTable: PackageTable = {
   ],
   'node:perf_hooks': ['src/replica/node/turn-meter.ts'],
   'node:readline': ['src/cli/', 'test/'],
+  'node:stream': ['src/cli/'],
   'node:test': ['test/host/fixtures/fakes.ts'],
   'node:timers': [
     'src/clock/real-timers.ts',

@@ -243,7 +243,8 @@ function listen(directory: string, name: string): Sign | undefined {
   server.on('error', () => {}).unref();
   const draft = markedName('holder.part').slice(0, socketNameMax);
   const folder = fs.openSync(directory, 'r');
-  server.listen({ path: addressOf(folder, draft), exclusive: true });
+  // The owner of the directory must be able to ask a socket that root has left there.
+  server.listen({ path: addressOf(folder, draft), exclusive: true, writableAll: true });
   fs.closeSync(folder);
   if (!server.listening) return undefined;
   // A socket file exists before the socket listens. So it gets its final name only now: whoever

@@ -1,0 +1,108 @@
+/** What a command must know to open a directory without its program. It only looks. */
+import { join } from 'node:path';
+import type { CodecName } from '../../api/codec.js';
+import { RaftError } from '../../errors.js';
+import { invalidOption } from '../../options.js';
+import { absentMachineUrl } from '../../replica/node/absent-machine.js';
+import type { MachineNames } from '../../storage/descriptions.js';
+import { identityPath, leadingNodes, readIdentity } from '../../storage/directory/identity.js';
+import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
+import { dataFormat } from '../../storage/format.js';
+import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
+import type { ClusterOptions } from '../options.js';
+import { recordedCodec } from './stored-codec.js';
+import { recordedLimits } from './stored-limits.js';
+
+export interface StoredCluster {
+  /** Its nodes and limits, and a stand-in for each custom machine (`absent-machine.ts`). */
+  readonly options: ClusterOptions;
+  /** Absent: the directory does not record it. */
+  readonly codec: CodecName | undefined;
+  /** Whether opening it would upgrade it. */
+  readonly isOld: boolean;
+  readonly hasMachines: boolean;
+  /** The directory of one of its nodes. */
+  readonly directory: string;
+}
+
+/**
+ * Throws `RAFT_INVALID_OPTION` if the directory holds no cluster or several, `RAFT_ACCESS_DENIED`,
+ * and as `readIdentity` does if no identity can be read.
+ */
+export function storedClusterIn(dataDir: string): StoredCluster {
+  const all = nodesBelow(dataDir);
+  const nodes = leadingNodes(all);
+  const [first] = nodes;
+  if (first === undefined) throw noCluster(dataDir, 'holds no cluster');
+  const { nodes: names } = first.identity;
+  // Clusters whose nodes have different names can share a directory.
+  if (all.some(({ identity }) => !names.includes(identity.nodeId))) {
+    throw noCluster(dataDir, 'holds the nodes of several clusters');
+  }
+  // A node that has missed a start may lack a machine, or its name.
+  const recorded = nodes.flatMap(({ identity }) => Object.entries(identity.machines ?? {}));
+  const machines = Object.fromEntries(recorded.toSorted(([, a], [, b]) => a.length - b.length));
+  const limits = recordedLimits(nodes.map(({ directory }) => directory));
+  return {
+    options: { dataDir, nodes: names, ...limits, ...standInsFor(machines) },
+    codec: recordedCodec(nodes),
+    isOld: nodes.every(({ identity }) => identity.format < dataFormat),
+    hasMachines: recorded.length > 0,
+    directory: first.directory,
+  };
+}
+
+function standInsFor({ '': unnamed, ...named }: MachineNames): ClusterOptions {
+  const urls = Object.entries(named).map(([slot, name]) => [slot, absentMachineUrl(name)]);
+  return {
+    machines: Object.fromEntries(urls),
+    ...(unnamed !== undefined && { stateMachine: absentMachineUrl(unnamed) }),
+  };
+}
+
+function nodesBelow(dataDir: string): KnownDirectory[] {
+  const nodes: KnownDirectory[] = [];
+  let damage: unknown;
+  for (const name of namesIn(dataDir)) {
+    const directory = join(dataDir, name);
+    try {
+      const identity = readIdentity(fs, directory);
+      if (identity?.nodeId === name) nodes.push({ directory, identity });
+      // To another user, the directory of a node seems to have no identity.
+      else if (identity === undefined) fs.list(directory);
+    } catch (error) {
+      if (error instanceof RaftError) damage = error;
+      else if (isDenied(error)) damage ??= denied(directory, error);
+    }
+  }
+  if (nodes.length === 0 && damage !== undefined) throw damage;
+  return nodes;
+}
+
+function namesIn(dataDir: string): readonly string[] {
+  if (fs.exists(identityPath(dataDir))) throw noCluster(dataDir, 'is the directory of one node');
+  try {
+    return fs.list(dataDir);
+  } catch (error) {
+    if (isDenied(error)) throw denied(dataDir, error);
+    const { code } = error as NodeJS.ErrnoException;
+    throw noCluster(dataDir, code === 'ENOENT' ? 'does not exist' : `cannot be listed (${code})`);
+  }
+}
+
+function isDenied(error: unknown): boolean {
+  return (error as NodeJS.ErrnoException).code === 'EACCES';
+}
+
+function denied(directory: string, cause: unknown): RaftError {
+  const message = `this user may not read ${directory}; expected its owner, or root`;
+  return new RaftError('RAFT_ACCESS_DENIED', message, {
+    cause,
+    details: { outcome: 'rejected', directory },
+  });
+}
+
+function noCluster(dataDir: string, found: string): RaftError {
+  const expected = 'the dataDir of one cluster, with a directory for each node';
+  return invalidOption('dataDir', `names ${dataDir}, which ${found}`, expected);
+}
