@@ -39,6 +39,7 @@ import { type ClientCore, coreOf } from './core.js';
 import { Holdings } from './leases/holdings.js';
 import { listLocks } from './leases/lock-list.js';
 import { Tickets } from './leases/tickets.js';
+import { readTimeLeft } from './leases/time-left.js';
 import { machineClient, noMachine } from './machine-client.js';
 import { withManySets } from './many-sets.js';
 import { unlessAborted, unreadable } from './reads/memory-reads.js';
@@ -367,6 +368,11 @@ export class EmbeddedClient extends StoreMethods implements Client {
       reads,
       this.#optionsOf({ ...call, sinceMs: requests.clock.nowMs() }, true),
     );
+  }
+
+  /** @internal The ms until a lease or a deadline ends, counted from the last write. */
+  timeLeftOf(leaseId: api.LeaseId): Promise<number> {
+    return readTimeLeft(this.#core.reads, this.#usual(this.#core.reads), leaseId);
   }
 
   async breakLock(name: string, options?: api.BreakLockOptions): Promise<boolean> {

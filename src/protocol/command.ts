@@ -122,6 +122,8 @@ export const op = {
   limit: 29,
   /** Stands for a command that the leader had no room for. It ends as `full`. */
   full: 30,
+  /** Reads the ms until a lease or a deadline ends. Arguments: `leaseId`. */
+  timeLeft: 31,
 } as const;
 
 /** The argument `ifRevision` of a command for which every revision will do. */

@@ -1,5 +1,5 @@
 /** What can be read of leases and locks. */
-import type { AnswerWriter } from '../../protocol/answer.js';
+import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import type { BatchReader } from '../../protocol/command.js';
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { outcome } from '../../protocol/outcome.js';
@@ -38,6 +38,20 @@ export function readTickets(leases: LeaseTable, question: BatchReader, answer: A
     if (row !== undefined && isTicket(row)) updates.push(leases.locks.updateOf(row));
   }
   answer.push(outcome.ok, writeTicketUpdates(updates));
+}
+
+/** Answers `op.timeLeft`, as `timesLeft` counts. It is 0 for a lease that has ended. */
+export function readTimeLeft(
+  leases: LeaseTable,
+  { nowMs }: StoreTime,
+  question: BatchReader,
+  answer: AnswerWriter,
+): void {
+  const id = question.argument(0);
+  const lease = id < firstDeadlineId ? leases.get(id) : undefined;
+  const endsAtMs = id < firstDeadlineId ? (lease?.endsAtMs ?? 0) : deadlineOf(id);
+  const leftMs = Math.min(lease?.ttlMs ?? Number.POSITIVE_INFINITY, endsAtMs - nowMs);
+  answer.push(outcome.ok, numbersAsBytes(Math.max(0, Math.floor(leftMs))));
 }
 
 /**

@@ -12,7 +12,7 @@ import { firstRevision } from '../keys/records.js';
 import { valueBytesOf, valueStartOf } from '../keys/version.js';
 import type { State } from '../state.js';
 import { explain } from './explain.js';
-import { readLocks, readTickets } from './lease-queries.js';
+import { readLocks, readTickets, readTimeLeft } from './lease-queries.js';
 import { readPage } from './range-read.js';
 
 /** A client that asks for more than this at once is refused. */
@@ -43,12 +43,20 @@ export class Queries {
   }
 }
 
-function read({ contents, machines }: State, question: BatchReader, answer: AnswerWriter): void {
+function read(
+  { contents, machines, time }: State,
+  question: BatchReader,
+  answer: AnswerWriter,
+): void {
   const { records, leases } = contents;
   if (question.op === op.query) {
     const machine = machines.get(question.key());
     if (machine === undefined) answer.push(outcome.refused);
     else machine.read(question, answer);
+    return;
+  }
+  if (question.op === op.timeLeft) {
+    readTimeLeft(leases, time, question, answer);
     return;
   }
   if (question.op === op.locks || question.op === op.tickets) {

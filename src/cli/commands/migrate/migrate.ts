@@ -1,16 +1,19 @@
 /** `balsa migrate`: copies a store to another place, such as a real etcd, and verifies the copy. */
 import { existsSync, statSync } from 'node:fs';
+import type { CodecName } from '../../../api/codec.js';
 import type { LeaseId, Store } from '../../../api/store.js';
-import { Cluster } from '../../../cluster/cluster.js';
+import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
+import { isRaftError } from '../../../errors.js';
 import { openEtcdStore } from '../../../etcd/store.js';
 import { count, counted } from '../../../format/figures.js';
-import { parseDocument } from '../../../lab/text/json-document.js';
 import { flag, invalidOption, optional, text } from '../../../options.js';
+import { type Operator, openAsOperator } from '../../../remote/operator.js';
 import { setting, type ValuesOf } from '../../../setting.js';
+import { hasOtherOwner, otherOwner } from '../../../storage/directory/directory-owner.js';
 import { type OpenedCluster, openCopy, openInPlace, openRaw } from '../../closed-cluster.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
-import { readInput } from '../../input-file.js';
+import { readOptionsFile } from '../../options-file.js';
 import { createProgress } from '../../terminal/progress.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { isOld, nodesIn, snapshotBytesMax } from '../snapshot.js';
@@ -18,6 +21,7 @@ import {
   type CopyOptions,
   type CopyResult,
   type CopySource,
+  copyCall,
   copyStore,
   type Totals,
   totalsOf,
@@ -26,7 +30,7 @@ import {
 const optionsFile = optional(text('a JSON file'));
 
 const options = {
-  from: setting('the source', text('a closed cluster, an exported snapshot, or etcd://HOST:PORT')),
+  from: setting('the source', text('a directory, an exported snapshot, or etcd://HOST:PORT')),
   to: setting('the target', text('a directory, or etcd://HOST:PORT')),
   dryRun: setting('only say what would be done', flag(false)),
   replace: setting('make a target that has keys equal to the source', flag(false)),
@@ -61,12 +65,13 @@ const warning =
 async function run(flags: Flags, terminal: Terminal): Promise<number> {
   const { from, to, dryRun: isDryRun, replace } = flags;
   const { stdout, stderr } = terminal;
-  const fromOptions = await optionsIn('--from-options', flags.fromOptions);
-  const toOptions = await optionsIn('--to-options', flags.toOptions);
-  await using source = await openSource(flags, fromOptions);
+  const fromOptions = await readOptionsFile('--from-options', flags.fromOptions);
+  const toOptions = await readOptionsFile('--to-options', flags.toOptions);
+  await using source = await openSource(flags, fromOptions, terminal.signal);
+  if (source.hasMachines) stderr.write(`${from} has a custom state machine, which is not copied\n`);
   if (isEtcd(to) && !isEtcd(from)) await checkKeysFitEtcd(source.store);
   // The values keep their codec, so the target must have it.
-  const codec = source.store instanceof Cluster ? source.store.options.statedCodec : undefined;
+  const { codec } = source;
   await using opened = await openTarget(flags, { ...(codec && { codec }), ...toOptions });
   const target = opened?.store;
   if (!replace) await refuseKeys(target);
@@ -130,7 +135,14 @@ const isEtcd = (place: string): boolean => /^etcd:|^\w{2,}:\/\/|^[^/]+:\d+$/.tes
 /** Values are copied as they are, whatever codec programs use. */
 const asTheyAre = { codec: 'bytes' } as const;
 
-async function openSource(flags: Flags, given: object): Promise<CopySource & AsyncDisposable> {
+/** Disposing it closes the store. */
+interface OpenedSource extends CopySource, AsyncDisposable {
+  /** Absent: it is not recorded. */
+  readonly codec?: CodecName | undefined;
+  readonly hasMachines?: boolean;
+}
+
+async function openSource(flags: Flags, given: object, signal: AbortSignal): Promise<OpenedSource> {
   const { from, dryRun } = flags;
   if (isEtcd(from)) {
     const store = await openEtcdStore(from, { ...given, ...asTheyAre });
@@ -138,9 +150,18 @@ async function openSource(flags: Flags, given: object): Promise<CopySource & Asy
   }
   const found = statSync(from, { throwIfNoEntry: false });
   if (found === undefined) throw invalidOption('--from', `names ${from}`, 'something that exists');
-  // The earlier release must still be able to open the source.
+  const known = found.isDirectory() ? nodesIn(from) : [];
+  const running = known.length === 0 || isOld(known) ? undefined : await joinSource(from, signal);
+  if (running !== undefined) return running;
+  // The earlier release, or the owner, must still be able to open the source.
+  const mustStay =
+    dryRun || isOld(known) || known.some(({ directory }) => hasOtherOwner(directory));
   const opened = found.isDirectory()
-    ? await openDirectory(from, given, dryRun || isOld(nodesIn(from)) ? openCopy : openInPlace)
+    ? await openDirectory(
+        from,
+        { ...(known.length > 0 && storedClusterIn(from).options), ...given },
+        mustStay ? openCopy : openInPlace,
+      )
     : await openInPlace({ size: 1, snapshotBytesMax, ...given, restoreFrom: from });
   if (opened === undefined) {
     throw invalidOption('--from', `names ${from}`, 'a directory that has a cluster');
@@ -151,7 +172,30 @@ async function openSource(flags: Flags, given: object): Promise<CopySource & Asy
     leases ??= cluster.waitForLeader().then((leader) => cluster.leases(leader));
     return (await leases).get(leaseId) ?? 0;
   };
-  return { ...closing(cluster, opened), timeLeftOf };
+  const { statedCodec: codec, machines } = cluster.options;
+  const hasMachines = Object.keys(machines).length > 0;
+  return { ...closing(cluster, opened), timeLeftOf, codec, hasMachines };
+}
+
+/** `undefined` if nobody runs the cluster. */
+async function joinSource(dataDir: string, signal: AbortSignal): Promise<OpenedSource | undefined> {
+  let operator: Operator;
+  try {
+    operator = await openAsOperator(dataDir, { ...copyCall, isRaw: true, mayHost: false, signal });
+  } catch (error) {
+    if (isRaftError(error, 'RAFT_NODE_DOWN')) return undefined;
+    throw error;
+  }
+  const { store } = operator;
+  let aging: Promise<unknown> | undefined;
+  const timeLeftOf = async (leaseId: LeaseId): Promise<number> => {
+    // The time of a store goes on only with its writes. No key has this revision, so none changes.
+    aging ??= store.delete('', { ifRevision: Number.MAX_SAFE_INTEGER });
+    await aging;
+    return await store.timeLeftOf(leaseId);
+  };
+  const { codec, hasMachines } = storedClusterIn(dataDir);
+  return { ...closing(store, operator), timeLeftOf, codec, hasMachines };
 }
 
 /** Disposing it closes the store. */
@@ -174,6 +218,8 @@ async function openTarget(flags: Flags, given: object): Promise<OpenedStore | un
   if (known.length === 0) {
     return dryRun ? undefined : closing(await openRaw({ ...given, dataDir: to }));
   }
+  const foreign = known.find(({ directory }) => hasOtherOwner(directory));
+  if (foreign !== undefined && !dryRun) throw otherOwner(foreign.directory);
   if (!dryRun && !replace && isOld(known)) {
     // A target that is refused must not be upgraded.
     await using copy = await openDirectory(to, given, openCopy);
@@ -198,18 +244,4 @@ async function openDirectory(
 ): Promise<OpenedCluster | undefined> {
   const [{ identity } = {}] = nodesIn(dataDir);
   return identity && (await open({ snapshotBytesMax, ...given, dataDir, nodes: identity.nodes }));
-}
-
-async function optionsIn(option: string, file: string | undefined): Promise<object> {
-  if (file === undefined) return {};
-  const expected = 'a JSON file with one object of options';
-  let options: unknown;
-  try {
-    options = parseDocument(await readInput(file));
-  } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
-    throw invalidOption(option, `cannot be read (${file}: ${why})`, expected, cause);
-  }
-  if (typeof options === 'object' && options !== null && !Array.isArray(options)) return options;
-  throw invalidOption(option, `names ${file}, which has no object`, expected);
 }

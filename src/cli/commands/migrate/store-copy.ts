@@ -41,7 +41,7 @@ export interface CopyResult {
 type RawEntry = StoreEntry<Uint8Array>;
 
 /** Time limit of a call: stores may be far away, and busy. */
-const call = { timeoutMs: 60_000 };
+export const copyCall: { readonly timeoutMs: number } = { timeoutMs: 60_000 };
 
 /** Writes go in batches, which etcd limits to 127 keys, and the embedded store to 1 MiB. */
 const batchKeysMax = 100;
@@ -87,13 +87,13 @@ export class Totals {
  */
 export async function copyStore(options: CopyOptions): Promise<CopyResult> {
   const { source, target, isDryRun, signal, tell } = options;
-  const { revision } = await source.store.atomic().commit(call);
-  const count = await source.store.count({}, { ...call, revision });
+  const { revision } = await source.store.atomic().commit(copyCall);
+  const count = await source.store.count({}, { ...copyCall, revision });
   const totals = new Totals();
   const numbers = { set: 0, deleted: 0, same: 0 };
   const writes = isDryRun || target === undefined ? undefined : new Writes(target, source);
-  const wanted = source.store.entries<Uint8Array>({}, { ...call, revision });
-  const found = target?.entries<Uint8Array>({}, call);
+  const wanted = source.store.entries<Uint8Array>({}, { ...copyCall, revision });
+  const found = target?.entries<Uint8Array>({}, copyCall);
   try {
     for await (const pair of pairsOf(wanted, found)) {
       signal.throwIfAborted();
@@ -117,8 +117,8 @@ export async function totalsOf(
   { signal, tell }: Pick<CopyOptions, 'signal' | 'tell'>,
 ): Promise<Totals> {
   const totals = new Totals();
-  const count = await store.count({}, call);
-  for await (const entry of store.entries<Uint8Array>({}, call)) {
+  const count = await store.count({}, copyCall);
+  for await (const entry of store.entries<Uint8Array>({}, copyCall)) {
     signal.throwIfAborted();
     totals.add(entry);
     tell(totals.keys / count, `verified ${totals.keys} of ${count} keys`);
@@ -217,8 +217,9 @@ class Writes {
 
   async #write(batch: readonly Pair[]): Promise<void> {
     const atomic = this.#target.atomic();
-    for (const { wanted, found } of batch) {
-      const leftMs = await this.#timeLeftOf(wanted?.leaseId);
+    const times = await Promise.all(batch.map(({ wanted }) => this.#timeLeftOf(wanted?.leaseId)));
+    for (const [at, { wanted, found }] of batch.entries()) {
+      const leftMs = times[at];
       if (wanted && leftMs !== 0) {
         const ttlMs = leftMs === undefined ? {} : { ttlMs: Math.ceil(leftMs) };
         atomic.set(wanted.key, wanted.value, ttlMs);
@@ -226,7 +227,7 @@ class Writes {
         atomic.delete(found.key);
       }
     }
-    await atomic.commit(call);
+    await atomic.commit(copyCall);
   }
 
   /** `undefined` without a lease. */

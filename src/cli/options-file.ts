@@ -1,0 +1,19 @@
+/** Reads the options of `openStore` from a file that a flag names. */
+import { parseDocument } from '../lab/text/json-document.js';
+import { invalidOption } from '../options.js';
+import { readInput } from './input-file.js';
+
+/** No options without a file. Rejects with `RAFT_INVALID_OPTION`, which names the flag. */
+export async function readOptionsFile(option: string, file: string | undefined): Promise<object> {
+  if (file === undefined) return {};
+  const expected = 'a JSON file with one object of options';
+  let options: unknown;
+  try {
+    options = parseDocument(await readInput(file));
+  } catch (cause) {
+    const why = cause instanceof Error ? cause.message : String(cause);
+    throw invalidOption(option, `cannot be read (${file}: ${why})`, expected, cause);
+  }
+  if (typeof options === 'object' && options !== null && !Array.isArray(options)) return options;
+  throw invalidOption(option, `names ${file}, which has no object`, expected);
+}
