@@ -12,6 +12,12 @@ import { logCommand } from './commands/log/log.js';
 import { migrateCommand } from './commands/migrate/migrate.js';
 import { snapshotCommand } from './commands/snapshot.js';
 import { startCommand } from './commands/start/start.js';
+import { deleteCommand } from './commands/store/delete.js';
+import { getCommand } from './commands/store/get.js';
+import { keysCommand } from './commands/store/keys.js';
+import { lockCommand } from './commands/store/lock.js';
+import { setCommand } from './commands/store/set.js';
+import { watchCommand } from './commands/store/watch.js';
 import { topCommand } from './commands/top/top.js';
 import { reportCommand } from './report/report.js';
 import { simCommand } from './sim/sim.js';
@@ -64,6 +70,12 @@ const makers: readonly CommandMaker[] = [
   chaosCommand,
   checkCommand,
   reportCommand,
+  getCommand,
+  setCommand,
+  deleteCommand,
+  keysCommand,
+  watchCommand,
+  lockCommand,
   logCommand,
   snapshotCommand,
   migrateCommand,
@@ -104,6 +116,8 @@ Examples:
   balsa chaos --nemesis all --history history.jsonl
   balsa check history.jsonl
   balsa report --length quick
+  balsa get user/7 --data-dir data
+  balsa lock backup --data-dir data -- ./backup.sh
   balsa log verify data
   balsa snapshot export backup.balsa --data-dir data
   balsa migrate --from data --to etcd://10.0.0.1:2379,10.0.0.2:2379
@@ -113,4 +127,5 @@ Exit codes:
   1    something failed, or a check did not pass
   2    the command line is wrong, or names something that cannot be used
   3    a check did not finish: not enough time or memory
+  4    the key does not exist, a condition did not hold, or a lock was not free in time
   130  ended by Ctrl-C; for another signal 128 plus its number (SIGTERM: 143)`;

@@ -1,6 +1,7 @@
 /** Runs a command to its end, and turns its errors into a message and an exit code. */
 import { type Command, CommanderError } from 'commander';
 import { isRaftError } from '../errors.js';
+import { printableLines } from './terminal/printable.js';
 import type { Terminal } from './terminal/terminal.js';
 
 /** What the exit code of `balsa` says. */
@@ -13,6 +14,13 @@ export const exitCode = {
   badInput: 2,
   /** A check did not finish: there was not enough time or memory. */
   unknown: 3,
+  /** The key does not exist, a condition did not hold, or a lock was not free in time. */
+  unmet: 4,
+  /** `balsa lock` has lost its lock while the command ran. */
+  lockLost: 5,
+  /** The command of `balsa lock` did not start, as a shell counts. */
+  cannotRun: 126,
+  notFound: 127,
   /** Ended by Ctrl-C: 128 + 2, as a shell counts. */
   interrupted: 130,
 } as const;
@@ -76,15 +84,16 @@ export function failureOf(error: unknown): Failure {
   }
   if (isRaftError(error)) {
     const code = badInputCodes.has(error.code) ? exitCode.badInput : exitCode.failed;
-    return { exitCode: code, text: `balsa: ${error.code}: ${error.message}` };
+    return { exitCode: code, text: `balsa: ${error.code}: ${printableLines(error.message)}` };
   }
   // Anything else is a defect, and its stack says where.
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-  return { exitCode: exitCode.failed, text: `balsa: unexpected: ${text}` };
+  return { exitCode: exitCode.failed, text: `balsa: unexpected: ${printableLines(text)}` };
 }
 
 /** Commander's message as one line: it puts the suggestion on a second one. */
 export function oneLine(message: string): string {
   const text = message.trim().replace(/^error: /, '');
-  return text.replace(/\n\(Did you mean (.*)\?\)$/s, ' (did you mean $1?)').replace(/\s+/g, ' ');
+  const line = text.replace(/\n\(Did you mean (.*)\?\)$/s, ' (did you mean $1?)');
+  return printableLines(line.replace(/\s+/g, ' '));
 }

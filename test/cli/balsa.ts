@@ -64,10 +64,16 @@ export function start(
 }
 
 /**
- * Resolves to the next line that contains this; rejects when standard output ends without one.
+ * Resolves to the next line that contains this; rejects when the stream ends without one.
  * Lines that come together count one by one, which `once` would not see to.
  */
-export async function lineWith({ lines }: Running, text: string): Promise<string> {
+export async function lineWith(
+  running: Running,
+  text: string,
+  stream: 'stdout' | 'stderr' = 'stdout',
+): Promise<string> {
+  const input = running.process.stderr as NodeJS.ReadableStream;
+  const lines = stream === 'stdout' ? running.lines : createInterface({ input });
   for await (const [line] of on(lines, 'line', { close: ['close'] }) as AsyncIterable<[string]>) {
     if (line.includes(text)) return line;
   }

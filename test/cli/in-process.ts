@@ -14,7 +14,7 @@ type Program = (args: readonly string[], surroundings: Surroundings) => Promise<
 export async function inProcess(program: Program, args: readonly string[]): Promise<Ended> {
   const texts = { stdout: '', stderr: '' };
   const output = (name: 'stdout' | 'stderr') => {
-    const write = (text: string): void => {
+    const write = (text: string | Uint8Array): void => {
       texts[name] += text;
     };
     return createOutput({ write }, {});

@@ -4,6 +4,7 @@ import '../actor/link.test.js';
 import '../actor/mailbox.test.js';
 import '../actor/restart.test.js';
 import '../actor/ring.both.test.js';
+import '../cli/store/values.test.js';
 import '../due-heap.test.js';
 import '../errors.test.js';
 import '../format/figures.test.js';

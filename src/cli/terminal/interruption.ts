@@ -18,6 +18,24 @@ const signals: readonly NodeJS.Signals[] = [
   ...(['SIGALRM', 'SIGUSR2', 'SIGVTALRM', 'SIGXCPU'] as const),
 ];
 
+/** They mean something to a program that runs below this one, and do not end this one. */
+const otherSignals: readonly NodeJS.Signals[] = ['SIGUSR1', 'SIGWINCH', 'SIGTSTP', 'SIGCONT'];
+
+let isDiverted = false;
+
+/** Until it is disposed, signals go to the listener, and do not end the command. */
+export function divertSignals(listener: (name: NodeJS.Signals) => void): Disposable {
+  const names = [...signals, ...otherSignals];
+  isDiverted = true;
+  for (const name of names) process.on(name, listener);
+  return {
+    [Symbol.dispose]: () => {
+      for (const name of names) process.off(name, listener);
+      isDiverted = false;
+    },
+  };
+}
+
 export class Interruption implements Disposable {
   readonly #abort = new AbortController();
   readonly #clock: Clock;
@@ -46,6 +64,7 @@ export class Interruption implements Disposable {
   }
 
   readonly #onSignal = (name: NodeJS.Signals): void => {
+    if (isDiverted) return;
     // As a shell counts.
     const code = 128 + constants.signals[name];
     if (this.#exitCode !== undefined) process.exit(code);
@@ -53,6 +72,8 @@ export class Interruption implements Disposable {
   };
 
   #onStreamError(error: NodeJS.ErrnoException): void {
+    // The exit code is to be that of the program below, which has the same streams.
+    if (isDiverted) return;
     // `balsa … | head` has read what it wanted: that is no failure.
     const code = error.code === 'EPIPE' ? exitCode.ok : exitCode.failed;
     if (this.#exitCode === undefined) this.#interrupt(code, `cannot write: ${error.message}`);

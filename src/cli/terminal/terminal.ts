@@ -8,7 +8,9 @@ type Colours = ReturnType<typeof pc.createColors>;
 
 /** A stream that a command writes to. */
 export interface Output {
-  write(text: string): void;
+  write(text: string | Uint8Array): void;
+  /** Writes, and waits while the reader lags. Rejects with the reason of the signal. */
+  writeInTurn(text: string, signal: AbortSignal): Promise<void>;
   /** Whether a person looks at it: progress is shown there only. */
   readonly isTerminal: boolean;
   /** Identity functions off a terminal, and where `NO_COLOR` asks for none. */
@@ -33,7 +35,8 @@ export function createTerminal(signal: AbortSignal): Terminal {
 /** What is needed of a stream of the process. */
 export interface Stream {
   readonly isTTY?: boolean;
-  write(text: string): unknown;
+  /** Returns false if the reader lags. Then it calls `written` when the text has left. */
+  write(text: string | Uint8Array, written?: () => void): unknown;
 }
 
 export function createOutput(
@@ -46,6 +49,18 @@ export function createOutput(
   return {
     write: (text) => {
       stream.write(text);
+    },
+    writeInTurn: async (text, signal) => {
+      signal.throwIfAborted();
+      let goOn = (): void => {};
+      const written = new Promise<void>((resolve) => {
+        goOn = resolve;
+      });
+      if (stream.write(text, goOn) !== false) return;
+      signal.addEventListener('abort', goOn);
+      await written;
+      signal.removeEventListener('abort', goOn);
+      signal.throwIfAborted();
     },
     isTerminal,
     colours: pc.createColors(isTerminal && !isPlain),

@@ -1,0 +1,47 @@
+/** `balsa delete`: deletes a key, or all keys with a prefix. */
+import { invalidOption, optional, text, whole } from '../../../options.js';
+import { setting } from '../../../setting.js';
+import { type CommandMaker, exitCode } from '../../command.js';
+import { define } from '../../define-command.js';
+import { keysOfWords, quotedFlag } from './key-word.js';
+import { openTarget, targetFlags, upgradeFlag } from './target.js';
+import { sayOutcome } from './write-outcome.js';
+
+export const deleteCommand: CommandMaker = define({
+  name: 'delete',
+  summary: 'delete a key, or all keys with a prefix',
+  description:
+    'Deletes a key, or all keys with a prefix, and prints how many there were. Deleting nothing ' +
+    'is no failure. Exits with 4 if the key has another revision than --if-revision.',
+  words: { '[key]': 'the key; put -- before one that begins with a dash' },
+  options: {
+    ...targetFlags,
+    quoted: quotedFlag,
+    upgrade: upgradeFlag,
+    prefix: setting('delete all keys that begin with this', optional(text('a text, not empty'))),
+    ifRevision: setting('only if the key has this revision', optional(whole({ min: 0 }))),
+  },
+  examples: `
+Examples:
+  balsa delete user/7 --data-dir data
+  balsa delete --prefix session/ --data-dir data`,
+  run: async (flags, { stdout, stderr, signal }, word: string | undefined) => {
+    const keys = keysOfWords(word, flags);
+    // A variable that is not set must not delete the whole store.
+    if (keys === undefined || (typeof keys === 'object' && keys.prefix === '')) {
+      throw invalidOption('the key', 'is missing', 'a key, or a --prefix that is not empty');
+    }
+    await using target = await openTarget(flags, 'stay', signal);
+    const { ifRevision } = flags;
+    const call = { signal, ...(ifRevision !== undefined && { ifRevision }) };
+    const result = await sayOutcome(target.store.delete(keys, call), { stderr, signal });
+    const { succeeded, deleted, entry } = result;
+    if (succeeded) {
+      stdout.write(`${deleted}\n`);
+      return exitCode.ok;
+    }
+    const found = entry === undefined ? 'does not exist' : `has revision ${entry.revision}`;
+    stderr.write(`balsa: the key ${found}, so it was not deleted\n`);
+    return exitCode.unmet;
+  },
+});

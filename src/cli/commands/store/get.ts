@@ -1,0 +1,81 @@
+/** `balsa get`: prints the value of a key. */
+import { codecs } from '../../../api/codec.js';
+import type { StoreEntry } from '../../../api/store.js';
+import { unreadableAt } from '../../../api/stored-value.js';
+import { flag, invalidOption, optional, whole } from '../../../options.js';
+import { isWellFormed } from '../../../protocol/text.js';
+import { setting } from '../../../setting.js';
+import { type CommandMaker, exitCode } from '../../command.js';
+import { define } from '../../define-command.js';
+import { printable, printableLines } from '../../terminal/printable.js';
+import type { Output } from '../../terminal/terminal.js';
+import { keyOfWord, quotedFlag, wordOfKey } from './key-word.js';
+import { codecFlag, openTarget, targetFlags } from './target.js';
+import { codecOfBytes, jsonOfStored } from './value-json.js';
+
+export const getCommand: CommandMaker = define({
+  name: 'get',
+  summary: 'print the value of a key as JSON',
+  description:
+    'Prints the value of a key as one line of JSON. What JSON cannot say is marked, as in ' +
+    '{"$balsa":"BigInt","value":"10"}. Exits with 4 if the key does not exist.',
+  words: { '<key>': 'the key; put -- before one that begins with a dash' },
+  options: {
+    ...targetFlags,
+    codec: codecFlag,
+    quoted: quotedFlag,
+    entry: setting('print the key, its revisions and its lease, too', flag(false)),
+    raw: setting('print a text or bytes as they are; a terminal gets escapes', flag(false)),
+    revision: setting('read the past', optional(whole({ min: 0 }))),
+  },
+  examples: `
+Examples:
+  balsa get user/7 --data-dir data
+  balsa get logo --raw --data-dir data > logo.png
+  balsa get user/7 --store etcd://10.0.0.1:2379`,
+  run: async (flags, { stdout, stderr, signal }, word: string) => {
+    const key = keyOfWord('the key', word, flags);
+    if (flags.raw && flags.entry) throw invalidOption('--raw', 'is given beside --entry', 'one');
+    await using target = await openTarget(flags, 'look', signal);
+    const past = flags.revision === undefined ? {} : { revision: flags.revision };
+    const entry = await target.store.entry<Uint8Array>(key, { signal, ...past });
+    if (entry === undefined) {
+      stderr.write(`balsa: there is no key ${wordOfKey(key)}\n`);
+      return exitCode.unmet;
+    }
+    const codec = target.codec ?? codecOfBytes(entry.value);
+    if (flags.raw) {
+      writeRaw(
+        stdout,
+        readAt(key, () => codecs[codec].decode(entry.value)),
+      );
+    } else {
+      const json = readAt(key, () => jsonOfStored(entry.value, codec));
+      stdout.write(`${flags.entry ? jsonOfEntry(entry, json) : json}\n`);
+    }
+    return exitCode.ok;
+  },
+});
+
+/** The entry, with this JSON as its value. */
+export function jsonOfEntry(entry: Partial<StoreEntry<unknown>>, json: string): string {
+  const others = printable(JSON.stringify({ ...entry, value: undefined }));
+  return `${others.slice(0, -1)},"value":${json}}`;
+}
+
+function readAt<T>(key: string, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw unreadableAt(key, error);
+  }
+}
+
+function writeRaw(stdout: Output, value: unknown): void {
+  const isText = typeof value === 'string' && isWellFormed(value);
+  if (!isText && !(value instanceof Uint8Array)) {
+    throw invalidOption('--raw', 'is given for another value', 'a well-formed text or bytes');
+  }
+  const bytes = Buffer.from(value as string);
+  stdout.write(stdout.isTerminal ? `${printableLines(bytes.toString())}\n` : bytes);
+}

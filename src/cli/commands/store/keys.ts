@@ -1,0 +1,49 @@
+/** `balsa keys`: lists keys in their order. */
+import { flag, invalidOption, optional, whole } from '../../../options.js';
+import { setting } from '../../../setting.js';
+import type { CommandMaker } from '../../command.js';
+import { define } from '../../define-command.js';
+import { anyPrefix, keyOfWord, quotedFlag, wordOfKey } from './key-word.js';
+import { openTarget, targetFlags } from './target.js';
+
+/** A write for each key would take most of the time. */
+const chunkCharsMin = 2 ** 16;
+
+export const keysCommand: CommandMaker = define({
+  name: 'keys',
+  summary: 'list the keys',
+  description:
+    'Prints the keys of one revision in their order, one on each line. A key is printed as a ' +
+    'JSON string if it is empty, begins with ", or has a control character or is not UTF-8.',
+  words: { '[prefix]': 'the same as --prefix' },
+  options: {
+    ...targetFlags,
+    quoted: quotedFlag,
+    prefix: setting('only the keys that begin with this', anyPrefix),
+    limit: setting('the most keys', optional(whole({ min: 1 }))),
+    reverse: setting('begin with the last key', flag(false)),
+    count: setting('print only how many there are', flag(false)),
+  },
+  examples: `
+Examples:
+  balsa keys --data-dir data
+  balsa keys --prefix session/ --count --data-dir data`,
+  run: async (flags, { stdout, signal }, word: string | undefined) => {
+    if (word !== undefined && flags.prefix !== undefined) {
+      throw invalidOption('--prefix', 'is given beside another prefix', 'one');
+    }
+    const range = { prefix: keyOfWord('the prefix', word ?? flags.prefix ?? '', flags) };
+    const { limit, reverse } = flags;
+    const call = { signal, reverse, ...(limit !== undefined && { limit }) };
+    await using target = await openTarget(flags, 'look', signal);
+    if (flags.count) return void stdout.write(`${await target.store.count(range, call)}\n`);
+    let chunk = '';
+    for await (const key of target.store.keys(range, call)) {
+      chunk += `${wordOfKey(key)}\n`;
+      if (chunk.length < chunkCharsMin) continue;
+      await stdout.writeInTurn(chunk, signal);
+      chunk = '';
+    }
+    return void stdout.write(chunk);
+  },
+});

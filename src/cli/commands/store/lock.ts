@@ -1,0 +1,102 @@
+/** `balsa lock`: runs a command while it holds a lock. */
+import type { Lock } from '../../../api/store.js';
+import { isRaftError } from '../../../errors.js';
+import { invalidValue, optional, whole } from '../../../options.js';
+import { setting, type ValuesOf } from '../../../setting.js';
+import { type CommandMaker, exitCode, failureOf } from '../../command.js';
+import { define } from '../../define-command.js';
+import { printable } from '../../terminal/printable.js';
+import type { Terminal } from '../../terminal/terminal.js';
+import { keyOfWord, quotedFlag, wordOfKey } from './key-word.js';
+import { runInGroup } from './process-group.js';
+import { type OpenedTarget, openTarget, targetFlags, upgradeFlag } from './target.js';
+
+const dayMs = 86_400_000;
+
+const options = {
+  ...targetFlags,
+  quoted: quotedFlag,
+  upgrade: upgradeFlag,
+  waitMs: setting('give up after this time', optional(whole({ min: 1, max: dayMs }))),
+  ttlMs: setting(
+    'how long the lock may outlive balsa if nobody sees it die',
+    whole({ min: 1, max: dayMs, default: 10_000 }),
+  ),
+  killAfterMs: setting(
+    'time from SIGTERM to SIGKILL when the lock is lost',
+    whole({ min: 0, max: dayMs, default: 2_000 }),
+  ),
+};
+
+type Flags = ValuesOf<typeof options>;
+
+export const lockCommand: CommandMaker = define({
+  name: 'lock',
+  summary: 'run a command while holding a lock',
+  description:
+    'Waits for the lock, runs the command without a shell, and exits as the command does. ' +
+    'BALSA_LOCK_TOKEN has the fencing token. Signals are passed on. If the lock is lost, the ' +
+    'command and its children are ended.',
+  words: {
+    '<name>': 'the name of the lock',
+    '<command...>': 'after --: a program and its arguments',
+  },
+  options,
+  examples: `
+Examples:
+  balsa lock backup --data-dir data -- ./backup.sh --full
+  balsa lock report --wait-ms 1000 --data-dir data -- sh -c 'echo $BALSA_LOCK_TOKEN'
+
+Exit codes, besides those of the command:
+  4    the lock was not free within --wait-ms
+  5    the lock was lost while the command ran
+  126  the command cannot be run; 127: it was not found`,
+  run,
+});
+
+async function run(
+  flags: Flags,
+  { stderr, signal }: Terminal,
+  word: string,
+  [program = '', ...args]: string[],
+): Promise<number> {
+  const name = keyOfWord('the name', word, flags);
+  if (program === '') throw invalidValue('the command', program, 'the name of a program');
+  const say = (text: string): void => stderr.write(`balsa: ${text}\n`);
+  await using target = await openTarget(flags, 'stay', signal);
+  const lock = await take(target, name, { ...flags, signal });
+  if (lock === undefined) {
+    say(`did not get the lock ${wordOfKey(name)} within ${flags.waitMs} ms`);
+    return exitCode.unmet;
+  }
+  const onLost = (): void => say(`the lock ${wordOfKey(name)} is lost; ending the command`);
+  lock.signal.addEventListener('abort', onLost);
+  try {
+    signal.throwIfAborted();
+    const env = { ...process.env, BALSA_LOCK_TOKEN: `${lock.token}` };
+    const { killAfterMs } = flags;
+    const ended = await runInGroup(program, args, { env, killAfterMs, signal: lock.signal });
+    if (ended.error) say(printable(`cannot run ${program}: ${ended.error.code}`));
+    return lock.signal.aborted ? exitCode.lockLost : ended.exitCode;
+  } finally {
+    lock.signal.removeEventListener('abort', onLost);
+    // The work is done, and the lock ends by itself. So the exit code stays that of the command.
+    await lock.release().catch((error: unknown) => stderr.write(`${failureOf(error).text}\n`));
+  }
+}
+
+/** `undefined` if the time is up. */
+async function take(
+  { store }: OpenedTarget,
+  name: string,
+  { waitMs, ttlMs, signal }: Flags & { readonly signal: AbortSignal },
+): Promise<Lock | undefined> {
+  try {
+    return await store.lock(name, { ttlMs, signal, ...(waitMs && { timeoutMs: waitMs }) });
+  } catch (error) {
+    if (waitMs === undefined || !isRaftError(error, 'RAFT_TIMEOUT')) throw error;
+    // A store that does not answer is a failure, and not a lock that is taken.
+    await store.atomic().commit({ signal });
+    return undefined;
+  }
+}

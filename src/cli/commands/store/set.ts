@@ -1,0 +1,134 @@
+/** `balsa set`: gives a key a value. */
+import { addAbortSignal } from 'node:stream';
+import type { CodecName } from '../../../api/codec.js';
+import type { SetOptions } from '../../../api/store.js';
+import { flag, invalidOption, invalidValue, optional, whole } from '../../../options.js';
+import { setting, type ValuesOf } from '../../../setting.js';
+import { type CommandMaker, exitCode } from '../../command.js';
+import { define } from '../../define-command.js';
+import type { Terminal } from '../../terminal/terminal.js';
+import { keyOfWord, quotedFlag, wordOfKey } from './key-word.js';
+import { codecFlag, type OpenedTarget, openTarget, targetFlags, upgradeFlag } from './target.js';
+import { storedOfInput, type ValueInput } from './value-input.js';
+import { codecOfBytes } from './value-json.js';
+import { sayOutcome } from './write-outcome.js';
+
+/** Several times the longest value, because JSON is longer than what is stored. */
+const inputBytesMax = 2 ** 26;
+
+const options = {
+  ...targetFlags,
+  codec: codecFlag,
+  quoted: quotedFlag,
+  upgrade: upgradeFlag,
+  json: setting('the value is JSON', flag(false)),
+  text: setting('the value is a text, exactly as it is given', flag(false)),
+  bytes: setting('the value is bytes, exactly as they are given', flag(false)),
+  ttlMs: setting('delete the key after this time', optional(whole({ min: 1 }))),
+  ifAbsent: setting('only if the key does not exist', flag(false)),
+  ifRevision: setting('only if the key has this revision', optional(whole({ min: 0 }))),
+};
+
+type Flags = ValuesOf<typeof options>;
+
+export const setCommand: CommandMaker = define({
+  name: 'set',
+  summary: 'give a key a value',
+  description:
+    'Stores the value as JSON if it is JSON, and otherwise as a text. Broken JSON and numbers ' +
+    'such as 1.10 are refused. Prints the revision. Exits with 4 if a condition does not hold.',
+  words: {
+    '<key>': 'the key; put -- before a key or value that begins with a dash',
+    '[value]': 'the value; without it, or with -, standard input without its last newline',
+  },
+  options,
+  examples: `
+Examples:
+  balsa set user/7 '{"name":"Ann"}' --data-dir data
+  balsa set version 1.10 --text --ttl-ms 60000 --data-dir data
+  balsa set logo --bytes --data-dir data < logo.png`,
+  run,
+});
+
+async function run(
+  flags: Flags,
+  { stdout, stderr, signal }: Terminal,
+  keyWord: string,
+  valueWord: string | undefined,
+): Promise<number> {
+  const key = keyOfWord('the key', keyWord, flags);
+  // Whoever writes to the pipe may need the directory first.
+  const input = await inputOf(valueWord, flags, signal);
+  // An upgrade cannot be taken back, so a wrong value or codec must be found before it.
+  if (flags.upgrade) {
+    await using copy = await openTarget(flags, 'look', signal);
+    storedOfInput(input, await codecOf(copy, key, signal));
+  }
+  await using target = await openTarget(flags, 'stay', signal);
+  const value = storedOfInput(input, await codecOf(target, key, signal));
+  const { ttlMs, ifRevision, ifAbsent } = flags;
+  const conditions = { ttlMs, ifRevision, ...(ifAbsent && { ifAbsent }) } as SetOptions;
+  const writing = target.store.set(key, value, { ...conditions, signal });
+  const { succeeded, revision, entry } = await sayOutcome(writing, { stderr, signal });
+  if (succeeded) {
+    stdout.write(`${revision}\n`);
+    return exitCode.ok;
+  }
+  const found = entry === undefined ? 'does not exist' : `has revision ${entry.revision}`;
+  stderr.write(`balsa: ${wordOfKey(key)} ${found}, so it was not set\n`);
+  return exitCode.unmet;
+}
+
+async function inputOf(
+  word: string | undefined,
+  flags: Flags,
+  signal: AbortSignal,
+): Promise<ValueInput> {
+  const [form, other] = (['json', 'text', 'bytes'] as const).filter((name) => flags[name]);
+  if (other !== undefined) throw invalidOption(`--${other}`, `is given beside --${form}`, 'one');
+  if (word !== undefined && word !== '-') {
+    // Node.js puts this character for the bytes of an argument that are not UTF-8.
+    if (word.includes('\ufffd')) throw invalidValue('the value', word, 'UTF-8, or standard input');
+    return { bytes: Buffer.from(word), isPiped: false, form };
+  }
+  if (word === undefined && process.stdin.isTTY) {
+    throw invalidOption('the value', 'is missing', 'a word after the key, or - to type it');
+  }
+  const bytes = await readStandardInput(signal);
+  // The command before the pipe has probably failed.
+  if (bytes.length === 0 && form !== 'text' && form !== 'bytes') {
+    throw invalidOption('standard input', 'is empty', 'a value, or --text or --bytes for none');
+  }
+  return { bytes, isPiped: true, form };
+}
+
+async function readStandardInput(signal: AbortSignal): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let byteLength = 0;
+  for await (const chunk of addAbortSignal(signal, process.stdin) as AsyncIterable<Buffer>) {
+    chunks.push(chunk);
+    byteLength += chunk.length;
+    if (byteLength > inputBytesMax) {
+      throw invalidOption('standard input', 'has more than 64 MiB', 'one value');
+    }
+  }
+  return Buffer.concat(chunks);
+}
+
+/** A value of the wrong codec would break the programs. So the default must fit another value. */
+async function codecOf(
+  { store, codec }: OpenedTarget,
+  key: string,
+  signal: AbortSignal,
+): Promise<CodecName> {
+  if (codec !== undefined) return codec;
+  for (const range of [{ gte: key }, {}]) {
+    for await (const sample of store.entries<Uint8Array>(range, { limit: 1, signal })) {
+      const found = codecOfBytes(sample.value);
+      if (found === 'balsa') return found;
+      const why = `the value of ${wordOfKey(sample.key)} looks like the codec ${found}`;
+      throw invalidOption('--codec', `is missing, and ${why}`, 'the codec of the programs');
+    }
+  }
+  return 'balsa';
+}

@@ -1,0 +1,102 @@
+/** Which store a command works on: the flags that name it, and how it is opened. */
+import { type CodecName, codecOption } from '../../../api/codec.js';
+import type { Store } from '../../../api/store.js';
+import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
+import { isRaftError } from '../../../errors.js';
+import { openEtcdStore } from '../../../etcd/store.js';
+import { checkOption, flag, invalidOption, optional, text, whole } from '../../../options.js';
+import { openAsOperator } from '../../../remote/operator.js';
+import { type Setting, setting, type ValuesOf } from '../../../setting.js';
+import { checkCodec } from '../../../storage/directory/identity.js';
+import { openCopy } from '../../closed-cluster.js';
+import { readOptionsFile } from '../../options-file.js';
+
+export const targetFlags: {
+  readonly dataDir: Setting<string | undefined>;
+  readonly store: Setting<string | undefined>;
+  readonly storeOptions: Setting<string | undefined>;
+  readonly timeoutMs: Setting<number>;
+} = {
+  dataDir: setting('the dataDir of a cluster, running or closed', optional(text('a directory'))),
+  store: setting('a real etcd', optional(text('etcd://HOST:PORT'))),
+  storeOptions: setting('options of openStore for the etcd', optional(text('a JSON file'))),
+  timeoutMs: setting('time limit of a call', whole({ min: 1, max: 86_400_000, default: 5_000 })),
+};
+
+export const codecFlag: Setting<CodecName | undefined> = setting(
+  'the codec of the values, if the store does not record it',
+  optional(codecOption),
+);
+
+export const upgradeFlag: Setting<boolean> = setting(
+  'upgrade a closed directory of an earlier release, which cannot open it afterwards',
+  flag(false),
+);
+
+export type TargetFlags = ValuesOf<typeof targetFlags> & {
+  readonly codec?: CodecName | undefined;
+  readonly upgrade?: boolean;
+};
+
+/** A command that only looks once can do with a copy of a closed directory. */
+export type Use = 'look' | 'stay';
+
+/** Disposing it closes the store. */
+export interface OpenedTarget extends AsyncDisposable {
+  /** Its values are their stored bytes. */
+  readonly store: Store;
+  /** Absent: nobody has said it. */
+  readonly codec: CodecName | undefined;
+}
+
+export async function openTarget(
+  flags: TargetFlags,
+  use: Use,
+  signal: AbortSignal,
+): Promise<OpenedTarget> {
+  const { dataDir, store: url, storeOptions } = flags;
+  if (url !== undefined && dataDir === undefined) return await openEtcd(url, flags);
+  if (dataDir === undefined || url !== undefined) {
+    const found = url === undefined ? 'is missing' : 'is given beside --store';
+    throw invalidOption('--data-dir', found, 'either --data-dir DIR or --store etcd://HOST:PORT');
+  }
+  if (storeOptions !== undefined) {
+    throw invalidOption('--store-options', 'is given beside --data-dir', '--store beside it');
+  }
+  return await openDirectory(dataDir, flags, { use, signal });
+}
+
+async function openEtcd(url: string, flags: TargetFlags): Promise<OpenedTarget> {
+  const given: { codec?: unknown } = await readOptionsFile('--store-options', flags.storeOptions);
+  const codec = flags.codec ?? checkOption(optional(codecOption), 'codec', given.codec);
+  const options = { requestTimeoutMs: flags.timeoutMs, ...given, codec: 'bytes' } as const;
+  const store = await openEtcdStore(url, options);
+  return { store, codec, [Symbol.asyncDispose]: () => store.close() };
+}
+
+async function openDirectory(
+  dataDir: string,
+  flags: TargetFlags,
+  { use, signal }: { readonly use: Use; readonly signal: AbortSignal },
+): Promise<OpenedTarget> {
+  const { timeoutMs, upgrade: mayUpgrade = false } = flags;
+  const stored = storedClusterIn(dataDir);
+  checkCodec(stored.codec, flags.codec, dataDir);
+  const codec = stored.codec ?? flags.codec;
+  if (!stored.isOld || use === 'stay') {
+    try {
+      const { store, close } = await openAsOperator(dataDir, {
+        timeoutMs,
+        isRaw: true,
+        mayUpgrade,
+        signal,
+      });
+      return { store, codec, [Symbol.asyncDispose]: close };
+    } catch (error) {
+      // Root cannot act as an owner who may not read balsa itself. It can still copy the files.
+      if (use === 'stay' || !isRaftError(error, 'RAFT_ACCESS_DENIED')) throw error;
+    }
+  }
+  const copy = await openCopy({ ...stored.options, requestTimeoutMs: timeoutMs });
+  return { ...copy, store: copy.cluster, codec };
+}

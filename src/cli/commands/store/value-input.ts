@@ -1,0 +1,68 @@
+/** What `balsa set` stores for a word, or for its standard input. In doubt it refuses. */
+import { isUtf8 } from 'node:buffer';
+import { type CodecName, checkValue, codecs } from '../../../api/codec.js';
+import { orNothing } from '../../../cluster/directories/stored-codec.js';
+import { invalidOption, invalidValue } from '../../../options.js';
+import { unmarked } from './marked-values.js';
+import { splitAtStrings } from './value-json.js';
+
+export interface ValueInput {
+  readonly bytes: Buffer;
+  /** Whether it was read from standard input, where the last line usually has an end. */
+  readonly isPiped: boolean;
+  /** How to read it. Default: as JSON if it is JSON, otherwise as text. */
+  readonly form: 'json' | 'text' | 'bytes' | undefined;
+}
+
+/** The bytes to store. Throws `RAFT_INVALID_OPTION` and `RAFT_VALUE_NOT_CLONEABLE`. */
+export function storedOfInput({ bytes, isPiped, form }: ValueInput, codec: CodecName): Uint8Array {
+  if (codec === 'bytes' && form !== 'json') return bytes;
+  if (form === 'bytes') {
+    if (codec === 'balsa') return codecs.balsa.encode(bytes);
+    throw invalidOption('--bytes', 'is given for the codec json', 'JSON or a text');
+  }
+  if (!isUtf8(bytes)) throw invalidOption('the value', 'is not UTF-8', 'a text, or --bytes');
+  const text = bytes.toString();
+  if (form === 'text') return codecs[codec].encode(text);
+  // Some editors put this character first.
+  const word = isPiped ? text.replace(/^\ufeff|\r?\n$/g, '') : text;
+  if (form === undefined && !isMeantAsJson(word)) return codecs[codec].encode(word);
+  return codecs[codec].encode(parse(word, codec));
+}
+
+function isMeantAsJson(word: string): boolean {
+  if (/^\s*["[{]/.test(word)) return true;
+  const value = orNothing(() => JSON.parse(word) as unknown);
+  if (value === undefined) return false;
+  if (JSON.stringify(value) === word || word === '-0') return true;
+  // A version such as 1.10, or a hash such as 12e45.
+  throw invalidValue('the value', word, `--text for a text, or --json for ${value}`);
+}
+
+function parse(json: string, codec: CodecName): unknown {
+  let value: unknown;
+  try {
+    value = JSON.parse(json);
+  } catch (cause) {
+    const why = (cause as Error).message;
+    throw invalidOption('the value', `is not JSON (${why})`, 'JSON, or --text', cause);
+  }
+  refuseRounded(json);
+  // With the codec json, an object that looks marked is only an object.
+  const meant = codec === 'json' ? value : unmarked(value);
+  checkValue(meant);
+  return meant;
+}
+
+function refuseRounded(json: string): void {
+  for (const [at, piece] of splitAtStrings(json).entries()) {
+    for (const [digits] of at % 2 === 0 ? piece.matchAll(/\d[\d.eE+-]*/g) : []) {
+      const number = Number(digits);
+      const isWhole = /^\d+$/.test(digits);
+      const isKept = (): boolean => `${number}` === digits || BigInt(number) === BigInt(digits);
+      if (Number.isFinite(number) && (!isWhole || isKept())) continue;
+      const expected = 'one that JavaScript can hold; put it in quotes';
+      throw invalidOption('the value', `has a number that would become ${number}`, expected);
+    }
+  }
+}

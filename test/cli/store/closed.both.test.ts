@@ -1,0 +1,181 @@
+/** The commands for keys on a directory whose program does not run. */
+import { execFileSync } from 'node:child_process';
+import { chmodSync, lstatSync, readdirSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import test from 'ava';
+import { directoryOf } from '../../directory.js';
+import { bytesIn, listMachine, unpack } from '../../releases/fixtures/stored.js';
+import { soak } from '../../soak.js';
+import { balsa, lineWith, start } from '../balsa.js';
+import { closedPlace, placeAt } from './stores.js';
+
+const pileMachine = new URL('../../cluster/fixtures/pile-machine.js', import.meta.url);
+const commands = [['get', 'a'], ['set', 'a', '1'], ['delete', 'a'], ['keys'], ['watch']] as const;
+
+test.serial('set and get work on a closed directory, whatever its nodes are called', async (t) => {
+  const place = await closedPlace(t, async () => {}, { nodes: ['x', 'y'], size: 2, threads: 0 });
+
+  const set = await place.run('set', 'a', '{"b":[1]}');
+  const got = await place.run('get', 'a');
+
+  t.deepEqual(set, { exitCode: 0, stdout: '2\n', stderr: '' });
+  t.deepEqual(got, { exitCode: 0, stdout: '{"b":[1]}\n', stderr: '' });
+});
+
+test.serial('a directory without a store is refused, and nothing is made', async (t) => {
+  const empty = directoryOf(t);
+  const missing = join(empty, 'missing');
+
+  for (const [name, ...rest] of [...commands, ['lock', 'a', 'true']]) {
+    for (const [dataDir, found] of [
+      [empty, 'holds no cluster'],
+      [missing, 'does not exist'],
+    ] as const) {
+      const { exitCode, stdout, stderr } = await placeAt(dataDir).run(name, ...rest);
+
+      t.deepEqual([exitCode, stdout], [2, '']);
+      t.true(stderr.includes(`${dataDir}, which ${found}`), stderr);
+    }
+  }
+  t.deepEqual(readdirSync(empty), []);
+});
+
+soak('the directory of one node is refused, and a lost node does not matter', async (t) => {
+  const place = await closedPlace(t, (cluster) => cluster.set('a', 1), { size: 3 });
+  rmSync(join(place.dataDir, 'n1'), { recursive: true });
+
+  const ofNode = await placeAt(join(place.dataDir, 'n2')).run('get', 'a');
+
+  t.regex(ofNode.stderr, /is the directory of one node/);
+  t.like(await balsa(place.words('get', 'a')), { exitCode: 0, stdout: '1\n' });
+});
+
+soak('a custom machine loses no command when a command writes without it', async (t) => {
+  const options = { machines: { pile: pileMachine }, stateMachine: listMachine, size: 3 };
+  const first = await closedPlace(t, (c) => c.machine('pile').submit('abc'), options);
+  // More than a node leaves in its log when it closes.
+  for (const key of ['a', 'b', 'c']) {
+    const input = 'x'.repeat(500_000);
+    t.like(await balsa(first.words('set', key), { input }), { exitCode: 0, stderr: '' });
+  }
+
+  t.is((await first.run('keys')).stdout, 'a\nb\nc\n');
+  await using cluster = await first.open();
+  t.is(await cluster.machine('pile').query(null), 3);
+  t.is((await cluster.get<string>('c'))?.length, 500_000);
+});
+
+soak('a command keeps the limits of the program: of values, and of the store', async (t) => {
+  const large = 'x'.repeat(3 * 2 ** 20);
+  const limits = { entryBytesMax: 2 ** 23, valueBytesMax: 2 ** 22, storeBytesMax: 7 * 2 ** 20 };
+  const place = await closedPlace(t, (c) => c.set('a', large), { ...limits, size: 3 });
+
+  const got = await place.run('get', 'a', '--raw');
+  const set = await place.run('set', 'b', large);
+  const refused = await place.run('set', 'c', large);
+
+  t.true(got.stdout === large);
+  t.like(set, { exitCode: 0, stderr: '' });
+  t.regex(refused.stderr, /RAFT_OVERLOADED/);
+  t.is((await place.run('delete', 'a')).stdout, '1\n');
+  t.is((await place.run('set', 'c', large)).exitCode, 0);
+});
+
+soak('a command replays the log with the sessions that the program had', async (t) => {
+  const place = await closedPlace(
+    t,
+    async (cluster) => {
+      await cluster.increment('count', 1, { once: { session: 'job', serial: 1 } });
+      // With the default of `outstandingMax`, the next number is forgotten after this one.
+      await cluster.increment('count', 1, { once: { session: 'job', serial: 100_000 } });
+      await cluster.increment('count', 1, { once: { session: 'job', serial: 2 } });
+    },
+    { outstandingMax: 2 ** 20 },
+  );
+
+  t.is((await place.run('get', 'count')).stdout, '3\n');
+});
+
+for (const name of ['015d181-killed', '8a61e6b-json']) {
+  soak(`only --upgrade changes the directory of an earlier release (${name})`, async (t) => {
+    const { dataDir, expected } = unpack(t, name);
+    const [[key, value]] = Object.entries(expected) as [[string, unknown]];
+    const place = placeAt(dataDir);
+    const codec = ['--codec', name.endsWith('json') ? 'json' : 'balsa'];
+    const before = bytesIn(dataDir);
+
+    const got = await place.run('get', key);
+    const count = await place.run('keys', '--count');
+    const refused = await place.run('set', 'new', '1', ...codec);
+    const watching = start(place.words('watch'));
+    await lineWith(watching, 'waiting', 'stderr');
+    watching.process.kill('SIGINT');
+
+    t.deepEqual(JSON.parse(got.stdout), value);
+    t.is(Number(count.stdout), Object.keys(expected).length);
+    t.is(refused.exitCode, 2);
+    t.regex(refused.stderr, /earlier release.*--upgrade/);
+    t.is((await watching.ended).exitCode, 130);
+    t.deepEqual(bytesIn(dataDir), before);
+    const patient = start(place.words('watch', '--limit', '1'));
+    await lineWith(patient, 'waiting', 'stderr');
+    t.is((await place.run('set', 'new', '1', '--upgrade', ...codec)).exitCode, 0);
+    t.like(JSON.parse((await patient.ended).stdout), { key: 'new', value: 1 });
+  });
+}
+
+soak('set does not guess the codec of a directory that records none', async (t) => {
+  const { dataDir } = unpack(t, '8a61e6b-json');
+  const before = bytesIn(dataDir);
+
+  const { exitCode, stderr } = await placeAt(dataDir).run('set', 'new', '1', '--upgrade');
+
+  t.is(exitCode, 2);
+  t.regex(stderr, /--codec is missing/);
+  t.deepEqual(bytesIn(dataDir), before);
+});
+
+soak('only its program upgrades a directory with a custom machine', async (t) => {
+  const { dataDir } = unpack(t, '015d181-machine');
+  const before = bytesIn(dataDir);
+
+  const listed = await placeAt(dataDir).run('keys');
+  const refused = await placeAt(dataDir).run('set', 'a', '1', '--upgrade', '--codec', 'balsa');
+
+  t.deepEqual(listed, { exitCode: 0, stdout: '', stderr: '' });
+  t.regex(refused.stderr, /RAFT_WRONG_MACHINE/);
+  t.deepEqual(bytesIn(dataDir), before);
+});
+
+const asRoot = process.geteuid?.() === 0 ? soak : test.serial.skip;
+const nobody = 65_534;
+
+function ownersIn(directory: string): number[] {
+  const names = readdirSync(directory, { recursive: true }) as string[];
+  return [...new Set(names.map((name) => lstatSync(join(directory, name)).uid))];
+}
+
+asRoot('root leaves no file of its own, even if it is killed', async (t) => {
+  const place = await closedPlace(t, (cluster) => cluster.set('a', 1), { size: 3 });
+  chmodSync(dirname(place.dataDir), 0o755);
+  execFileSync('chown', ['-R', `${nobody}:${nobody}`, place.dataDir]);
+
+  for (const key of ['b', 'c', 'd']) {
+    const input = 'x'.repeat(500_000);
+    t.like(await balsa(place.words('set', key), { input }), { exitCode: 0, stderr: '' });
+  }
+  const got = await balsa(place.words('get', 'a'));
+  const copy = join(dirname(place.dataDir), 'copy');
+  const migrated = await balsa(['migrate', '--from', place.dataDir, '--to', copy]);
+  const into = await balsa(['migrate', '--from', copy, '--to', place.dataDir, '--replace']);
+  const locking = start(place.words('lock', 'a', '--', 'sh', '-c', 'echo $(id -u) $(id -g); cat'));
+  const ids = await lineWith(locking, ' ');
+  locking.process.kill('SIGKILL');
+  await locking.ended;
+
+  t.is(got.stdout, '1\n');
+  t.is(migrated.exitCode, 0, migrated.stderr);
+  t.regex(into.stderr, /RAFT_ACCESS_DENIED/);
+  t.is(ids, '0 0');
+  t.deepEqual(ownersIn(place.dataDir), [nobody]);
+});

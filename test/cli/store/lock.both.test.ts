@@ -1,0 +1,137 @@
+/** `balsa lock`, and the command that it runs. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import test from 'ava';
+import { soak } from '../../soak.js';
+import { until } from '../../until.js';
+import { balsa, lineWith, start } from '../balsa.js';
+import { closedPlace, newPlace } from './stores.js';
+
+const shell = (script: string): string[] => ['--', 'sh', '-c', script];
+
+/** The child keeps standard output open. So `ended` waits for it, too. */
+const stubborn = shell('(trap "" TERM; echo ready; sleep 1000) & wait');
+
+test.serial(
+  'lock gives its command the token, its words and input, and its exit code',
+  async (t) => {
+    const place = newPlace(t);
+    await using cluster = await place.open();
+    const script = shell('echo $BALSA_LOCK_TOKEN "$OWN" "$@"; read line; echo $line; exit 7');
+    const words = place.words('lock', 'job', ...script, 'sh', '$HOME  *', '--data-dir');
+    const running = start(words, { env: { OWN: 'own' } });
+
+    await lineWith(running, 'own');
+    const [held] = await cluster.locks();
+    running.process.stdin?.end('typed\n');
+
+    const stdout = `${held?.token} own $HOME  * --data-dir\ntyped\n`;
+    t.deepEqual(await running.ended, { exitCode: 7, stdout, stderr: '' });
+    t.deepEqual(await cluster.locks(), []);
+  },
+);
+
+soak('commands under one lock take turns, also on a closed directory', async (t) => {
+  const place = await closedPlace(t, async () => {});
+  const file = join(dirname(place.dataDir), 'turns');
+  const script = shell('for word in a b; do echo $BALSA_LOCK_TOKEN >> "$0"; sleep 0.1; done');
+
+  const ended = await Promise.all(
+    Array.from({ length: 5 }, () => balsa(place.words('lock', 'job', ...script, file))),
+  );
+
+  for (const one of ended) t.deepEqual(one, { exitCode: 0, stdout: '', stderr: '' });
+  const tokens = readFileSync(file, 'utf8').trim().split('\n').map(Number);
+  const turns = [...new Set(tokens)].toSorted((a, b) => a - b);
+  t.deepEqual([turns.length, tokens], [5, turns.flatMap((token) => [token, token])]);
+});
+
+soak('lock passes each signal on, and holds the lock until the command ends', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  const names = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
+  const script = `for (const name of ${JSON.stringify(names)})
+      process.on(name, () => console.log(name));
+    process.stdin.resume(); console.log('ready');`;
+  const running = start(place.words('lock', 'job', '--', process.execPath, '-e', script));
+  await lineWith(running, 'ready');
+
+  for (const name of names) {
+    running.process.kill(name);
+    await lineWith(running, name);
+  }
+  t.is((await cluster.locks()).length, 1);
+  running.process.kill('SIGALRM');
+
+  const stdout = `ready\n${names.join('\n')}\n`;
+  t.deepEqual(await running.ended, { exitCode: 142, stdout, stderr: '' });
+});
+
+soak('a lock that is lost ends the command and its children', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  const running = start(place.words('lock', 'job', '--kill-after-ms', '100', ...stubborn));
+  await lineWith(running, 'ready');
+
+  await cluster.breakLock('job');
+
+  const stderr = 'balsa: the lock job is lost; ending the command\n';
+  t.deepEqual(await running.ended, { exitCode: 5, stdout: 'ready\n', stderr });
+});
+
+soak('the command and its children end when balsa is killed', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  const running = start(place.words('lock', 'job', '--ttl-ms', '600000', ...stubborn));
+  await lineWith(running, 'ready');
+  const sinceMs = performance.now();
+
+  running.process.kill('SIGKILL');
+
+  await running.ended;
+  // After 110 s the test stops waiting for the output of a child that lives.
+  t.true(performance.now() - sinceMs < 100_000);
+  await using _lock = await cluster.lock('job', { timeoutMs: 60_000 });
+});
+
+soak('a waiter runs nothing if its time is up, or if it is interrupted', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  await using _lock = await cluster.lock('job');
+  const waiters = async (): Promise<number | undefined> => (await cluster.locks())[0]?.waiters;
+
+  const late = await balsa(place.words('lock', 'job', '--wait-ms', '50', '--', 'echo', 'ran'));
+  await until(async () => (await waiters()) === 0);
+  const waiting = start(place.words('lock', 'job', '--', 'echo', 'ran'));
+  await until(async () => (await waiters()) === 1);
+  waiting.process.kill('SIGINT');
+
+  t.like(late, { exitCode: 4, stdout: '' });
+  t.deepEqual(await waiting.ended, { exitCode: 130, stdout: '', stderr: '' });
+  await until(async () => (await waiters()) === 0);
+});
+
+soak('a command that cannot start has the exit code of a shell, and frees the lock', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  const file = join(dirname(place.dataDir), 'text');
+  writeFileSync(file, '');
+
+  t.like(await balsa(place.words('lock', 'job', '--', 'echo a')), { exitCode: 127 });
+  t.like(await balsa(place.words('lock', 'job', '--', file)), { exitCode: 126 });
+  t.deepEqual(await cluster.locks(), []);
+});
+
+soak('a lock of a command stays while its program starts and stops', async (t) => {
+  const place = await closedPlace(t, async () => {});
+  const running = start(place.words('lock', 'job', ...shell('echo $BALSA_LOCK_TOKEN; cat')));
+  const token = Number(await lineWith(running, ''));
+
+  for (const _start of [1, 2]) {
+    await using cluster = await place.open();
+    t.deepEqual(await cluster.locks(), [{ name: 'job', token, waiters: 0 }]);
+  }
+  running.process.stdin?.end();
+
+  t.like(await running.ended, { exitCode: 0, stderr: '' });
+});

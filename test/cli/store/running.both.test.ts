@@ -1,0 +1,193 @@
+/** The commands for keys on a cluster that a program runs. */
+import { join } from 'node:path';
+import test from 'ava';
+import { createCluster } from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
+import { balsa, lineWith, start } from '../balsa.js';
+import { balsaHere } from '../in-process.js';
+import { closedPlace, newPlace } from './stores.js';
+
+test.serial('get, set, keys, watch and delete work while the program runs', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  await cluster.set('a', new Map([[1, 2n]]));
+
+  const map = '{"$balsa":"Map","value":[[1,{"$balsa":"BigInt","value":"2"}]]}';
+  t.deepEqual(await place.run('get', 'a'), { exitCode: 0, stdout: `${map}\n`, stderr: '' });
+  t.is((await place.run('set', '--', '-b', '-x')).stdout, '3\n');
+  t.is(await cluster.get('-b'), '-x');
+  t.is((await place.run('keys')).stdout, '-b\na\n');
+  t.is((await place.run('delete', 'a')).stdout, '1\n');
+  t.like(await place.run('get', 'a'), { exitCode: 4, stdout: '' });
+  const watched = await place.run('watch', 'a', '--since', '2', '--limit', '1');
+  t.is(watched.stdout, '{"type":"delete","key":"a","revision":4}\n');
+});
+
+test.serial('a command line that names no store, or all keys to delete, is refused', async (t) => {
+  const cases = [
+    [['get', 'a'], /--data-dir is missing/],
+    [['get', 'a', '--data-dir', 'a', '--store', 'etcd://a'], /beside --store/],
+    [['delete', '--data-dir', 'a'], /the key is missing/],
+    [['delete', '--prefix', '', '--data-dir', 'a'], /not empty/],
+    [['delete', '--prefix', '""', '--quoted', '--data-dir', 'a'], /not empty/],
+    [['get', 'a\ufffd', '--data-dir', 'a'], /expected UTF-8/],
+    [['get', '-\u001b[2J'], /unknown option '-\\u001b\[2J'/],
+  ] as const;
+
+  for (const [words, message] of cases) {
+    const { exitCode, stderr } = await balsaHere(words);
+
+    t.is(exitCode, 2);
+    t.regex(stderr, message);
+  }
+});
+
+soak('conditions, deadlines, ranges and the past do what their options do', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  await cluster.setMany(['a/1', 'a/2', 'b'].map((key) => [key, 'old']));
+
+  t.like(await place.run('set', 'b', '1', '--if-absent'), { exitCode: 4, stdout: '' });
+  t.like(await place.run('set', 'b', '1', '--if-revision', '7'), { exitCode: 4, stdout: '' });
+  t.like(await place.run('delete', 'b', '--if-revision', '7'), { exitCode: 4, stdout: '' });
+  t.is((await place.run('set', 'b', '-5', '--if-revision', '2')).stdout, '3\n');
+  t.is((await place.run('get', 'b', '--revision', '2', '--raw')).stdout, 'old');
+  const entry = JSON.parse((await place.run('get', 'b', '--entry')).stdout);
+  t.deepEqual(entry, { key: 'b', value: -5, version: 2, createRevision: 2, revision: 3 });
+  t.is((await place.run('keys', 'a/', '--reverse', '--limit', '1')).stdout, 'a/2\n');
+  t.is((await place.run('delete', '--prefix', 'a/')).stdout, '2\n');
+  t.like(await place.run('delete', 'a/1'), { exitCode: 0, stdout: '0\n' });
+  await place.run('set', 'c', '1', '--ttl-ms', '1');
+  const watched = await place.run('watch', '--since', '4', '--limit', '2');
+  t.regex(watched.stdout, /^{"type":"set","key":"c".*"value":1}\n{"type":"delete","key":"c"/);
+  await cluster.compact(6);
+  const late = await place.run('watch', '--since', '1');
+  t.is(late.exitCode, 1);
+  t.regex(late.stderr, /RAFT_COMPACTED/);
+});
+
+for (const [codec, value, json] of [
+  ['json', { a: 1 }, '{"a":1}'],
+  [
+    'bytes',
+    new TextEncoder().encode('{"a":1}\n'),
+    '{"$balsa":"Uint8Array","value":"eyJhIjoxfQo="}',
+  ],
+] as const) {
+  soak(`set reads standard input, and uses the recorded codec ${codec}`, async (t) => {
+    const place = newPlace(t, { codec });
+    await using cluster = await place.open();
+
+    const set = await balsa(place.words('set', 'a'), { input: '{"a":1}\n' });
+    const empty = await balsa(place.words('set', 'a'), { input: '' });
+
+    t.like(set, { exitCode: 0, stderr: '' });
+    t.regex(empty.stderr, /standard input is empty/);
+    t.deepEqual(await cluster.get('a'), value);
+    t.is((await place.run('get', 'a')).stdout, `${json}\n`);
+    t.regex((await place.run('get', 'a', '--codec', 'balsa')).stderr, /RAFT_INVALID_OPTION.*codec/);
+  });
+}
+
+soak('no key, value or name of a lock reaches a terminal as an escape', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  const text = 'a\u001b]0;x\u0007\u009b2J\u007f\u202e\u2066\r\n';
+  await cluster.set(text, { [text]: text });
+  await cluster.set(Uint8Array.of(0x9b, 0), 'foreign');
+  await using _lock = await cluster.lock(text);
+
+  const ended = [
+    await place.run('keys'),
+    await place.run('get', text, '--entry'),
+    await place.run('get', `${text}?`),
+    await place.run('set', text, '1', '--if-absent'),
+    await place.run('set', 'a', `[${text}`),
+    await place.run('watch', '--since', '1', '--limit', '2'),
+    await place.run('lock', text, '--wait-ms', '1', '--', 'true'),
+  ];
+
+  for (const { stdout, stderr } of ended) {
+    t.regex(stdout + stderr, /\\u001b/);
+    t.regex(stdout + stderr, /^[\n -~]*$/);
+  }
+  const [, foreign = ''] = ended[0]?.stdout.split('\n') ?? [];
+  t.is((await place.run('get', '--quoted', foreign)).stdout, '"foreign"\n');
+});
+
+soak('keys lists many keys, and ends well when its reader has gone', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  const keys = Array.from({ length: 100_000 }, (_, at) => `key/${100_000 + at}`);
+  await Promise.all(keys.slice(0, 50_000).map((key) => cluster.set(key, 1)));
+  await Promise.all(keys.slice(50_000).map((key) => cluster.set(key, 1)));
+
+  const all = await balsa(place.words('keys'));
+  const head = start(place.words('keys'));
+  await lineWith(head, 'key/');
+  head.process.stdout?.destroy();
+
+  t.true(all.stdout === `${keys.join('\n')}\n`);
+  t.like(await head.ended, { exitCode: 0, stderr: '' });
+});
+
+const pileMachine = new URL('../../cluster/fixtures/pile-machine.js', import.meta.url);
+
+for (const [what, options] of [
+  ['', {}],
+  [' with a custom machine', { stateMachine: pileMachine }],
+] as const) {
+  soak(`a watch lets its program${what} start and stop, and misses nothing`, async (t) => {
+    const place = await closedPlace(t, async () => {}, options);
+    const watching = start(place.words('watch', '--limit', '4'));
+    await lineWith(watching, 'watching', 'stderr');
+
+    for (const value of [1, 3]) {
+      {
+        await using cluster = await place.open();
+        await cluster.set('a', value);
+      }
+      t.like(await balsa(place.words('set', 'a', `${value + 1}`)), { exitCode: 0, stderr: '' });
+    }
+
+    const { exitCode, stdout } = await watching.ended;
+    const lines = stdout.trim().split('\n');
+    t.deepEqual([exitCode, lines.map((line) => JSON.parse(line).value)], [0, [1, 2, 3, 4]]);
+  });
+}
+
+soak(
+  'migrate copies one revision of a running cluster, with every acknowledged write',
+  async (t) => {
+    const place = newPlace(t, { codec: 'json' });
+    const to = join(directoryOf(t), 'copy');
+    await using cluster = await place.open();
+    await cluster.setMany(Array.from({ length: 20_000 }, (_, at) => [`m${at}`, at]));
+    await cluster.set('short', 1, { ttlMs: 500_000 });
+    let written = 0;
+    const write = async (): Promise<void> => {
+      await cluster.setMany(['a', 'z'].map((key) => [key, written + 1]));
+      written += 1;
+    };
+    await write();
+    let isCopying = true;
+    const writing = (async () => {
+      while (isCopying) await write();
+    })();
+
+    const before = written;
+    const { exitCode, stderr } = await balsa(['migrate', '--from', place.dataDir, '--to', to]);
+    isCopying = false;
+    await writing;
+
+    t.is(exitCode, 0, stderr);
+    await using copy = await createCluster({ dataDir: to });
+    const [a = 0, z] = await copy.getMany<number>(['a', 'z']);
+    t.true(a === z && a >= before && a < written, `${[before, a, z, written]}`);
+    t.deepEqual([await copy.count(), copy.options.codec], [20_003, 'json']);
+    const leases = await copy.leases(await copy.waitForLeader());
+    const leftMs = leases.get((await copy.entry('short'))?.leaseId ?? '') ?? 0;
+    t.true(leftMs > 300_000 && leftMs <= 500_000, `${leftMs}`);
+  },
+);

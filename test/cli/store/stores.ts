@@ -1,0 +1,48 @@
+/** Directories for the tests of the commands, and the commands on them. */
+import { join } from 'node:path';
+import type { ExecutionContext } from 'ava';
+import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+import type { Ended } from '../balsa.js';
+import { balsaHere } from '../in-process.js';
+
+/** A loaded machine must not end a call. */
+export const patient: readonly string[] = ['--timeout-ms', '60000'];
+
+export interface Place {
+  readonly dataDir: string;
+  /** The words of a command on this directory. */
+  words(name: string, ...rest: string[]): string[];
+  /** Runs such a command in this process. */
+  run(name: string, ...rest: string[]): Promise<Ended>;
+  /** Starts the program of the directory. */
+  open(): Promise<Cluster>;
+}
+
+export function placeAt(dataDir: string, options: ClusterOptions = {}): Place {
+  const words = (name: string, ...rest: string[]): string[] => {
+    return [name, '--data-dir', dataDir, ...patient, ...rest];
+  };
+  return {
+    dataDir,
+    words,
+    run: (name, ...rest) => balsaHere(words(name, ...rest)),
+    open: () => createCluster({ dataDir, requestTimeoutMs: 60_000, ...options }),
+  };
+}
+
+/** Its directory does not exist yet. */
+export function newPlace(t: ExecutionContext, options: ClusterOptions = {}): Place {
+  return placeAt(join(directoryOf(t), 'data'), { size: 1, ...options });
+}
+
+export async function closedPlace(
+  t: ExecutionContext,
+  fill: (cluster: Cluster) => Promise<unknown>,
+  options: ClusterOptions = {},
+): Promise<Place> {
+  const place = newPlace(t, options);
+  await using cluster = await place.open();
+  await fill(cluster);
+  return place;
+}

@@ -1,0 +1,132 @@
+/** What `balsa get` prints for a value, and what `balsa set` stores for a word. */
+import test from 'ava';
+import fc from 'fast-check';
+import { type CodecName, codecs } from '../../../src/api/codec.js';
+import { keyOfWord, wordOfKey } from '../../../src/cli/commands/store/key-word.js';
+import { storedOfInput, type ValueInput } from '../../../src/cli/commands/store/value-input.js';
+import { jsonOfStored } from '../../../src/cli/commands/store/value-json.js';
+
+const printed = (value: unknown): string => jsonOfStored(codecs.balsa.encode(value), 'balsa');
+
+function stored(
+  word: string,
+  given: Partial<ValueInput> = {},
+  codec: CodecName = 'balsa',
+): unknown {
+  const input = { bytes: Buffer.from(word), isPiped: false, form: undefined, ...given };
+  return codecs[codec].decode(storedOfInput(input, codec));
+}
+
+const dangerous = /[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/u;
+const anyText = fc.string({
+  unit: fc.oneof(
+    fc.constantFrom(...'"\\ \u001b\u007f\u009b\u202e\u2066\ufffd', '\udc80'),
+    fc.string({ unit: 'binary', maxLength: 1 }),
+  ),
+});
+
+test('get prints a value that JSON can hold as that JSON', (t) => {
+  const check = fc.property(fc.jsonValue(), anyText, (json, text) => {
+    const value = { [text]: [json, text], $ref: json };
+    t.deepEqual(JSON.parse(printed(value)), value);
+    t.notRegex(printed(value), dangerous);
+  });
+
+  fc.assert(check, { seed: 1 });
+});
+
+test('set stores again what get has printed', (t) => {
+  const kinds = { withBigInt: true, withDate: true, withMap: true, withSet: true };
+  const key = fc.oneof(fc.constantFrom('$balsa', 'value', '__proto__'), anyText);
+  const anything = fc.anything({ ...kinds, withTypedArray: true, withBoxedValues: true, key });
+  const check = fc.property(anything, (part) => {
+    const value = [part, /a\/b/gu, new DataView(new ArrayBuffer(3)), new ArrayBuffer(2)];
+    t.deepEqual(stored(printed(value)), structuredClone(value));
+  });
+
+  fc.assert(check, { seed: 1, numRuns: 300 });
+});
+
+test('get marks what JSON cannot hold', (t) => {
+  const cycle: Record<string, unknown> = {};
+  cycle['list'] = [cycle];
+  const shared = { a: 1 };
+  const error = Object.assign(new RangeError('far', { cause: 1 }), { stack: 'here' });
+  const cases: [unknown, string, unknown][] = [
+    [10n, 'BigInt', '10'],
+    [Number.NaN, 'Number', 'NaN'],
+    [new Date(0), 'Date', '1970-01-01T00:00:00.000Z'],
+    [new Date(Number.NaN), 'Date', null],
+    [new Map([[1, [shared, shared]]]), 'Map', [[1, [shared, shared]]]],
+    [Buffer.from('hi'), 'Uint8Array', 'aGk='],
+    [new Array(2 ** 32 - 1), 'Array', [['length', 2 ** 32 - 1]]],
+    [{ $balsa: 'BigInt' }, 'Object', [['$balsa', 'BigInt']]],
+    [error, 'Error', { name: 'RangeError', message: 'far', stack: 'here', cause: 1 }],
+  ];
+
+  for (const [value, $balsa, json] of cases) {
+    t.deepEqual(JSON.parse(printed(value)), { $balsa, value: json });
+  }
+  t.is(printed(cycle), '{"list":[{"$balsa":"Cycle","value":2}]}');
+  t.throws(() => stored(printed(cycle)), { code: 'RAFT_INVALID_OPTION', message: /"Cycle"/ });
+});
+
+test('get ends for a value whose parts double at each level, and for the deepest one', (t) => {
+  let doubling: unknown = 'x'.repeat(1_000);
+  for (let level = 0; level < 200; level += 1) doubling = [doubling, doubling];
+  let deep: unknown = 1;
+  for (let level = 0; level < 999; level += 1) deep = new Map([[0, deep]]);
+
+  t.true(printed(doubling).includes('{"$balsa":"Repeated","value":null}'));
+  t.is(printed(deep).split('"Map"').length, 1_000);
+});
+
+test('get prints the JSON of another program on one line, with all of its digits', (t) => {
+  const bytes = Buffer.from('{\n\t"id": 12345678901234567890, "a \\" b": "\u009b \\\\" }\r\n');
+
+  t.is(jsonOfStored(bytes), '{"id":12345678901234567890,"a \\" b":"\\u009b \\\\"}');
+  t.is(jsonOfStored(Buffer.from('hi')), '{"$balsa":"Uint8Array","value":"aGk="}');
+});
+
+test('set takes JSON as JSON, and other words as text', (t) => {
+  const cases: [string, unknown, Partial<ValueInput>?][] = [
+    ['42', 42],
+    ['"42"', '42'],
+    ['42', '42', { form: 'text' }],
+    ['1.10', 1.1, { form: 'json' }],
+    ['01234', '01234'],
+    ['', ''],
+    ['null', null],
+    ['two words\n', 'two words\n'],
+    ['one\ntwo\n', 'one\ntwo', { isPiped: true }],
+    ['one\n', 'one\n', { isPiped: true, form: 'text' }],
+    ['\ufeff{ "a": 1 }\r\n', { a: 1 }, { isPiped: true }],
+    ['hi', Uint8Array.of(104, 105), { form: 'bytes' }],
+  ];
+
+  for (const [word, value, input] of cases) t.deepEqual(stored(word, input), value, word);
+  t.deepEqual(stored('{"$balsa":1}', {}, 'json'), { $balsa: 1 });
+  t.deepEqual(stored('1\n', { isPiped: true }, 'bytes'), Uint8Array.of(49, 10));
+});
+
+test('set refuses a word that it would store as something else', (t) => {
+  const words = [
+    ...['{"a":1', '{a:1}', '1.10', '12e45', ' 1', '12345678901234567890', '[9007199254740993]'],
+    ...['[1e999]', '{"$balsa":"Date","value":"2026-02-31"}', '{"$balsa":"Map","value":1}'],
+    ...['{"$balsa":"undefined","value":null}', `${'['.repeat(9_000)}${']'.repeat(9_000)}`],
+  ];
+
+  for (const word of words) t.throws(() => stored(word), { code: 'RAFT_INVALID_OPTION' }, word);
+  t.throws(() => stored('', { bytes: Buffer.of(0xff) }), { message: /not UTF-8/ });
+  t.throws(() => stored('a', { form: 'bytes' }, 'json'), { message: /codec json/ });
+});
+
+test('a printed key is one harmless line, and --quoted reads it back', (t) => {
+  const check = fc.property(anyText, (key) => {
+    t.notRegex(wordOfKey(key), dangerous);
+    t.is(keyOfWord('key', wordOfKey(key), { quoted: true }), key);
+  });
+
+  fc.assert(check, { seed: 1, numRuns: 300 });
+  t.is(wordOfKey('user/ü 7'), 'user/ü 7');
+});
