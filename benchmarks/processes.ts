@@ -31,7 +31,7 @@ const idleJoiners = 2;
 
 const options = {
   seconds: setting(
-    'time that is measured for each speed, after a warm-up of half that time',
+    'time that is measured for each speed, after a warm-up of the same length',
     decimal({ min: 0.1, max: 600, default: 1.6 }),
   ),
   keys: setting(
@@ -191,7 +191,7 @@ async function inTurns<All extends Contestants>(
   const turns = Object.entries(contestants).flatMap(([name, one]) =>
     one === undefined ? [] : { name, one, speeds: [] as number[] },
   );
-  for (const { one } of turns) await one.ask(order, 500 * seconds);
+  for (const { one } of turns) await one.ask(order, 1_000 * seconds);
   const slices = Math.ceil((1_000 * seconds) / sliceMs[order]);
   for (let slice = 0; slice < slices; slice += 1) {
     for (const { one, speeds } of turns) speeds.push(await one.ask(order, sliceMs[order]));
