@@ -11,6 +11,7 @@ import {
   namespaceOption,
   type OpenedStore,
   prefixOf,
+  readMany,
   storableKey,
   valueToJson,
   whenOpen,
@@ -73,12 +74,15 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
     return value as StoredData<T> | undefined;
   }
 
-  /** Reads keys at one moment. Resolves to their values, in the order of the keys. */
+  /** Reads any number of keys. Resolves to their values, in the order of the keys. */
   async getMany<T>(keys: string[]): Promise<StoredData<T | undefined>[]> {
     const prefix = this.#prefix;
     const names = keys.map(storableKey);
     const { store, codec } = await this.#opening;
-    const values = await store.getMany(names.map((name) => prefix + name));
+    const values = await readMany(
+      store,
+      names.map((name) => prefix + name),
+    );
     return names.map((name, at) => unpack(name, values[at], codec)?.value as StoredData<T>);
   }
 

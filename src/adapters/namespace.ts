@@ -8,7 +8,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { CodecName } from '../api/codec.js';
-import type { SetOptions, Store, Value } from '../api/store.js';
+import type { Key, ReadOptions, SetOptions, Store, Value } from '../api/store.js';
 import { isRaftError } from '../errors.js';
 import { invalidValue, type Option } from '../options.js';
 
@@ -25,6 +25,9 @@ const plainKeyBytesMax = 512;
 
 /** A hundred years. etcd refuses leases that are much longer. */
 const ttlMsMax = 100 * 365 * 86_400_000;
+
+/** So many of the longest keys fit into a request of the usual size. */
+export const readKeysMax = 500;
 
 const loneSurrogate = /\p{Surrogate}/u;
 
@@ -70,6 +73,22 @@ export function whenOpen(given: Store | PromiseLike<Store>): Promise<OpenedStore
   });
   opening.catch(() => undefined);
   return opening;
+}
+
+/**
+ * `getMany` for any number of keys. A store limits the size of a request. Without a `revision`,
+ * more than `readKeysMax` keys are not read at one moment.
+ */
+export async function readMany(
+  store: Store,
+  keys: readonly Key[],
+  options?: ReadOptions,
+): Promise<(Value | undefined)[]> {
+  const values: (Value | undefined)[] = [];
+  for (let at = 0; at < keys.length; at += readKeysMax) {
+    values.push(...(await store.getMany(keys.slice(at, at + readKeysMax), options)));
+  }
+  return values;
 }
 
 /** What JSON can say, as a value that the codec accepts. */

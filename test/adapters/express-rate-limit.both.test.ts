@@ -1,9 +1,19 @@
 /** The store for express-rate-limit. Several of them on one store stand for several processes. */
+import { once } from 'node:events';
 import test from 'ava';
 import { RateLimitStore } from '../../src/adapters/express-rate-limit.js';
 import { createCluster, type Store } from '../../src/index.js';
+import { directoryOf } from '../directory.js';
 import { soak, times } from '../soak.js';
-import { emptied, holdCalendar, hourMs, nestedNamespaces, oddKeys, onEachStore } from './stores.js';
+import {
+  emptied,
+  holdCalendar,
+  hourMs,
+  nestedNamespaces,
+  oddKeys,
+  onEachStore,
+  startCounter,
+} from './stores.js';
 
 function limiterOn(store: Store, windowMs = hourMs, namespace?: string): RateLimitStore {
   const limiter = new RateLimitStore(store, { namespace });
@@ -98,6 +108,25 @@ test.serial('without a windowMs above 0, each call says so', async (t) => {
   for (const method of ['increment', 'decrement', 'get', 'resetKey', 'resetAll']) {
     await t.throwsAsync(limiter[method]('ann'), invalid);
   }
+});
+
+soak('three processes open one window, and get each number once', async (t) => {
+  const dataDir = directoryOf(t);
+  await using first = await startCounter(dataDir);
+  await using second = await startCounter(dataDir);
+  await using third = await startCounter(dataDir);
+
+  const answers = [first, second, third].map(async (child) => {
+    child.send(200);
+    return (await once(child, 'message'))[0];
+  });
+  const hits = (await Promise.all(answers)).flat();
+
+  t.deepEqual(
+    hits.map(({ totalHits }) => totalHits).sort((a, b) => a - b),
+    upTo(600),
+  );
+  t.is(new Set(hits.map(({ resetTime }) => resetTime)).size, 1);
 });
 
 soak('no request is lost or counted twice while leaders die', async (t) => {

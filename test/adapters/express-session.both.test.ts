@@ -3,7 +3,14 @@ import test from 'ava';
 import { SessionStore } from '../../src/adapters/express-session.js';
 import { openStore } from '../../src/index.js';
 import { soak, times } from '../soak.js';
-import { emptied, holdCalendar, hourMs, nestedNamespaces, oddKeys, onEachStore } from './stores.js';
+import {
+  checkExpiry,
+  holdCalendar,
+  hourMs,
+  nestedNamespaces,
+  oddKeys,
+  onEachStore,
+} from './stores.js';
 
 function lasting(ms: number, fields: object = {}) {
   return { cookie: { originalMaxAge: ms, expires: new Date(Date.now() + ms) }, ...fields };
@@ -109,27 +116,28 @@ onEachStore('clear deletes the sessions of one namespace', async (t, store) => {
 
 onEachStore('all, length and clear reach very many sessions', async (t, store, kind) => {
   const sessions = new SessionStore(store);
-  const thousands = kind === 'cluster' ? times(2, 20) : 2;
-  for (let round = 0; round < thousands; round += 1) {
-    const ids = Array.from({ length: 1_000 }, (_, at) => `${round} ${at}`);
+  // A page of a scan has 1,000 entries.
+  const hundreds = kind === 'cluster' ? times(11, 100) : 11;
+  for (let round = 0; round < hundreds; round += 1) {
+    const ids = Array.from({ length: 100 }, (_, at) => `${round} ${at}`);
     await Promise.all(ids.map((id) => sessions.set(id, lasting(hourMs))));
   }
 
-  t.is(await sessions.length(), thousands * 1_000);
-  t.is(new Set((await sessions.all()).map(({ id }) => id)).size, thousands * 1_000);
+  t.is(await sessions.length(), hundreds * 100);
+  t.is(new Set((await sessions.all()).map(({ id }) => id)).size, hundreds * 100);
   await sessions.clear();
   t.is(await store.count(), 0);
 });
 
-onEachStore('the store deletes a session that has ended', async (t, store) => {
-  const sessions = new SessionStore(store, { ttlMs: 50 });
+onEachStore('the store deletes a session that has ended', async (t, store, kind) => {
   holdCalendar(t);
 
-  await sessions.set('saved', lasting(50));
-  await sessions.set('touched', lasting(hourMs));
-  await sessions.touch('touched', { cookie: {} });
-
-  await t.notThrowsAsync(emptied(store));
+  await checkExpiry(t, { store, kind }, async (ttlMs) => {
+    const sessions = new SessionStore(store, { ttlMs });
+    await sessions.set('saved', lasting(ttlMs));
+    await sessions.set('touched', lasting(2 * hourMs));
+    await sessions.touch('touched', { cookie: {} });
+  });
 });
 
 test.serial('bad input and a closed store give errors with codes', async (t) => {

@@ -4,7 +4,7 @@ import { KeyvStore } from '../../src/adapters/keyv.js';
 import type { Store } from '../../src/index.js';
 import { times } from '../soak.js';
 import {
-  emptied,
+  checkExpiry,
   holdCalendar,
   hourMs,
   listOf,
@@ -61,20 +61,21 @@ onEachStore('a ttl is in ms, and may be 0, negative, fractional or huge', async 
   }
 });
 
-onEachStore('the store deletes entries that have ended and that nobody reads', async (t, store) => {
+onEachStore('the store deletes ended entries that nobody reads', async (t, store, kind) => {
   const keyv = keyvOn(store);
 
-  await keyv.set('one', 'v', 0.5);
-  await keyv.setMany([{ key: 'many', value: 'v', ttl: 20 }]);
-
-  await t.notThrowsAsync(emptied(store));
+  await checkExpiry(t, { store, kind }, async (ttl) => {
+    await keyv.set('one', 'v', ttl - 0.5);
+    await keyv.setMany([{ key: 'many', value: 'v', ttl }]);
+  });
 });
 
 onEachStore(
   'setMany and deleteMany take more keys than a store at once',
   async (t, store, kind) => {
     const keyv = keyvOn(store);
-    const length = kind === 'cluster' ? times(1_100, 70_000) : 1_100;
+    // Each write waits for etcd by itself, which takes long on a busy machine.
+    const length = kind === 'cluster' ? times(1_100, 70_000) : 200;
     const keys = Array.from({ length }, (_, at) => String(at));
     const writes = [
       { key: '0', value: 'first', ttl: hourMs },

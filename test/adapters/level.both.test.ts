@@ -102,6 +102,16 @@ onEachStore('a batch that is too large is refused whole, or split', async (t, st
   await t.throwsAsync(whole.put('k'.repeat(1_024), 'v'), { code: 'RAFT_KEY_TOO_LONG' });
 });
 
+onEachStore('getMany takes more keys than fit into one request', async (t, store) => {
+  const db = new BalsaLevel(store);
+  const keys = Array.from({ length: 1_100 }, (_, at) => String(at).padEnd(1_000, '.'));
+  await db.batch([0, 1_099].map((at) => ({ type: 'put', key: keys[at], value: String(at) })));
+
+  const values = await db.getMany(keys);
+
+  t.deepEqual(values, ['0', ...new Array(1_098).fill(undefined), '1099']);
+});
+
 onEachStore('close waits for the writes, and leaves the store open', async (t, store) => {
   const db = new BalsaLevel(store, binary);
   const buffer = Buffer.from([255]);

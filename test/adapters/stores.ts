@@ -1,6 +1,9 @@
 /** Runs a test on each kind of store: `npm test` on a cluster, the soak on the others, too. */
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
 import test, { type ExecutionContext } from 'ava';
 import { openStore, type Store } from '../../src/index.js';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
 import { sized, soak } from '../soak.js';
 
@@ -28,10 +31,33 @@ async function openOnEtcd(codec: 'balsa' | 'bytes'): Promise<Store> {
   });
 }
 
+/** A process that has opened the shared store in a directory (`fixtures/counter.ts`). */
+export async function startCounter(dataDir: string): Promise<ChildProcess & AsyncDisposable> {
+  const child = fork(new URL('fixtures/counter.js', import.meta.url), [dataDir], { execArgv: [] });
+  const exited = once(child, 'exit');
+  const [said] = await Promise.race([once(child, 'message'), exited]);
+  if (said !== 'open') throw new Error(`the process has ended with ${said}`);
+  return Object.assign(child, {
+    async [Symbol.asyncDispose]() {
+      child.kill('SIGKILL');
+      await exited;
+    },
+  });
+}
+
+let host: { child: AsyncDisposable; directory: Disposable } | undefined;
+
+async function joinOtherProcess(): Promise<Store> {
+  const directory = new ScratchDirectory();
+  host = { directory, child: await startCounter(directory.path) };
+  return await openStore({ dataDir: directory.path, shared: true, requestTimeoutMs });
+}
+
 const kinds = [
   ['cluster', sized, () => openStore({ threads: 0, requestTimeoutMs })],
   ['json', soak, () => openStore({ threads: 0, requestTimeoutMs, codec: 'json' })],
   ['bytes', soak, () => openStore({ threads: 1, requestTimeoutMs, codec: 'bytes' })],
+  ['joined', soak, joinOtherProcess],
   ['etcd', soakWithEtcd, () => openOnEtcd('balsa')],
   ['etcd, bytes', soakWithEtcd, () => openOnEtcd('bytes')],
 ] as const;
@@ -39,6 +65,8 @@ const kinds = [
 const opened = new Map<string, Promise<Store>>();
 test.serial.after.always(async () => {
   for (const opening of opened.values()) await (await opening).close();
+  await host?.child[Symbol.asyncDispose]();
+  host?.directory[Symbol.dispose]();
 });
 
 /** The store is empty when the test begins. */
@@ -76,6 +104,21 @@ export async function emptied(store: Store): Promise<void> {
   for await (const _ of store.watch({}, { since: revision })) {
     if ((await store.count()) === 0) return;
   }
+}
+
+/**
+ * Writes two keys that last for the time which `write` is given, and checks that they end. etcd
+ * refuses a write that takes longer than its lease. So there it only checks that they have leases.
+ */
+export async function checkExpiry(
+  t: ExecutionContext,
+  { store, kind }: { store: Store; kind: string },
+  write: (ttlMs: number) => Promise<void>,
+): Promise<void> {
+  if (!kind.startsWith('etcd')) return await t.notThrowsAsync(write(20).then(() => emptied(store)));
+  await write(hourMs);
+  const leases = (await listOf(store.entries())).map(({ leaseId }) => typeof leaseId);
+  t.deepEqual(leases, ['string', 'string']);
 }
 
 export async function listOf<T>(items: AsyncIterable<T>): Promise<T[]> {

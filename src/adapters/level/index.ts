@@ -2,7 +2,7 @@
 import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
 import type { KeyRange, Store, Value } from '../../api/store.js';
 import { checkOptions } from '../../options.js';
-import { type OpenedStore, prefixOf, whenOpen } from '../namespace.js';
+import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.js';
 import { type LevelOptions, levelOptions } from '../options.js';
 import { type LevelWrite, lastWrites, writeInParts, writeWhole } from './batch.js';
 import { LevelIterator, type LevelScan } from './iterator.js';
@@ -161,10 +161,15 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   async #valuesOf(keys: readonly Buffer[], { snapshot }: Read): Promise<(Value | undefined)[]> {
     const { store } = this.#space;
     const storeKeys = keys.map((key) => this.#space.storeKey(key));
-    if (!snapshot) return await store.getMany(storeKeys);
-    const revision = await snapshot.held.revision;
-    if (revision === undefined) return keys.map(() => undefined);
-    return await store.getMany(storeKeys, { revision });
+    if (!snapshot && keys.length <= readKeysMax) return await store.getMany(storeKeys);
+    const held = snapshot?.held ?? new HeldRevision(store, rangeBetween(this.#space.boundsOf({})));
+    try {
+      const revision = await held.revision;
+      if (revision === undefined) return keys.map(() => undefined);
+      return await readMany(store, storeKeys, { revision });
+    } finally {
+      if (!snapshot) await held.close();
+    }
   }
 
   #hold(range: KeyRange | undefined): HeldRevision {
