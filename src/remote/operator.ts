@@ -152,9 +152,19 @@ async function hostUntilAsked(given: ClusterOptions, onAsked: () => void): Promi
   };
   try {
     const cluster = await Cluster.open({ ...options, codec: 'bytes', isRaw: true }, 'command');
+    await untilServing(cluster);
     return { port: () => cluster.port(), close: () => cluster.close().finally(stopListening) };
   } catch (error) {
     stopListening();
     throw error;
   }
+}
+
+/**
+ * The election and the replay of the log belong to the start, and not to the time limit of the
+ * first call. Never rejects: that call says what is wrong.
+ */
+export async function untilServing(cluster: Cluster): Promise<void> {
+  const { startTimeoutMs: timeoutMs } = cluster.options;
+  await cluster.count({ lte: '' }, { timeoutMs }).catch(() => undefined);
 }

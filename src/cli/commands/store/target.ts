@@ -5,7 +5,7 @@ import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js'
 import { isRaftError } from '../../../errors.js';
 import { openEtcdStore } from '../../../etcd/store.js';
 import { checkOption, flag, invalidOption, optional, text, whole } from '../../../options.js';
-import { openAsOperator } from '../../../remote/operator.js';
+import { openAsOperator, untilServing } from '../../../remote/operator.js';
 import { type Setting, setting, type ValuesOf } from '../../../setting.js';
 import { checkCodec } from '../../../storage/directory/identity.js';
 import { openCopy } from '../../closed-cluster.js';
@@ -98,5 +98,6 @@ async function openDirectory(
     }
   }
   const copy = await openCopy({ ...stored.options, requestTimeoutMs: timeoutMs });
+  await untilServing(copy.cluster);
   return { ...copy, store: copy.cluster, codec };
 }
