@@ -7,6 +7,7 @@ import { isRaftError, RaftError } from '../../errors.js';
 import { flag, text } from '../../options.js';
 import { setting } from '../../setting.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
+import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import {
   checkCodec,
   checkMachines,
@@ -123,6 +124,7 @@ async function replaceIn(dataDir: string, file: string, known: KnownDirectory): 
   ]);
   checkMachines(machines, Object.fromEntries(places), dataDir);
   const { dataDir: directories = {}, newClusterId: clusterId } = resolveOptions({ dataDir, nodes });
+  using _owner = actAsOwner(known.directory, []);
   using _locks = await lockDirectories(Object.values(directories));
   const description = {
     machines: Object.fromEntries(own),

@@ -168,6 +168,9 @@ asRoot('root leaves no file of its own, even if it is killed', async (t) => {
   const copy = join(dirname(place.dataDir), 'copy');
   const migrated = await balsa(['migrate', '--from', place.dataDir, '--to', copy]);
   const into = await balsa(['migrate', '--from', copy, '--to', place.dataDir, '--replace']);
+  const [n1 = '', ...others] = ['n1', 'n2', 'n3'].map((node) => join(place.dataDir, node));
+  rmSync(n1, { recursive: true });
+  const rebuilt = await balsa(['log', 'rebuild', n1, ...others]);
   const locking = start(place.words('lock', 'a', '--', 'sh', '-c', 'echo $(id -u) $(id -g); cat'));
   const ids = await lineWith(locking, ' ');
   locking.process.kill('SIGKILL');
@@ -176,6 +179,19 @@ asRoot('root leaves no file of its own, even if it is killed', async (t) => {
   t.is(got.stdout, '1\n');
   t.is(migrated.exitCode, 0, migrated.stderr);
   t.regex(into.stderr, /RAFT_ACCESS_DENIED/);
+  t.is(rebuilt.exitCode, 0, rebuilt.stderr);
   t.is(ids, '0 0');
+  t.deepEqual(ownersIn(place.dataDir), [nobody]);
+});
+
+asRoot('root replaces the state of a directory as its owner, from a file of its own', async (t) => {
+  const file = join(directoryOf(t), 'backup');
+  const place = await closedPlace(t, (cluster) => cluster.exportSnapshot(file));
+  chmodSync(dirname(place.dataDir), 0o755);
+  execFileSync('chown', ['-R', `${nobody}:${nobody}`, place.dataDir]);
+
+  const ended = await balsa(['snapshot', 'import', file, '--data-dir', place.dataDir, '--replace']);
+
+  t.like(ended, { exitCode: 0, stderr: '' });
   t.deepEqual(ownersIn(place.dataDir), [nobody]);
 });

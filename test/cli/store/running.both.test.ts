@@ -1,7 +1,9 @@
 /** The commands for keys on a cluster that a program runs. */
 import { join } from 'node:path';
 import test from 'ava';
-import { createCluster } from '../../../src/index.js';
+import { sayOutcome } from '../../../src/cli/commands/store/write-outcome.js';
+import { createOutput } from '../../../src/cli/terminal/terminal.js';
+import { createCluster, RaftError } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
 import { soak } from '../../soak.js';
 import { balsa, lineWith, start } from '../balsa.js';
@@ -40,6 +42,19 @@ test.serial('a command line that names no store, or all keys to delete, is refus
 
     t.is(exitCode, 2);
     t.regex(stderr, message);
+  }
+});
+
+test.serial('a write that fails says so if it may have been done', async (t) => {
+  const { signal } = new AbortController();
+  const said: unknown[] = [];
+  const stderr = createOutput({ write: (text) => said.push(text) }, {});
+
+  for (const outcome of ['rejected', 'unknown'] as const) {
+    const error = new RaftError('RAFT_TIMEOUT', 'no answer', { details: { outcome } });
+    await t.throwsAsync(sayOutcome(Promise.reject(error), { stderr, signal }), { is: error });
+
+    t.is(/may have been done/.test(said.join('')), outcome === 'unknown');
   }
 });
 

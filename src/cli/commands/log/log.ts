@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { isRaftError, RaftError } from '../../../errors.js';
 import { flag } from '../../../options.js';
 import { setting } from '../../../setting.js';
+import { actAsOwner } from '../../../storage/directory/directory-owner.js';
 import { readIdentity } from '../../../storage/directory/identity.js';
 import { refuseNewerFiles } from '../../../storage/directory/newer-files.js';
 import { readOnlyFileSystem } from '../../../storage/file-system/file-system.js';
@@ -56,6 +57,8 @@ const rebuildCommand = define({
     '<others...>': 'the directories of all other nodes',
   },
   run: async (_options, { stdout }, directory: string, others: readonly string[]) => {
+    const sound = others.find(isNode);
+    using _owner = sound === undefined ? undefined : actAsOwner(sound, []);
     const rebuilt = await rebuildDirectory(directory, others);
     const { nodeId, source, currentTerm, lastIndex, setAside } = rebuilt;
     stdout.write(
