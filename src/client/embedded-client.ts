@@ -211,7 +211,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     return node === undefined && !signal?.aborted && !this.isClosed && !this.#core.memory.mustAsk();
   }
 
-  protected override hold(revision: number): Hold {
+  override hold(revision: number): Hold {
     return this.#core.watches.holds.take(revision);
   }
 

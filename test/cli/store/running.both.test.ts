@@ -175,7 +175,7 @@ for (const [what, options] of [
 soak(
   'migrate copies one revision of a running cluster, with every acknowledged write',
   async (t) => {
-    const place = newPlace(t, { codec: 'json' });
+    const place = newPlace(t, { codec: 'json', historyBytes: 0 });
     const to = join(directoryOf(t), 'copy');
     await using cluster = await place.open();
     await cluster.setMany(Array.from({ length: 20_000 }, (_, at) => [`m${at}`, at]));
@@ -184,6 +184,8 @@ soak(
     const write = async (): Promise<void> => {
       await cluster.setMany(['a', 'z'].map((key) => [key, written + 1]));
       written += 1;
+      // Without a hold, the history is gone after a few of these. A hold keeps 256 MiB.
+      if (written < 400) await cluster.set('m0', 'x'.repeat(400_000));
     };
     await write();
     let isCopying = true;

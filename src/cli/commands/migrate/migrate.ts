@@ -195,7 +195,8 @@ async function joinSource(dataDir: string, signal: AbortSignal): Promise<OpenedS
     return await store.timeLeftOf(leaseId);
   };
   const { codec, hasMachines } = storedClusterIn(dataDir);
-  return { ...closing(store, operator), timeLeftOf, codec, hasMachines };
+  const holdHistory = (): Disposable => store.hold(0);
+  return { ...closing(store, operator), timeLeftOf, holdHistory, codec, hasMachines };
 }
 
 /** Disposing it closes the store. */

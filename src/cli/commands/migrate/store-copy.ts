@@ -16,6 +16,8 @@ export interface CopySource {
   readonly store: Store;
   /** The ms until a lease ends; 0 if it has ended. */
   readonly timeLeftOf: (leaseId: LeaseId) => Promise<number>;
+  /** Keeps the history from now on, if others write meanwhile. */
+  readonly holdHistory?: () => Disposable;
 }
 
 export interface CopyOptions {
@@ -87,6 +89,8 @@ export class Totals {
  */
 export async function copyStore(options: CopyOptions): Promise<CopyResult> {
   const { source, target, isDryRun, signal, tell } = options;
+  // The scan keeps its revision itself, but only once it has begun.
+  using _history = source.holdHistory?.();
   const { revision } = await source.store.atomic().commit(copyCall);
   const count = await source.store.count({}, { ...copyCall, revision });
   const totals = new Totals();
