@@ -30,6 +30,8 @@ export interface RecordOptions {
   readonly signal: AbortSignal;
   /** Time limit of a request in ms. Default 700: more than an election takes. */
   readonly timeoutMs?: number;
+  /** Gives out keys and values. Default: a new one. */
+  readonly shared?: SharedState;
   /** Hears every event when it happens, so in the order of their times. */
   readonly onEvent: (event: HistoryEvent) => void;
 }
@@ -59,7 +61,7 @@ export class HistoryRecorder {
   readonly #options: RecordOptions;
   /** When the time of the history is 0, on the clock. */
   readonly startMs: number;
-  readonly #shared = new SharedState();
+  readonly #shared: SharedState;
   readonly #lastKeys = new Set<string>();
   /** Each ends when `settle()` has ended an operation. One that has rejected stays. */
   readonly #settling = new Set<Promise<void>>();
@@ -70,6 +72,7 @@ export class HistoryRecorder {
 
   constructor(options: RecordOptions) {
     this.#options = options;
+    this.#shared = options.shared ?? new SharedState();
     this.startMs = options.clock.nowMs();
     this.#processes = options.stores.length;
     this.#delays = new Prng(options.seed).fork('settle');

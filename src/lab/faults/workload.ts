@@ -17,13 +17,17 @@ export type Requester = Generator<WorkloadCall, never, Answer>;
 
 /** What all processes of a run share. */
 export class SharedState {
-  #value = 0;
+  #value: number;
   #requests = 0;
   readonly #perKey: number;
 
-  /** A new key replaces an old one after about `perKey` requests. */
-  constructor(perKey = 300) {
+  /**
+   * A new key replaces an old one after about `perKey` requests. All values are above
+   * `valuesAfter`, so several recorders can write one history.
+   */
+  constructor({ perKey = 300, valuesAfter = 0 }: { perKey?: number; valuesAfter?: number } = {}) {
     this.#perKey = perKey;
+    this.#value = valuesAfter;
   }
 
   /** A value that no other request has. */
