@@ -5,7 +5,7 @@
  *     dist/workers/gateway-*  the gateway for other processes as one script
  *     dist/web/               the pages
  *     lib/                    the same program as the package has it, with types and source maps
- *     examples/*.js           the examples, because Node.js runs no TypeScript in node_modules
+ *     examples/               the examples, because Node.js runs no TypeScript in node_modules
  *
  * The thread of a node and a page must work without any other file. So they contain the packages
  * that they use, and their licences. All other code imports the dependencies in package.json.
@@ -230,7 +230,8 @@ function withoutMap(path) {
 }
 
 function copyExamples() {
-  for (const name of readdirSync('examples').filter((name) => name.endsWith('.ts'))) {
+  const names = readdirSync('examples', { recursive: true, encoding: 'utf8' });
+  for (const name of names.filter((name) => name.endsWith('.ts'))) {
     const compiled = `examples/${name.replace(/ts$/, 'js')}`;
     writeFileSync(compiled, withoutMap(`dist/${compiled}`));
   }

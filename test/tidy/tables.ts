@@ -264,6 +264,7 @@ export const packageTable: PackageTable = {
     'benchmarks/',
     'test/',
   ],
+  'node:cluster': ['examples/', 'test/'],
   // For names that nobody can guess, and for the hashes of long keys.
   'node:crypto': [
     'src/socket/socket-folder.ts',
@@ -278,6 +279,7 @@ export const packageTable: PackageTable = {
     'src/actor/',
     'src/etcd/transport/',
     'benchmarks/',
+    'examples/',
     'test/',
   ],
   'node:fs': [
@@ -303,7 +305,7 @@ export const packageTable: PackageTable = {
     'benchmarks/',
     'test/',
   ],
-  'node:http': ['src/lab/live/', 'test/lab/live/'],
+  'node:http': ['src/lab/live/', 'test/lab/live/', 'test/remote/'],
   'node:http2': ['benchmarks/grpc-channel.ts', 'test/'],
   'node:module': [
     'build/reference/',
@@ -354,7 +356,7 @@ export const packageTable: PackageTable = {
   ],
   'node:perf_hooks': ['src/replica/node/turn-meter.ts'],
   'node:readline': ['src/cli/', 'test/'],
-  'node:stream': ['src/cli/'],
+  'node:stream': ['src/cli/', 'test/'],
   'node:test': ['test/host/fixtures/fakes.ts'],
   'node:timers': [
     'src/clock/real-timers.ts',
@@ -371,6 +373,7 @@ export const packageTable: PackageTable = {
     'src/replica/node/node-script.ts',
     'src/cli/report/',
     'benchmarks/',
+    'examples/',
     'test/',
   ],
   'node:util': [
