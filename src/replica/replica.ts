@@ -35,7 +35,7 @@ import { Proposer } from './proposer.js';
 import { Reads } from './reads.js';
 import { type Origin, originOf, Replies } from './replies.js';
 import { Checkpoint } from './snapshots/checkpoint.js';
-import type { ExportJob } from './snapshots/export-job.js';
+import type { Export } from './snapshots/export-job.js';
 import { UsageMonitor } from './usage-monitor.js';
 import { areSmall, Wakes } from './wakes.js';
 import { Watches } from './watches/watches.js';
@@ -207,7 +207,7 @@ export class Replica {
   }
 
   /** Queues an export. The caller must make sure that `flush` runs soon. */
-  queueExport(job: ExportJob): void {
+  queueExport(job: Export): void {
     this.#checkpoint.queueExport(job);
   }
 

@@ -175,6 +175,7 @@ export class Messenger {
 
   /** Sends the answers that found their ring full; true when one could be sent. */
   flush(): boolean {
+    if (this.#answersWaiting === 0) return false;
     let sent = 0;
     for (const [peer, waiting] of this.#waiting) {
       const left = waiting.findIndex((answer) => !this.#send(answer));

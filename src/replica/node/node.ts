@@ -39,6 +39,7 @@ import {
 } from '../snapshots/export-job.js';
 import type { UsageNotice } from '../usage-warning.js';
 import { loadMachine } from './machine-module.js';
+import { NodeQuestions } from './node-questions.js';
 import {
   isStorageFailure,
   type OpenedStorage,
@@ -154,6 +155,7 @@ class Node implements Behavior {
   readonly #time: Timekeeper;
   readonly #timeline: RevisionTimeline | undefined;
   readonly #opened: OpenedStorage;
+  readonly #questions: NodeQuestions;
   /** What the disk has done since the last turn. */
   readonly #late: (() => void)[] = [];
   /** On a shared thread, each running export has a queue. The key is its `partPath`. */
@@ -180,6 +182,8 @@ class Node implements Behavior {
     this.#board.write(this.#booted.replica.gauges);
     const { replica, startedAtMs: sinceMs } = this.#booted;
     const { space } = context;
+    const parts = { replica, log: opened.storage.log, machines: this.#names };
+    this.#questions = new NodeQuestions(context, parts);
     this.#time = new Timekeeper({
       replica,
       clock: space.clock,
@@ -219,7 +223,8 @@ class Node implements Behavior {
   }
 
   #work(): boolean {
-    const { mailbox } = this.#context;
+    const { mailbox, messenger } = this.#context;
+    messenger.flush();
     if (this.#late.length > 0) for (const work of this.#late.splice(0)) work();
     const time = this.#time.turn(this.#drain);
     mailbox.release();
@@ -293,6 +298,7 @@ class Node implements Behavior {
 
   async close(): Promise<void> {
     this.#meter?.close();
+    this.#questions.close();
     if (this.#refused !== undefined) return;
     if (this.#opened.disk !== undefined) await this.#saveState();
     if (this.#isAbandoned) return;
@@ -310,6 +316,7 @@ class Node implements Behavior {
 
   async abandon(): Promise<void> {
     this.#meter?.close();
+    this.#questions.close();
     this.#isAbandoned = true;
     const queues = [this.#opened.queue, ...this.#exports.values()];
     const reason = nodeDown(this.#context.data.self.id);

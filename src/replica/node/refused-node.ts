@@ -6,7 +6,7 @@
 import type { ActorContext, Behavior } from '../../actor/behavior.js';
 import { actorRef } from '../../actor/messages/message.js';
 import { supervisorId } from '../../actor/space.js';
-import { type ErrorRecord, packError } from '../../errors.js';
+import { type ErrorRecord, packError, unpackError } from '../../errors.js';
 import type { ReplicaRecord } from '../boot.js';
 
 /** What such a node tells its supervisor. */
@@ -34,15 +34,16 @@ export class RefusedNode implements Behavior {
   constructor(context: ActorContext<Identified>, error: ErrorRecord) {
     this.#context = context;
     this.control = { refusal: () => error };
+    context.messenger.onReceive(({ fail }) => fail(unpackError(error)));
     const nodeId = context.data.self.id;
     const { incarnation } = context;
     const notice: StorageNotice = { kind: 'storage', nodeId, incarnation, error };
     context.tell(actorRef<StorageHandlers>(supervisorId), notice);
   }
 
-  /** Mail for a node that does not serve is not read. */
+  /** A node that does not serve answers each question with its reason, and reads nothing else. */
   turn(): boolean {
-    this.#context.mailbox.drain(() => {});
+    this.#context.mailbox.drain((frame) => void this.#context.messenger.accept(frame));
     this.#context.mailbox.release();
     return false;
   }

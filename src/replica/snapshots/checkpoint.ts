@@ -12,7 +12,7 @@ import { keyPaddingBytes } from '../../store/capacity.js';
 import type { PartialSnapshot } from '../../store/snapshot/partial-snapshot.js';
 import { machineIsAbsent } from '../node/absent-machine.js';
 import type { ReplicaParts } from '../parts.js';
-import type { ExportJob } from './export-job.js';
+import type { Export } from './export-job.js';
 import { PartialCheckpoints } from './partial-checkpoints.js';
 
 /**
@@ -44,7 +44,7 @@ interface Saving {
   readonly snapshot: StateSnapshot;
   /** The same snapshot, if it is partial. */
   readonly partial: PartialSnapshot | undefined;
-  readonly jobs: readonly ExportJob[];
+  readonly jobs: readonly Export[];
   /** The value of `#bytesSince` when saving began. */
   readonly bytesBefore: number;
   /** The bytes of the log when saving began, and those that the snapshot will probably have. */
@@ -81,7 +81,7 @@ export class Checkpoint {
   #bytesSince = 0;
   #entriesSince = 0;
   #saving: Saving | undefined;
-  #jobs: ExportJob[] = [];
+  #jobs: Export[] = [];
   /** Bytes that a follower has accepted in this turn. They are not stored yet. */
   #unstoredBytes = 0;
   /** The same, as they will be on a disk. */
@@ -190,13 +190,13 @@ export class Checkpoint {
   }
 
   /** Queues an export. It starts once `minIndex` is applied. */
-  queueExport(job: ExportJob): void {
+  queueExport(job: Export): void {
     if (this.#parts.limits.isIncomplete) job.fail(machineIsAbsent());
     else this.#jobs.push(job);
   }
 
   /** Nobody waits any longer for these exports. */
-  cancelExports(reason: Error, isMeant: (job: ExportJob) => boolean = () => true): void {
+  cancelExports(reason: Error, isMeant: (job: Export) => boolean = () => true): void {
     for (const job of [...this.#jobs, ...(this.#saving?.jobs ?? [])]) {
       if (isMeant(job)) job.fail(reason);
     }
@@ -212,7 +212,7 @@ export class Checkpoint {
     if (this.#saving === undefined && (this.#isDue() || this.#isExportDue(lastApplied))) {
       this.#begin(lastApplied, this.#isDue() ? 'checkpoint' : 'export');
     }
-    if (this.#saving === undefined) return false;
+    if (this.#saving === undefined || this.#mayPause(this.#saving, lastApplied)) return false;
     if (this.#write(this.#saving)) return true;
     // Asks for another turn if an export or a checkpoint is now due.
     return this.#isExportDue(lastApplied) || this.#isDue();
@@ -349,6 +349,13 @@ export class Checkpoint {
       this.#entriesSince >= capacity.entries / 4;
     // While a snapshot is under way to a follower, a new one needs room beside it.
     return this.#isCrowded ? relieves : isDue && raft.transfer === undefined;
+  }
+
+  /** A snapshot waits for slow readers only while nothing waits for the snapshot. */
+  #mayPause({ sink, jobs, byteLength, bytesBefore }: Saving, lastApplied: number): boolean {
+    if (sink !== undefined || jobs.length === 0 || !jobs.every((job) => job.isAhead)) return false;
+    const keepsPace = byteLength >= savedPerAppliedByte * (this.#bytesSince - bytesBefore);
+    return keepsPace && !this.#isDue() && !this.#isExportDue(lastApplied);
   }
 
   #isExportDue(lastApplied: number): boolean {

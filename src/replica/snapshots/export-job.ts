@@ -24,6 +24,14 @@ export interface ExportJobOptions extends FilePaths {
   readonly codec?: BackupDescription['codec'];
 }
 
+/** Where the pieces of an exported snapshot go. */
+export interface Export extends Pick<ExportJob, 'begin' | 'write' | 'finish' | 'fail'> {
+  /** `partPath` tells it from other exports. */
+  readonly options: Pick<ExportJobOptions, 'minIndex' | 'partPath'>;
+  /** Whether it has more pieces than its reader has taken, and would like a pause. */
+  readonly isAhead?: boolean;
+}
+
 /**
  * Writes the pieces of a snapshot. A failure here ends only the job, and the node goes on.
  * Settles `done` once.

@@ -5,6 +5,7 @@ import type { Raft } from '../../../src/raft/index.js';
 import type { ReplicaLimits } from '../../../src/replica/parts.js';
 import { Checkpoint } from '../../../src/replica/snapshots/checkpoint.js';
 import { ExportJob } from '../../../src/replica/snapshots/export-job.js';
+import { type ExportPart, ExportStream } from '../../../src/replica/snapshots/export-stream.js';
 import { createMemory, openMemoryStorage } from '../../../src/storage/index.js';
 import { BackupReader } from '../../../src/storage/snapshot/backup-file.js';
 import { StateMachine } from '../../../src/store/state-machine.js';
@@ -196,4 +197,51 @@ test('a closing cluster waits for a snapshot only if the log is long beside the 
   t.is(shares[0], 0);
   t.true((shares.at(-1) ?? 0) > 0.9);
   t.is(checkpoint.closingShare, undefined);
+});
+
+/** A node with 8 MB. Somebody has asked for them, and has not fetched any. */
+function streaming() {
+  const storage = openMemoryStorage(createMemory({}));
+  const machine = new StateMachine();
+  for (let index = 1; index <= 80; index += 1) {
+    storage.append([makeEntry(index, 1, 8)]);
+    apply(machine, index, { commands: [set(`k${index}`, 'v'.repeat(100_000))] });
+  }
+  const checkpoint = new Checkpoint({ raft, storage, machine, limits });
+  const stream = new ExportStream({ minIndex: 80, partPath: 'one' }, 100_000);
+  checkpoint.queueExport(stream);
+  while (checkpoint.step(80));
+  const parts: ExportPart[] = [];
+  /** Fetches all parts that are there. */
+  const fetch = (): void => {
+    for (let count = -1; count < parts.length && !parts.at(-1)?.isLast; ) {
+      count = parts.length;
+      stream.read({ answer: (part) => parts.push(part), fail: () => {} });
+    }
+  };
+  return { storage, machine, checkpoint, parts, fetch };
+}
+
+test('a snapshot pauses for a slow reader, and goes on when it has read', (t) => {
+  const { machine, checkpoint, parts, fetch } = streaming();
+
+  fetch();
+  t.false(parts.at(-1)?.isLast);
+  t.true(parts.length < 60);
+  while (checkpoint.step(80)) fetch();
+  fetch();
+
+  t.true(parts.at(-1)?.isLast);
+  t.true(Buffer.concat(parts.map(({ bytes }) => bytes)).equals(snapshotOf(machine)));
+});
+
+test('a reader that stands still holds no checkpoint back, and still gets it all', (t) => {
+  const { storage, machine, checkpoint, parts, fetch } = streaming();
+
+  checkpoint.note(limits.checkpointBytes);
+  while (checkpoint.step(80));
+  fetch();
+
+  t.is(storage.log.snapshotIndex, 80);
+  t.true(Buffer.concat(parts.map(({ bytes }) => bytes)).equals(snapshotOf(machine)));
 });
