@@ -4,6 +4,7 @@
  */
 
 import type { Host } from '../actor/host.js';
+import type { Delivered } from '../actor/messages/messenger.js';
 import { Supervisor } from '../actor/supervisor/supervisor.js';
 import type { SupervisorEvent } from '../actor/supervisor/supervisor-event.js';
 import type { CodecName } from '../api/codec.js';
@@ -69,6 +70,8 @@ export class Assembly implements AsyncDisposable {
   readonly failures: Map<NodeId, StorageFailure> = new Map();
   /** How disks were told to fail. It ends when the node starts again. */
   readonly diskFaults: Map<NodeId, DiskFaults> = new Map();
+  /** Hears the messages that the gateway sends for operators. */
+  onOperator: ((delivered: Delivered) => void) | undefined;
   /** Failures, in shared memory, so that clients see them at once. */
   readonly #board: FailureBoard;
   #data: NodeDirectories | undefined;
@@ -112,9 +115,10 @@ export class Assembly implements AsyncDisposable {
       });
     };
     this.supervisor.subscribe((event) => this.#onSupervisor(event));
-    this.supervisor.messenger.onReceive(({ message }) => {
-      const notice = message as LeadershipNotice | StorageNotice | UsageNotice;
-      if (notice.kind === 'leadership') this.#onLeadership(notice);
+    this.supervisor.messenger.onReceive((delivered) => {
+      const notice = delivered.message as LeadershipNotice | StorageNotice | UsageNotice;
+      if (notice.kind.startsWith('operator-')) this.onOperator?.(delivered);
+      else if (notice.kind === 'leadership') this.#onLeadership(notice);
       else if (notice.kind === 'storage') this.#onStorageFailure(notice);
       else if (notice.kind === 'store-nearly-full')
         this.emit({ ...notice, at: systemClock.nowMs() });

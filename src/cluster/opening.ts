@@ -14,6 +14,7 @@ import { orNothing } from './directories/stored-codec.js';
 import { withStoredNodes } from './directories/stored-nodes.js';
 import { publishEvent } from './event.js';
 import { ClusterObserver } from './observer.js';
+import { OperatorSessions } from './operators/operator-sessions.js';
 import { type ClusterOptions, type ResolvedOptions, resolveOptions } from './options.js';
 
 /** What a running cluster is made of. */
@@ -44,6 +45,8 @@ export async function openWith<T extends Pick<ClusterObserver, 'status'>>(
 export async function startParts(options: ResolvedOptions, access: Access): Promise<ClusterParts> {
   const assembly: Assembly = new Assembly(options, () => observer.status().leaderId, access);
   const observer = new ClusterObserver(assembly);
+  const operators = new OperatorSessions(assembly, observer);
+  assembly.onOperator = (delivered) => operators.receive(delivered);
   assembly.events.onAny((event) => publishEvent(options.name, event));
   openClusters().join();
   let client: EmbeddedClient | undefined;

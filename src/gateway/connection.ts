@@ -39,6 +39,7 @@ export class ClientConnection {
   readonly #gateway: ConnectionOwner;
   readonly #writer: FrameWriter;
   #isPaused = false;
+  #closing: AbortController | undefined;
 
   constructor(socket: Socket, number: number, gateway: ConnectionOwner) {
     this.number = number;
@@ -50,6 +51,12 @@ export class ClientConnection {
       this.read();
     });
     socket.on('error', () => this.close()).on('close', () => this.close());
+  }
+
+  /** Aborts when it closes. */
+  get closed(): AbortSignal {
+    this.#closing ??= new AbortController();
+    return this.#closing.signal;
   }
 
   /** The memory that it holds. */
@@ -107,6 +114,7 @@ export class ClientConnection {
     this.isClosed = true;
     this.#socket.destroy();
     for (const call of this.calls.values()) call.abort();
+    this.#closing?.abort();
     this.#gateway.onClose(this);
   }
 }

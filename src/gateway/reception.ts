@@ -61,7 +61,7 @@ export class GatewayReception {
     const result =
       method === 'revisionAt'
         ? this.#finder.revisionAt(Number(args[0]))
-        : this.#operators.call(method, args, ending.signal);
+        : this.#operators.call(method, args, { signal: ending.signal, closed: connection.closed });
     void result
       .then((value) => connection.tell({ kind: 'result', id, value }))
       .catch((error: unknown) => connection.tell({ kind: 'result', id, error: packError(error) }))

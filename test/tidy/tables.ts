@@ -69,6 +69,7 @@ export const importTable: ImportTable = {
   replica: ['raft', 'storage', 'store', 'protocol', 'actor', 'network', ...leaves],
   socket: ['api (types)', 'client (types)', 'protocol', ...leaves],
   gateway: [
+    'cluster (types)',
     'raft (types)',
     'storage',
     'store',
@@ -161,6 +162,8 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   'lab/live': [
+    'waiting (types)',
+    'cluster/operators/operator-messages',
     'cluster (types)',
     'storage (types)',
     'api (types)',

@@ -56,6 +56,11 @@ export class FailureBoard {
     Atomics.store(this.#words, this.#members.slotOf(nodeId) * wordsOfRow, 0);
   }
 
+  /** Why a node stays down, if it does. */
+  failureOf(nodeId: NodeId): NodeFailure | undefined {
+    return this.#read(nodeId, this.#members.slotOf(nodeId));
+  }
+
   /** All failures, if the remaining nodes can never be a majority again; else nothing. */
   lostMajority(): readonly NodeFailure[] | undefined {
     // Every batch asks, and nearly always no node has failed.

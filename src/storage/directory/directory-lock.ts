@@ -67,9 +67,14 @@ export async function lockDirectory(directory: string): Promise<Disposable> {
   throw new RaftError('RAFT_STORAGE_LOCKED', `others keep taking ${directory}; try again`);
 }
 
-/** Whether a process that may live has locked a directory. */
+/** Whether a process that may live has locked a directory. It changes nothing. */
 export async function isLocked(directory: string): Promise<boolean> {
-  return fs.existsSync(directory) && (await findSign(directory)) !== undefined;
+  if (!fs.existsSync(directory)) return false;
+  for (const entry of fs.readdirSync(directory, { withFileTypes: true })) {
+    if (await isSignAlive(directory, entry)) return true;
+  }
+  const holder = readFormat1Lock(directory)?.holder;
+  return holder !== undefined && (await mayHold(directory, holder));
 }
 
 /** Another container or machine cannot find out that the process of a file has ended. */
@@ -128,15 +133,20 @@ export async function lockDirectories(directories: readonly string[]): Promise<D
   return held;
 }
 
+/** `undefined` for a file that is no sign. */
+async function isSignAlive(directory: string, entry: fs.Dirent): Promise<boolean | undefined> {
+  const { what, mark } = readMarkedName(entry.name) ?? {};
+  if (what !== 'holder' || mark === undefined) return undefined;
+  return entry.isSocket() ? await isHeard(directory, entry.name) : mayLive(mark);
+}
+
 /** Finds the sign of another process that may live. Removes the signs of dead ones. */
 async function findSign(directory: string, own?: Sign): Promise<string | undefined> {
   for (const entry of fs.readdirSync(directory, { withFileTypes: true })) {
     const { name } = entry;
-    const { what, mark } = readMarkedName(name) ?? {};
-    if (what !== 'holder' || mark === undefined || name === own?.name) continue;
-    const isAlive = entry.isSocket() ? await isHeard(directory, name) : mayLive(mark);
+    const isAlive = name === own?.name ? undefined : await isSignAlive(directory, entry);
     if (isAlive) return name;
-    removeSign(join(directory, name));
+    if (isAlive === false) removeSign(join(directory, name));
   }
   return undefined;
 }

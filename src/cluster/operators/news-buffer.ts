@@ -1,0 +1,59 @@
+/** Keeps the elections and the messages of a cluster until an operator looks again. */
+import { isRaftError } from '../../errors.js';
+import type { Assembly } from '../assembly.js';
+import type { ClusterEvent } from '../event.js';
+import type { SeenMessage } from '../faults/network-faults.js';
+import type { ClusterNews } from './operator-messages.js';
+
+const eventsMax = 16;
+const messagesMax = 200;
+/** What a message takes in the answer, at most. The answer must fit where an entry fits. */
+const messageBytes = 512;
+/** A longer message is not read: the values in it could be large. */
+const readBytesMax = 16_384;
+
+export class NewsBuffer implements Disposable {
+  readonly #listeners: readonly Disposable[];
+  #events: ClusterEvent[] = [];
+  #messages: ClusterNews['messages'][number][] = [];
+
+  constructor({ events, networkFaults, options }: Assembly) {
+    const most = Math.min(messagesMax, options.entryBytesMax / 2 / messageBytes);
+    this.#listeners = [
+      events.onAny((event) => {
+        if ('term' in event && this.#events.push(event) > eventsMax) this.#events.shift();
+      }),
+      networkFaults.onMessage((message) => {
+        if (this.#messages.length < most) this.#messages.push(shortened(message));
+      }),
+    ];
+  }
+
+  take(): Pick<ClusterNews, 'events' | 'messages'> {
+    const news = { events: this.#events, messages: this.#messages };
+    this.#events = [];
+    this.#messages = [];
+    return news;
+  }
+
+  [Symbol.dispose](): void {
+    for (const listener of this.#listeners) listener[Symbol.dispose]();
+  }
+}
+
+function shortened(message: SeenMessage): ClusterNews['messages'][number] {
+  const { source, destination, kind, byteLength, at, arrivesAt } = message;
+  const envelope = { source, destination, kind, byteLength, at, arrivesAt };
+  if (byteLength > readBytesMax) return envelope;
+  try {
+    const { type, fields } = message.record;
+    const texts = Object.entries(fields).map(([name, value]) => {
+      return [name, Array.isArray(value) ? `[${value.length}]` : String(value).slice(0, 64)];
+    });
+    return { ...envelope, record: { type, fields: Object.fromEntries(texts) } };
+  } catch (error) {
+    // A fault has changed its bytes.
+    if (!isRaftError(error)) throw error;
+    return envelope;
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * What an operator in another process can learn of a cluster, and do to it. All of it is JSON.
+ *
+ *     operator ── socket ──> gateway ──> shared memory   the state of the nodes
+ *                                    ──> a node          its log, an export
+ *                                    ──> the supervisor  the network, faults
+ *
+ * Only the last of these needs the thread of the program.
+ */
+import type { PartitionShape } from '../../network/partition.js';
+import type { LinkOptions } from '../../network/rule.js';
+import type { NodeId } from '../../raft/index.js';
+import type { MachineNames } from '../../storage/descriptions.js';
+import type { DiskFaults } from '../../storage/file-system/faulty.js';
+import type { SnapshotName } from '../../storage/storage.js';
+import type { ClusterEvent } from '../event.js';
+import type { Fault, SeenMessage } from '../faults/network-faults.js';
+import type { LogTail, NodeStatus } from '../status.js';
+
+/** The calls on the socket. What a connection has begun ends with it. */
+export interface OperatorMethods {
+  /** Each node, as shared memory shows it. */
+  nodes(): readonly NodeStatus[];
+  /** Rejects with the reason if the node cannot serve. */
+  ping(node: NodeId, timeoutMs: number): void;
+  log(node: NodeId, timeoutMs: number): LogTail;
+  beginExport(node: NodeId, minIndex: number): MachineNames;
+  /** A connection has one export at a time. */
+  readExport(): { name: SnapshotName; base64: string; isLast: boolean };
+  /** `news` is absent while the thread of the program is busy. */
+  look(): { nowMs: number; nodes: readonly NodeStatus[]; news?: ClusterNews };
+  /** Its fault is taken back when the connection ends. */
+  order(order: FaultOrder): OrderOutcome;
+}
+
+/** Each of them is a method of `Cluster`. */
+export type FaultOrder =
+  | { readonly kind: 'pause' | 'resume' | 'crash' | 'restart' | 'isolate'; readonly node: NodeId }
+  | { readonly kind: 'lead'; readonly node: NodeId; readonly timeoutMs: number }
+  | { readonly kind: 'disk'; readonly node: NodeId; readonly faults: DiskFaults }
+  | { readonly kind: 'partition'; readonly shape: PartitionShape }
+  | { readonly kind: 'link'; readonly options: LinkOptions }
+  | { readonly kind: 'release'; readonly fault: number }
+  | { readonly kind: 'heal' }
+  | { readonly kind: 'pace'; readonly hopMs: number };
+
+export interface OrderOutcome {
+  /** The fault of the network that the order has installed. */
+  readonly fault: NumberedFault | undefined;
+  readonly condition: FaultCondition;
+}
+
+export interface NumberedFault extends Pick<Fault, 'name' | 'effect'> {
+  readonly number: number;
+}
+
+/** What only the supervisor knows. */
+export interface FaultCondition {
+  /** When it was so, on the clock of the cluster's process. */
+  readonly atMs: number;
+  readonly hopMs: number;
+  readonly faults: readonly NumberedFault[];
+  readonly starting: readonly NodeId[];
+  readonly disks: readonly (readonly [NodeId, DiskFaults])[];
+}
+
+/** The condition now, and what has happened since the last look. */
+export interface ClusterNews {
+  readonly condition: FaultCondition;
+  readonly traffic: readonly (readonly [source: NodeId, destination: NodeId, messages: number])[];
+  readonly events: readonly ClusterEvent[];
+  /** Their fields are short texts. A long message has no `record`. */
+  readonly messages: readonly (Omit<SeenMessage, 'record'> & Partial<SeenMessage>)[];
+}
+
+/** What the gateway asks the supervisor. An `id` stands for a connection. */
+export type OperatorHandlers = {
+  readonly 'operator-look': (message: { readonly id: string }) => ClusterNews;
+  /** After `untilMs` nobody waits for the order, and it is not carried out. */
+  readonly 'operator-order': (message: {
+    readonly id: string;
+    readonly order: FaultOrder;
+    readonly untilMs: number;
+  }) => OrderOutcome;
+  readonly 'operator-leave': (message: { readonly id: string }) => void;
+};
+
+/** One end of the socket, as far as these calls need it. */
+export interface OperatorLine {
+  call(
+    method: string,
+    args?: unknown[],
+    options?: { readonly timeoutMs?: number; readonly signal?: AbortSignal },
+  ): Promise<unknown>;
+}
+
+/** `call`, with the types of `OperatorMethods`. */
+export async function callGateway<Method extends keyof OperatorMethods>(
+  line: OperatorLine,
+  [method, ...args]: [Method, ...Parameters<OperatorMethods[Method]>],
+  options: Parameters<OperatorLine['call']>[2],
+): Promise<ReturnType<OperatorMethods[Method]>> {
+  return (await line.call(method, args, options)) as ReturnType<OperatorMethods[Method]>;
+}

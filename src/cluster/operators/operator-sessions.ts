@@ -1,0 +1,112 @@
+/** The supervisor's side of `operator-messages.ts`: a session for each operator who is attached. */
+import type { MessageTo } from '../../actor/messages/message.js';
+import type { Delivered } from '../../actor/messages/messenger.js';
+import { systemClock, type Timer } from '../../clock.js';
+import { RaftError } from '../../errors.js';
+import type { Assembly } from '../assembly.js';
+import type { Fault } from '../faults/network-faults.js';
+import type { ClusterObserver } from '../observer.js';
+import { NewsBuffer } from './news-buffer.js';
+import type { FaultCondition, NumberedFault, OperatorHandlers } from './operator-messages.js';
+import { OrderedFaults } from './ordered-faults.js';
+
+const sessionsMax = 32;
+/** An operator who has not looked for so long is frozen, or its gateway is gone. */
+const idleMsMax = 30_000;
+
+interface Session {
+  readonly news: NewsBuffer;
+  readonly faults: OrderedFaults;
+  idle: Timer | undefined;
+}
+
+export class OperatorSessions {
+  readonly #assembly: Assembly;
+  readonly #observer: ClusterObserver;
+  readonly #sessions = new Map<string, Session>();
+  readonly #numbers = new WeakMap<Fault, number>();
+  #lastNumber = 0;
+
+  constructor(assembly: Assembly, observer: ClusterObserver) {
+    this.#assembly = assembly;
+    this.#observer = observer;
+    assembly.closing.addEventListener('abort', () => {
+      for (const id of [...this.#sessions.keys()]) this.#end(id);
+    });
+  }
+
+  /** Answers a message of the gateway. Nothing that it says can end the program. */
+  receive({ message, answer, fail }: Delivered): void {
+    this.#answer(message as MessageTo<OperatorHandlers>).then(answer, fail);
+  }
+
+  async #answer(message: MessageTo<OperatorHandlers>): Promise<unknown> {
+    if (message.kind === 'operator-leave') return this.#end(message.id);
+    const { news, faults } = this.#session(message.id);
+    if (message.kind === 'operator-look') {
+      const traffic = this.#observer.traffic().map(({ source, destination, messages }) => {
+        return [source, destination, messages];
+      });
+      return { condition: this.#condition(), traffic, ...news.take() };
+    }
+    if (systemClock.nowMs() > message.untilMs) {
+      throw new RaftError('RAFT_TIMEOUT', 'the program was busy for too long', {
+        details: { outcome: 'rejected' },
+      });
+    }
+    const fault = await faults.carryOut(message.order);
+    return { fault: fault && this.#numbered(fault), condition: this.#condition() };
+  }
+
+  #session(id: string): Session {
+    this.#assembly.assertOpen();
+    const session = this.#sessions.get(id) ?? this.#begin(id);
+    session.idle?.[Symbol.dispose]();
+    session.idle = systemClock.setTimer(idleMsMax, () => this.#end(id), { keepsAlive: false });
+    return session;
+  }
+
+  #begin(id: string): Session {
+    if (this.#sessions.size >= sessionsMax) {
+      throw new RaftError('RAFT_OVERLOADED', `${sessionsMax} operators are attached already`);
+    }
+    const assembly = this.#assembly;
+    const faultOf = (number: number): Fault | undefined =>
+      assembly.networkFaults.all.find((fault) => this.#numbers.get(fault) === number);
+    const faults = new OrderedFaults({ assembly, observer: this.#observer, faultOf });
+    const session = { news: new NewsBuffer(assembly), faults, idle: undefined };
+    this.#sessions.set(id, session);
+    return session;
+  }
+
+  #end(id: string): void {
+    const session = this.#sessions.get(id);
+    if (session === undefined) return;
+    this.#sessions.delete(id);
+    session.idle?.[Symbol.dispose]();
+    session.news[Symbol.dispose]();
+    void session.faults.undo();
+  }
+
+  #condition(): FaultCondition {
+    const { networkFaults, diskFaults } = this.#assembly;
+    const { nodes } = this.#observer.status();
+    return {
+      atMs: systemClock.nowMs(),
+      hopMs: networkFaults.hopMs,
+      faults: networkFaults.all.map((fault) => this.#numbered(fault)),
+      starting: nodes.filter(({ state }) => state === 'starting').map(({ id }) => id),
+      disks: [...diskFaults],
+    };
+  }
+
+  #numbered(fault: Fault): NumberedFault {
+    if (!this.#numbers.has(fault)) {
+      this.#lastNumber += 1;
+      this.#numbers.set(fault, this.#lastNumber);
+    }
+    // The rule of a program may have functions, which no message can carry.
+    const effect = JSON.parse(JSON.stringify(fault.effect)) as Fault['effect'];
+    return { number: this.#numbers.get(fault) ?? 0, name: fault.name, effect };
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * The faults that one operator has ordered. They are remembered here, in the process of the
+ * cluster, because an operator who is killed cannot take them back.
+ */
+import { assertNever } from '../../errors.js';
+import { checkOptions } from '../../options.js';
+import type { NodeId } from '../../raft/index.js';
+import type { Assembly } from '../assembly.js';
+import type { Fault } from '../faults/network-faults.js';
+import { NodeFaults } from '../faults/node-faults.js';
+import { slowMotionOptions } from '../faults/slow-motion.js';
+import { transferLeadership } from '../leadership-transfer.js';
+import type { ClusterObserver } from '../observer.js';
+import { Waits } from '../waits.js';
+import type { FaultOrder } from './operator-messages.js';
+
+export interface OrderParts {
+  readonly assembly: Assembly;
+  readonly observer: ClusterObserver;
+  /** The fault of the network with this number, if it is in force. */
+  readonly faultOf: (number: number) => Fault | undefined;
+}
+
+export class OrderedFaults {
+  readonly #parts: OrderParts;
+  readonly #waits: Waits;
+  readonly #nodes: NodeFaults;
+  readonly #underWay = new Set<Promise<unknown>>();
+  readonly #paused = new Set<NodeId>();
+  readonly #crashed = new Set<NodeId>();
+  readonly #disks = new Set<NodeId>();
+  #faults: Fault[] = [];
+  #hopMs = 0;
+
+  constructor(parts: OrderParts) {
+    this.#parts = parts;
+    this.#waits = new Waits(parts.assembly, parts.observer);
+    this.#nodes = new NodeFaults({ ...parts, waits: this.#waits });
+  }
+
+  /** Resolves to the fault of the network that it has installed. Rejects as `Cluster` does. */
+  async carryOut(order: FaultOrder): Promise<Fault | undefined> {
+    const doing = this.#do(order);
+    this.#underWay.add(doing);
+    try {
+      return await doing;
+    } finally {
+      this.#underWay.delete(doing);
+    }
+  }
+
+  /** Takes back what is still in force. Never rejects. */
+  async undo(): Promise<void> {
+    const { assembly, observer } = this.#parts;
+    if (assembly.closing.aborted) return;
+    const { networkFaults } = assembly;
+    if (this.#hopMs > 0 && networkFaults.hopMs === this.#hopMs) networkFaults.hopMs = 0;
+    for (const fault of this.#faults) if (fault.isInstalled) fault.release();
+    // An order may wait for a paused node.
+    for (const id of this.#paused) this.#nodes.resume([id]);
+    await Promise.allSettled(this.#underWay);
+    const healing = observer.status().nodes.map(async ({ id, state, diskFaults }) => {
+      const hasBadDisk = this.#disks.has(id) && diskFaults !== undefined;
+      if (state !== 'down') return hasBadDisk && this.#nodes.disk([id], {});
+      return (hasBadDisk || this.#crashed.has(id)) && this.#nodes.restart([id]);
+    });
+    await Promise.allSettled(healing);
+  }
+
+  async #do(order: FaultOrder): Promise<Fault | undefined> {
+    const { assembly, faultOf } = this.#parts;
+    const { networkFaults } = assembly;
+    switch (order.kind) {
+      case 'isolate': {
+        const shape = { kind: 'isolate', nodes: [order.node] } as const;
+        return this.#own(networkFaults.partition(shape, undefined, 'isolate'));
+      }
+      case 'partition':
+        return this.#own(networkFaults.partition(order.shape));
+      case 'link':
+        return this.#own(networkFaults.link(order.options));
+      case 'release':
+        faultOf(order.fault)?.release();
+        return undefined;
+      case 'heal':
+        networkFaults.heal();
+        return undefined;
+      case 'pace':
+        this.#hopMs = checkOptions(slowMotionOptions, { hopMs: order.hopMs }).hopMs;
+        networkFaults.hopMs = this.#hopMs;
+        return undefined;
+      default:
+        await this.#doToNode(order);
+        return undefined;
+    }
+  }
+
+  #doToNode(order: Extract<FaultOrder, { readonly node: NodeId }>): unknown {
+    const { assembly, observer } = this.#parts;
+    const { id } = assembly.members.node(order.node);
+    switch (order.kind) {
+      case 'pause':
+        this.#paused.add(id);
+        return this.#nodes.pause([id]);
+      case 'resume':
+        this.#paused.delete(id);
+        return this.#nodes.resume([id]);
+      case 'crash':
+        this.#crashed.add(id);
+        return this.#nodes.crash([id], { restart: false });
+      case 'restart':
+        for (const hurt of [this.#paused, this.#crashed, this.#disks]) hurt.delete(id);
+        return this.#nodes.restart([id]);
+      case 'disk':
+        this.#disks.add(id);
+        return this.#nodes.disk([id], order.faults);
+      case 'lead': {
+        const parts = { assembly, observer, waits: this.#waits };
+        return transferLeadership(parts, id, { timeoutMs: order.timeoutMs });
+      }
+      default:
+        return assertNever(order as never);
+    }
+  }
+
+  #own(fault: Fault): Fault {
+    this.#faults = [...this.#faults.filter(({ isInstalled }) => isInstalled), fault];
+    return fault;
+  }
+}
