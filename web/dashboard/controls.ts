@@ -121,7 +121,7 @@ export class ControlPanel {
       if (this.#faults.has(fault)) continue;
       const line = make('li', text);
       const heal = makeButton('Heal', () => this.#listeners.order({ order: 'heal', fault }));
-      heal.className = 'for-live';
+      heal.className = 'for-live for-orders';
       heal.setAttribute('aria-label', `Heal: ${text}`);
       line.append(heal);
       this.#faults.set(fault, line);

@@ -71,7 +71,9 @@ function open(next: PageData): void {
   document.body.classList.toggle('live', isLive);
   element('back').hidden = isLive || connection === undefined;
   if (!isLive) put(element('connection'), recording.leftOut ?? 'recorded');
-  ring.canCut = isLive;
+  document.body.classList.toggle('read-only', next.isReadOnly === true);
+  ring.canCut = isLive && !next.isReadOnly;
+  if (next.isReadOnly) element<HTMLInputElement>('line').placeholder = 'get x, keys, help';
   for (const part of [ring, prompt, rows]) part.open(recording.nodes);
   controls.open(recording.nodes, { hasDisks: next.hasDisks ?? false });
   choose([recording.nodes[0] ?? '']);
@@ -102,7 +104,8 @@ function hear(events: readonly RecordedEvent[], isNew: boolean): void {
 function tellConnection(isThere: boolean): void {
   isConnected = isThere;
   document.body.classList.toggle('lost', !isThere);
-  put(element('connection'), isThere ? 'live' : 'The connection is lost. Trying again…');
+  const live = given.isReadOnly ? 'live, only looking' : 'live';
+  put(element('connection'), isThere ? live : 'The connection is lost. Trying again…');
 }
 
 async function send(order: Order): Promise<OrderResult> {
@@ -186,6 +189,8 @@ function tellTime({ at, hopMs, lastCall }: Scene, end: number): void {
   element('now').hidden = !isLive;
   element('play').setAttribute('aria-label', isPlaying ? 'Stop' : 'Play');
   element('play').classList.toggle('playing', isPlaying);
+  // The dial of a live cluster slows the cluster down.
+  element('pace').hidden = isFollowing && given.isReadOnly === true;
   dial.show(isFollowing, { hopMs, slowness: 1 / rate });
 }
 

@@ -5,9 +5,9 @@
  * recording goes on for a moment, because a page may only be loaded again.
  */
 import { systemClock, type Timer } from '../../clock.js';
-import type { Cluster } from '../../cluster/cluster.js';
 import type { RecordedEvent } from '../recording/recording.js';
 import { Projector } from '../recording/scene.js';
+import type { SeenCluster } from './live-cluster.js';
 import { recordCluster } from './recorder.js';
 
 /** So much of the recording is remembered. */
@@ -27,7 +27,7 @@ export interface BroadcasterOptions {
 }
 
 export class Broadcaster implements Disposable {
-  readonly #cluster: Cluster;
+  readonly #cluster: SeenCluster;
   readonly #options: BroadcasterOptions;
   readonly #viewers = new Set<Viewer>();
   #recording = new Projector();
@@ -35,7 +35,7 @@ export class Broadcaster implements Disposable {
   #startedMs = 0;
   #patience: Timer | undefined;
 
-  constructor(cluster: Cluster, options: BroadcasterOptions) {
+  constructor(cluster: SeenCluster, options: BroadcasterOptions) {
     this.#cluster = cluster;
     this.#options = options;
   }

@@ -5,13 +5,13 @@
 
 import type { Store } from '../../api/store.js';
 import { calendarMs, systemClock } from '../../clock.js';
-import type { Cluster } from '../../cluster/cluster.js';
 import type { HistoryEvent } from '../check/event.js';
 import { checkHistory, type KeyResult } from '../check/history-check.js';
 import { fullLabelOf } from '../check/label.js';
 import { compare, operationsOf } from '../check/operation.js';
 import { HistoryRecorder } from '../faults/recorder.js';
 import type { VerdictEvent } from '../recording/recording.js';
+import type { LiveStore } from './live-cluster.js';
 
 const clientsCount = 3;
 /** A key that nobody has used for so long is deleted, and its history forgotten. */
@@ -30,7 +30,7 @@ export interface Judgement extends Omit<VerdictEvent, 'kind' | 'since'> {
 }
 
 export class LiveClients implements AsyncDisposable {
-  readonly #cluster: Cluster;
+  readonly #cluster: LiveStore;
   readonly #onChange: (areRunning: boolean) => void;
   readonly #startedMs: number = systemClock.nowMs();
   /** Ends all keys. So nobody else has them, not even an earlier dashboard of this cluster. */
@@ -41,7 +41,7 @@ export class LiveClients implements AsyncDisposable {
   readonly #running = new Set<Promise<void>>();
 
   /** `onChange` hears when they start or stop. */
-  constructor(cluster: Cluster, onChange: (areRunning: boolean) => void) {
+  constructor(cluster: LiveStore, onChange: (areRunning: boolean) => void) {
     this.#cluster = cluster;
     this.#onChange = onChange;
   }
@@ -94,7 +94,11 @@ export class LiveClients implements AsyncDisposable {
 
   /** A cluster without a leader, or a closed one, keeps the key. */
   async #delete(key: string): Promise<void> {
-    await this.#cluster.delete(key).catch(() => undefined);
+    try {
+      await this.#cluster.delete(key);
+    } catch {
+      // Nobody waits for it.
+    }
   }
 
   async #run(run: number, signal: AbortSignal): Promise<void> {
@@ -144,7 +148,7 @@ export class LiveClients implements AsyncDisposable {
 const processesMax = 1_000_000_000;
 
 /** The same store, in which each key has another name. */
-function renamed(store: Store, keyOf: (key: string) => string): Store {
+function renamed(store: LiveStore, keyOf: (key: string) => string): Store {
   const keyed: Pick<Store, 'get' | 'set' | 'delete'> = {
     get: (key, options) => store.get(keyOf(String(key)), options),
     set: (key, value, options) => store.set(keyOf(String(key)), value, options),

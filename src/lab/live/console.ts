@@ -5,9 +5,10 @@
  * A value is JSON, and any other text stands for itself. A key with spaces is in double quotes.
  * Keys that begin in the same way are written with a star: `keys user/*`.
  */
-import type { Cluster } from '../../cluster/cluster.js';
+
 import { RaftError } from '../../errors.js';
 import { describe } from '../../options.js';
+import type { LiveStore } from './live-cluster.js';
 
 /** What a watch has seen. `change` is `x = 1` or `x was deleted`. */
 export type OnChange = (watched: string, change: string) => void;
@@ -38,22 +39,41 @@ interface Call {
 
 type Command = (call: Call) => Promise<string> | string;
 
+/** Whether a line of the console would change the store. */
+export function isWrite(line: string): boolean {
+  return ['set', 'delete', 'increment'].includes(wordsOf(line).name);
+}
+
+function wordsOf(line: string): { readonly name: string; readonly argumentText: string } {
+  const [, name = '', argumentText = ''] = /^\s*(\S*)\s*(.*?)\s*$/s.exec(line) ?? [];
+  return { name, argumentText };
+}
+
 export class Console implements Disposable {
-  readonly #cluster: Cluster;
+  readonly #cluster: LiveStore;
   readonly #onChange: OnChange;
   #ending = new AbortController();
   readonly #watched = new Set<string>();
+  readonly #help: string;
 
-  constructor(cluster: Cluster, onChange: OnChange) {
+  /** With `isReadOnly`, the help leaves the writes out. */
+  constructor(
+    cluster: LiveStore,
+    onChange: OnChange,
+    { isReadOnly = false }: { isReadOnly?: boolean } = {},
+  ) {
+    const offered = help.split('\n').filter((line) => !(isReadOnly && isWrite(line)));
+    this.#help = offered.join('\n');
     this.#cluster = cluster;
     this.#onChange = onChange;
   }
 
   /** Resolves to the answer. Rejects with `RAFT_INVALID_OPTION`, and as the call does. */
   async run(node: string | undefined, line: string): Promise<string> {
-    const [, name = '', argumentText = ''] = /^\s*(\S*)\s*(.*?)\s*$/s.exec(line) ?? [];
+    const { name, argumentText } = wordsOf(line);
     const command = Object.hasOwn(this.#commands, name) ? this.#commands[name] : undefined;
-    if (command === undefined) throw unknown(`there is no '${name}'; the commands are\n${help}`);
+    if (command === undefined)
+      throw unknown(`there is no '${name}'; the commands are\n${this.#help}`);
     const [word = ''] = /^(?:"(?:[^"\\]|\\.)*"|\S+)/.exec(argumentText) ?? [];
     const rest = argumentText.slice(word.length).trim();
     const at = node === undefined ? {} : { node };
@@ -68,7 +88,7 @@ export class Console implements Disposable {
   }
 
   readonly #commands: Readonly<Record<string, Command>> = {
-    help: () => help,
+    help: () => this.#help,
     get: async ({ at, key }) => {
       const value = await this.#cluster.get(named(key), { ...at, timeoutMs });
       return value === undefined ? `${key} is not there` : valueText(value);

@@ -2,16 +2,16 @@
  * Carries out the orders of the live page. It remembers which faults it has made, and takes them
  * back when nobody looks any longer: a program must not suffer from a page that was closed.
  */
-import type { Cluster } from '../../cluster/cluster.js';
-import type { Fault } from '../../cluster/faults/network-faults.js';
+
 import { assertNever, RaftError } from '../../errors.js';
 import type { LinkOptions } from '../../network/rule.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { Order, OrderResult } from '../recording/live.js';
 import type { Broadcaster } from './broadcaster.js';
 import { LiveClients } from './clients.js';
-import { Console } from './console.js';
+import { Console, isWrite } from './console.js';
 import { type FaultInForce, faultsOf, nameOfFault } from './faults-in-force.js';
+import type { LiveCluster, LiveFault } from './live-cluster.js';
 import { type NodeOrder, readOrder } from './orders.js';
 
 type OrderOf<Name> = Extract<Order, { readonly order: Name }>;
@@ -29,11 +29,17 @@ const delayMs = 50;
 /** How long a node may take to get the leadership. */
 const patienceMs = 10_000;
 
+export interface ControlOptions {
+  /** Refuses every order but a read of the console. Default: false. */
+  readonly isReadOnly?: boolean;
+}
+
 export class Controls implements AsyncDisposable {
-  readonly #cluster: Cluster;
+  readonly #cluster: LiveCluster;
   readonly #broadcaster: Broadcaster;
   readonly #clients: LiveClients;
   readonly #console: Console;
+  readonly #isReadOnly: boolean;
   readonly #ending = new AbortController();
   /** The names of the faults that were ordered here. */
   readonly #own = new Set<string>();
@@ -41,16 +47,19 @@ export class Controls implements AsyncDisposable {
   readonly #starts = new Map<string, Promise<unknown>>();
   #slowMotion: Disposable | undefined;
 
-  constructor(cluster: Cluster, broadcaster: Broadcaster) {
+  constructor(cluster: LiveCluster, broadcaster: Broadcaster, options: ControlOptions = {}) {
+    const { isReadOnly = false } = options;
+    this.#isReadOnly = isReadOnly;
     this.#cluster = cluster;
     this.#broadcaster = broadcaster;
     this.#clients = new LiveClients(cluster, (areRunning) => {
       broadcaster.add({ kind: 'clients', areRunning });
     });
-    this.#console = new Console(cluster, (client, text) => {
+    const onChange = (client: string, text: string): void => {
       const now = broadcaster.nowMs;
       broadcaster.add({ kind: 'call', client, text, begunAt: now, outcome: 'ok' });
-    });
+    };
+    this.#console = new Console(cluster, onChange, { isReadOnly });
   }
 
   /** Never rejects because of an order that cannot be carried out: the result says why. */
@@ -81,6 +90,10 @@ export class Controls implements AsyncDisposable {
   }
 
   #do(order: Order): Promise<string> | string {
+    if (this.#isReadOnly && (order.order !== 'call' || isWrite(order.line))) {
+      const message = 'This page only looks. Start it with --control to change the cluster.';
+      throw new RaftError('RAFT_ACCESS_DENIED', message);
+    }
     switch (order.order) {
       case 'pause':
       case 'resume':
@@ -115,7 +128,7 @@ export class Controls implements AsyncDisposable {
         await cluster.pause([node]);
         return this.#tell(`pause ${node}`);
       case 'resume':
-        cluster.resume([node]);
+        await cluster.resume([node]);
         return `${node} goes on.`;
       case 'crash':
         await cluster.crash([node], { restart: false });
@@ -124,7 +137,7 @@ export class Controls implements AsyncDisposable {
         await this.#restart(node);
         return `${node} runs again.`;
       case 'isolate':
-        return this.#tell(nameOfFault(cluster.isolate([node])));
+        return this.#tell(nameOfFault(await cluster.isolate([node])));
       case 'lead': {
         const { signal } = this.#ending;
         await cluster.transferLeadership(node, { timeoutMs: patienceMs, signal });
@@ -144,11 +157,14 @@ export class Controls implements AsyncDisposable {
     return start;
   }
 
-  #change({ between, fault }: OrderOf<'link'>): string {
-    return this.#tell(nameOfFault(this.#installOn(between, fault)));
+  async #change({ between, fault }: OrderOf<'link'>): Promise<string> {
+    return this.#tell(nameOfFault(await this.#installOn(between, fault)));
   }
 
-  #installOn([a, b]: OrderOf<'link'>['between'], fault: OrderOf<'link'>['fault']): Fault {
+  async #installOn(
+    [a, b]: OrderOf<'link'>['between'],
+    fault: OrderOf<'link'>['fault'],
+  ): Promise<LiveFault> {
     const links = [
       { source: a, destination: b },
       { source: b, destination: a },
@@ -185,7 +201,7 @@ export class Controls implements AsyncDisposable {
   async #heal(name: string): Promise<string> {
     const fault = this.#cluster.faults.find((each) => nameOfFault(each) === name);
     if (fault !== undefined) {
-      fault.release();
+      await fault.release();
       return 'Healed.';
     }
     const [, what, node = ''] = /^(pause|crash|disk) (.*)$/s.exec(name) ?? [];
@@ -200,7 +216,7 @@ export class Controls implements AsyncDisposable {
   }
 
   async #healAll(): Promise<string> {
-    this.#cluster.heal();
+    await this.#cluster.heal();
     const rest = [...this.#faults.keys()];
     const healed = await Promise.allSettled(rest.map((fault) => this.#heal(fault)));
     for (const result of healed) if (result.status === 'rejected') throw result.reason;
@@ -213,10 +229,9 @@ export class Controls implements AsyncDisposable {
     return isOn ? 'Clients read and write.' : 'The clients have stopped.';
   }
 
-  #setPace(hopMs: number): string {
-    const before = this.#slowMotion;
-    this.#slowMotion = this.#cluster.slowMotion({ hopMs });
-    before?.[Symbol.dispose]();
+  async #setPace(hopMs: number): Promise<string> {
+    // It replaces the one before.
+    this.#slowMotion = await this.#cluster.slowMotion({ hopMs });
     return hopMs === 0 ? 'The cluster runs in real time.' : `Each message takes ${hopMs} ms.`;
   }
 

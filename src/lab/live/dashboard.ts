@@ -13,6 +13,7 @@ import { webPage } from '../check/page/web-page.js';
 import type { PageData } from '../recording/live.js';
 import { Broadcaster } from './broadcaster.js';
 import { Controls } from './controls.js';
+import type { LiveCluster } from './live-cluster.js';
 import { PageServer } from './server.js';
 
 /** Where the page is served, and when it records. */
@@ -74,11 +75,23 @@ export async function dashboard(
   }
   // Rejects if the cluster is closed.
   await cluster.port();
+  return await servePage(cluster, { port, hasClients, isAlwaysRecording, isReadOnly: false });
+}
+
+export interface PageOptions extends Required<Omit<DashboardOptions, 'isAlwaysFilming'>> {
+  /** The page offers only reads, and its server refuses all else. */
+  readonly isReadOnly: boolean;
+}
+
+/** The same for a cluster in any process. */
+export async function servePage(cluster: LiveCluster, options: PageOptions): Promise<Dashboard> {
+  const { port, hasClients, isAlwaysRecording, isReadOnly } = options;
   const title = cluster.options.name ?? 'A live cluster';
   const data: PageData = {
     recording: { title, nodes: cluster.nodes, events: [] },
     isLive: true,
     hasDisks: cluster.options.dataDir !== undefined,
+    isReadOnly,
   };
   let closing: Promise<void> | undefined;
   /** Resolves when all that earlier viewers did is undone. Absent while the page has viewers. */
@@ -89,7 +102,7 @@ export async function dashboard(
       unwatched = controls.undo();
     },
   });
-  const controls = new Controls(cluster, broadcaster);
+  const controls = new Controls(cluster, broadcaster, { isReadOnly });
   const startClients = (): void => {
     if (hasClients && closing === undefined) void controls.carryOut({ order: 'load', isOn: true });
   };
@@ -116,6 +129,8 @@ export async function dashboard(
     closing ??= end();
     return closing;
   };
-  const listener = cluster.on('closed', () => void close());
+  const listener = cluster.onAny(({ kind }) => {
+    if (kind === 'closed') void close();
+  });
   return { url: server.url, close, [Symbol.asyncDispose]: close };
 }

@@ -1,6 +1,6 @@
 /** Everything that is wrong with a live cluster now, as sentences about it. */
 
-import type { Fault, FaultEffect } from '../../cluster/faults/network-faults.js';
+import type { FaultEffect } from '../../cluster/faults/network-faults.js';
 import type { NodeStatus } from '../../cluster/status.js';
 import { assertNever } from '../../errors.js';
 import type { Link } from '../../network/link.js';
@@ -8,14 +8,15 @@ import type { Rule } from '../../network/rule.js';
 import type { FaultSpec } from '../faults/fault.js';
 import { faultSentence, linksOf } from '../faults/sentence.js';
 import type { FaultEvent } from '../recording/recording.js';
+import type { LiveFault } from './live-cluster.js';
 
 export type FaultInForce = Pick<FaultEvent, 'text' | 'nodes' | 'links' | 'isCut'>;
 
-const names = new WeakMap<Fault, string>();
+const names = new WeakMap<LiveFault, string>();
 let named = 0;
 
 /** The name of a fault of the network in recordings. It stays the same as long as the fault. */
-export function nameOfFault(fault: Fault): string {
+export function nameOfFault(fault: LiveFault): string {
   const known = names.get(fault);
   if (known !== undefined) return known;
   named += 1;
@@ -26,7 +27,7 @@ export function nameOfFault(fault: Fault): string {
 
 /** By name: `isolate 3` for a fault of the network, and `paused n2` for what a node has. */
 export function faultsOf(
-  faults: readonly Fault[],
+  faults: readonly LiveFault[],
   nodes: readonly NodeStatus[],
 ): ReadonlyMap<string, FaultInForce> {
   const ids = nodes.map(({ id }) => id);
@@ -34,6 +35,11 @@ export function faultsOf(
     ...faults.map((fault) => [nameOfFault(fault), networkFault(fault.effect, ids)] as const),
     ...nodes.flatMap(faultsOfNode),
   ]);
+}
+
+/** Instead of all faults, while the cluster cannot be seen. */
+export function absenceOf(text: string): ReadonlyMap<string, FaultInForce> {
+  return new Map([[`absence: ${text}`, { text, nodes: [], links: [], isCut: false }]]);
 }
 
 function networkFault(effect: FaultEffect, ids: readonly string[]): FaultInForce {

@@ -10,14 +10,14 @@
  * Nothing of this exists while nobody records.
  */
 import { systemClock, type Timer } from '../../clock.js';
-import type { Cluster } from '../../cluster/cluster.js';
 import type { ClusterEvent } from '../../cluster/event.js';
 import type { SeenMessage } from '../../cluster/faults/network-faults.js';
 import type { NodeStatus } from '../../cluster/status.js';
 import { isRaftError } from '../../errors.js';
 import type { LogEvent, NodeEvent, PaceEvent, RecordedEvent } from '../recording/recording.js';
 import { CallWatch } from './calls.js';
-import { type FaultInForce, faultsOf } from './faults-in-force.js';
+import { absenceOf, type FaultInForce, faultsOf } from './faults-in-force.js';
+import type { SeenCluster } from './live-cluster.js';
 import { wordsOf } from './message-words.js';
 
 export interface RecordingOptions {
@@ -41,12 +41,12 @@ const patienceMs = 1_000;
  * @example
  * using recording = recordCluster(cluster, { onEvents: (events) => projector.add(events) });
  */
-export function recordCluster(cluster: Cluster, options: RecordingOptions): Disposable {
+export function recordCluster(cluster: SeenCluster, options: RecordingOptions): Disposable {
   return new Recorder(cluster, options);
 }
 
 class Recorder implements Disposable {
-  readonly #cluster: Cluster;
+  readonly #cluster: SeenCluster;
   readonly #onEvents: RecordingOptions['onEvents'];
   readonly #startedMs = systemClock.nowMs();
   readonly #listeners: readonly Disposable[];
@@ -65,7 +65,7 @@ class Recorder implements Disposable {
   #measured: Measure;
   #timer: Timer | undefined;
 
-  constructor(cluster: Cluster, { onEvents }: RecordingOptions) {
+  constructor(cluster: SeenCluster, { onEvents }: RecordingOptions) {
     this.#cluster = cluster;
     this.#onEvents = onEvents;
     this.#measured = measure(cluster);
@@ -127,7 +127,8 @@ class Recorder implements Disposable {
     this.#tellIfNew('pace', at, { kind: 'pace', hopMs });
     const { nodes } = this.#cluster.status();
     for (const node of nodes) this.#tellIfNew(`node ${node.id}`, at, eventOf(node));
-    const faults = faultsOf(this.#cluster.faults, nodes);
+    const { absence } = this.#cluster;
+    const faults = absence ? absenceOf(absence) : faultsOf(this.#cluster.faults, nodes);
     for (const [fault, event] of this.#faults) {
       if (!faults.has(fault))
         this.#fresh.push({ kind: 'fault', at, fault, ...event, isOver: true });
@@ -159,6 +160,8 @@ class Recorder implements Disposable {
   #askForLog({ id, state, ...gauges }: NodeStatus): void {
     const { incarnation, firstLogIndex, lastLogIndex, lastLogTerm } = gauges;
     const end = `${incarnation} ${firstLogIndex} ${lastLogIndex} ${lastLogTerm}`;
+    // The next process that runs the cluster counts its incarnations anew.
+    if (state === 'down') this.#asked.delete(id);
     if (state !== 'running' || this.#asked.get(id) === end) return;
     this.#asked.set(id, end);
     const limit = { timeoutMs: patienceMs, signal: this.#ending.signal };
@@ -178,8 +181,10 @@ class Recorder implements Disposable {
     const seconds = (now.atMs - before.atMs) / 1_000;
     if (seconds <= 0) return;
     const at = this.#now;
+    const unseen = (messages: number): number => (before.traffic.length === 0 ? messages : 0);
     const links = now.traffic.flatMap(({ source: from, destination: to, messages }, position) => {
-      const sent = messages - (before.traffic[position]?.messages ?? 0);
+      // A cluster that comes into sight has sent its messages over an unknown time.
+      const sent = messages - (before.traffic[position]?.messages ?? unseen(messages));
       return sent > 0 ? { from, to, perSecond: Math.round(sent / seconds) } : [];
     });
     this.#tellUnlessIdle('traffic', links.length > 0, { kind: 'traffic', at, links });
@@ -227,12 +232,12 @@ function eventOf(node: NodeStatus): NodeEvent {
 
 interface Measure {
   readonly atMs: number;
-  readonly traffic: ReturnType<Cluster['traffic']>;
+  readonly traffic: ReturnType<SeenCluster['traffic']>;
   /** Calls that the nodes have answered. */
   readonly calls: number;
 }
 
-function measure(cluster: Cluster): Measure {
+function measure(cluster: SeenCluster): Measure {
   const { nodes } = cluster.status();
   // Each node applies all writes, and one node serves a read.
   const writes = Math.max(...nodes.map(({ commandsApplied }) => commandsApplied));

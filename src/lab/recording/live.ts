@@ -17,6 +17,8 @@ export interface PageData {
   readonly isLive: boolean;
   /** Whether the nodes of a live cluster have disks that could fail. Default: false. */
   readonly hasDisks?: boolean;
+  /** Whether the server refuses every order but a read of the console. Default: false. */
+  readonly isReadOnly?: boolean;
 }
 
 /** What a person can ask of a live cluster. */

@@ -1,0 +1,286 @@
+/**
+ * A cluster in another process, through the socket of its directory. It looks ten times a second,
+ * and keeps what it has seen. If the process ends, it waits for the next one that runs the cluster.
+ */
+import { sleep, systemClock } from '../../clock.js';
+import type { ClusterEvent } from '../../cluster/event.js';
+import type { SeenMessage } from '../../cluster/faults/network-faults.js';
+import {
+  type ClusterNews,
+  callGateway,
+  type FaultCondition,
+  type FaultOrder,
+  type NumberedFault,
+  type OperatorLine,
+  type OrderOutcome,
+} from '../../cluster/operators/operator-messages.js';
+import type { LinkTraffic, LogTail, NodeStatus } from '../../cluster/status.js';
+import { isRaftError, RaftError } from '../../errors.js';
+import type { LiveCluster, LiveFault, LiveStore } from './live-cluster.js';
+
+/** A connection to the process that runs the cluster. */
+export interface Attachment extends OperatorLine, AsyncDisposable {
+  readonly store: LiveStore;
+}
+
+const lookEveryMs = 100;
+const retryMs = 500;
+/** A process that has not answered a look for so long is shown as silent. */
+const silenceMs = 2_000;
+/** After this time, the connection is given up. */
+const lookMsMax = 5_000;
+/** A node with a large state takes its time to start. */
+const orderMsMax = 120_000;
+
+const silent = 'The process of this cluster does not answer';
+const sound: FaultCondition = { atMs: 0, hopMs: 0, faults: [], starting: [], disks: [] };
+
+export class AttachedCluster implements LiveCluster, AsyncDisposable {
+  readonly options: LiveCluster['options'];
+  nodes: readonly string[] = [];
+  faults: readonly LiveFault[] = [];
+  absence: string | undefined;
+  readonly #connect: () => Promise<Attachment>;
+  readonly #ending = new AbortController();
+  readonly #listeners = new Set<(event: ClusterEvent) => void>();
+  readonly #viewers = new Set<(message: SeenMessage) => void>();
+  #attachment: Attachment | undefined;
+  #following: Promise<void> | undefined;
+  #seen: readonly NodeStatus[] = [];
+  #seenAtMs = 0;
+  #condition = sound;
+  #traffic: LinkTraffic[] = [];
+  /** By their JSON: the next process that runs the cluster uses the same numbers. */
+  #known = new Map<string, LiveFault>();
+  #slowMotion: Disposable | undefined;
+
+  /** Owns `first`. Rejects if the cluster cannot be seen through it. */
+  static async open(
+    dataDir: string,
+    first: Attachment,
+    connect: () => Promise<Attachment>,
+  ): Promise<AttachedCluster> {
+    const cluster = new AttachedCluster(dataDir, connect);
+    cluster.#attachment = first;
+    try {
+      await cluster.#look();
+    } catch (error) {
+      await cluster[Symbol.asyncDispose]();
+      throw error;
+    }
+    cluster.#following = cluster.#follow();
+    return cluster;
+  }
+
+  private constructor(dataDir: string, connect: () => Promise<Attachment>) {
+    this.options = { name: dataDir, dataDir };
+    this.#connect = connect;
+  }
+
+  readonly get: LiveStore['get'] = this.#method('get');
+  readonly set: LiveStore['set'] = this.#method('set');
+  readonly delete: LiveStore['delete'] = this.#method('delete');
+  readonly increment: LiveStore['increment'] = this.#method('increment');
+  readonly entries: LiveStore['entries'] = this.#method('entries');
+  readonly watch: LiveStore['watch'] = this.#method('watch');
+
+  get hopMs(): number {
+    return this.#condition.hopMs;
+  }
+
+  status(): { readonly nodes: readonly NodeStatus[] } {
+    const { starting, disks } = this.#condition;
+    const nodes = this.#seen.map((node): NodeStatus => {
+      const [, diskFaults] = disks.find(([id]) => id === node.id) ?? [];
+      const state = starting.includes(node.id) ? 'starting' : node.state;
+      return { ...node, state, ...(diskFaults && { diskFaults }) };
+    });
+    return { nodes };
+  }
+
+  traffic(): LinkTraffic[] {
+    return this.#traffic;
+  }
+
+  async log(node: string, limit: Parameters<LiveCluster['log']>[1]): Promise<LogTail> {
+    const { timeoutMs = lookMsMax } = limit;
+    return await callGateway(this.#attached, ['log', node, timeoutMs], { ...limit, timeoutMs });
+  }
+
+  onMessage(viewer: (message: SeenMessage) => void): Disposable {
+    this.#viewers.add(viewer);
+    return { [Symbol.dispose]: () => void this.#viewers.delete(viewer) };
+  }
+
+  onAny(listener: (event: ClusterEvent) => void): Disposable {
+    this.#listeners.add(listener);
+    return { [Symbol.dispose]: () => void this.#listeners.delete(listener) };
+  }
+
+  readonly pause: LiveCluster['pause'] = ([node]) => this.#order({ kind: 'pause', node });
+  readonly resume: LiveCluster['resume'] = ([node]) => this.#order({ kind: 'resume', node });
+  readonly crash: LiveCluster['crash'] = ([node]) => this.#order({ kind: 'crash', node });
+  readonly restart: LiveCluster['restart'] = ([node]) => this.#order({ kind: 'restart', node });
+  readonly isolate: LiveCluster['isolate'] = ([node]) => this.#install({ kind: 'isolate', node });
+  readonly link: LiveCluster['link'] = (options) => this.#install({ kind: 'link', options });
+
+  readonly partition: LiveCluster['partition'] = (shape) =>
+    this.#install({ kind: 'partition', shape });
+
+  readonly disk: LiveCluster['disk'] = ([node], faults) =>
+    this.#order({ kind: 'disk', node, faults });
+
+  async heal(): Promise<void> {
+    await this.#order({ kind: 'heal' });
+  }
+
+  async transferLeadership(node: string, { timeoutMs }: { timeoutMs: number }): Promise<void> {
+    await this.#order({ kind: 'lead', node, timeoutMs });
+  }
+
+  async slowMotion({ hopMs }: { readonly hopMs: number }): Promise<Disposable> {
+    const attachment = this.#attachment;
+    await this.#order({ kind: 'pace', hopMs });
+    const end = (): void => {
+      if (this.#slowMotion !== handle || this.#attachment !== attachment) return;
+      // If this fails, the slow motion ends with the connection.
+      this.#order({ kind: 'pace', hopMs: 0 }).catch(() => undefined);
+    };
+    const handle = { [Symbol.dispose]: end };
+    this.#slowMotion = handle;
+    return handle;
+  }
+
+  /** The cluster takes back all faults that were ordered here. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#ending.abort();
+    await this.#following;
+    await this.#detach();
+  }
+
+  get #attached(): Attachment {
+    if (this.#attachment !== undefined) return this.#attachment;
+    throw new RaftError('RAFT_NODE_DOWN', this.absence ?? 'the cluster is not attached', {
+      details: { outcome: 'rejected' },
+    });
+  }
+
+  async #follow(): Promise<void> {
+    const { signal } = this.#ending;
+    for (;;) {
+      await sleep(systemClock, this.absence === undefined ? lookEveryMs : retryMs, { signal });
+      if (signal.aborted) return;
+      try {
+        this.#attachment ??= await this.#connect();
+        using _silence = systemClock.setTimer(silenceMs, () => this.#miss(silent));
+        await this.#look();
+      } catch (error) {
+        if (signal.aborted) return;
+        this.#miss(absenceBy(error));
+        await this.#detach();
+      }
+    }
+  }
+
+  #miss(absence: string): void {
+    this.absence = absence;
+    this.#seen = this.#seen.map((node) => ({ ...node, state: 'down' }));
+    this.#condition = sound;
+    this.#traffic = [];
+    this.faults = [];
+    this.#known.clear();
+  }
+
+  async #detach(): Promise<void> {
+    const attachment = this.#attachment;
+    this.#attachment = undefined;
+    // Its process may be gone, and then there is nothing left to close.
+    await Promise.allSettled([attachment?.[Symbol.asyncDispose]()]);
+  }
+
+  async #look(): Promise<void> {
+    const askedAtMs = systemClock.nowMs();
+    const limit = { timeoutMs: lookMsMax, signal: this.#ending.signal };
+    const { nowMs, nodes, news } = await callGateway(this.#attached, ['look'], limit);
+    const ids = nodes.map(({ id }) => id);
+    if (this.nodes.length === 0) this.nodes = ids;
+    if (JSON.stringify(ids) !== JSON.stringify(this.nodes)) {
+      throw new RaftError('RAFT_UNKNOWN_NODE', 'The cluster has other nodes now; attach again');
+    }
+    this.absence = undefined;
+    this.#see(nodes, askedAtMs);
+    if (news !== undefined) this.#hear(news, systemClock.nowMs() - nowMs);
+  }
+
+  /** The answer to a look may be overtaken by that of an order. */
+  #see(nodes: readonly NodeStatus[], askedAtMs: number): void {
+    if (askedAtMs < this.#seenAtMs) return;
+    this.#seenAtMs = askedAtMs;
+    this.#seen = nodes;
+  }
+
+  /** `shiftMs` turns a time of the other process into one of this process. */
+  #hear({ condition, traffic, events, messages }: ClusterNews, shiftMs: number): void {
+    this.#adopt(condition);
+    this.#traffic = traffic.map(([source, destination, count]) => {
+      return { source, destination, messages: count };
+    });
+    for (const event of events) {
+      for (const listener of this.#listeners) listener({ ...event, at: event.at + shiftMs });
+    }
+    for (const { at, arrivesAt, record, ...rest } of messages) {
+      const message = {
+        ...rest,
+        at: at + shiftMs,
+        arrivesAt: arrivesAt === undefined ? undefined : arrivesAt + shiftMs,
+        record: record ?? { type: rest.kind, fields: { bytes: rest.byteLength } },
+      };
+      for (const viewer of this.#viewers) viewer(message);
+    }
+  }
+
+  #adopt(condition: FaultCondition): void {
+    if (condition.atMs < this.#condition.atMs) return;
+    this.#condition = condition;
+    const { faults } = condition;
+    this.#known = new Map(faults.map((one) => [JSON.stringify(one), this.#faultOf(one)]));
+    this.faults = [...this.#known.values()];
+  }
+
+  #faultOf(fault: NumberedFault): LiveFault {
+    const { number, name, effect } = fault;
+    const release = async (): Promise<void> => {
+      await this.#order({ kind: 'release', fault: number });
+    };
+    return this.#known.get(JSON.stringify(fault)) ?? { name, effect, release };
+  }
+
+  async #order(order: FaultOrder): Promise<OrderOutcome> {
+    const attachment = this.#attached;
+    const limit = { timeoutMs: orderMsMax, signal: this.#ending.signal };
+    const outcome = await callGateway(attachment, ['order', order], limit);
+    const askedAtMs = systemClock.nowMs();
+    this.#see(await callGateway(attachment, ['nodes'], limit), askedAtMs);
+    this.#adopt(outcome.condition);
+    return outcome;
+  }
+
+  async #install(order: FaultOrder): Promise<LiveFault> {
+    return this.#faultOf((await this.#order(order)).fault as NumberedFault);
+  }
+
+  /** Passes a call on to the store of the present connection. */
+  #method<Name extends keyof LiveStore>(name: Name): LiveStore[Name] {
+    const call = (...args: unknown[]): unknown => {
+      const { store } = this.#attached;
+      return (store[name] as (...all: unknown[]) => unknown).apply(store, args);
+    };
+    return call as LiveStore[Name];
+  }
+}
+
+function absenceBy(error: unknown): string {
+  if (isRaftError(error, 'RAFT_TIMEOUT')) return silent;
+  const isGone = isRaftError(error, 'RAFT_NODE_DOWN') || isRaftError(error, 'RAFT_STOPPED');
+  return isGone ? 'No process runs this cluster' : String((error as Error).message);
+}

@@ -1,0 +1,46 @@
+/**
+ * What the live page and `balsa top` need of a cluster. A `Cluster` of this process has all of it,
+ * and `attached-cluster.ts` gives it for one in another process.
+ */
+import type { Cluster } from '../../cluster/cluster.js';
+import type { Fault } from '../../cluster/faults/network-faults.js';
+import type { ClusterStatus } from '../../cluster/status.js';
+import type { PartitionShape } from '../../network/partition.js';
+import type { LinkOptions } from '../../network/rule.js';
+import type { DiskFaults } from '../../storage/file-system/faulty.js';
+import type { WaitOptions } from '../../waiting.js';
+
+type Soon<T> = T | Promise<T>;
+
+export type LiveStore = Pick<Cluster, 'get' | 'set' | 'delete' | 'increment' | 'entries' | 'watch'>;
+
+export interface LiveFault extends Pick<Fault, 'name' | 'effect'> {
+  release(): Soon<void>;
+}
+
+/** What can be seen. It changes nothing. */
+export interface SeenCluster
+  extends Pick<Cluster, 'nodes' | 'hopMs' | 'traffic' | 'onMessage' | 'onAny'> {
+  /** A fault stays the same object for as long as it is in force. */
+  readonly faults: readonly LiveFault[];
+  /** Why the cluster cannot be seen now, as a sentence. */
+  readonly absence?: string | undefined;
+  status(): Pick<ClusterStatus, 'nodes'>;
+  log(node: string, limit: WaitOptions): ReturnType<Cluster['log']>;
+}
+
+/** The methods are those of `Cluster`. When one has ended, its effect can be seen. */
+export interface LiveCluster extends SeenCluster, LiveStore {
+  readonly options: { readonly name?: string | undefined; readonly dataDir?: unknown };
+  pause(nodes: [string]): Promise<unknown>;
+  resume(nodes: [string]): unknown;
+  crash(nodes: [string], options: { readonly restart: false }): Promise<unknown>;
+  restart(nodes: [string]): Promise<unknown>;
+  disk(nodes: [string], faults: DiskFaults): Promise<unknown>;
+  transferLeadership(to: string, limit: WaitOptions & { timeoutMs: number }): Promise<void>;
+  isolate(nodes: [string]): Soon<LiveFault>;
+  partition(shape: PartitionShape): Soon<LiveFault>;
+  link(options: LinkOptions): Soon<LiveFault>;
+  heal(): Soon<void>;
+  slowMotion(options: { readonly hopMs: number }): Soon<Disposable>;
+}
