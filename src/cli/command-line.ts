@@ -12,6 +12,7 @@ import { logCommand } from './commands/log/log.js';
 import { migrateCommand } from './commands/migrate/migrate.js';
 import { snapshotCommand } from './commands/snapshot.js';
 import { startCommand } from './commands/start/start.js';
+import { statusCommand } from './commands/status/status.js';
 import { deleteCommand } from './commands/store/delete.js';
 import { getCommand } from './commands/store/get.js';
 import { keysCommand } from './commands/store/keys.js';
@@ -76,6 +77,7 @@ const makers: readonly CommandMaker[] = [
   keysCommand,
   watchCommand,
   lockCommand,
+  statusCommand,
   logCommand,
   snapshotCommand,
   migrateCommand,
@@ -118,6 +120,7 @@ Examples:
   balsa report --length quick
   balsa get user/7 --data-dir data
   balsa lock backup --data-dir data -- ./backup.sh
+  balsa status --data-dir data
   balsa log verify data
   balsa snapshot export backup.balsa --data-dir data
   balsa migrate --from data --to etcd://10.0.0.1:2379,10.0.0.2:2379

@@ -240,3 +240,26 @@ withBrowser('a lost connection is told, and the page connects again', async (t) 
   await page.getByRole('heading', { name: /^n\d leads term/ }).waitFor();
   t.pass();
 });
+
+withBrowser('a page that only looks offers no change, and shows keys as text', async (t) => {
+  const dataDir = directoryOf(t);
+  const cluster = await steadyCluster({ dataDir });
+  t.teardown(() => cluster.close());
+  await cluster.set('<b id="bold">', '<img id="picture">');
+  cluster.link({ delayMs: 1 });
+
+  const page = await openCommand(t, ['--data-dir', dataDir]);
+  await page.locator('#faults li').waitFor();
+  await page.getByLabel('Command').fill('keys');
+  await page.keyboard.press('Enter');
+  await page.getByText('<b id="bold"> = ').waitFor();
+
+  const offered = await page.locator('main button:visible').allTextContents();
+  t.deepEqual(
+    offered.filter((text) => !/^\s*n\d|^\s*\d/.test(text)),
+    ['Run'],
+  );
+  t.false(await page.locator('#dial').isVisible());
+  t.is(await page.locator('#bold, #picture').count(), 0);
+  t.is(await page.locator('#connection').textContent(), 'live, only looking');
+});

@@ -3,11 +3,11 @@ import { existsSync } from 'node:fs';
 import { foundFrom, openBackup, replaceFrom } from '../../cluster/backups/restore.js';
 import { inSteps } from '../../cluster/directories/in-steps.js';
 import { clusterSize, resolveOptions } from '../../cluster/options.js';
-import { isRaftError, RaftError } from '../../errors.js';
-import { flag, text } from '../../options.js';
+import { type ErrorCode, isRaftError, RaftError } from '../../errors.js';
+import { flag, text, whole } from '../../options.js';
 import { setting } from '../../setting.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
-import { actAsOwner } from '../../storage/directory/directory-owner.js';
+import { actAsOwner, hasOtherOwner } from '../../storage/directory/directory-owner.js';
 import {
   checkCodec,
   checkMachines,
@@ -24,7 +24,10 @@ import {
 import { openCopy, openInPlace } from '../closed-cluster.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
-import { refuseOther } from '../output-file.js';
+import { refuseOther, refuseSpecial } from '../output-file.js';
+import { joinRunning, type Limit, unlessUnknown } from '../running-cluster.js';
+import { exportRunning } from '../running-export.js';
+import { printable } from '../terminal/printable.js';
 import { directoriesIn } from './log/log.js';
 
 /** The largest limit, because the limit that the cluster had is not known. */
@@ -34,13 +37,19 @@ const exportCommand = define({
   name: 'export',
   summary: 'write the state to a file',
   description:
-    'Writes the state to a file. If the cluster is closed, the file has every acknowledged ' +
-    'write. If another process runs it, the file has the newest state that a node has saved. ' +
-    'That process can export all of it: cluster.exportSnapshot(file).',
+    'Writes the state to a file, with every acknowledged write. The cluster may be running or ' +
+    'closed. If most nodes are down, or their process does not answer, the file has the newest ' +
+    'state that can be had, and the command says so.',
   words: { '<file>': 'the file to write or to replace' },
-  options: { dataDir: setting('where the cluster has its data', text('a directory')) },
-  run: async ({ dataDir }, { stdout }, file: string) => {
-    stdout.write(`${await exportFrom(dataDir, file)}\n`);
+  options: {
+    dataDir: setting('where the cluster has its data', text('a directory')),
+    timeoutMs: setting(
+      'time limit of each answer of a running cluster',
+      whole({ min: 1, max: 86_400_000, default: 30_000 }),
+    ),
+  },
+  run: async ({ dataDir, timeoutMs }, { stdout, signal }, file: string) => {
+    stdout.write(`${printable(await exportFrom(dataDir, file, { timeoutMs, signal }))}\n`);
   },
 });
 
@@ -75,38 +84,87 @@ export const snapshotCommand: CommandMaker = define({
   commands: [exportCommand, importCommand],
 });
 
-async function exportFrom(dataDir: string, file: string): Promise<string> {
-  await refuseOther('the backup', file);
-  const known = nodesIn(dataDir);
-  const [{ identity } = {}] = known;
-  if (identity === undefined)
-    throw invalid(`${dataDir} contains no cluster; expected the directories of its nodes`);
-  const isStore = Object.keys(identity.machines ?? {}).length === 0;
-  const why = isStore ? await exportClosed(dataDir, known, file) : 'has a custom state machine';
-  if (why === undefined) return `${file} has all that was acknowledged in ${dataDir}`;
-  const { index } = exportStoredSnapshot(known, pathsOfBackup(file));
-  return `${file} has the state after entry ${index}, and nothing later: ${dataDir} ${why}`;
+/** Why an export may lack acknowledged writes. Without an `index`, no file is written yet. */
+interface Shortfall {
+  readonly why: string;
+  readonly index?: number;
 }
 
-/**
- * Opens the cluster and exports its state. If another process has it, returns a text that says so.
- */
-async function exportClosed(
-  dataDir: string,
-  known: readonly KnownDirectory[],
-  file: string,
-): Promise<string | undefined> {
-  const { nodes = [] } = known[0]?.identity ?? {};
-  // A backup before an upgrade must leave the directories to the earlier release.
-  const open = isOld(known) ? openCopy : openInPlace;
+async function exportFrom(dataDir: string, file: string, limit: Limit): Promise<string> {
+  await refuseOther('the backup', file);
+  await refuseSpecial('the backup', file);
+  const known = nodesIn(dataDir);
+  if (known.length === 0)
+    throw invalid(`${dataDir} contains no cluster; expected the directories of its nodes`);
+  const shortfall = await exportWhole({ dataDir, known, file }, limit);
+  if (shortfall === undefined) return `${file} has all that was acknowledged in ${dataDir}`;
+  const reason = `${dataDir} ${shortfall.why}`;
   try {
-    await using opened = await open({ dataDir, nodes, snapshotBytesMax });
-    await opened.cluster.exportSnapshot(file);
-    return undefined;
+    const index = shortfall.index ?? exportStoredSnapshot(known, pathsOfBackup(file)).index;
+    return `${file} has the state after entry ${index}, and nothing later: ${reason}`;
   } catch (error) {
-    if (isRaftError(error, 'RAFT_STORAGE_LOCKED')) return 'is in use by another process';
-    throw error;
+    throw isRaftError(error, 'RAFT_INVALID_OPTION')
+      ? invalid(`${reason}; ${error.message}`)
+      : error;
   }
+}
+
+interface ExportPlan {
+  readonly dataDir: string;
+  readonly known: readonly KnownDirectory[];
+  readonly file: string;
+}
+
+/** How often the process of the cluster may end, or begin, under an export. */
+const triesMax = 3;
+
+async function exportWhole(plan: ExportPlan, limit: Limit): Promise<Shortfall | undefined> {
+  const { dataDir, known, file } = plan;
+  for (let tries = 1; ; tries += 1) {
+    let isJoining = true;
+    try {
+      await using operator = await joinRunning(dataDir, limit).catch(unlessUnknown);
+      isJoining = false;
+      if (operator === undefined) return await exportClosed(plan);
+      const codec = known.find(({ identity }) => identity.codec)?.identity.codec;
+      const { index, isWhole } = await exportRunning(operator, { file, codec }, limit);
+      return isWhole ? undefined : { why: 'runs without a majority of its nodes', index };
+    } catch (error) {
+      if (!isRaftError(error)) throw error;
+      const why = (isJoining ? unreachable : unable)[error.code];
+      if (why !== undefined) return { why };
+      if (tries === triesMax && error.code === 'RAFT_STORAGE_LOCKED') {
+        return { why: 'is in use by another process' };
+      }
+      if (tries === triesMax || !passing.includes(error.code)) throw error;
+    }
+  }
+}
+
+/** After these errors, the newest snapshot that a node has saved is all that can be had. */
+const unreachable: Partial<Record<ErrorCode, string>> = {
+  RAFT_STORAGE_LOCKED: 'is in use by another process, which offers no socket',
+  RAFT_TIMEOUT: 'is in use by another process, which does not answer',
+  RAFT_WRONG_SERVER: 'is in use by another release of balsa',
+  RAFT_ACCESS_DENIED: 'is in use by another user',
+};
+const unable: Partial<Record<ErrorCode, string>> = {
+  RAFT_NO_QUORUM: 'is in use by a process in which no node runs',
+  RAFT_WRONG_MACHINE: 'has a custom state machine',
+  RAFT_INVALID_OPTION: 'is in use by a process that makes input logs',
+};
+const passing: readonly ErrorCode[] = ['RAFT_NODE_DOWN', 'RAFT_STOPPED', 'RAFT_STORAGE_LOCKED'];
+
+async function exportClosed({ dataDir, known, file }: ExportPlan): Promise<Shortfall | undefined> {
+  const { nodes = [], machines = {} } = known[0]?.identity ?? {};
+  if (Object.keys(machines).length > 0) return { why: 'has a custom state machine' };
+  // A backup before an upgrade must leave the directories to the earlier release.
+  // And a file that root makes in them would lock their owner out.
+  const isForeign = known.some(({ directory }) => hasOtherOwner(directory));
+  const open = isOld(known) || isForeign ? openCopy : openInPlace;
+  await using opened = await open({ dataDir, nodes, snapshotBytesMax });
+  await opened.cluster.exportSnapshot(file);
+  return undefined;
 }
 
 async function replaceIn(dataDir: string, file: string, known: KnownDirectory): Promise<string> {

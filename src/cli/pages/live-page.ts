@@ -1,6 +1,6 @@
-/** The live page of a cluster that a command runs: where it is, and how it ends. */
-import type { Cluster } from '../../cluster/cluster.js';
-import { type Dashboard, dashboard } from '../../lab/live/dashboard.js';
+/** The live page of a cluster that a command shows: where it is, and how it ends. */
+import { type Dashboard, servePage } from '../../lab/live/dashboard.js';
+import type { LiveCluster } from '../../lab/live/live-cluster.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { openBrowser } from './browser.js';
 
@@ -11,15 +11,17 @@ export interface LivePageOptions {
   readonly open: boolean;
   /** Whether clients start when the page opens. Default: false. */
   readonly hasClients?: boolean;
+  /** Whether the page only looks. Default: false. */
+  readonly isReadOnly?: boolean;
 }
 
 /** Serves the page from now on, and says where. */
 export async function showLivePage(
-  cluster: Cluster,
-  { port, open, hasClients = false }: LivePageOptions,
+  cluster: LiveCluster,
+  { port, open, hasClients = false, isReadOnly = false }: LivePageOptions,
   { stdout }: Pick<Terminal, 'stdout'>,
 ): Promise<Dashboard> {
-  const page = await dashboard(cluster, { port, hasClients, isAlwaysRecording: true });
+  const page = await servePage(cluster, { port, hasClients, isReadOnly, isAlwaysRecording: true });
   stdout.write(`See the cluster at ${stdout.colours.bold(page.url)}\n`);
   if (open) {
     void openBrowser(page.url).then((isOpen) => {

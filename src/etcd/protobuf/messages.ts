@@ -144,9 +144,19 @@ export const messages = {
   StatusResponse: {
     header: [1, 'StatusHeader'],
     version: [2, 'text'],
+    dbSize: [3, 'number'],
     leader: [4, 'id'],
+    raftIndex: [5, 'number'],
+    raftTerm: [6, 'number'],
+    raftAppliedIndex: [7, 'number'],
+    /** The last of its alarms and other troubles. */
+    error: [8, 'text'],
     isLearner: [10, 'flag'],
   },
+  MemberListRequest: {},
+  MemberListResponse: { header: [1, 'Header'], members: [2, 'Member', 'many'] },
+  /** `clientUrl` is the last of those that it advertises. */
+  Member: { id: [1, 'id'], clientUrl: [4, 'text'] },
   AuthenticateRequest: { name: [1, 'text'], password: [2, 'text'] },
   AuthenticateResponse: { header: [1, 'Header'], token: [2, 'text'] },
 } as const;
@@ -168,6 +178,7 @@ export const methods = {
     'LeaseTimeToLiveResponse',
   ],
   status: ['/etcdserverpb.Maintenance/Status', 'StatusRequest', 'StatusResponse'],
+  memberList: ['/etcdserverpb.Cluster/MemberList', 'MemberListRequest', 'MemberListResponse'],
   authenticate: ['/etcdserverpb.Auth/Authenticate', 'AuthenticateRequest', 'AuthenticateResponse'],
 } as const;
 

@@ -2,6 +2,7 @@ import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster } from '../../../src/index.js';
+import { lockDirectories } from '../../../src/storage/directory/directory-lock.js';
 import { directoryOf } from '../../directory.js';
 import { soak } from '../../soak.js';
 import { balsaHere } from '../in-process.js';
@@ -44,25 +45,26 @@ test.serial(
 );
 
 soak(
-  'of a cluster that is in use the newest saved state is exported, and it says so',
+  'of a process that offers no socket the newest saved state is exported, and it says so',
   async (t) => {
-    const directory = directoryOf(t);
-    const dataDir = join(directory, 'one');
-    const file = join(directory, 'backup');
-    await using cluster = await createCluster({
-      dataDir,
-      entryBytesMax: 64 * 1024,
-      logBytesMax: 2 ** 21,
-      checkpointBytes: 64 * 1024,
-    });
-    const early = await balsaHere(['snapshot', 'export', file, '--data-dir', dataDir]);
+    const { dataDir, file } = await closedCluster(t);
+    const words = ['snapshot', 'export', file, '--data-dir', dataDir, '--timeout-ms', '300'];
+    const exportLocked = async () => {
+      using _lock = await lockDirectories(['n1', 'n2', 'n3'].map((id) => join(dataDir, id)));
+      return await balsaHere(words);
+    };
+    const early = await exportLocked();
     t.is(early.exitCode, 2);
-    t.regex(early.stderr, /no node in .* has saved its state yet/);
-    await cluster.set('first', 1);
-    const value = new Uint8Array(8000);
-    for (let at = 0; at < 40; at += 1) await cluster.set(`k${at}`, value);
+    t.regex(early.stderr, /is in use by .*; no node in .* has saved its state yet/);
+    {
+      const limits = { entryBytesMax: 64 * 1024, logBytesMax: 2 ** 21, checkpointBytes: 64 * 1024 };
+      await using cluster = await createCluster({ dataDir, ...limits });
+      await cluster.set('first', 1);
+      const value = new Uint8Array(8000);
+      for (let at = 0; at < 40; at += 1) await cluster.set(`k${at}`, value);
+    }
 
-    const exported = await balsaHere(['snapshot', 'export', file, '--data-dir', dataDir]);
+    const exported = await exportLocked();
 
     t.is(exported.exitCode, 0, exported.stderr);
     t.regex(exported.stdout, /has the state after entry \d+, and nothing later: .* is in use by/);

@@ -99,6 +99,15 @@ test('a cluster that is watched for hours is shown as it is now', (t) => {
   t.is(lines.at(-1), '    1.0 s  n1 leads term 2');
 });
 
+test('text from the cluster never acts as an escape', (t) => {
+  const view = viewOf([{ ...cut, text: '\u001b[2J\u009b' }]);
+
+  const text = view.lines(size, colours).join(' ');
+
+  t.true(text.includes('\\u001b[2J\\u009b'));
+  t.notRegex(text, /\p{Cc}/u);
+});
+
 test('keys hurt the node that leads, and a number starts a node that is down', (t) => {
   const { scene } = viewOf(recording);
 

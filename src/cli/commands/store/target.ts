@@ -54,16 +54,20 @@ export async function openTarget(
   use: Use,
   signal: AbortSignal,
 ): Promise<OpenedTarget> {
-  const { dataDir, store: url, storeOptions } = flags;
-  if (url !== undefined && dataDir === undefined) return await openEtcd(url, flags);
+  const place = placeOf(flags);
+  if (flags.store !== undefined) return await openEtcd(place, flags);
+  return await openDirectory(place, flags, { use, signal });
+}
+
+/** The directory or the URL that the flags name. Throws `RAFT_INVALID_OPTION`. */
+export function placeOf({ dataDir, store: url, storeOptions }: TargetFlags): string {
+  if (url !== undefined && dataDir === undefined) return url;
   if (dataDir === undefined || url !== undefined) {
     const found = url === undefined ? 'is missing' : 'is given beside --store';
     throw invalidOption('--data-dir', found, 'either --data-dir DIR or --store etcd://HOST:PORT');
   }
-  if (storeOptions !== undefined) {
-    throw invalidOption('--store-options', 'is given beside --data-dir', '--store beside it');
-  }
-  return await openDirectory(dataDir, flags, { use, signal });
+  if (storeOptions === undefined) return dataDir;
+  throw invalidOption('--store-options', 'is given beside --data-dir', '--store beside it');
 }
 
 async function openEtcd(url: string, flags: TargetFlags): Promise<OpenedTarget> {

@@ -10,6 +10,7 @@ import {
 } from '../../../lab/recording/headline.js';
 import type { NodeEvent, RecordedEvent } from '../../../lab/recording/recording.js';
 import { Projector, type Scene } from '../../../lab/recording/scene.js';
+import { printable } from '../../terminal/printable.js';
 import type { Output } from '../../terminal/terminal.js';
 
 export interface TopSize {
@@ -195,7 +196,8 @@ export function wrapped(
 /** Cuts a line to the width before it is painted: colours have no width. */
 function painted(parts: readonly Part[], columns: number): string {
   let space = columns;
-  const texts = parts.map(([text, paint]) => {
+  const texts = parts.map(([raw, paint]) => {
+    const text = printable(raw);
     const shown = text.length <= space ? text : `${text.slice(0, Math.max(0, space - 1))}…`;
     space = Math.max(0, space - text.length);
     return paint === undefined || shown === '' ? shown : paint(shown);

@@ -1,24 +1,36 @@
 /** `balsa top`: a cluster at work in the terminal, with a key for each fault. */
 
 import { sleep, systemClock } from '../../../clock.js';
-import { createCluster } from '../../../cluster/cluster.js';
+import { type Cluster, createCluster } from '../../../cluster/cluster.js';
 import { clusterSeed, clusterSize } from '../../../cluster/options.js';
+import type { AttachedCluster } from '../../../lab/live/attached-cluster.js';
 import { Broadcaster } from '../../../lab/live/broadcaster.js';
 import { Controls } from '../../../lab/live/controls.js';
 import { leadersOf } from '../../../lab/recording/headline.js';
 import type { Order, OrderResult } from '../../../lab/recording/live.js';
 import type { Scene } from '../../../lab/recording/scene.js';
-import { optional } from '../../../options.js';
-import { setting } from '../../../setting.js';
+import { optional, text } from '../../../options.js';
+import { openAsOperator } from '../../../remote/operator.js';
+import { setting, type ValuesOf } from '../../../setting.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
+import { attach, attachMsMax, controlFlag, joinRunning } from '../../running-cluster.js';
+import { printable } from '../../terminal/printable.js';
 import { Screen } from '../../terminal/screen.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { TopView, wrapped } from './top-view.js';
 
 const options = {
-  nodes: setting('nodes of the cluster', clusterSize),
+  nodes: setting(
+    'nodes of the cluster, by default 3 or those of --data-dir',
+    optional(clusterSize),
+  ),
   seed: setting('makes election timeouts repeatable', optional(clusterSeed)),
+  dataDir: setting(
+    'show the cluster in this directory, running or closed',
+    optional(text('a directory')),
+  ),
+  control: controlFlag,
 };
 
 export const topCommand: CommandMaker = define({
@@ -27,27 +39,33 @@ export const topCommand: CommandMaker = define({
   description:
     'Runs a cluster with a few clients and shows it: who leads, how far each log is, what the ' +
     'links carry, and how fast calls are. Keys crash, pause and cut off nodes. If the output is ' +
-    'not a terminal, it prints the cluster once and ends.',
+    'not a terminal, it prints the cluster once and ends. With --data-dir it shows the ' +
+    'cluster there, and only looks unless --control is given.',
   options,
   examples: `
 Examples:
   balsa top
   balsa top --nodes 5
+  balsa top --data-dir data
   balsa top > snapshot.txt`,
-  run: async ({ nodes: size, seed }, terminal) => {
-    await using cluster = await createCluster({ size, ...(seed === undefined ? {} : { seed }) });
+  run: async (flags, terminal) => {
+    const isOwn = flags.dataDir === undefined;
+    const isReadOnly = !isOwn && !flags.control;
+    await using cluster = await clusterOf(flags, terminal.signal);
     using broadcaster = new Broadcaster(cluster, { isAlwaysRecording: true, onEmpty: () => {} });
-    await using controls = new Controls(cluster, broadcaster);
+    await using controls = new Controls(cluster, broadcaster, { isReadOnly });
     const view = new TopView(cluster.nodes);
     using _viewing = broadcaster.show((events) => view.add(events));
-    await controls.carryOut({ order: 'load', isOn: true });
+    // A directory may hold somebody's data. There the clients wait for their key.
+    if (isOwn) await controls.carryOut({ order: 'load', isOn: true });
     const { stdout, signal } = terminal;
     if (stdout.isTerminal) {
-      await show(view, (order) => controls.carryOut(order), terminal);
+      await show(view, isReadOnly ? undefined : (order) => controls.carryOut(order), terminal);
       return undefined;
     }
     const deadlineMs = systemClock.nowMs() + patienceMs;
-    while (!isAtWork(view.scene) && !signal.aborted && systemClock.nowMs() < deadlineMs) {
+    const isReady = isOwn ? isAtWork : isMeasured;
+    while (!isReady(view.scene) && !signal.aborted && systemClock.nowMs() < deadlineMs) {
       await sleep(systemClock, drawEveryMs, { signal });
     }
     stdout.write(`${view.lines(paper, stdout.colours).join('\n').trimEnd()}\n`);
@@ -66,22 +84,47 @@ function isAtWork({ nodes, load }: Scene): boolean {
   return leadersOf(nodes).length > 0 && (load?.callsPerSecond ?? 0) > 0;
 }
 
-/** Resolves when somebody presses `q`, or when the command is told to end. */
-async function show(view: TopView, carryOut: Orders, terminal: Terminal): Promise<void> {
+function isMeasured({ load }: Scene): boolean {
+  return load !== undefined;
+}
+
+async function clusterOf(
+  { nodes: size, seed, dataDir }: ValuesOf<typeof options>,
+  signal: AbortSignal,
+): Promise<Cluster | AttachedCluster> {
+  if (dataDir === undefined) {
+    return await createCluster({ size: size ?? 3, ...(seed === undefined ? {} : { seed }) });
+  }
+  const running = await joinRunning(dataDir, { timeoutMs: attachMsMax, signal });
+  const operator = running ?? (await openAsOperator(dataDir, { timeoutMs: attachMsMax, signal }));
+  return await attach(dataDir, operator, { size, seed });
+}
+
+/**
+ * Resolves when somebody presses `q`, or when the command is told to end. Without `carryOut` it
+ * only looks.
+ */
+async function show(
+  view: TopView,
+  carryOut: Orders | undefined,
+  terminal: Terminal,
+): Promise<void> {
   const { stdout, signal } = terminal;
   const quitting = new AbortController();
   const ending = AbortSignal.any([signal, quitting.signal]);
   let refusal = '';
   const draw = (): void => {
     const { columns } = screen.size;
-    const keys = wrapped(help, { columns, gap: '   ' }).map(stdout.colours.dim);
-    const footer = [refusal.slice(0, columns), ...keys];
+    const keys = wrapped(carryOut ? help : readOnlyHelp, { columns, gap: '   ' }).map(
+      stdout.colours.dim,
+    );
+    const footer = [printable(refusal).slice(0, columns), ...keys];
     screen.draw(view.lines(screen.size, stdout.colours, footer));
   };
   const press = async (key: string): Promise<void> => {
     if (key === 'q') quitting.abort();
     const order = orderOf(key, view.scene);
-    if (order === undefined) return;
+    if (order === undefined || carryOut === undefined) return;
     const { isDone, text } = await carryOut(order);
     // What was done shows in the table and among the events.
     refusal = isDone ? '' : text;
@@ -100,12 +143,15 @@ const help = [
   's pause it',
   '1-9 crash or restart a node',
   'h heal',
+  'l start or stop clients',
   'c check linearizability',
   'q quit',
 ];
 
+const readOnlyHelp = ['only looking; --control allows faults', 'q quit'];
+
 /** What a key asks for now. `undefined`: nothing, as while nobody leads. */
-export function orderOf(key: string, { nodes }: Scene): Order | undefined {
+export function orderOf(key: string, { nodes, hasClients }: Scene): Order | undefined {
   const [leader] = leadersOf(nodes);
   const node = leader?.id;
   switch (key) {
@@ -117,6 +163,8 @@ export function orderOf(key: string, { nodes }: Scene): Order | undefined {
       return node === undefined ? undefined : { order: 'pause', node };
     case 'h':
       return { order: 'heal' };
+    case 'l':
+      return { order: 'load', isOn: !hasClients };
     case 'c':
       return { order: 'check' };
     default: {

@@ -1,0 +1,89 @@
+/** The health of the cluster in a directory, whether it runs or not. */
+import { callGateway } from '../../../cluster/operators/operator-messages.js';
+import type { NodeStatus } from '../../../cluster/status.js';
+import { isRaftError } from '../../../errors.js';
+import { percent } from '../../../format/figures.js';
+import type { Operator } from '../../../remote/operator.js';
+import { hasMajority, joinRunning, type Limit } from '../../running-cluster.js';
+import {
+  type Health,
+  healthOf,
+  type NodeHealth,
+  nodeHealth,
+  type Problem,
+  problemOf,
+} from './health.js';
+import { closedNodes, lossOf } from './stored-health.js';
+
+/** A store that refuses writes is a little below 1, because the last one did not fit. */
+const fullRatio = 0.98;
+
+export async function directoryHealth(dataDir: string, limit: Limit): Promise<Health> {
+  try {
+    await using operator = await joinRunning(dataDir, limit);
+    if (operator === undefined) return healthOf('closed', closedNodes(dataDir));
+    return healthOf('running', await runningNodes(operator, dataDir, limit));
+  } catch (error) {
+    const codes = [
+      'RAFT_TIMEOUT',
+      'RAFT_NODE_DOWN',
+      'RAFT_STOPPED',
+      'RAFT_STORAGE_LOCKED',
+    ] as const;
+    if (!codes.some((code) => isRaftError(error, code))) throw error;
+    return healthOf('unreachable', [], [problemOf(error)]);
+  }
+}
+
+async function runningNodes(
+  operator: Operator,
+  dataDir: string,
+  limit: Limit,
+): Promise<NodeHealth[]> {
+  const before = await callGateway(operator, ['nodes'], limit);
+  const problems = await Promise.all(
+    before.map(async (node) => {
+      const problem = node.failure ?? lossOf(dataDir, node.id) ?? absenceOf(node);
+      if (problem !== undefined) return problem;
+      // Without a majority no read is served, and nobody needs to wait to learn that.
+      if (hasMajority(before)) return await probe(operator, node.id, limit);
+      return { code: 'RAFT_NO_QUORUM', message: `${node.id} runs, but most nodes do not` };
+    }),
+  );
+  // The reads have waited for an election, if there was one.
+  const after = await callGateway(operator, ['nodes'], limit);
+  return after.map((node, at) => rowOf(node, problems[at] ?? absenceOf(node) ?? fullnessOf(node)));
+}
+
+/** A node that serves a linearizable read reaches a majority, and has applied what is committed. */
+async function probe(operator: Operator, node: string, limit: Limit): Promise<Problem | undefined> {
+  try {
+    await callGateway(operator, ['ping', node, limit.timeoutMs], limit);
+    await operator.store.readIndex({ node, ...limit });
+    return undefined;
+  } catch (error) {
+    const { code, message } = problemOf(error);
+    return { code, message: `${node} serves no read: ${message}` };
+  }
+}
+
+function absenceOf({ id, state }: NodeStatus): Problem | undefined {
+  return state === 'running' ? undefined : { code: 'RAFT_NODE_DOWN', message: `${id} is ${state}` };
+}
+
+function fullnessOf({ id, usedRatio }: NodeStatus): Problem | undefined {
+  if (usedRatio < fullRatio) return undefined;
+  const message = `${id} is ${percent(usedRatio)} full; new data is refused if it does not fit`;
+  return { code: 'RAFT_OVERLOADED', message };
+}
+
+function rowOf(node: NodeStatus, problem: Problem | undefined): NodeHealth {
+  const { id, state, role, currentTerm: term, lastLogIndex, commitIndex, lastApplied } = node;
+  // The gauges of a dead node still show its last moment.
+  if (state === 'down' || state === 'starting') {
+    return nodeHealth({ id, state: 'down' }, { problem: problem ?? null });
+  }
+  const { storeBytes, usedRatio } = node;
+  const figures = { role, term, lastLogIndex, commitIndex, lastApplied, storeBytes, usedRatio };
+  return nodeHealth({ id, state }, { ...figures, problem: problem ?? null });
+}

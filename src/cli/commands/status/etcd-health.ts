@@ -1,0 +1,23 @@
+/** The health of an etcd, with a row for each member. */
+import type { MemberCall } from '../../../etcd/connection/member.js';
+import { healthOfEtcd, type MemberHealth } from '../../../etcd/health.js';
+import { type Health, healthOf, type NodeHealth, nodeHealth, problemOf } from './health.js';
+
+export async function etcdHealth(url: string, options: object, call: MemberCall): Promise<Health> {
+  const members = await healthOfEtcd(url, options, call);
+  const state = members.some(({ hasAnswered }) => hasAnswered) ? 'running' : 'unreachable';
+  return healthOf(state, members.map(rowOf));
+}
+
+function rowOf({ address, status, hasAnswered, problem }: MemberHealth): NodeHealth {
+  const leads = status?.leader === status?.header?.memberId;
+  const figures = status && {
+    role: status.isLearner ? 'learner' : leads ? 'leader' : 'follower',
+    term: status.raftTerm,
+    commitIndex: status.raftIndex,
+    lastApplied: status.raftAppliedIndex,
+    storeBytes: status.dbSize,
+  };
+  const node = { id: address, state: hasAnswered ? 'running' : 'down' } as const;
+  return nodeHealth(node, { ...figures, problem: problem ? problemOf(problem) : null });
+}

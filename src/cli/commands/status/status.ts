@@ -1,0 +1,37 @@
+/** `balsa status`: whether every node of a cluster is as it should be. */
+import { flag } from '../../../options.js';
+import { setting } from '../../../setting.js';
+import { type CommandMaker, exitCode } from '../../command.js';
+import { define } from '../../define-command.js';
+import { readOptionsFile } from '../../options-file.js';
+import { printable } from '../../terminal/printable.js';
+import { placeOf, targetFlags } from '../store/target.js';
+import { directoryHealth } from './directory-health.js';
+import { etcdHealth } from './etcd-health.js';
+import { healthLines } from './health.js';
+
+export const statusCommand: CommandMaker = define({
+  name: 'status',
+  summary: 'say whether every node is healthy',
+  description:
+    'Shows each node of a cluster, and exits with 1 if one is lost, failed, cut off or full. A ' +
+    'node that runs must serve a linearizable read. Of a closed cluster it reads and checks all ' +
+    'files. It writes nothing, and starts no node.',
+  options: { ...targetFlags, json: setting('print one JSON object', flag(false)) },
+  examples: `
+Examples:
+  balsa status --data-dir data
+  balsa status --store etcd://10.0.0.1:2379,10.0.0.2:2379 --json`,
+  run: async (flags, { stdout, signal }) => {
+    const limit = { timeoutMs: flags.timeoutMs, signal };
+    const place = placeOf(flags);
+    const given = await readOptionsFile('--store-options', flags.storeOptions);
+    const health =
+      flags.store === undefined
+        ? await directoryHealth(place, limit)
+        : await etcdHealth(place, given, limit);
+    const lines = flags.json ? [JSON.stringify(health)] : healthLines(place, health);
+    stdout.write(`${lines.map(printable).join('\n')}\n`);
+    return health.isHealthy ? exitCode.ok : exitCode.failed;
+  },
+});

@@ -1,0 +1,101 @@
+/**
+ * Exports a cluster that another process runs. A node makes the snapshot, and this process fetches
+ * it and writes the file. So the file is this user's, and lies where this user sees it.
+ */
+import { sleep, systemClock } from '../clock.js';
+import { callGateway } from '../cluster/operators/operator-messages.js';
+import type { NodeStatus } from '../cluster/status.js';
+import { isRaftError, RaftError } from '../errors.js';
+import { atExit } from '../exit.js';
+import type { Operator } from '../remote/operator.js';
+import type { BackupDescription } from '../storage/descriptions.js';
+import { nodeFileSystem } from '../storage/file-system/file-system.js';
+import { BackupWriter, pathsOfBackup } from '../storage/snapshot/backup-file.js';
+import { attempt } from '../storage/storage-error.js';
+import { hasMajority, type Limit } from './running-cluster.js';
+
+export interface ExportTarget extends Pick<BackupDescription, 'codec'> {
+  readonly file: string;
+}
+
+export interface RunningExport {
+  /** The last entry that is in the file. */
+  readonly index: number;
+  /** Whether a majority has confirmed that nothing later was acknowledged. */
+  readonly isWhole: boolean;
+}
+
+/** How often a node may die under the export. */
+const deathsMax = 2;
+const retryMs = 100;
+
+/** `timeoutMs` counts for each step, so a large state needs no longer one. */
+export async function exportRunning(
+  operator: Operator,
+  target: ExportTarget,
+  limit: Limit,
+): Promise<RunningExport> {
+  const minIndex = await confirmedIndex(operator, limit);
+  const endMs = systemClock.nowMs() + limit.timeoutMs;
+  for (let deaths = 0; ; ) {
+    const source = sourceAmong(await callGateway(operator, ['nodes'], limit), minIndex ?? Infinity);
+    try {
+      const wanted = { node: source.id, minIndex: minIndex ?? source.lastApplied };
+      const index = await fetchInto(target, { operator, limit, ...wanted });
+      return { index, isWhole: minIndex !== undefined };
+    } catch (error) {
+      // The node may run other exports.
+      const mayWait = isRaftError(error, 'RAFT_OVERLOADED') && systemClock.nowMs() < endMs;
+      if (!mayWait) deaths += 1;
+      if (!mayWait && (deaths > deathsMax || !isRaftError(error, 'RAFT_NODE_DOWN'))) throw error;
+    }
+    await sleep(systemClock, retryMs, limit);
+  }
+}
+
+/** `undefined` if so many nodes are down that there is no majority. */
+async function confirmedIndex(operator: Operator, limit: Limit): Promise<number | undefined> {
+  const nodes = await callGateway(operator, ['nodes'], limit);
+  return hasMajority(nodes) ? await operator.store.readIndex(limit) : undefined;
+}
+
+/** A follower that has all that is needed spares the leader. Otherwise the node that has most. */
+function sourceAmong(nodes: readonly NodeStatus[], minIndex: number): NodeStatus {
+  const running = nodes
+    .filter(({ state }) => state === 'running')
+    .sort((a, b) => b.lastApplied - a.lastApplied);
+  const follower = running.find((node) => node.role !== 'leader' && node.lastApplied >= minIndex);
+  const source = follower ?? running[0];
+  if (source === undefined) throw new RaftError('RAFT_NO_QUORUM', 'none of its nodes runs');
+  return source;
+}
+
+interface Source {
+  readonly operator: Operator;
+  readonly limit: Limit;
+  readonly node: string;
+  readonly minIndex: number;
+}
+
+/** Resolves to the last entry that is in the file. */
+async function fetchInto({ file, codec }: ExportTarget, source: Source): Promise<number> {
+  const { operator, limit, node, minIndex } = source;
+  const paths = pathsOfBackup(file);
+  const onDisk = <T>(work: () => T): T => attempt('exporting a snapshot', file, work);
+  let writer: BackupWriter | undefined;
+  using _exit = atExit('stop', () => writer?.abandon());
+  try {
+    const machines = await callGateway(operator, ['beginExport', node, minIndex], limit);
+    for (;;) {
+      const { name, base64, isLast } = await callGateway(operator, ['readExport'], limit);
+      onDisk(() => {
+        writer ??= new BackupWriter(nodeFileSystem, paths, name, { machines, codec });
+        writer.write(Buffer.from(base64, 'base64'));
+        if (isLast) writer.finish();
+      });
+      if (isLast) return name.index;
+    }
+  } finally {
+    onDisk(() => writer?.abandon());
+  }
+}

@@ -1,0 +1,196 @@
+/** `balsa dashboard` and `balsa top` on a cluster that runs. Threads: real clusters. */
+import { once } from 'node:events';
+import test, { type ExecutionContext } from 'ava';
+import type { Order, OrderResult } from '../../../src/lab/recording/live.js';
+import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
+import { Projector, type Scene } from '../../../src/lab/recording/scene.js';
+import { ask, begin, pathOf } from '../../lab/live/request.js';
+import { soak } from '../../soak.js';
+import { until } from '../../until.js';
+import { lineWith, type Running, start } from '../balsa.js';
+import { balsaHere } from '../in-process.js';
+import { kill, placeOf, runningCluster, startProgram } from './running.js';
+
+interface Page {
+  readonly running: Running;
+  order(order: Order): Promise<OrderResult>;
+  /** Resolves when the recording has come to such a scene. */
+  sees(isIt: (scene: Scene, events: readonly RecordedEvent[]) => boolean): Promise<void>;
+}
+
+async function pageOf(t: ExecutionContext, words: readonly string[]): Promise<Page> {
+  const running = start(['dashboard', '--data-dir', ...words]);
+  t.teardown(() => kill(running.process));
+  const [url = ''] = /http:\S+/.exec(await lineWith(running, 'See the cluster at ')) ?? [];
+  const recording = new Projector();
+  const stream = (await begin(pathOf(url, '/events'))).setEncoding('utf8').on('error', () => {});
+  let rest = '';
+  stream.on('data', (chunk: string) => {
+    const messages = (rest + chunk).split('\n\n');
+    rest = messages.pop() ?? '';
+    for (const message of messages) recording.add(JSON.parse(message.slice('data: '.length)));
+  });
+  return {
+    running,
+    order: async (order) => {
+      const headers = { 'content-type': 'application/json', origin: new URL(url).origin };
+      const asked = { method: 'POST', headers, body: JSON.stringify(order) };
+      return JSON.parse((await ask(pathOf(url, '/order'), asked)).text);
+    },
+    sees: async (isIt) => {
+      while (!isIt(recording.sceneAt(recording.endsAt), recording.events))
+        await once(stream, 'data');
+    },
+  };
+}
+
+const hasLeader = ({ nodes }: Scene): boolean =>
+  [...nodes.values()].some(({ role, state }) => role === 'leader' && state === 'running');
+
+const changes: readonly Order[] = [
+  ...(['pause', 'resume', 'crash', 'restart', 'isolate', 'lead'] as const).map((order) => {
+    return { order, node: 'n1' };
+  }),
+  { order: 'link', between: ['n1', 'n2'], fault: 'cut' },
+  { order: 'disk', node: 'n1', fault: 'full' },
+  { order: 'heal' },
+  { order: 'pace', hopMs: 100 },
+  { order: 'load', isOn: true },
+  { order: 'check' },
+  ...['set k 2', ' delete k', '\nincrement\tn'].map((line) => ({ order: 'call' as const, line })),
+];
+
+test.serial('an attached page shows the cluster, and refuses every change', async (t) => {
+  const { cluster, dataDir } = await runningCluster(t);
+  const { revision } = await cluster.set('k', { n: 1 });
+  cluster.link({ delayMs: 1 });
+  const page = await pageOf(t, [dataDir]);
+
+  await page.sees((scene) => hasLeader(scene) && scene.faults.size === 1 && scene.logs.size === 3);
+  for (const order of changes) {
+    const { isDone, text } = await page.order(order);
+    t.false(isDone);
+    t.regex(text, /only looks.*--control/);
+  }
+
+  t.deepEqual(await page.order({ order: 'call', line: 'get k' }), {
+    isDone: true,
+    text: '{"n":1}',
+  });
+  t.notRegex((await page.order({ order: 'call', line: 'help' })).text, /set|delete|increment/);
+  t.is(cluster.faults.length, 1);
+  t.is((await cluster.set('k', 2)).revision, revision + 1);
+});
+
+soak('with --control the orders work on the running cluster', async (t) => {
+  const { cluster, dataDir } = await runningCluster(t);
+  const page = await pageOf(t, [dataDir, '--control']);
+  const [node = '', other = ''] = cluster.nodes.filter((id) => id !== cluster.leaderId);
+  const seen = () => cluster.status().nodes.find(({ id }) => id === node);
+  const done = async (order: Order): Promise<string> => {
+    const { isDone, text } = await page.order(order);
+    t.true(isDone, text);
+    return text;
+  };
+
+  t.is(await done({ order: 'crash', node }), `${node} is down.`);
+  await done({ order: 'restart', node });
+  t.like(seen(), { state: 'running', incarnation: 2 });
+  await done({ order: 'disk', node, fault: 'slow' });
+  await done({ order: 'pause', node });
+  t.like(seen(), { state: 'paused', diskFaults: { stallChance: 1 } });
+  t.regex(await done({ order: 'isolate', node }), /is cut off/);
+  await done({ order: 'link', between: [node, other], fault: 'lossy' });
+  await page.sees(({ faults }) => faults.size === 4);
+  await done({ order: 'heal' });
+  t.deepEqual([cluster.faults, seen()?.state, seen()?.diskFaults], [[], 'running', undefined]);
+  await done({ order: 'lead', node });
+  await page.sees((_, events) => events.some((one) => one.kind === 'election' && one.id === node));
+  await done({ order: 'call', line: 'set k [1]' });
+  t.deepEqual(await cluster.get('k'), [1]);
+  await done({ order: 'load', isOn: true });
+  await done({ order: 'pace', hopMs: 5 });
+  await page.sees((_, events) =>
+    events.some((one) => one.kind === 'message' && /term=/.test(one.text)),
+  );
+  t.regex(await done({ order: 'check' }), /^linearizable/);
+  page.running.process.kill('SIGINT');
+
+  t.like(await page.running.ended, { exitCode: 130, stderr: '' });
+  await until(() => cluster.hopMs === 0);
+  t.is(await cluster.count({ prefix: 'demo-' }), 0);
+});
+
+soak('the cluster takes back the faults of a page that is killed, and no others', async (t) => {
+  const { cluster, dataDir } = await runningCluster(t, { size: 5 });
+  const own = cluster.link({ delayMs: 1 });
+  const page = await pageOf(t, [dataDir, '--control']);
+  const [a = '', b = '', c = ''] = cluster.nodes.filter((id) => id !== cluster.leaderId);
+  const orders: readonly Order[] = [
+    { order: 'crash', node: a },
+    { order: 'pause', node: b },
+    { order: 'disk', node: c, fault: 'slow' },
+    { order: 'isolate', node: c },
+    { order: 'pace', hopMs: 50 },
+  ];
+  for (const order of orders) t.like(await page.order(order), { isDone: true });
+
+  await kill(page.running.process);
+
+  const { nodes } = cluster;
+  await until(() => {
+    const sound = cluster
+      .status()
+      .nodes.filter((one) => one.state === 'running' && !one.diskFaults);
+    return sound.length === nodes.length;
+  });
+  t.deepEqual(cluster.faults, [own]);
+  t.is(cluster.hopMs, 0);
+});
+
+soak(
+  'a page outlives the program, never takes its directory, and finds the next one',
+  async (t) => {
+    const { dataDir } = placeOf(t);
+    const first = await startProgram(t, dataDir);
+    const page = await pageOf(t, [dataDir]);
+    await page.sees(hasLeader);
+
+    await kill(first);
+    await page.sees(({ faults }) =>
+      [...faults.values()].some(({ text }) => /^No process/.test(text)),
+    );
+    t.like(await page.order({ order: 'call', line: 'get greeting' }), { isDone: false });
+    const second = await startProgram(t, dataDir, 'block');
+    await page.sees((scene) => hasLeader(scene) && scene.faults.size === 0);
+
+    const { text } = await page.order({ order: 'call', line: 'get greeting' });
+    t.is(text, `"from ${second.pid}"`);
+  },
+);
+
+soak('on a closed directory the page runs the cluster, and takes orders as ever', async (t) => {
+  const { cluster, dataDir } = await runningCluster(t);
+  await cluster.close();
+
+  const page = await pageOf(t, [dataDir]);
+
+  t.like(await page.order({ order: 'crash', node: 'n3' }), { isDone: true });
+});
+
+soak('balsa top prints a running and a closed cluster, and writes no key', async (t) => {
+  const { cluster, dataDir } = await runningCluster(t, { size: 2 });
+  const { revision } = await cluster.set('k', 1);
+
+  const running = await balsaHere(['top', '--data-dir', dataDir]);
+  const wrong = await balsaHere(['top', '--data-dir', dataDir, '--nodes', '3']);
+  t.is((await cluster.set('k', 2)).revision, revision + 1);
+  await cluster.close();
+  const closed = await balsaHere(['top', '--data-dir', dataDir]);
+
+  for (const { exitCode, stdout, stderr } of [running, closed]) {
+    t.is(exitCode, 0, stderr);
+    t.regex(stdout, /^n\d leads term \d+\.\n.*\nn1 .*\nn2 .*\nA term/s);
+  }
+  t.is(wrong.exitCode, 2);
+});

@@ -1,0 +1,181 @@
+/** `balsa snapshot export` while a program runs the cluster. Threads: real clusters. */
+import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { exportRunning } from '../../../src/cli/running-export.js';
+import { type Cluster, createCluster } from '../../../src/index.js';
+import { type Operator, openAsOperator } from '../../../src/remote/operator.js';
+import { soak } from '../../soak.js';
+import { balsa, type Ended } from '../balsa.js';
+import { balsaHere } from '../in-process.js';
+import { patient, placeOf, runningCluster, startProgram } from './running.js';
+
+const limit = { timeoutMs: 60_000, signal: new AbortController().signal };
+
+function exportTo(file: string, dataDir: string): Promise<Ended> {
+  return balsaHere(['snapshot', 'export', file, '--data-dir', dataDir, ...patient]);
+}
+
+async function restore(t: ExecutionContext, file: string, options = {}): Promise<Cluster> {
+  const given = { size: 1, restoreFrom: file, requestTimeoutMs: 60_000, ...options };
+  const cluster = await createCluster(given);
+  t.teardown(() => cluster.close());
+  return cluster;
+}
+
+/** 12 MB: more than a node keeps ahead of its reader. */
+async function fill(cluster: Cluster): Promise<void> {
+  for (let at = 0; at < 40; at += 1) await cluster.set(`large/${at}`, randomBytes(300_000));
+}
+
+/** An operator whose second part comes only after `meanwhile`, which hears the exporting node. */
+async function interrupted(
+  t: ExecutionContext,
+  dataDir: string,
+  meanwhile: (node: string) => Promise<unknown>,
+): Promise<Operator> {
+  const operator = await openAsOperator(dataDir, { mayHost: false, timeoutMs: 60_000 });
+  t.teardown(() => operator.close());
+  let [node, reads] = ['', 0];
+  const call: Operator['call'] = async (method, args = [], options = {}) => {
+    if (method === 'beginExport') node = String(args[0]);
+    if (method === 'readExport' && ++reads === 2) await meanwhile(node);
+    return await operator.call(method, args, options);
+  };
+  return { store: operator.store, call } as Operator;
+}
+
+test.serial('an export has every acknowledged write, while the program is blocked', async (t) => {
+  const { directory, dataDir } = placeOf(t);
+  const program = await startProgram(t, dataDir, 'block');
+
+  const words = ['snapshot', 'export', 'backup', '--data-dir', 'data', ...patient];
+  const { exitCode, stdout, stderr } = await balsa(words, { cwd: directory });
+
+  t.is(exitCode, 0, stderr);
+  t.is(stdout, 'backup has all that was acknowledged in data\n');
+  t.deepEqual(readdirSync(directory).sort(), ['backup', 'data']);
+  t.is(statSync(join(directory, 'backup')).mode & 0o777, 0o600);
+  const restored = await restore(t, join(directory, 'backup'));
+  t.is(await restored.get('greeting'), `from ${program.pid}`);
+});
+
+soak('exports at the same time, under writes, each have what came before them', async (t) => {
+  const { cluster, directory, dataDir } = await runningCluster(t);
+  await fill(cluster);
+  let [acknowledged, isWriting] = [await cluster.increment('count'), true];
+  const writing = (async () => {
+    while (isWriting) acknowledged = await cluster.increment('count');
+  })();
+
+  const exports = await Promise.all(
+    ['a', 'b', 'c'].map(async (name) => {
+      const before = acknowledged;
+      return { before, name, ...(await exportTo(join(directory, name), dataDir)) };
+    }),
+  );
+  isWriting = false;
+  await writing;
+
+  for (const { before, name, exitCode, stderr } of exports) {
+    t.is(exitCode, 0, stderr);
+    await using restored = await restore(t, join(directory, name));
+    t.true(((await restored.get<number>('count')) ?? 0) >= before);
+    const [own, copy] = [
+      await cluster.get<Buffer>('large/39'),
+      await restored.get<Buffer>('large/39'),
+    ];
+    t.is(Buffer.compare(own as Buffer, copy as Buffer), 0);
+  }
+});
+
+soak(
+  'an export has the custom machines and the codec, also with the smallest entries',
+  async (t) => {
+    const stateMachine = new URL('../../cluster/fixtures/ledger-machine.js', import.meta.url);
+    const options = { stateMachine, codec: 'json', entryBytesMax: 4_096 } as const;
+    const { cluster, directory, dataDir } = await runningCluster(t, { size: 1, ...options });
+    await cluster.submit({ kind: 'add', by: 7 });
+    for (let at = 0; at < 50; at += 1) await cluster.set(`k${at}`, 'v'.repeat(1_000));
+    const file = join(directory, 'backup');
+
+    const { stdout } = await exportTo(file, dataDir);
+
+    t.regex(stdout, /has all that was acknowledged/);
+    const restored = await restore(t, file, { stateMachine });
+    t.like((await restored.submit({ kind: 'add', by: 1 })).result, { total: 8 });
+    t.is(restored.options.codec, 'json');
+    t.is(await restored.count({ prefix: 'k' }), 50);
+  },
+);
+
+soak('another node takes over when the exporting one dies', async (t) => {
+  const { cluster, directory, dataDir } = await runningCluster(t);
+  await fill(cluster);
+  const file = join(directory, 'backup');
+  const operator = await interrupted(t, dataDir, (id) => cluster.crash(id, { restart: false }));
+
+  await exportRunning(operator, { file, codec: undefined }, limit);
+
+  t.is(await (await restore(t, file)).count({ prefix: 'large/' }), 40);
+  t.deepEqual(readdirSync(directory).sort(), ['backup', 'data']);
+});
+
+soak('an export whose cluster ends leaves the older file, and nothing else', async (t) => {
+  const { cluster, directory, dataDir } = await runningCluster(t, { size: 1 });
+  const file = join(directory, 'backup');
+  await exportTo(file, dataDir);
+  const older = readFileSync(file);
+  await fill(cluster);
+  const operator = await interrupted(t, dataDir, () => cluster.close());
+
+  await t.throwsAsync(
+    exportRunning(operator, { file, codec: undefined }, { ...limit, timeoutMs: 3_000 }),
+  );
+
+  t.true(readFileSync(file).equals(older));
+  t.deepEqual(readdirSync(directory).sort(), ['backup', 'data']);
+});
+
+soak('exports whose readers have gone take no room from the next one', async (t) => {
+  const { cluster, directory, dataDir } = await runningCluster(t, { size: 1 });
+  await fill(cluster);
+
+  for (let count = 0; count < 10; count += 1) {
+    await using operator = await openAsOperator(dataDir, { mayHost: false, timeoutMs: 60_000 });
+    await operator.call('beginExport', ['n1', 1], limit);
+    await operator.call('readExport', [], limit);
+  }
+
+  t.like(await exportTo(join(directory, 'backup'), dataDir), { exitCode: 0, stderr: '' });
+});
+
+soak('without a majority the export has what is left, and says so', async (t) => {
+  const { cluster, directory, dataDir } = await runningCluster(t);
+  await cluster.set('k', 'v');
+  const followers = cluster.nodes.filter((id) => id !== cluster.leaderId);
+  await cluster.crash(followers, { restart: false });
+  const file = join(directory, 'backup');
+
+  const { exitCode, stdout } = await exportTo(file, dataDir);
+
+  t.is(exitCode, 0);
+  t.regex(stdout, /after entry \d+, and nothing later: .* runs without a majority/);
+  t.is(await (await restore(t, file)).get('k'), 'v');
+});
+
+soak('a target that cannot be replaced gets one error, and stays as it is', async (t) => {
+  const { directory, dataDir } = await runningCluster(t, { size: 1 });
+  execFileSync('mkfifo', [join(directory, 'fifo')]);
+  mkdirSync(join(directory, 'folder'));
+
+  for (const name of ['fifo', 'folder', 'missing/backup']) {
+    const { exitCode, stderr } = await exportTo(join(directory, name), dataDir);
+    t.not(exitCode, 0);
+    t.regex(stderr, /^balsa: RAFT_\w+: .*\n$/);
+  }
+  t.true(statSync(join(directory, 'fifo')).isFIFO());
+  t.deepEqual(readdirSync(directory).sort(), ['data', 'fifo', 'folder']);
+});

@@ -1,0 +1,69 @@
+/** A cluster on disk for commands to look at, in this process or in a program of its own. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { ExecutionContext } from 'ava';
+import type { Health } from '../../../src/cli/commands/status/health.js';
+import type { Cluster, ClusterOptions } from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+import { steadyCluster } from '../../lab/live/steady-cluster.js';
+import { balsaHere } from '../in-process.js';
+
+/** More than a busy machine needs. */
+export const patient: readonly string[] = ['--timeout-ms', '60000'];
+
+export interface Place {
+  /** Holds the `dataDir`, and nothing else. */
+  readonly directory: string;
+  readonly dataDir: string;
+}
+
+export function placeOf(t: ExecutionContext): Place {
+  const directory = directoryOf(t);
+  return { directory, dataDir: join(directory, 'data') };
+}
+
+export async function runningCluster(
+  t: ExecutionContext,
+  options: ClusterOptions = {},
+): Promise<Place & { readonly cluster: Cluster }> {
+  const place = placeOf(t);
+  const cluster = await steadyCluster({ dataDir: place.dataDir, ...options });
+  t.teardown(() => cluster.close());
+  return { ...place, cluster };
+}
+
+/** Resolves when the program has written `greeting`. With `block`, its own thread then stands. */
+export async function startProgram(
+  t: ExecutionContext,
+  dataDir: string,
+  mode: 'idle' | 'block' = 'idle',
+): Promise<ChildProcess> {
+  const file = fileURLToPath(new URL('../fixtures/runs-cluster.js', import.meta.url));
+  const program = spawn(process.execPath, [file, dataDir, mode], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  t.teardown(() => kill(program));
+  await once(program.stdout, 'data');
+  return program;
+}
+
+export async function kill(program: ChildProcess): Promise<void> {
+  if (program.exitCode !== null || program.signalCode !== null) return;
+  program.kill('SIGKILL');
+  await once(program, 'exit');
+}
+
+export async function statusOf(
+  words: readonly string[],
+): Promise<Health & { readonly exitCode: number | null }> {
+  const { exitCode, stdout, stderr } = await balsaHere(['status', '--json', ...words]);
+  if (stdout === '') throw new Error(stderr);
+  return { exitCode, ...JSON.parse(stdout) };
+}
+
+/** The code of the problem of each node, or `null`. */
+export function codesOf({ nodes }: Health): Record<string, string | null> {
+  return Object.fromEntries(nodes.map(({ id, problem }) => [id, problem?.code ?? null]));
+}
