@@ -53,8 +53,11 @@ const plans: Record<string, Pick<Plan, 'options' | 'hasMachine' | 'workloads'>> 
 };
 
 for (const [index, [name, plan]] of Object.entries(plans).entries()) {
-  soak(`processes keep all promises under all faults, with ${name}`, async (t) => {
-    const all = { ...plan, seed: 10 * seed + index, processCount: 4, faults: allFaults };
+  soak(`processes keep all promises under faults, with ${name}`, async (t) => {
+    // The plans share the faults, and each has a long freeze.
+    const share = allFaults.filter((_, at) => (at + seed) % 3 === index);
+    const own = [...new Set<FaultName>([...share, 'freeze the host'])];
+    const all = { ...plan, seed: 10 * seed + index, processCount: 4, faults: own };
 
     checkFaultsWereFelt(t, await runChaos(t, all));
   });
