@@ -188,11 +188,10 @@ export class Assembly implements AsyncDisposable {
     const starting = specs.map((spec) => this.supervisor[autostart ? 'start' : 'prepare'](spec));
     const listen = (): Promise<void> | undefined =>
       this.#gateway?.start(this.#data?.clusterId ?? '', inheritance);
-    const isPrivate = this.#access === 'private';
-    await Promise.all([...connecting, ...starting, isPrivate || listen()]);
+    const isNeeded = this.#gateway?.isNeededAtOnce;
+    await Promise.all([...connecting, ...starting, isNeeded && listen()]);
     if (autostart) await this.#catchUp();
-    // Only operators come. The program does not wait for that, and runs where there is no socket.
-    if (isPrivate) listen()?.catch(() => undefined);
+    if (!isNeeded) listen()?.catch(() => undefined);
   }
 
   /** Waits until the nodes have what the last run has left. */

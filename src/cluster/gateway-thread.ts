@@ -42,6 +42,11 @@ export class GatewayThread {
     for (const { actor } of members.nodes) void supervisor.connect(this.actor, actor);
   }
 
+  /** Whether the start of the cluster waits for it. If not, only an operator may ever come. */
+  get isNeededAtOnce(): boolean {
+    return this.#parts.access !== 'private' || this.#folder.signs.length > 0;
+  }
+
   /** What a node knows of it. */
   describeTo({ slot }: MemberRow): Required<Pick<NodeRecord, 'gateway' | 'timeline'>> {
     const gateway = { actor: this.actor, hasPeers: this.#folder.signs.length > 0 };

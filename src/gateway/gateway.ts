@@ -65,7 +65,9 @@ async function startGateway(context: ActorContext<GatewayRecord>): Promise<Behav
   try {
     await folder.listen(hostName, (socket) => gateway.accept(socket));
   } catch (error) {
-    throw storageFailure(error, 'making its socket', folder.path);
+    // A program that shares nothing also runs where there can be no socket.
+    if (context.data.access !== 'private')
+      throw storageFailure(error, 'making a socket', folder.path);
   }
   return gateway;
 }

@@ -42,7 +42,7 @@ export class Owners {
     this.#parts = parts;
   }
 
-  /** A node has asked. It is told when the owner has ended. */
+  /** A node has asked. It is told as soon as that is known, and again when the owner has ended. */
   ask(owner: string): void {
     const end = this.#ends.get(owner);
     if (end !== undefined) {
@@ -50,7 +50,9 @@ export class Owners {
       return;
     }
     this.#asked.add(owner);
-    if (!this.#connected.has(owner) && !this.#probes.has(owner)) this.probe(owner);
+    const probe = this.#probes.get(owner);
+    if (this.#connected.has(owner) || probe?.socket) this.#tell(owner, ownerState.alive);
+    else if (probe === undefined) this.probe(owner);
   }
 
   /** Returns whether the nodes were told in the meantime that it is lost. */
@@ -59,10 +61,10 @@ export class Owners {
     this.#probes.get(owner)?.socket?.destroy();
     this.#probes.delete(owner);
     this.#ends.delete(owner);
-    if (!this.#givenUp.delete(owner)) return false;
-    this.#asked.add(owner);
-    this.#tell(owner, ownerState.alive);
-    return true;
+    const wasGivenUp = this.#givenUp.delete(owner);
+    if (wasGivenUp) this.#asked.add(owner);
+    if (this.#asked.has(owner)) this.#tell(owner, ownerState.alive);
+    return wasGivenUp;
   }
 
   /** It has closed its store. */
@@ -82,6 +84,7 @@ export class Owners {
       (socket) => {
         probe.socket = socket.once('close', again).resume();
         if (!isCurrent()) socket.destroy();
+        else if (this.#asked.has(owner)) this.#tell(owner, ownerState.alive);
       },
       ({ code }: NodeJS.ErrnoException) => {
         if (!isCurrent()) return;

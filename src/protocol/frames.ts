@@ -42,8 +42,8 @@ export const clientFrame = {
  */
 export const gatewayFrame = { started: 96, owner: 97, ownerNews: 98, watchesEnded: 99 } as const;
 
-/** `lost`: nobody can tell whether it lives. */
-export const ownerState = { alive: 1, dead: 2, lost: 3 } as const;
+/** `asked`: the gateway has not answered yet. `lost`: nobody can tell whether it lives. */
+export const ownerState = { asked: 0, alive: 1, dead: 2, lost: 3 } as const;
 export type OwnerState = (typeof ownerState)[keyof typeof ownerState];
 
 /** A client has a channel for its usual watches, and one for those at one node only. */

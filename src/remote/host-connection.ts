@@ -1,6 +1,6 @@
 /** A connection to the gateway of the process that runs the cluster. */
 import type { Socket } from 'node:net';
-import { unpackError } from '../errors.js';
+import { isRaftError, unpackError } from '../errors.js';
 import { type FrameHead, FrameReader, FrameWriter } from '../socket/frames.js';
 import {
   addNotice,
@@ -32,6 +32,7 @@ export class HostConnection {
   readonly #reader: FrameReader;
   readonly #writer: FrameWriter;
   #refusal: Error | undefined;
+  #isWelcomed = false;
 
   private constructor(socket: Socket, reader: FrameReader) {
     this.#socket = socket;
@@ -72,6 +73,7 @@ export class HostConnection {
           if (notice?.kind !== 'welcome') throw notUnderstood('an answer that is no welcome');
           checkAgreement(notice, hello);
           this.#reader.skip();
+          this.#isWelcomed = true;
           this.onActivity = () => {};
           resolve(notice);
         });
@@ -122,7 +124,8 @@ export class HostConnection {
     try {
       read();
     } catch (error) {
-      this.#refusal = error as Error;
+      const isTooLong = isRaftError(error, 'RAFT_VALUE_TOO_LARGE') && !this.#isWelcomed;
+      this.#refusal = isTooLong ? notUnderstood('an answer that is no frame') : (error as Error);
       this.close();
     }
   }

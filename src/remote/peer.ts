@@ -159,6 +159,7 @@ export class Peer {
     for (let waitMs: number = retryMs.min; !signal.aborted; ) {
       let found: Found | undefined;
       try {
+        await this.#sign.renew();
         found = await this.#search.find({ hello: this.#hello, signal, timeoutMs, graceMs });
         await this.#attach(found);
         if (signal.aborted) found.connection.close();
@@ -270,12 +271,9 @@ export class Peer {
     }
   }
 
-  /** A sign that stays behind proves to the next host that this peer has ended. */
+  /** The gateway, or the next one, ends its leases and removes the file. */
   #leaveAtExit(): void {
-    const gateway = this.#actor.isLocal ? undefined : this.#connection;
-    gateway?.tell({ kind: 'bye' });
-    const isAlone = this.#plan.folder.signs.every((name) => name === this.#sign.owner);
-    if (gateway !== undefined || isAlone) this.#sign.remove();
+    this.#plan.folder.markEnded(this.#sign.owner);
   }
 }
 

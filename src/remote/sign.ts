@@ -10,6 +10,8 @@ import { storageFailure } from '../storage/storage-error.js';
 export interface Sign {
   /** Its name, and that of the owner of leases (`isPeerOwner`). */
   readonly owner: string;
+  /** Shows it again, if somebody has removed it. */
+  renew(): Promise<void>;
   remove(): void;
   /** The same after a start that was refused. Directories that it has made go, too. */
   withdraw(): void;
@@ -33,6 +35,12 @@ export async function showSign(folder: SocketFolder): Promise<Sign> {
     listener?.[Symbol.dispose]();
     for (const socket of gateways) socket.destroy();
   };
+  const renew = async (): Promise<void> => {
+    if (folder.has(owner)) return;
+    const old = listener;
+    listener = await folder.listen(owner, keep).catch(() => old);
+    if (listener !== old) old?.[Symbol.dispose]();
+  };
   const withdraw = (): void => {
     remove();
     footprint.removeDirectories();
@@ -40,7 +48,7 @@ export async function showSign(folder: SocketFolder): Promise<Sign> {
   try {
     makeTogether(directory);
     listener = await folder.listen(owner, keep);
-    return { owner, remove, withdraw };
+    return { owner, renew, remove, withdraw };
   } catch (error) {
     withdraw();
     throw storageFailure(error, 'making a socket', directory);

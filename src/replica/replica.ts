@@ -299,7 +299,8 @@ export class Replica {
     const isEarly = this.#hasCaughtUp && !this.#isReadable;
     // A follower cannot know whether the leader has room to end what was due, so it waits briefly.
     const mayWait = !this.#isLeader && this.#raft.ticks < this.#patientUntil;
-    const isHeld = isEarly || this.#leases.isLate || (mayWait && this.#leases.isBehind);
+    const isStale = mayWait && (this.#leases.isBehind || this.#leases.hasDoubtfulPeers);
+    const isHeld = isEarly || this.#leases.isLate || isStale;
     const hasReads = !isHeld && this.#reads.serve(lastApplied);
     this.#lockNotifier.send();
     return isSaving || hasReads || (isEarly && !hadCaughtUp);
@@ -308,11 +309,13 @@ export class Replica {
   /**
    * A leader that has applied an entry of its term has everything that was acknowledged before.
    * After a start, it first ends what was due while the store was closed, if its log has room.
+   * It also waits briefly for the end of the leases of processes that have died.
    */
   #letRead(): void {
     const { currentTerm } = this.#raft;
     this.#hasCaughtUp ||= this.#storage.log.termAt(this.#applier.lastApplied) === currentTerm;
     if (!this.#hasCaughtUp || (this.#leases.isBehind && !this.#proposer.wasRefused)) return;
+    if (this.#raft.ticks < this.#patientUntil && this.#leases.hasDoubtfulPeers) return;
     this.#isReadable = true;
     this.#options.machine.configuration = this.#members.bySlots(this.#raft.configuration);
     this.#options.machine.readableTerm = currentTerm;

@@ -13,6 +13,7 @@ import * as fs from 'node:fs';
 import { connect, createServer, type OnReadOpts, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
+import { afterInput } from '../clock.js';
 import { isPeerOwner } from '../protocol/frames.js';
 
 export const hostName = 'host';
@@ -76,11 +77,32 @@ export class SocketFolder {
    * Resolves when the system has made the connection, which it also does for a process that is
    * frozen. Rejects with `ECONNREFUSED` if the listener has ended, and `ENOENT` if there is none.
    */
-  connect(name: string, onread?: OnReadOpts): Promise<Socket> {
-    return new Promise((resolve, reject) => {
-      const socket = this.#at(name, (path) => connect({ path, ...(onread && { onread }) }));
-      socket.on('error', reject).once('connect', () => resolve(socket));
+  async connect(name: string, onread?: OnReadOpts): Promise<Socket> {
+    const socket = this.#at(name, (path) => connect({ path, ...(onread && { onread }) }));
+    socket.on('error', () => {});
+    // The event of an error needs `nextTick`, which may be a fake.
+    let isConnected = false;
+    await new Promise<void>((resolve) => {
+      const look = (): unknown => (socket.connecting ? afterInput(look) : resolve());
+      socket.once('connect', () => {
+        isConnected = true;
+        resolve();
+      });
+      look();
     });
+    if (!isConnected) throw socket.errored;
+    return socket;
+  }
+
+  has(name: string): boolean {
+    return hasPipes || fs.existsSync(join(this.path, name));
+  }
+
+  /** Puts an empty file in the place of a socket. It refuses connections, and can be copied. */
+  markEnded(name: string): void {
+    const draft = join(this.path, `${name}.ended`);
+    fs.writeFileSync(draft, '', { mode: 0o600 });
+    fs.renameSync(draft, join(this.path, name));
   }
 
   remove(name: string): void {

@@ -77,6 +77,15 @@ export class LeaseExpiry {
     return machine.time.run !== run && (machine.leases.size > 0 || machine.nextEndMs < Infinity);
   }
 
+  /** Whether a peer has leases although it has ended, or may have. */
+  get hasDoubtfulPeers(): boolean {
+    if (this.#options.peers === undefined) return false;
+    for (const owner of this.#options.machine.leases.owners) {
+      if (isPeerOwner(owner) && this.#stateOf(owner) !== ownerState.alive) return true;
+    }
+    return false;
+  }
+
   /** This leader has proposed an end long after its time, such as after a freeze. Reads wait. */
   get isLate(): boolean {
     return this.#options.machine.nowMs < this.#awaitedMs;
@@ -198,7 +207,7 @@ export class LeaseExpiry {
   }
 
   #hasEnded(owner: string, ticks: number, unknown: ReadonlyMap<string, number>): boolean {
-    if (isPeerOwner(owner)) return this.#stateOf(owner) !== ownerState.alive;
+    if (isPeerOwner(owner)) return this.#stateOf(owner) > ownerState.alive;
     if (owner !== this.#lastOwner.name) this.#lastOwner = { name: owner, ...ownerOf(owner) };
     const { ownersRun, actor, incarnation } = this.#lastOwner;
     const client = ownersRun === this.#options.run ? this.#clients.get(actor) : undefined;

@@ -20,14 +20,14 @@ export class PeerOwners {
     this.#gateway = gateway;
   }
 
-  /** An owner counts as alive until the gateway says something else. */
+  /** The first call asks. From then on, the gateway tells of each change. */
   stateOf(owner: string): OwnerState {
     const known = this.#known.get(owner);
     if (known !== undefined) return known;
-    this.#known.set(owner, ownerState.alive);
+    this.#known.set(owner, ownerState.asked);
     const origin = { actor: this.#gateway, incarnation: 0, requestId: 0 };
     this.#replies.send(origin, 'control', gatewayFrame.owner, Buffer.from(owner));
-    return ownerState.alive;
+    return ownerState.asked;
   }
 
   /** Reads an `owner` frame of the gateway. */
@@ -35,7 +35,7 @@ export class PeerOwners {
     const owner = bytes.toString('latin1', start, end);
     if (this.#known.size >= knownMax) {
       for (const [name, state] of this.#known)
-        if (state !== ownerState.alive) this.#known.delete(name);
+        if (state > ownerState.alive) this.#known.delete(name);
     }
     this.#known.set(owner, correlationId as OwnerState);
   }
