@@ -10,3 +10,4 @@ import '../protocol/snapshot-format.both.test.js';
 import '../protocol/value-bytes.both.test.js';
 import '../protocol/value-clone.both.test.js';
 import '../protocol/value.test.js';
+import '../socket/frames.test.js';

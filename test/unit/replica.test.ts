@@ -10,6 +10,7 @@ import '../replica/incarnations.test.js';
 import '../replica/lease-expiry.test.js';
 import '../replica/leases.test.js';
 import '../replica/replica.test.js';
+import '../replica/revision-timeline.test.js';
 import '../replica/saving-limit.test.js';
 import '../replica/snapshots/checkpoint.test.js';
 import '../replica/snapshots/export-job.test.js';
