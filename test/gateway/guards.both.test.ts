@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { Prng } from '../../src/prng.js';
 import { BatchWriter } from '../../src/protocol/batch-writer.js';
 import { op } from '../../src/protocol/command.js';
