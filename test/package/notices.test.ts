@@ -45,8 +45,8 @@ test('each file has the whole licence of each package in it, and so has the list
   t.regex(read('lib/workers/replica-bundle.js'), /Copyright 20\d\d Google/);
 });
 
-test('only the thread of a node and the pages contain other packages', (t) => {
-  const others = scripts.filter((path) => !path.startsWith('workers/replica-'));
+test('only the threads of nodes and gateway, and the pages, contain other packages', (t) => {
+  const others = scripts.filter((path) => !/^workers\/(?:replica|gateway)-/.test(path));
 
   t.true(others.includes('src/index.cjs'));
   for (const script of others) t.deepEqual(packagesIn(script), [], script);

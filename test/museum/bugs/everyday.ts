@@ -104,8 +104,8 @@ export const everyday: readonly Exhibit[] = [
     edits: [
       {
         file: 'replica/leases/lease-expiry.js',
-        find: 'return isOver || orphans?.length ?',
-        replace: 'return orphans?.length ?',
+        find: 'if (!isOver && !orphans?.length)',
+        replace: 'if (!orphans?.length)',
       },
     ],
   },
