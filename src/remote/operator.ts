@@ -56,7 +56,9 @@ export async function openAsOperator(
 ): Promise<Operator> {
   const { mayHost = true } = options;
   const stored = storedClusterIn(dataDir);
-  if (!mayHost) return await open(dataDir, stored, options);
+  if (!mayHost || stored.isPartial) {
+    return await open(dataDir, stored, { ...options, mayHost: false });
+  }
   checkUpgrade(dataDir, stored, options);
   let owner: Disposable;
   try {

@@ -1,7 +1,9 @@
 /** An operator joins any cluster with a directory, and stands in no program's way. */
 import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import test from 'ava';
 import { createCluster } from '../../src/cluster/cluster.js';
+import { openStore } from '../../src/open-store.js';
 import { openAsOperator } from '../../src/remote/operator.js';
 import { directoryOf } from '../directory.js';
 
@@ -23,4 +25,18 @@ test('an operator opens a closed directory, gives it up to a program, and keeps 
   await operator.close();
   await cluster.close();
   t.deepEqual(readdirSync(dataDir), ['n1']);
+});
+
+test.serial('an operator reaches nodes on several disks through the first one', async (t) => {
+  const root = directoryOf(t);
+  const dataDir = { n1: join(root, 'one'), n2: join(root, 'other') };
+  const store = await openStore({ dataDir, size: 2, shared: true, requestTimeoutMs: 60_000 });
+  await store.set('a', 1);
+
+  const operator = await openAsOperator(dataDir.n1, { timeoutMs: 60_000 });
+
+  t.is(await operator.store.get('a'), 1);
+  await operator.close();
+  await store.close();
+  await t.throwsAsync(openAsOperator(dataDir.n1), { message: /directory of one node/ });
 });

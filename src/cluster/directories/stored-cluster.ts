@@ -1,16 +1,17 @@
 /** What a command must know to open a directory without its program. It only looks. */
-import { join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import type { CodecName } from '../../api/codec.js';
 import { RaftError } from '../../errors.js';
 import { invalidOption } from '../../options.js';
 import { absentMachineUrl } from '../../replica/node/absent-machine.js';
+import { socketFolderOf } from '../../socket/socket-folder.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import { identityPath, leadingNodes, readIdentity } from '../../storage/directory/identity.js';
 import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
 import { dataFormat } from '../../storage/format.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import type { ClusterOptions } from '../options.js';
-import { recordedCodec } from './stored-codec.js';
+import { orNothing, recordedCodec } from './stored-codec.js';
 import { recordedLimits } from './stored-limits.js';
 
 export interface StoredCluster {
@@ -23,6 +24,8 @@ export interface StoredCluster {
   readonly hasMachines: boolean;
   /** The directory of one of its nodes. */
   readonly directory: string;
+  /** Only that directory is known. So the cluster can be joined while it runs, but not opened. */
+  readonly isPartial: boolean;
 }
 
 /**
@@ -30,6 +33,8 @@ export interface StoredCluster {
  * and as `readIdentity` does if no identity can be read.
  */
 export function storedClusterIn(dataDir: string): StoredCluster {
+  const running = runningAt(dataDir);
+  if (running !== undefined) return running;
   const all = nodesBelow(dataDir);
   const nodes = leadingNodes(all);
   const [first] = nodes;
@@ -49,7 +54,22 @@ export function storedClusterIn(dataDir: string): StoredCluster {
     isOld: nodes.every(({ identity }) => identity.format < dataFormat),
     hasMachines: recorded.length > 0,
     directory: first.directory,
+    isPartial: false,
   };
+}
+
+/** If each node has a path of its own, the directory of the first one leads to the cluster. */
+function runningAt(directory: string): StoredCluster | undefined {
+  const identity = orNothing(() => readIdentity(fs, directory));
+  if (identity === undefined) return undefined;
+  const { nodeId, nodes, codec, machines = {} } = identity;
+  const paths = nodes.map((id) => [id, id === nodeId ? directory : join(directory, '?', id)]);
+  const dataDir = Object.fromEntries(paths.map(([id, path = '']) => [id, resolve(path)]));
+  const folder = socketFolderOf(dataDir);
+  if (dirname(folder) !== resolve(directory) || !fs.exists(folder)) return undefined;
+  const hasMachines = Object.keys(machines).length > 0;
+  const options = { dataDir, nodes };
+  return { options, codec, isOld: false, hasMachines, directory, isPartial: true };
 }
 
 function standInsFor({ '': unnamed, ...named }: MachineNames): ClusterOptions {
