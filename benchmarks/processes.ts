@@ -31,8 +31,8 @@ const idleJoiners = 2;
 
 const options = {
   seconds: setting(
-    'time that is measured for each speed, after a warm-up of the same length',
-    decimal({ min: 0.1, max: 600, default: 1.6 }),
+    'time that is measured for each speed, after a warm-up of at least that length',
+    decimal({ min: 0.1, max: 600, default: 3 }),
   ),
   keys: setting(
     'keys of the large directory',
@@ -47,7 +47,7 @@ export const processes: Benchmark = benchmark({
   question: 'What does it cost to share a store between processes, beside redis?',
   method: [
     'Divides each figure by a reference from the same run. Every contestant is a process of its ' +
-      'own, and every store has three nodes on disk. A run takes about a minute.',
+      'own, and every store has three nodes on disk. A run takes a few minutes.',
     `Gets are made one at a time, and sets 1,024 at a time, on ${count(loadKeys)} keys with ` +
       `values of 100 bytes. After a warm-up the contestants take turns, in slices of ` +
       `${sliceMs.gets} ms for gets and ${sliceMs.sets} ms for sets. A figure is the median of ` +
@@ -191,7 +191,10 @@ async function inTurns<All extends Contestants>(
   const turns = Object.entries(contestants).flatMap(([name, one]) =>
     one === undefined ? [] : { name, one, speeds: [] as number[] },
   );
-  for (const { one } of turns) await one.ask(order, 1_000 * seconds);
+  // Under load, the threads of a store compile their code for some seconds.
+  for (let round = 0; round < (order === 'sets' ? 3 : 1); round += 1) {
+    for (const { one } of turns) await one.ask(order, 1_000 * seconds);
+  }
   const slices = Math.ceil((1_000 * seconds) / sliceMs[order]);
   for (let slice = 0; slice < slices; slice += 1) {
     for (const { one, speeds } of turns) speeds.push(await one.ask(order, sliceMs[order]));

@@ -1,4 +1,4 @@
-/** Frames on a socket come out as they went in, however the stream is cut, and whatever it holds. */
+/** Frames on a socket come out as they went in, and a damaged stream does no harm. */
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import fc from 'fast-check';
