@@ -150,6 +150,12 @@ soak('every command of the README, and some more, works where balsa is installed
     'balsa chi batch node_modules/balsa/examples/chistributed',
   ];
 
+  // The program whose key the README reads.
+  const program = `const store = await (await import('balsa')).openStore({ dataDir: 'data' });
+    await store.set('user/7', { name: 'Ann' });
+    await store.close();`;
+  await run(cwd, 'node', '--input-type=module', '-e', program);
+
   t.true(commands.length > 5);
   for (const command of [...commands, ...others]) {
     const words = command.trim().split(/ +/);

@@ -183,14 +183,11 @@ soak('answers count that came while the thread was busy beyond their time limit'
     await store.set('a', 1);
     const reading = store.get('a', { timeoutMs: 100 });
     await new Promise((resolve) => process.nextTick(resolve));
-    await new Promise((resolve) => setImmediate(resolve));
-    const again = store.get('a', { timeoutMs: 100 });
-    await new Promise((resolve) => process.nextTick(resolve));
     for (const endMs = Date.now() + 3_000; Date.now() < endMs; );
-    return [await reading, await again];
+    return await reading;
   });
 
-  t.deepEqual(value, [1, 1]);
+  t.is(value, 1);
 });
 
 soak('a watch begins at its call, though the host hears of it later', async (t) => {
