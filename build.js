@@ -14,6 +14,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { basename, dirname, relative } from 'node:path';
 import { build } from 'esbuild';
 import { writeDeclarations } from './build/declarations.js';
+import { embedThreads } from './build/embedded-threads.js';
 import { noticeComment, noticeFile, packagesIn } from './build/notices.js';
 import { compactMap } from './build/source-map.js';
 
@@ -181,10 +182,10 @@ async function buildLibrary() {
   await bundle({ ...published, ...short, entryPoints: ['dist/workers/replica.js'], outfile });
   // A program that is bundled itself has lost the file, so its text is in the program as well.
   await buildGateway('lib', short);
-  const thread = {
-    NODE_THREAD: JSON.stringify(withoutMap(outfile)),
-    GATEWAY_THREAD: JSON.stringify(withoutMap('lib/workers/gateway-bundle.cjs')),
-  };
+  const thread = embedThreads({
+    NODE_THREAD: withoutMap(outfile),
+    GATEWAY_THREAD: withoutMap('lib/workers/gateway-bundle.cjs'),
+  });
   const version = { BALSA_VERSION: JSON.stringify(manifest.version) };
   const external = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
   const library = { ...published, outdir: 'lib', external };
@@ -198,7 +199,12 @@ async function buildLibrary() {
   const doors = doorsOf(entries);
   // Programs and adapters share no chunks with the library, which loads faster from fewer files.
   await Promise.all([
-    bundle({ ...modules, entryPoints: doors, define: { ...thread, ...version } }),
+    bundle({
+      ...modules,
+      entryPoints: doors,
+      inject: thread.inject,
+      define: { ...thread.define, ...version },
+    }),
     bundle({ ...library, entryPoints: doorsOf(adapters) }),
     bundle({
       ...modules,
@@ -211,7 +217,8 @@ async function buildLibrary() {
       ...commonJs,
       entryPoints: [...doors, ...doorsOf(adapters)],
       outExtension: { '.js': '.cjs' },
-      define: { ...thread, ...version, ...commonJs.define },
+      inject: thread.inject,
+      define: { ...thread.define, ...version, ...commonJs.define },
       alias: comlink.commonJs,
     }),
   ]);

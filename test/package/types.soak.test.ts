@@ -57,6 +57,8 @@ test('CommonJS and ES modules have the same types, and the examples compile', as
   const examples = filesIn(copy).filter((name) => name.endsWith('.ts'));
 
   for (const words of settings) await t.notThrowsAsync(compile(cwd, root, words), words);
+  for (const name of ['@types/express', '@types/express-session', 'express-rate-limit'])
+    link(cwd, name);
   const words = `--module esnext --moduleResolution bundler ${examples.join(' ')}`;
   await t.notThrowsAsync(compile(copy, root, words));
 });
