@@ -228,6 +228,7 @@ export const packageTable: PackageTable = {
     'examples/',
     'test/cli/compile.test.ts',
     'test/docs.test.ts',
+    'test/package.both.test.ts',
     'test/host/test-runners.soak.test.ts',
   ],
   'cli-progress': ['src/cli/'],
