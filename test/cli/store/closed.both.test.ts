@@ -1,7 +1,8 @@
 /** The commands for keys on a directory whose program does not run. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import test from 'ava';
 import { directoryOf } from '../../directory.js';
 import { bytesIn, listMachine, unpack } from '../../releases/fixtures/stored.js';
@@ -155,7 +156,13 @@ function ownersIn(directory: string): number[] {
   return [...new Set(names.map((name) => lstatSync(join(directory, name)).uid))];
 }
 
-asRoot('root leaves no file of its own, even if it is killed', async (t) => {
+/** Root is refused where the owner cannot read the installation, as in a private home. */
+const isReadable =
+  spawnSync('test', ['-r', fileURLToPath(import.meta.url)], { uid: nobody, gid: nobody }).status ===
+  0;
+const asRootForOwner = isReadable ? asRoot : test.serial.skip;
+
+asRootForOwner('root leaves no file of its own, even if it is killed', async (t) => {
   const place = await closedPlace(t, (cluster) => cluster.set('a', 1), { size: 3 });
   chmodSync(dirname(place.dataDir), 0o755);
   execFileSync('chown', ['-R', `${nobody}:${nobody}`, place.dataDir]);
