@@ -2,7 +2,7 @@
 import { Command } from 'commander';
 import { chiCommand } from './chi/chi.js';
 import { runCommand } from './chi/run.js';
-import { type CommandMaker, oneLine, runToEnd, type Surroundings } from './command.js';
+import { type CommandContext, type CommandMaker, oneLine, runToEnd } from './command.js';
 import { benchCommand } from './commands/bench/bench.js';
 import { chaosCommand } from './commands/chaos/chaos.js';
 import { checkCommand } from './commands/check.js';
@@ -29,11 +29,8 @@ import { version } from './version.js';
 const defaultCommand = 'start';
 
 /** Runs one command to its end and resolves to its exit code. Never rejects. */
-export function runCommandLine(
-  args: readonly string[],
-  surroundings: Surroundings,
-): Promise<number> {
-  return runToEnd(withCommand(args), surroundings, createProgram);
+export function runCommandLine(args: readonly string[], context: CommandContext): Promise<number> {
+  return runToEnd(withCommand(args), context, createProgram);
 }
 
 /**

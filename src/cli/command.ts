@@ -31,7 +31,7 @@ type End = (exitCode: number) => void;
 /** The command writes to `terminal`, and calls `end` when it is done. */
 export type CommandMaker = (program: Command, terminal: Terminal, end: End) => void;
 
-export interface Surroundings {
+export interface CommandContext {
   readonly terminal: Terminal;
   /** Says with which exit code the command was told to end, if it was. */
   readonly interruption: { readonly exitCode: number | undefined };
@@ -40,7 +40,7 @@ export interface Surroundings {
 /** Runs one command to its end and resolves to its exit code. Never rejects. */
 export async function runToEnd(
   args: readonly string[],
-  { terminal, interruption }: Surroundings,
+  { terminal, interruption }: CommandContext,
   createProgram: (terminal: Terminal, end: End) => Command,
 ): Promise<number> {
   let ended: number = exitCode.ok;

@@ -1,5 +1,5 @@
 /** Runs a command line in this process: a hundred processes would take their time. */
-import type { Surroundings } from '../../src/cli/command.js';
+import type { CommandContext } from '../../src/cli/command.js';
 import { runCommandLine } from '../../src/cli/command-line.js';
 import { createOutput } from '../../src/cli/terminal/terminal.js';
 import type { Ended } from './balsa.js';
@@ -9,7 +9,7 @@ export function balsaHere(args: readonly string[]): Promise<Ended> {
   return inProcess(runCommandLine, args);
 }
 
-type Program = (args: readonly string[], surroundings: Surroundings) => Promise<number>;
+type Program = (args: readonly string[], context: CommandContext) => Promise<number>;
 
 export async function inProcess(program: Program, args: readonly string[]): Promise<Ended> {
   const texts = { stdout: '', stderr: '' };

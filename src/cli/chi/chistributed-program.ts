@@ -1,13 +1,13 @@
 /** The command line of the tool: from its words to an exit code. */
 import { Command } from 'commander';
-import { runToEnd, type Surroundings } from '../command.js';
+import { type CommandContext, runToEnd } from '../command.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { addChiOptions, type ChiOptions } from './options.js';
 import { runChi, strictConfiguration } from './session.js';
 
 /** Runs the tool to its end and resolves to its exit code. Never rejects. */
-export function runTool(args: readonly string[], surroundings: Surroundings): Promise<number> {
-  return runToEnd(args, surroundings, createTool);
+export function runTool(args: readonly string[], context: CommandContext): Promise<number> {
+  return runToEnd(args, context, createTool);
 }
 
 /** The command. `end` hears its exit code. */
