@@ -6,6 +6,8 @@
  * - Jest fakes only the context of a test file. The main context has the real ones.
  * - Vitest and Sinon keep each real function in the clock of its fake.
  * - node:test hides them, but leaves the class of `scheduler` alone, which can do the same.
+ *
+ * `balsa/test` takes over the timers that simulated code makes, so these are made outside of it.
  */
 import timers from 'node:timers';
 import { scheduler } from 'node:timers/promises';
@@ -14,16 +16,44 @@ import { runInThisContext } from 'node:vm';
 /** Jest gives its test files a copy of `process`, which hears no other thread and no exit. */
 export const mainProcess: NodeJS.Process = runInThisContext('process');
 
-/** The function that a fake of Vitest or Sinon has replaced, or else the function itself. */
-function unfaked<Owner, Name extends keyof Owner & string>(owner: Owner, name: Name): Owner[Name] {
+/** A global under this key, while a simulation of any copy of balsa runs. */
+export const simulationsKey: unique symbol = Symbol.for('balsa.simulations');
+
+/** Under this key, a function that a simulation has put somewhere has the one that it covers. */
+export const coveredKey: unique symbol = Symbol.for('balsa.covered');
+
+export interface Simulations {
+  /** Runs code as if no simulated code had called it. */
+  leave<T>(run: () => T): T;
+}
+
+export function simulations(): Simulations | undefined {
+  return (globalThis as { [simulationsKey]?: Simulations })[simulationsKey];
+}
+
+function unsimulated<T>(run: () => T): T {
+  const running = simulations();
+  return running === undefined ? run() : running.leave(run);
+}
+
+/** The function that Vitest, Sinon or a simulation has replaced, or else the function itself. */
+export function unfaked<Owner, Name extends keyof Owner & string>(
+  owner: Owner,
+  name: Name,
+): Owner[Name] {
   const found = owner[name] as Owner[Name] & { readonly clock?: Record<string, Owner[Name]> };
-  return found.clock?.[`_${name}`] ?? found;
+  const real = found.clock?.[`_${name}`] ?? found;
+  return (real as { [coveredKey]?: Owner[Name] })[coveredKey] ?? real;
 }
 
 export const hrtime: () => [number, number] = unfaked(mainProcess, 'hrtime');
 
+const realNextTick = unfaked(mainProcess, 'nextTick');
+
 /** Calls back when the running code and its promises are done, as `process.nextTick` does. */
-export const nextTick: (callback: () => void) => void = unfaked(mainProcess, 'nextTick');
+export function nextTick(callback: () => void): void {
+  unsimulated(() => realNextTick(callback));
+}
 
 const setTimeout = unfaked(timers, 'setTimeout');
 const clearTimeout = unfaked(timers, 'clearTimeout');
@@ -41,7 +71,7 @@ export function afterDelay(
   { ref }: { ref: boolean },
 ): Cancel {
   if (!areReal) return bySchedule(callback, (real, signal) => real.wait(delayMs, { ref, signal }));
-  const timeout = setTimeout(callback, delayMs);
+  const timeout = unsimulated(() => setTimeout(callback, delayMs));
   if (!ref) timeout.unref();
   return () => clearTimeout(timeout);
 }
@@ -49,17 +79,17 @@ export function afterDelay(
 /** Calls back after the event loop has looked for input, as `setImmediate` does. */
 export function afterInput(callback: () => void): Cancel {
   if (!areReal) return bySchedule(callback, (real) => real.yield());
-  const immediate = setImmediate(callback);
+  const immediate = unsimulated(() => setImmediate(callback));
   return () => clearImmediate(immediate);
 }
 
-interface Scheduler {
-  wait(delayMs: number, options: { ref: boolean; signal: AbortSignal }): Promise<void>;
+export interface Scheduler {
+  wait(delayMs: number, options?: { ref?: boolean; signal?: AbortSignal }): Promise<void>;
   yield(): Promise<void>;
 }
 
 const { wait, yield: pass } = Object.getPrototypeOf(scheduler) as Scheduler;
-const realScheduler: Scheduler = { wait: wait.bind(scheduler), yield: pass.bind(scheduler) };
+export const realScheduler: Scheduler = { wait: wait.bind(scheduler), yield: pass.bind(scheduler) };
 
 function bySchedule(
   callback: () => void,
@@ -69,9 +99,11 @@ function bySchedule(
   const { signal } = controller;
   const call = (): unknown => signal.aborted || callback();
   // In a tick of its own, so that what it throws is no rejection of a promise.
-  begin(realScheduler, signal).then(
-    () => nextTick(call),
-    () => undefined,
+  void unsimulated(() =>
+    begin(realScheduler, signal).then(
+      () => nextTick(call),
+      () => undefined,
+    ),
   );
   return () => controller.abort('cancelled');
 }

@@ -129,6 +129,7 @@ export const importTable: ImportTable = {
   // The laboratory imports the database, never the reverse.
   'lab/faults': ['raft/quorum', 'storage (types)', 'api', 'network', 'lab/check', ...leaves],
   'lab/text': [],
+  'lab/test': ['clock'],
   'lab/check': ['lab/text', ...leaves],
   'lab/sim': [
     'raft',
@@ -258,6 +259,7 @@ export const packageTable: PackageTable = {
   yaml: ['src/lab/chistributed/configuration.ts'],
   zeromq: ['src/lab/chistributed/broker/', 'test/lab/chistributed/broker/'],
   'node:assert': ['test/'],
+  'node:async_hooks': ['src/lab/test/ambient/', 'test/'],
   'node:buffer': ['src/adapters/level/', 'src/cli/', 'src/lab/text/'],
   'node:child_process': [
     'build/reference/',
@@ -271,6 +273,7 @@ export const packageTable: PackageTable = {
   'node:cluster': ['examples/', 'test/'],
   // For names that nobody can guess, and for the hashes of long keys.
   'node:crypto': [
+    'src/lab/test/ambient/',
     'src/socket/socket-folder.ts',
     'src/adapters/namespace.ts',
     'src/storage/directory/process-mark.ts',
@@ -312,6 +315,7 @@ export const packageTable: PackageTable = {
   'node:http': ['src/lab/live/', 'test/lab/live/', 'test/remote/'],
   'node:http2': ['benchmarks/grpc-channel.ts', 'test/'],
   'node:module': [
+    'src/lab/test/ambient/',
     'build/reference/',
     'src/etcd/connection/grpc.ts',
     'src/actor/supervisor/preloads.ts',
@@ -358,11 +362,12 @@ export const packageTable: PackageTable = {
     'benchmarks/',
     'test/',
   ],
-  'node:perf_hooks': ['src/replica/node/turn-meter.ts'],
+  'node:perf_hooks': ['src/replica/node/turn-meter.ts', 'src/lab/test/ambient/', 'test/'],
   'node:readline': ['src/cli/', 'test/'],
   'node:stream': ['src/cli/', 'test/'],
   'node:test': ['test/host/fixtures/fakes.ts'],
   'node:timers': [
+    'src/lab/test/ambient/',
     'src/clock/real-timers.ts',
     'src/lab/chistributed/run-script.ts',
     'src/cli/',
@@ -381,6 +386,7 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   'node:util': [
+    'src/lab/test/ambient/',
     'src/lab/measure/',
     'src/options.ts',
     'src/api/',

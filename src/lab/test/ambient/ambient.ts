@@ -1,0 +1,146 @@
+/**
+ * Makes ordinary code follow virtual time and the seed, while other code in the thread does not.
+ * docs/internals/virtual-time.md says how, and where that ends.
+ */
+import { AsyncResource, createHook, executionAsyncResource } from 'node:async_hooks';
+import { syncBuiltinESMExports } from 'node:module';
+import { areTimersFake } from '../../../clock/fake-time.js';
+import { type Simulations, simulations, simulationsKey } from '../../../clock/real-timers.js';
+import { mainProcess } from '../../../clock.js';
+import { current, type Owned, type Surroundings, surroundingsKey, within } from './context.js';
+import { CoverSet } from './covers.js';
+import { fakes } from './fakes.js';
+import { exportedReadings, readings } from './readings.js';
+import { RealWork } from './real-work.js';
+import {
+  followTick,
+  type NodeImmediate,
+  type NodeTick,
+  type NodeTimeout,
+  takeImmediate,
+  takeTimeout,
+  unpark,
+} from './timers.js';
+
+export type { Surroundings } from './context.js';
+
+/** Prepares the thread for `inside`. The last disposal undoes it. */
+export function installAmbient(): Disposable {
+  const installation = (simulations() as Installation | undefined) ?? new Installation();
+  let isHeld = true;
+  installation.holders += 1;
+  return {
+    [Symbol.dispose](): void {
+      if (!isHeld) return;
+      isHeld = false;
+      installation.holders -= 1;
+      if (installation.holders === 0) installation.remove();
+    },
+  };
+}
+
+/** Runs code, and all that it starts, in these surroundings. It needs an installation. */
+export function inside<T>(surroundings: Surroundings, run: () => T): T {
+  if (current() === undefined) (simulations() as Installation | undefined)?.cover();
+  return within(surroundings, run);
+}
+
+/** A thread has one at most, which all copies of balsa share. */
+class Installation implements Simulations {
+  holders = 0;
+  readonly #covers = new CoverSet([...readings, ...fakes]);
+  readonly #realWork = new RealWork();
+  readonly #rejections = divertRejections();
+  readonly #hook = createHook({
+    init: (id, type, _trigger, resource) => this.#made(id, type, resource),
+    before: () => this.#entered(),
+  }).enable();
+  /** Whether only simulated code has run since the covers were put. Other code may fake timers. */
+  #isCovered = false;
+
+  constructor() {
+    Object.defineProperty(globalThis, simulationsKey, { value: this, configurable: true });
+  }
+
+  cover(): void {
+    this.#covers.put();
+  }
+
+  leave<T>(run: () => T): T {
+    return within(undefined, run);
+  }
+
+  remove(): void {
+    Reflect.deleteProperty(globalThis, simulationsKey);
+    this.#hook.disable();
+    this.#rejections[Symbol.dispose]();
+    this.#realWork.stop();
+    this.#covers.remove();
+    unpark();
+  }
+
+  #made(id: number, type: string, resource: Owned): void {
+    const surroundings = current();
+    if (surroundings === undefined) return;
+    // A real timer that is refreshed keeps its owner.
+    if (type === 'Timeout' && typeof (resource as NodeTimeout)._idleStart === 'number') return;
+    resource[surroundingsKey] = surroundings;
+    if (type === 'PROMISE' || resource instanceof AsyncResource) return;
+    if (type === 'TickObject') followTick(resource as NodeTick, surroundings);
+    else if (type === 'Timeout') takeTimeout(resource as NodeTimeout, surroundings);
+    else if (type === 'Immediate') takeImmediate(resource as NodeImmediate, surroundings);
+    else this.#realWork.notice(id, type, resource as object, surroundings);
+  }
+
+  #entered(): void {
+    const resource: Owned = executionAsyncResource();
+    const isSimulated = resource[surroundingsKey] !== undefined;
+    if (isSimulated && !this.#isCovered) this.#covers.put();
+    // Between seeds, other tests find the globals as they have left them.
+    if (!isSimulated && isOfEventLoop(resource)) this.#covers.remove();
+    this.#isCovered = isSimulated;
+  }
+}
+
+/** Whether it is neither a promise, a tick, nor a scope that any function can enter. */
+function isOfEventLoop(resource: object): boolean {
+  return !('then' in resource || 'callback' in resource || resource instanceof AsyncResource);
+}
+
+/** A listener could not keep a rejection from the listeners of the test runner. */
+function divertRejections(): Disposable {
+  const { emit } = mainProcess;
+  const isOwn = Object.hasOwn(mainProcess, 'emit');
+  function divert(this: unknown, ...args: unknown[]): boolean {
+    const [event] = args;
+    const isRejection = event === 'unhandledRejection' || event === 'rejectionHandled';
+    const promise = isRejection && simulations() ? (args.at(-1) as Owned) : undefined;
+    const surroundings = promise?.[surroundingsKey];
+    if (surroundings === undefined) return Reflect.apply(emit, this, args);
+    if (event === 'unhandledRejection') surroundings.fail(args[1]);
+    return true;
+  }
+  Reflect.set(mainProcess, 'emit', divert);
+  return {
+    [Symbol.dispose](): void {
+      if (mainProcess.emit !== (divert as unknown)) return;
+      if (isOwn) mainProcess.emit = emit;
+      else Reflect.deleteProperty(mainProcess, 'emit');
+    },
+  };
+}
+
+/**
+ * `import { randomUUID } from 'node:crypto'` does not see later changes, so it gets its cover for
+ * good. Node.js can only renew all such names at once, which would also make a test's fakes last.
+ * That is least likely while modules are loaded.
+ */
+function coverNamedImports(): void {
+  if (areTimersFake() || simulations()) return;
+  const covers = new CoverSet(exportedReadings);
+  covers.put();
+  syncBuiltinESMExports();
+  covers.remove();
+}
+
+coverNamedImports();

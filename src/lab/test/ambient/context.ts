@@ -1,0 +1,56 @@
+/**
+ * Which simulation the running code belongs to.
+ *
+ * Each async resource inherits the surroundings of the code that makes it. `AsyncLocalStorage` does
+ * the same, but cannot say whose a rejected promise is, and would need a second hook.
+ */
+import { executionAsyncResource } from 'node:async_hooks';
+
+/**
+ * What the code of one thread of a simulation sees. A seed has one for the test and one for each
+ * named client. Async hooks call these methods, so none may throw.
+ */
+export interface Surroundings {
+  /** Monotonic, from 0: `performance.now`, `process.hrtime` and `process.uptime`. */
+  nowMs(): number;
+  /** For `Date`. It may have a fraction. */
+  calendarMs(): number;
+  /** In [0, 1): `Math.random` and `crypto.randomUUID`. */
+  random(): number;
+  /**
+   * Every timer ends here, an immediate with a delay of 0. `callback` restores its async context,
+   * and may throw. `isRef` says whether the timer would keep a process alive.
+   */
+  setTimer(delayMs: number, callback: () => void, isRef: () => boolean): Disposable;
+  /** A tick was queued, or runs. Time must not pass before one more round of ticks. */
+  stir(): void;
+  /** A tick or a microtask threw, or a rejection was not handled. */
+  fail(error: unknown): void;
+  /** Something real has begun, such as "a file (at worker.js:12)". It is disposed of at its end. */
+  outside(what: string): Disposable;
+}
+
+/** All copies of balsa in a process use the same key. */
+export const surroundingsKey: unique symbol = Symbol.for('balsa.surroundings');
+
+/** A promise, a timer, a request, or whatever else has callbacks. */
+export interface Owned {
+  [surroundingsKey]?: Surroundings | undefined;
+}
+
+/** The surroundings of the running code, if it is simulated. */
+export function current(): Surroundings | undefined {
+  return (executionAsyncResource() as Owned)[surroundingsKey];
+}
+
+/** Gives `run`, and all that it starts, these surroundings. */
+export function within<T>(surroundings: Surroundings | undefined, run: () => T): T {
+  const resource: Owned = executionAsyncResource();
+  const outer = resource[surroundingsKey];
+  resource[surroundingsKey] = surroundings;
+  try {
+    return run();
+  } finally {
+    resource[surroundingsKey] = outer;
+  }
+}

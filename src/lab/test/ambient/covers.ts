@@ -1,0 +1,98 @@
+/**
+ * Puts covers over global functions, and takes them off again.
+ *
+ * A cover is a proxy of the function that it finds, be it real or the fake of a test. Only a call
+ * from simulated code goes elsewhere. So a cover that somebody keeps, or puts back, does no harm.
+ */
+import { coveredKey, simulations } from '../../../clock/real-timers.js';
+import { current, type Surroundings } from './context.js';
+import type { Callback } from './timers.js';
+
+/** Where a function is, and what simulated code gets instead. */
+export interface Place {
+  /** Fake timers replace some owners, too. */
+  readonly owner: () => object | undefined;
+  readonly name: string | symbol;
+  readonly call: (surroundings: Surroundings, args: unknown[], covered: Callback) => unknown;
+  /** For a class: the arguments that its constructor gets. */
+  readonly construct?: (surroundings: Surroundings, args: unknown[]) => unknown[];
+  /** Whether this function can stay as it is. */
+  readonly isFine?: (found: Callback) => boolean;
+}
+
+type Owner = Record<string | symbol, Callback | undefined>;
+
+interface Placed {
+  readonly owner: Owner;
+  readonly name: string | symbol;
+  readonly isOwn: boolean;
+}
+
+const coverOf = new WeakMap<Callback, Callback>();
+
+export class CoverSet {
+  readonly #places: readonly Place[];
+  /** What each place had at the last look. */
+  #seen: unknown[] = [];
+  #placed: Placed[] = [];
+
+  constructor(places: readonly Place[]) {
+    this.#places = places;
+  }
+
+  /** Covers what has none, or has lost it. Cheap if nothing has changed. */
+  put(): void {
+    for (let index = 0; index < this.#places.length; index += 1) {
+      const place = this.#places[index] as Place;
+      const owner = place.owner() as Owner | undefined;
+      const found = owner?.[place.name];
+      if (found === this.#seen[index] || owner === undefined) continue;
+      if (typeof found === 'function' && !place.isFine?.(found)) {
+        this.#placed.push({ owner, name: place.name, isOwn: Object.hasOwn(owner, place.name) });
+        if (!covered(found)) Reflect.set(owner, place.name, cover(found, place));
+      }
+      this.#seen[index] = owner[place.name];
+    }
+  }
+
+  /** What a test has put there meanwhile stays. */
+  remove(): void {
+    if (this.#placed.length === 0) return;
+    for (const { owner, name, isOwn } of this.#placed) {
+      const original = covered(owner[name]);
+      if (original === undefined) continue;
+      if (!isOwn) Reflect.deleteProperty(owner, name);
+      if (owner[name] !== original) Reflect.set(owner, name, original);
+    }
+    this.#placed = [];
+    this.#seen = [];
+  }
+}
+
+/** What is under `found`, if that is a cover. */
+function covered(found: Callback | undefined): Callback | undefined {
+  return (found as Owner | undefined)?.[coveredKey];
+}
+
+function cover(found: Callback, { call, construct }: Place): Callback {
+  const known = coverOf.get(found);
+  if (known !== undefined) return known;
+  const proxy: Callback = new Proxy(found, {
+    get(target, key, receiver): unknown {
+      // A subclass inherits from the cover, but is none.
+      if (key === coveredKey) return receiver === proxy ? target : undefined;
+      return Reflect.get(target, key);
+    },
+    apply(target, self, args): unknown {
+      const surroundings = simulations() && current();
+      return surroundings ? call(surroundings, args, target) : Reflect.apply(target, self, args);
+    },
+    construct(target, args, subclass): object {
+      const surroundings = simulations() && current();
+      const given = surroundings && construct ? construct(surroundings, args) : args;
+      return Reflect.construct(target, given, subclass === proxy ? target : subclass);
+    },
+  });
+  coverOf.set(found, proxy);
+  return proxy;
+}

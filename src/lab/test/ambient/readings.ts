@@ -1,0 +1,65 @@
+/** The functions that tell the time or draw by chance, and their answers in a simulation. */
+import crypto from 'node:crypto';
+import { performance as mainPerformance } from 'node:perf_hooks';
+import { mainProcess } from '../../../clock.js';
+import type { Surroundings } from './context.js';
+import type { Place } from './covers.js';
+
+/** Jest gives its test files a copy. */
+export const processes: readonly NodeJS.Process[] = [...new Set([process, mainProcess])];
+
+/** A module may have kept it before a test faked it. */
+const firstDate = Date;
+
+const date: Pick<Place, 'call' | 'construct'> = {
+  call: (surroundings) => new firstDate(dateMs(surroundings)).toString(),
+  construct: (surroundings, args) => (args.length === 0 ? [dateMs(surroundings)] : args),
+};
+
+const nowMs = (surroundings: Surroundings): number => surroundings.nowMs();
+
+/** Those that a program may also import by name. */
+export const exportedReadings: readonly Place[] = [
+  { owner: () => crypto, name: 'randomUUID', call: uuid },
+  ...processes.flatMap((owner): Place[] => [
+    { owner: () => owner, name: 'hrtime', call: timePair },
+    { owner: () => owner, name: 'uptime', call: (surroundings) => surroundings.nowMs() / 1_000 },
+  ]),
+];
+
+export const readings: readonly Place[] = [
+  { owner: () => globalThis, name: 'Date', ...date },
+  { owner: () => firstDate.prototype, name: 'constructor', ...date },
+  { owner: () => Date, name: 'now', call: dateMs },
+  { owner: () => firstDate, name: 'now', call: dateMs },
+  { owner: () => globalThis.performance, name: 'now', call: nowMs },
+  { owner: () => mainPerformance, name: 'now', call: nowMs },
+  { owner: () => Math, name: 'random', call: (surroundings) => surroundings.random() },
+  { owner: () => crypto.webcrypto, name: 'randomUUID', call: uuid },
+  ...exportedReadings,
+  ...processes.map((owner): Place => {
+    return { owner: () => owner.hrtime, name: 'bigint', call: nanoseconds };
+  }),
+];
+
+function dateMs(surroundings: Surroundings): number {
+  return Math.floor(surroundings.calendarMs());
+}
+
+function nanoseconds(surroundings: Surroundings): bigint {
+  return BigInt(Math.round(surroundings.nowMs() * 1e6));
+}
+
+function timePair(surroundings: Surroundings, [since]: unknown[]): [number, number] {
+  const [seconds, rest] = (since ?? [0, 0]) as [number, number];
+  const passed = nanoseconds(surroundings) - BigInt(seconds) * 1_000_000_000n - BigInt(rest);
+  return [Number(passed / 1_000_000_000n), Number(passed % 1_000_000_000n)];
+}
+
+/** Of version 4 (RFC 9562, section 5.4). */
+function uuid(surroundings: Surroundings): string {
+  const digit = (from: number, count: number): string =>
+    (from + Math.floor(surroundings.random() * count)).toString(16);
+  const digits = (length: number): string => Array.from({ length }, () => digit(0, 16)).join('');
+  return `${digits(8)}-${digits(4)}-4${digits(3)}-${digit(8, 4)}${digits(3)}-${digits(12)}`;
+}

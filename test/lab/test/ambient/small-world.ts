@@ -1,0 +1,92 @@
+/** The smallest driver of surroundings: a list of timers, and no cluster. */
+import { nextTick, nextTurn } from '../../../../src/clock.js';
+import {
+  inside,
+  installAmbient,
+  type Surroundings,
+} from '../../../../src/lab/test/ambient/ambient.js';
+import { Prng } from '../../../../src/prng.js';
+
+export const startMs = Date.UTC(2001, 0, 1);
+export const hourMs = 3_600_000;
+
+interface Pending {
+  readonly dueMs: number;
+  readonly callback: () => void;
+  readonly isRef: () => boolean;
+}
+
+export class SmallWorld implements Surroundings {
+  readonly timers = new Set<Pending>();
+  readonly failures: unknown[] = [];
+  /** All real work that was begun. */
+  readonly begun: string[] = [];
+  unfinished = 0;
+  readonly #prng: Prng;
+  #nowMs = 0;
+  #isStirred = false;
+
+  constructor(seed = 'seed') {
+    this.#prng = new Prng(seed);
+  }
+
+  nowMs = (): number => this.#nowMs;
+  calendarMs = (): number => startMs + this.#nowMs + 0.5;
+  random = (): number => this.#prng.next();
+  fail = (error: unknown): void => void this.failures.push(error);
+
+  stir(): void {
+    this.#isStirred = true;
+  }
+
+  setTimer(delayMs: number, callback: () => void, isRef: () => boolean): Disposable {
+    const timer = { dueMs: this.#nowMs + delayMs, callback, isRef };
+    this.timers.add(timer);
+    return { [Symbol.dispose]: () => void this.timers.delete(timer) };
+  }
+
+  outside(what: string): Disposable {
+    this.begun.push(what);
+    this.unfinished += 1;
+    return { [Symbol.dispose]: () => void this.unfinished-- };
+  }
+
+  /** Rejects if `work` waits for something that the world does not know. */
+  async run<T>(work: () => T): Promise<Awaited<T>> {
+    const installation = installAmbient();
+    try {
+      let isDone = false;
+      const result = inside(this, async () => work());
+      const done = (): boolean => (isDone = true);
+      result.then(done, done);
+      for (await this.#settle(); !isDone || this.unfinished > 0; await this.#settle()) {
+        if (this.unfinished > 0) await nextTurn();
+        else this.#fireNext();
+      }
+      await nextTurn();
+      return await result;
+    } finally {
+      installation[Symbol.dispose]();
+    }
+  }
+
+  async #settle(): Promise<void> {
+    do {
+      this.#isStirred = false;
+      await Promise.resolve();
+      await new Promise<void>((resolve) => nextTick(resolve));
+    } while (this.#isStirred);
+  }
+
+  #fireNext(): void {
+    const [next] = [...this.timers].sort((a, b) => a.dueMs - b.dueMs);
+    if (next === undefined) throw new Error('the code waits for nothing');
+    this.timers.delete(next);
+    this.#nowMs = next.dueMs;
+    next.callback();
+  }
+}
+
+export function simulated<T>(work: () => T): Promise<Awaited<T>> {
+  return new SmallWorld().run(work);
+}
