@@ -5,7 +5,9 @@
  * space once and hands it to every thread; nothing in it is ever moved.
  */
 
+import type { Clock } from '../clock.js';
 import { allocateClock, SharedClock } from './shared-clock.js';
+import { allocateSilences, Silences } from './silences.js';
 
 /** A small integer that names an actor within its space. 0 is the supervisor. */
 export type ActorId = number;
@@ -22,6 +24,7 @@ export interface SpaceBuffers {
   readonly pauses: SharedArrayBuffer;
   readonly waits: SharedArrayBuffer;
   readonly clock: SharedArrayBuffer;
+  readonly silences: SharedArrayBuffer;
 }
 
 const wordBytes = 4;
@@ -58,6 +61,7 @@ export function allocateSpace(actorsMax: number): SpaceBuffers {
     // The last word counts who waits.
     waits: new SharedArrayBuffer((actorsMax + 1) * wordBytes),
     clock: allocateClock(),
+    silences: allocateSilences(actorsMax),
   };
 }
 
@@ -67,6 +71,8 @@ export class Space {
   readonly actorsMax: number;
   /** The time by which the actors live. */
   readonly clock: SharedClock;
+  /** @internal */
+  readonly silences: Silences;
   readonly #incarnations: Int32Array;
   readonly #doorbells: Int32Array;
   readonly #homes: Int32Array;
@@ -76,7 +82,8 @@ export class Space {
   #ownBell = -1;
   #onRing: (id: ActorId) => void = () => undefined;
 
-  constructor(buffers: SpaceBuffers) {
+  /** `time` measures how long a client is silent. Default: `clock`. */
+  constructor(buffers: SpaceBuffers, time?: Pick<Clock, 'nowMs'>) {
     this.buffers = buffers;
     this.#incarnations = new Int32Array(buffers.incarnations);
     this.#doorbells = new Int32Array(buffers.doorbells);
@@ -84,6 +91,7 @@ export class Space {
     this.#pauses = new Int32Array(buffers.pauses);
     this.#waits = new Int32Array(buffers.waits);
     this.clock = new SharedClock(buffers.clock);
+    this.silences = new Silences(buffers.silences, time ?? this.clock);
     this.actorsMax = this.#incarnations.length;
   }
 
@@ -96,6 +104,7 @@ export class Space {
   setIncarnation(id: ActorId, incarnation: number): void {
     Atomics.store(this.#incarnations, id, incarnation);
     if (incarnation > 0) return;
+    this.silences.of(id).clear();
     this.setWaiting(id, false);
     this.#rouse();
   }

@@ -45,9 +45,8 @@ export function notFree(name: string, timeoutMs: number): RaftError {
 }
 
 export function lockLost(name: string): RaftError {
-  return new RaftError('RAFT_LEASE_ENDED', `lock '${name}' was broken before this caller had it`, {
-    details: { outcome: 'rejected' },
-  });
+  const message = `lock '${name}' was broken, or its lease ended, before this caller had it`;
+  return new RaftError('RAFT_LEASE_ENDED', message, { details: { outcome: 'rejected' } });
 }
 
 export function stopped(outcome: 'rejected' | 'unknown'): RaftError {

@@ -6,6 +6,7 @@ import { ownerName } from '../protocol/frames.js';
 import { StoreReader } from '../store/reader.js';
 import { Batcher } from './batches/batcher.js';
 import { Requests } from './batches/requests.js';
+import { Lapses } from './leases/lapses.js';
 import { MemoryReads } from './reads/memory-reads.js';
 import { Routes } from './routing/routes.js';
 import type { ClientSetup } from './setup.js';
@@ -22,6 +23,7 @@ export interface ClientCore {
   readonly watches: ClientWatches;
   readonly memory: MemoryReads;
   readonly routes: Routes;
+  readonly lapses: Lapses;
   /** The names of the custom state machines. */
   readonly machines: readonly string[];
   /** Names the thread of this client for leases that depend on it. */
@@ -42,7 +44,8 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const options = { route, timeoutMs, signal: undefined, consistency: 'linearizable' } as const;
   const readOptions = { ...options, isRead: true };
   const { steady = requests.clock } = requests.clock;
-  const reader = peer?.reader ?? (stores && new StoreReader(stores, steady));
+  const silence = actor.space.silences?.of(actor.id);
+  const reader = peer?.reader ?? (stores && new StoreReader(stores, steady, silence));
   const watches = new ClientWatches({ setup, requests, reader, readOptions });
   requests.background = watches;
   const batcher = (own: Batcher['options']): Batcher => new Batcher(requests, whenTickEnds, own);
@@ -55,6 +58,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
     watches,
     memory: new MemoryReads(reader, engine),
     routes,
+    lapses: new Lapses(silence, requests.clock),
     machines,
     owner: peer?.owner ?? ownerName(setup.run ?? '', actor.id, actor.space.incarnation(actor.id)),
     tickMs: setup.tickMs ?? 0,

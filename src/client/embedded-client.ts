@@ -21,12 +21,11 @@ import { notANumber, rejectSoon, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
-import { anyList, checkOption, invalidOption, type Option, text, whole } from '../options.js';
+import { anyList, checkOption, invalidOption, type Option, whole } from '../options.js';
 import type { BatchWriter } from '../protocol/batch-writer.js';
 import { op } from '../protocol/command.js';
 import { numberAt } from '../protocol/number.js';
 import { outcome } from '../protocol/outcome.js';
-import { isWellFormed } from '../protocol/text.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
 import { type CommandAnswer, setResultOf } from './batches/answers.js';
 import type { BatchOptions } from './batches/batch.js';
@@ -38,6 +37,7 @@ import { CommandEncoder } from './command-encoder.js';
 import { type ClientCore, coreOf } from './core.js';
 import { Holdings } from './leases/holdings.js';
 import { listLocks } from './leases/lock-list.js';
+import { checkLockName } from './leases/lock-name.js';
 import { Tickets } from './leases/tickets.js';
 import { readTimeLeft } from './leases/time-left.js';
 import { machineClient, noMachine } from './machine-client.js';
@@ -52,7 +52,6 @@ type BatchCall = CheckedCall & Partial<ReadCall & WriteCall> & Begun;
 
 const listOfKeys: Option<readonly Key[]> = anyList('keys');
 const compactable = whole({ min: 1 });
-const lockName = text('the name of a lock');
 
 /** A command of `Cluster.importSnapshot`: `op.stage` or `op.adopt`. */
 interface ImportStep {
@@ -358,7 +357,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     const call = checkOption(this.common.options.lease, '', options);
     const timeoutMs = options?.timeoutMs;
     const request = { options: this.#optionsOf(call, false), ttlMs: call.ttlMs, timeoutMs };
-    return await this.#holdings.lock(this.#lockName(name), request);
+    return await this.#holdings.lock(checkLockName(name, this.common), request);
   }
 
   async locks(options?: api.CallOptions): Promise<api.LockInfo[]> {
@@ -380,19 +379,11 @@ export class EmbeddedClient extends StoreMethods implements Client {
     const answer = await this.#core.writes.add<CommandAnswer>(
       this.#optionsOf(call, false),
       op.breakLock,
-      this.#lockName(name),
+      checkLockName(name, this.common),
       undefined,
       [call.token ?? 0],
     );
     return answer.outcome !== outcome.absent;
-  }
-
-  /** On etcd, the name begins a key. It has to leave room for the rest here, too. */
-  #lockName(name: string): string {
-    const bytesMax = 3 * checkOption(lockName, 'name', name).length + 2;
-    const fits = bytesMax <= this.common.keyBytesMax && isWellFormed(name);
-    if (!fits) keyBytes(`${name}/0`, this.common);
-    return name;
   }
 
   // ── custom state machines ──
@@ -425,6 +416,11 @@ export class EmbeddedClient extends StoreMethods implements Client {
   /** Reads the frames that have arrived. Called by the loop of the thread. */
   turn(): boolean {
     return this.#core.requests.turn();
+  }
+
+  /** A fault may have made it silent, or revoked its leases. */
+  noticeFaults(): void {
+    this.#core.lapses.look();
   }
 
   /** Tells the store of jumps of the calendar until it is closed. */

@@ -44,6 +44,7 @@ export async function openClient(clientPort: ClientPort): Promise<EmbeddedClient
     client = opened;
     return {
       turn: () => {
+        opened.noticeFaults();
         opened.turn();
         return false;
       },

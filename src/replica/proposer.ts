@@ -19,6 +19,9 @@ export interface ProposerParts extends ReplicaParts {
   readonly pump: () => void;
 }
 
+/** Batches for silent clients that one turn gathers. */
+const silentBatchesMax = 32;
+
 export class Proposer {
   /** Entries since this incarnation of the node began. */
   proposed = 0;
@@ -71,8 +74,16 @@ export class Proposer {
 
   /** Gathers what the leader has to do for leases and deadlines. */
   expireLeases(): void {
-    const batch = this.#parts.expiry.batch(this.#parts.raft.ticks);
+    const { expiry, raft } = this.#parts;
+    const batch = expiry.batch(raft.ticks);
     if (batch !== undefined) this.#add(batch, nobody);
+    for (let count = 0; count < silentBatchesMax; count += 1) {
+      const releases = expiry.silentBatch();
+      if (releases === undefined) return;
+      this.#add(releases, nobody);
+      // After a refusal, the same leases would be found again at once.
+      if (!this.#hasClock) return;
+    }
   }
 
   /** What was gathered becomes an entry. Returns why not, if it does not. */

@@ -13,6 +13,7 @@
  */
 
 import type { Frame } from '../actor/mailbox/mailbox.js';
+import type { ClientSilence } from '../actor/silences.js';
 import type { ActorId } from '../actor/space.js';
 import { RaftError } from '../errors.js';
 import type { MemberTable } from '../member-table.js';
@@ -186,7 +187,8 @@ export class Replica {
   }
 
   /** Does what is due after `tick` and the last drain. True if there is more to do at once. */
-  flush(): boolean {
+  flush(silences?: readonly ClientSilence[]): boolean {
+    this.#leases.silent.clients = silences;
     const isRead = !this.#reads.isEmpty || this.watches.isServing;
     const isUrgent = this.#isLeader || this.#passed !== undefined || isRead;
     if (this.#passed !== undefined) this.#keepTime(this.#passed);

@@ -77,9 +77,18 @@ export class StoreReader {
   #leader: MemoryView | undefined;
   #term = 0;
   readonly #clock: { nowMs(): number } | undefined;
+  readonly #client: { readonly isSilent: boolean } | undefined;
 
-  /** `memories` are those of the members, by slot, and `clock` is the one that they share. */
-  constructor(memories: readonly SharedArrayBuffer[], clock?: { nowMs(): number }) {
+  /**
+   * `memories` are those of the members, by slot, and `clock` is the one that they share. Nothing
+   * can be read while `client` is silent.
+   */
+  constructor(
+    memories: readonly SharedArrayBuffer[],
+    clock?: { nowMs(): number },
+    client?: { readonly isSilent: boolean },
+  ) {
+    this.#client = client;
     this.#clock = clock;
     this.#nodes = memories.map((memory) => new MemoryView(memory));
   }
@@ -97,6 +106,11 @@ export class StoreReader {
   /** Whether it has the memory of any node. */
   get isOpen(): boolean {
     return this.#nodes.length > 0;
+  }
+
+  /** Whether a fault keeps its client from the nodes. */
+  get isCutOff(): boolean {
+    return this.#client?.isSilent === true;
   }
 
   /** Reads these memories from now on: the cluster has come into this process. */
@@ -132,6 +146,7 @@ export class StoreReader {
    * can be read, or if it does not have that revision.
    */
   begin(past = 0): boolean {
+    if (this.isCutOff) return false;
     for (let tries = 0; tries < triesMax; tries += 1) {
       const leader = this.#leader ?? this.#findLeader();
       if (leader === undefined) return false;

@@ -8,6 +8,7 @@ import '../client/reads/reads.test.js';
 import '../client/reads/short-cuts.test.js';
 import '../client/reads/watches.both.test.js';
 import '../client/routing.test.js';
+import '../client/silence.both.test.js';
 import '../client/time-limits.test.js';
 import '../client/writes/batch.test.js';
 import '../client/writes/lock-waits.test.js';

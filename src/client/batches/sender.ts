@@ -31,7 +31,7 @@ import {
 /** What a client needs from the actor that it lives in. */
 export interface ClientActor {
   readonly id: ActorId;
-  readonly space: Pick<Space, 'incarnation' | 'setWaiting'>;
+  readonly space: Pick<Space, 'incarnation' | 'setWaiting'> & Partial<Pick<Space, 'silences'>>;
   readonly mailbox: Pick<Mailbox, 'drain' | 'release'>;
   link(peer: ActorId): ClientLink | undefined;
 }

@@ -4,6 +4,9 @@
  *
  * The write that opens one does not end with the caller's patience. It runs until its outcome is
  * certain, and then what nobody wants any more is released.
+ *
+ * A fault can make a ticket lapse (`lapses.ts`). If its answer has not come by then, the caller has
+ * lost nothing yet. The answer is not trusted, and the call begins again with another ticket.
  */
 
 import { onAbort } from '../../api/call-deadline.js';
@@ -37,7 +40,7 @@ export interface HoldingRequest {
 
 /** A call that waits for its lease or lock. It ends once. */
 interface Wait<T> {
-  readonly succeed: (result: T) => void;
+  readonly succeed: (result: T | Promise<T>) => void;
   readonly fail: (reason: unknown) => void;
   /** Fails it after a time, unless it has ended. */
   readonly failAfter: (delayMs: number, reason: () => unknown) => void;
@@ -56,15 +59,28 @@ export class Holdings {
   }
 
   lease({ options, ttlMs }: HoldingRequest): Promise<Lease> {
-    const { core, tickets } = this.#parts;
+    const { core, tickets, clock } = this.#parts;
     const ticket = tickets.take();
     const holding = this.#holdingOf(ticket);
     const own = withoutSignal(options);
+    const sinceMs = options.sinceMs ?? clock.nowMs();
+    const again = (): Promise<Lease> => this.lease({ options: { ...options, sinceMs }, ttlMs });
     return this.#wait<Lease>(holding, options, ({ succeed, fail }) => {
+      let isAnswered = false;
+      let hasLapsed = false;
+      const onLapse = (): void => {
+        hasLapsed = true;
+        if (isAnswered) giveUp(holding);
+      };
+      core.lapses.watch(ticket, { ttlMs, onLapse });
       const send = (): Promise<CommandAnswer> =>
         core.writes.add(own, op.lease, core.owner, undefined, [ttlMs, ticket]);
       this.#opened(holding, send).then(({ bytes }) => {
-        succeed(new ThreadLease(bytes.readDoubleLE().toString(16), ttlMs, holding));
+        core.lapses.look();
+        isAnswered = true;
+        if (holding.hasEnded) return;
+        if (hasLapsed) succeed(this.#again(holding, again));
+        else succeed(new ThreadLease(bytes.readDoubleLE().toString(16), ttlMs, holding));
       }, fail);
     });
   }
@@ -79,10 +95,29 @@ export class Holdings {
     const holding = this.#holdingOf(ticket);
     const own = withoutSignal(options);
     const isPatient = timeoutMs === undefined;
-    const endMs = isPatient ? 0 : clock.nowMs() + timeoutMs;
+    const sinceMs = isPatient ? undefined : (options.sinceMs ?? clock.nowMs());
+    const endMs = (sinceMs ?? 0) + (timeoutMs ?? 0);
+    const again = (): Promise<Lock> =>
+      this.lock(name, { options: { ...options, sinceMs }, ttlMs, timeoutMs });
     const late = (): unknown => notFree(name, timeoutMs ?? 0);
     return this.#wait<Lock>(holding, options, ({ succeed, fail, failAfter }) => {
+      let isAnswered = false;
+      let hasLapsed = false;
+      const onLapse = (): void => {
+        hasLapsed = true;
+        if (!isAnswered) return;
+        giveUp(holding);
+        fail(lockLost(name));
+      };
+      const mayGoOn = (): boolean => {
+        core.lapses.look();
+        isAnswered = true;
+        if (hasLapsed && !holding.hasEnded) succeed(this.#again(holding, again));
+        return !hasLapsed;
+      };
+      core.lapses.watch(ticket, { ttlMs, onLapse });
       tickets.follow(ticket, ({ token, state }) => {
+        if (!core.isStopped && !mayGoOn()) return;
         if (state === ticketState.held) {
           // The news of the lock may overtake the answer to the write.
           this.#open.add(holding);
@@ -96,6 +131,7 @@ export class Holdings {
         core.writes.add(own, op.lock, name, this.#owner, [ttlMs, ticket]);
       this.#opened(holding, send, isPatient).then(
         ({ bytes }) => {
+          if (!mayGoOn()) return;
           tickets.hear({ bytes, start: 0, end: bytes.length });
           if (!isPatient) failAfter(Math.max(0, endMs - clock.nowMs()), late);
         },
@@ -111,13 +147,20 @@ export class Holdings {
     await Promise.allSettled(closings);
   }
 
+  /** Replaces a holding that has lapsed before its caller got it. */
+  #again<T>(holding: Holding, begin: () => Promise<T>): Promise<T> {
+    giveUp(holding);
+    return begin();
+  }
+
   #holdingOf(ticket: number): Holding {
-    const { tickets } = this.#parts;
+    const { core, tickets } = this.#parts;
     const holding: Holding = new Holding({
       release: () => tickets.release(ticket),
       onEnd: () => {
         this.#open.delete(holding);
         tickets.forget(ticket);
+        core.lapses.forget(ticket);
       },
     });
     return holding;
@@ -191,6 +234,12 @@ export class Holdings {
     if (holding.hasEnded) holding.release().catch(() => undefined);
     else this.#open.add(holding);
   }
+}
+
+/** Ends it here at once. The nodes may have ended it, too, so nobody waits for them. */
+function giveUp(holding: Holding): void {
+  holding.lose();
+  holding.release().catch(() => undefined);
 }
 
 /** The write goes on when the caller gives up. */

@@ -4,7 +4,8 @@
  *
  *     open ──> waiting ──> held ──> ended        the leader tells of each step, unasked
  *
- * Nobody else ends a ticket while its thread lives. So every end is repeated until it is answered.
+ * Without a fault, nobody else ends a ticket while its thread lives. So every end is repeated
+ * until it is answered.
  */
 
 import { failureOf, outcomeSaidBy } from '../../api/write-outcome.js';
@@ -81,6 +82,7 @@ export class Tickets {
 
   /** The client has stopped. */
   stop(): void {
+    this.#core.lapses.stop();
     for (const ticket of [...this.#positions.keys()])
       this.#note({ ticket, token: 0, state: ticketState.ended });
     this.#plan();

@@ -11,6 +11,8 @@ import type { SimNode } from './node.js';
 import type { End } from './wire.js';
 
 const wakeMsMax = 0.1;
+/** How long the holder of revoked leases goes on without knowing. */
+const unawareMs = { min: 20, max: 200 } as const;
 
 /** What a client needs of the world in which it runs. */
 export interface ClientWorld extends SimEnvironment {
@@ -133,6 +135,26 @@ export class SimClient {
   resume(): void {
     this.#isStalled = false;
     for (const action of this.#waiting.splice(0)) this.do(action);
+  }
+
+  /**
+   * Says whether the nodes hear nothing of it: it is cut off, stalled, or never runs again. Then it
+   * does not read shared memory, and loses each lease after its `ttlMs`. This cuts no link.
+   */
+  setSilent(isSilent: boolean): void {
+    if (!this.#world.wiring.space.silences.of(this.actor).setSilent(isSilent)) return;
+    for (const node of this.#world.nodes) node.wake();
+    this.do(() => this.store.noticeFaults());
+  }
+
+  /** The next leader to run ends all its leases and locks. It learns so a little later. */
+  endLeases(): void {
+    const { wiring, nodes, time } = this.#world;
+    wiring.space.silences.of(this.actor).revoke();
+    for (const node of nodes) node.wake();
+    time.setTimer(this.#prng.int(unawareMs.min, unawareMs.max), () => {
+      this.do(() => this.store.noticeFaults());
+    });
   }
 
   /** Ends the tick and sends its calls. False if there were none. */

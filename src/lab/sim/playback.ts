@@ -186,7 +186,7 @@ class Player {
     if (time.ticks > 0) replica.tick(time.ticks, time);
     const received = frames.map((frame) => this.#frameOf(frame));
     for (const frame of received) replica.receive(frame, frame.lateTicks);
-    replica.flush();
+    replica.flush(time.silences);
     this.#channel.isSpent();
     this.#watch();
     this.#probe?.turned({

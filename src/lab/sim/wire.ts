@@ -47,8 +47,8 @@ const framesAtOnceMax = 20_000;
 class SimulatedSpace extends Space {
   readonly #ring: (actor: ActorId) => void;
 
-  constructor(actorsMax: number, ring: (actor: ActorId) => void) {
-    super(allocateSpace(actorsMax));
+  constructor(actorsMax: number, { ring, time }: WiringOptions) {
+    super(allocateSpace(actorsMax), time);
     this.#ring = ring;
   }
 
@@ -71,9 +71,9 @@ export class Wiring {
 
   constructor(options: WiringOptions) {
     this.options = options;
-    const { nodes, clients, seed, ring } = options;
+    const { nodes, clients, seed } = options;
     const actors = [...nodes, ...clients].map(({ actor }) => actor);
-    this.space = new SimulatedSpace(Math.max(...actors) + 1, ring);
+    this.space = new SimulatedSpace(Math.max(...actors) + 1, options);
     this.network = new Network<SimFrame>({
       nodes: nodes.map(({ id }) => id),
       clients: clients.map(({ id }) => id),

@@ -157,7 +157,7 @@ export class InputLog {
     const attempts = this.#takeAttempts();
     const state = stateOf(node);
     const isEmpty = frames.length === 0 && time.ticks === 0 && attempts === '';
-    if (isEmpty && state === this.#state) return;
+    if (isEmpty && state === this.#state && time.silences === undefined) return;
     this.#state = state;
     this.#turns += 1;
     const isCompared = this.#turns % turnsPerDigest === 0;

@@ -6,6 +6,7 @@
  *     something ends while nobody writes   the leader proposes a batch without commands
  *     a thread has ended                   the leader ends the leases and locks of that thread
  *     a peer has ended                     the same, when the gateway says so
+ *     a fault has made a client silent     the leader ends each of its leases after its `ttlMs`
  */
 import type { ActorId } from '../../actor/space.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
@@ -15,10 +16,11 @@ import { overdueMs } from '../../protocol/entry.js';
 import { isPeerOwner, ownerOf, ownerState } from '../../protocol/frames.js';
 import type { StateMachine } from '../../store/state-machine.js';
 import type { PeerOwners } from './peer-owners.js';
+import { SilentLeases } from './silent-leases.js';
 
 /** A leader may hear of a client so much later than it gets the client's first command. */
 const noticeDelayMs = 1_000;
-/** Threads that one batch ends. It fits into the smallest entry. */
+/** Threads, or single leases, that one batch ends. It fits into the smallest entry. */
 const ownersMax = 16;
 /** More than a command without its key needs, and than the header of its batch. */
 const commandBytes = 96;
@@ -40,6 +42,7 @@ export interface LeaseExpiryOptions {
 }
 
 export class LeaseExpiry {
+  readonly silent: SilentLeases;
   readonly #options: LeaseExpiryOptions;
   readonly #writer = new BatchWriter();
   /** The newest end for which a batch was proposed. */
@@ -64,6 +67,7 @@ export class LeaseExpiry {
 
   constructor(options: LeaseExpiryOptions) {
     this.#options = options;
+    this.silent = new SilentLeases(options.machine, options.run);
   }
 
   /** The time that the leader writes into the log, `ticks` after its incarnation began. */
@@ -125,6 +129,7 @@ export class LeaseExpiry {
   look(): void {
     this.#mayBeOrphaned = true;
     this.#ended.clear();
+    this.silent.forget();
     this.#awaitedMs = Number.NEGATIVE_INFINITY;
     this.#calledMs = Number.NEGATIVE_INFINITY;
   }
@@ -132,7 +137,8 @@ export class LeaseExpiry {
   /** After how many ticks something is due. */
   dueTicks(ticks: number): number {
     if (this.#mustLook(ticks)) return 1;
-    const lookTicks = this.#nextLook - ticks;
+    const silentTicks = Math.max(1, Math.ceil(this.silent.dueMs / this.#options.tickMs));
+    const lookTicks = Math.min(this.#nextLook - ticks, silentTicks);
     const { nextEndMs, time } = this.#options.machine;
     if (nextEndMs <= this.#calledMs || this.isBehind) return lookTicks;
     const endTicks = Math.ceil((nextEndMs - time.at(this.timeMs(ticks))) / this.#options.tickMs);
@@ -158,16 +164,25 @@ export class LeaseExpiry {
     );
   }
 
+  /** A batch that ends leases of silent clients; `undefined` if none is due. */
+  silentBatch(): ByteRange | undefined {
+    const leases = this.silent.take(ownersMax);
+    if (leases === undefined) return undefined;
+    const owners = leases.map(({ owner }) => owner);
+    return this.#batchOf(op.release, owners, (_, at) => [leases[at]?.ticket ?? 0]);
+  }
+
   /** A batch with a command for each key. */
   #batchOf(
     code: number,
     keys: readonly string[],
-    argsOf?: (key: string) => readonly number[] | undefined,
+    argsOf?: (key: string, at: number) => readonly number[] | undefined,
   ): ByteRange {
     const commandsBytes = keys.reduce((sum, key) => sum + commandBytes + Buffer.byteLength(key), 0);
     const bytes = Buffer.alloc(commandBytes + commandsBytes);
     this.#writer.reset(bytes);
-    for (const key of keys) this.#writer.add(code, key, undefined, argsOf?.(key));
+    for (const [at, key] of keys.entries())
+      this.#writer.add(code, key, undefined, argsOf?.(key, at));
     const end = this.#writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
     return { bytes, start: 0, end };
   }

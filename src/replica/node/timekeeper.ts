@@ -5,6 +5,7 @@
  * without a deadline if its core wants none and nobody waits (`raft/quiescence.ts`).
  */
 
+import type { ClientSilence } from '../../actor/silences.js';
 import type { Space } from '../../actor/space.js';
 import type { Clock } from '../../clock.js';
 import type { Member, MemberTable } from '../../member-table.js';
@@ -26,6 +27,8 @@ export interface TimekeeperOptions {
 export interface TurnTime {
   readonly ticks: number;
   readonly isAwaited: boolean;
+  /** Absent unless a fault concerns the leases of a client. */
+  readonly silences?: readonly ClientSilence[] | undefined;
   /** The node wanted another turn at once. */
   readonly hasMore: boolean;
 }
@@ -50,7 +53,8 @@ export class Timekeeper {
     const isAwaited = ticks > 0 && space.isAwaited(self.actor, members.actors);
     if (ticks > 0) replica.tick(ticks, { isAwaited });
     drain();
-    return { ticks, isAwaited, hasMore: replica.flush() };
+    const silences = space.silences.list(space);
+    return { ticks, isAwaited, silences, hasMore: replica.flush(silences) };
   }
 
   /** The ticks that have passed since this turn began. A thread can stall at any point. */

@@ -27,6 +27,8 @@ interface Holdings {
   /** Its tickets for locks, and how many of them hold their lock. */
   tickets: number;
   held: number;
+  /** The lease that it got last. */
+  newest: number;
 }
 
 export class LeaseTable {
@@ -84,6 +86,11 @@ export class LeaseTable {
   /** How many tickets for locks a thread has, and how many of them hold their lock. */
   countsOf(owner: string): Readonly<Pick<Holdings, 'tickets' | 'held'>> {
     return this.#owners.get(owner) ?? { tickets: 0, held: 0 };
+  }
+
+  /** The id of the lease that a thread got last; 0 if it has no leases. */
+  newestOf(owner: string): number {
+    return this.#owners.get(owner)?.newest ?? 0;
   }
 
   /** Adds a lease. The tickets of a lock must come in the order of their line. */
@@ -173,7 +180,13 @@ export class LeaseTable {
   #own(lease: LeaseRow): void {
     const { owner, ticket, leaseId } = lease;
     if (owner === '') return;
-    const holdings = this.#owners.get(owner) ?? { leaseIds: new Map(), tickets: 0, held: 0 };
+    const holdings = this.#owners.get(owner) ?? {
+      leaseIds: new Map(),
+      tickets: 0,
+      held: 0,
+      newest: 0,
+    };
+    holdings.newest = leaseId;
     if (holdings.leaseIds.size === 0) {
       this.#owners.set(owner, holdings);
       this.ownersAdded += 1;
