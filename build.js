@@ -13,21 +13,27 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, relative } from 'node:path';
 import { build } from 'esbuild';
+import { hideBundlerComments, restoreBundlerComments } from './build/bundler-comments.js';
 import { writeDeclarations } from './build/declarations.js';
 import { embedThreads } from './build/embedded-threads.js';
 import { noticeComment, noticeFile, packagesIn } from './build/notices.js';
+import { splitForCommonJs, withWholeLibrary } from './build/shared-code.js';
 import { compactMap } from './build/source-map.js';
 
 /** @typedef {import('esbuild').BuildOptions} BuildOptions */
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
 
-/** The module in dist/src/ of each entry of the package. */
-const entries = {
+/** The module in dist/src/ of each entry of the package that needs a cluster. */
+const clusterEntries = {
   index: 'index.js',
+  dashboard: 'lab/live/index.js',
+};
+
+/** The same for the entries that are of use without one. */
+const smallEntries = {
   actor: 'actor/index.js',
   chaos: 'lab/index.js',
-  dashboard: 'lab/live/index.js',
   raft: 'raft/index.js',
 };
 
@@ -39,19 +45,26 @@ const adapters = {
   level: 'adapters/level/index.js',
 };
 
-/** The commands, and the threads and processes that they and the library start. */
+/** The commands and threads that use much of the library. They share its files. */
 const programs = [
   'src/cli/main',
   'src/cli/chistributed',
   'src/cli/balsa-node',
-  'workers/check-history',
-  'workers/etcd-channels',
-  'workers/job',
   'workers/load',
-  'workers/mailbox-peer',
   'workers/run-script',
   'workers/simulate',
   'workers/solo',
+];
+
+/** What the commands load with `import()`. To esbuild, these are entries too. */
+const lateModules = ['src/cli/chi/batch-run', 'src/cli/chi/session'];
+
+/** Those with files of their own: they use little of it, or measure how long it takes to load. */
+const smallPrograms = [
+  'workers/check-history',
+  'workers/etcd-channels',
+  'workers/job',
+  'workers/mailbox-peer',
 ];
 
 const adapter = 'comlink/dist/esm/node-adapter.mjs';
@@ -94,17 +107,16 @@ const published = {
 const commonJs = {
   format: 'cjs',
   define: { 'import.meta.url': 'fileUrl' },
-  banner: { js: "const fileUrl = require('node:url').pathToFileURL(__filename).href;" },
+  banner: {
+    js: "'use strict'; const fileUrl = require('node:url').pathToFileURL(__filename).href;",
+  },
 };
 
 /** Every thread reads all of its code before it can start. */
 const short = { minifySyntax: true, minifyWhitespace: true };
 
-/**
- * Saves space in the commands. Lines stay short, because Node.js prints the line of an uncaught
- * error. The library keeps its white space: without it, esbuild drops the comments for bundlers.
- */
-const dense = { minifyWhitespace: true, lineLimit: 100 };
+/** Saves a third of the space. Lines stay short: Node.js prints the line of an uncaught error. */
+const dense = { ...short, lineLimit: 100 };
 
 /** The folders of all packages that have code in lib/. */
 const bundled = new Set();
@@ -121,7 +133,7 @@ async function bundle(options, alsoOf = []) {
     const packages = packagesIn([metafile.outputs[relative('.', path).replaceAll('\\', '/')]]);
     for (const folder of packages) bundled.add(folder);
     const notices = [...alsoOf, ...packages];
-    let content = path.endsWith('.map') ? compactMap(text) : text;
+    let content = path.endsWith('.map') ? compactMap(text) : restoreBundlerComments(text);
     if (/\.(?:c?js|css)$/.test(path)) {
       if (notices.length > 0) content += noticeComment(notices);
       if (options.sourcemap) content += `//# sourceMappingURL=${basename(path)}.map\n`;
@@ -189,39 +201,43 @@ async function buildLibrary() {
   const version = { BALSA_VERSION: JSON.stringify(manifest.version) };
   const external = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
   const library = { ...published, outdir: 'lib', external };
-  const modules = {
-    ...library,
-    splitting: true,
-    // Chunks lie in src/, too: `src/built-file.ts` counts on it.
-    chunkNames: 'src/[name]-[hash]',
-    alias: comlink.module,
+  // Chunks lie in src/, too: `src/built-file.ts` counts on it.
+  const chunks = { splitting: true, chunkNames: 'src/[name]-[hash]' };
+  const modules = { ...library, ...dense, alias: comlink.module, define: version };
+  const required = { ...modules, ...commonJs, outExtension: { '.js': '.cjs' } };
+  const doors = doorsOf(clusterEntries);
+  const sharing = [...doors, ...[...programs, ...lateModules].map(programAt)];
+  const shared = {
+    ...chunks,
+    inject: thread.inject,
+    define: { ...thread.define, ...version },
+    plugins: [hideBundlerComments, withWholeLibrary(sharing.map((file) => file.in))],
   };
-  const doors = doorsOf(entries);
-  // Programs and adapters share no chunks with the library, which loads faster from fewer files.
+  const entryPoints = [...doors, ...doorsOf(smallEntries), ...programs.map(programAt)];
+  const split = splitForCommonJs({
+    ...library,
+    ...shared,
+    entryPoints: doors,
+    alias: comlink.commonJs,
+  });
   await Promise.all([
+    bundle({ ...modules, ...shared, entryPoints }),
+    bundle({ ...modules, entryPoints: doorsOf(adapters) }),
+    bundle({ ...modules, ...chunks, entryPoints: smallPrograms.map(programAt) }),
+    split.then((files) => bundle({ ...required, ...files, alias: {} })),
+    // In CommonJS, a call into another chunk goes through a getter. So these stay in one piece.
     bundle({
-      ...modules,
-      entryPoints: doors,
-      inject: thread.inject,
-      define: { ...thread.define, ...version },
-    }),
-    bundle({ ...library, entryPoints: doorsOf(adapters) }),
-    bundle({
-      ...modules,
-      ...dense,
-      entryPoints: programs.map((out) => ({ in: `dist/${out}.js`, out })),
-      define: version,
-    }),
-    bundle({
-      ...library,
-      ...commonJs,
-      entryPoints: [...doors, ...doorsOf(adapters)],
-      outExtension: { '.js': '.cjs' },
-      inject: thread.inject,
-      define: { ...thread.define, ...version, ...commonJs.define },
+      ...required,
+      entryPoints: doorsOf({ ...smallEntries, ...adapters }),
       alias: comlink.commonJs,
+      plugins: [hideBundlerComments],
     }),
   ]);
+}
+
+/** @param {string} out */
+function programAt(out) {
+  return { in: `dist/${out}.js`, out };
 }
 
 /** @param {Record<string, string>} modules */
@@ -261,6 +277,6 @@ await Promise.all([
   buildPages('lib/web'),
   buildLibrary(),
 ]);
-writeDeclarations({ ...entries, ...adapters });
+writeDeclarations({ ...clusterEntries, ...smallEntries, ...adapters });
 copyExamples();
 writeFileSync('lib/THIRD-PARTY-NOTICES.txt', noticeFile([...bundled].sort()));

@@ -15,17 +15,19 @@ const params = { [constants.BROTLI_PARAM_QUALITY]: 7 };
  * @param {Record<string, string>} texts
  */
 export function embedThreads(texts) {
-  const getters = Object.entries(texts).map(([name, text]) => {
-    const packed = brotliCompressSync(text, { params }).toString('base64');
-    return `  get ${name}() { return (unpacked.${name} ??= unpack('${packed}')); },`;
+  // The threads have much code in common, so they are smaller together.
+  const packed = brotliCompressSync(JSON.stringify(texts), { params }).toString('base64');
+  const getters = Object.keys(texts).map((name) => {
+    return `  get ${name}() { return (unpacked ??= unpack()).${name}; },`;
   });
   const lines = [
     "import { brotliDecompressSync } from 'node:zlib';",
-    'const unpacked = {};',
+    'let unpacked;',
     // Inside the function, the licence goes only where the texts go.
-    'function unpack(packed) {',
+    'function unpack() {',
     noticeComment(['node_modules/comlink']),
-    "  return brotliDecompressSync(Buffer.from(packed, 'base64')).toString();",
+    `  const packed = Buffer.from('${packed}', 'base64');`,
+    '  return JSON.parse(brotliDecompressSync(packed).toString());',
     '}',
     'export const embeddedThreads = {',
     ...getters,

@@ -42,6 +42,22 @@ soak('the package and its dependencies have less than 15 MB and no install scrip
   for (const name of ['preinstall', 'install', 'postinstall', 'prepare']) t.false(name in scripts);
 });
 
+for (const extension of ['js', 'cjs']) {
+  test(`the scripts in .${extension} hold the library once, and load it from few files`, (t) => {
+    const lib = join(root, 'lib');
+    const read = (path: string): string => readFileSync(join(lib, path), 'utf8');
+    const scripts = filesIn(lib).filter((path) => path.endsWith(`.${extension}`));
+
+    const copies = scripts.filter((path) => {
+      return !path.startsWith('web/') && read(`${path}.map`).includes('/src/cluster/cluster.ts"');
+    });
+    const chunks = new Set(read(`src/index.${extension}`).match(/chunk-\w+/g));
+
+    t.is(copies.length, 1, `${copies}`);
+    t.true(chunks.size > 0 && chunks.size < 8, 'a new import() belongs in lateModules of build.js');
+  });
+}
+
 test('the lock file names no registry', (t) => {
   t.deepEqual(
     lockOf(root).filter(([, { resolved }]) => resolved !== undefined),

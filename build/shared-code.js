@@ -1,0 +1,57 @@
+/**
+ * Lets entries and commands share one copy of the library, without making it slower to load.
+ *
+ * esbuild makes a chunk for each set of entries that use the same code. Many entries that each use
+ * another part of the library would cut it into dozens of files. So they all import the whole of it.
+ */
+import { readFileSync, rmSync } from 'node:fs';
+import { basename, resolve } from 'node:path';
+import { build } from 'esbuild';
+
+/** @typedef {import('esbuild').BuildOptions} BuildOptions */
+/** @typedef {import('esbuild').Plugin} Plugin */
+
+/**
+ * Adds an import of the main entry to each of these files.
+ * @param {string[]} paths
+ * @returns {Plugin}
+ */
+export function withWholeLibrary(paths) {
+  const files = new Set(paths.map((path) => resolve(path)));
+  const line = `\nimport ${JSON.stringify(resolve('dist/src/index.js'))};\n`;
+  return {
+    name: 'whole-library',
+    setup({ onLoad }) {
+      onLoad({ filter: /\.js$/ }, ({ path }) => {
+        return files.has(path) ? { contents: readFileSync(path, 'utf8') + line } : undefined;
+      });
+    },
+  };
+}
+
+/** @type {Plugin} */
+const chunksAsCommonJs = {
+  name: 'chunks-as-commonjs',
+  setup({ onResolve }) {
+    onResolve({ filter: /^\.\/chunk-/ }, ({ path, kind }) => {
+      return kind === 'entry-point'
+        ? undefined
+        : { path: path.replace(/js$/, 'cjs'), external: true };
+    });
+  },
+};
+
+/**
+ * esbuild makes chunks only of ES modules. So this makes those first, and returns the options that
+ * turn each of them into a file of CommonJS.
+ * @param {BuildOptions} options
+ * @returns {Promise<BuildOptions>}
+ */
+export async function splitForCommonJs(options) {
+  const outdir = 'dist/chunks';
+  rmSync(outdir, { recursive: true, force: true });
+  const { metafile } = await build({ ...options, outdir, sourcemap: 'linked', metafile: true });
+  const scripts = Object.keys(metafile.outputs).filter((path) => path.endsWith('.js'));
+  const entryPoints = scripts.map((path) => ({ in: path, out: `src/${basename(path, '.js')}` }));
+  return { entryPoints, plugins: [chunksAsCommonJs] };
+}
