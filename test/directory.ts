@@ -10,6 +10,18 @@ export function directoryOf(t: ExecutionContext): string {
   return directory;
 }
 
+/** Removes a directory in which a running cluster may make a file at any moment. */
+export function removeInUse(directory: string): void {
+  for (;;) {
+    try {
+      rmSync(directory, { recursive: true });
+      return;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOTEMPTY') throw error;
+    }
+  }
+}
+
 /** Damages one of the first records in the log of a node. */
 export function damageLog(directory: string): void {
   const path = join(directory, '0000000001.wal');

@@ -8,7 +8,7 @@ import {
   createCluster,
   type RaftError,
 } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
+import { directoryOf, removeInUse } from '../../directory.js';
 import { soak } from '../../soak.js';
 
 async function start(
@@ -39,7 +39,7 @@ function removeAll(dataDir: string, end: string): void {
 }
 
 const removals: readonly (readonly [string, (dataDir: string) => void, ClusterOptions])[] = [
-  ['is removed', (dataDir) => rmSync(dataDir, { recursive: true }), {}],
+  ['is removed', removeInUse, {}],
   [
     'is renamed',
     (dataDir) => renameSync(dataDir, `${dataDir}-old`),
@@ -49,7 +49,7 @@ const removals: readonly (readonly [string, (dataDir: string) => void, ClusterOp
     'is replaced by a copy',
     (dataDir) => {
       renameSync(dataDir, `${dataDir}-old`);
-      const filter = (path: string): boolean => !path.includes('holder');
+      const filter = (path: string): boolean => !/holder|\.sockets/.test(path);
       cpSync(`${dataDir}-old`, dataDir, { recursive: true, filter });
     },
     { threads: 1, syncPolicy: 'interval' },
@@ -91,7 +91,7 @@ soak('a node whose directory is removed stops, and the others go on', async (t) 
   const { cluster, dataDir, failed } = await start(t, {});
   const leader = await cluster.waitForLeader();
 
-  rmSync(join(dataDir, leader), { recursive: true });
+  removeInUse(join(dataDir, leader));
   while (failed.length === 0) await cluster.increment('count', 1);
   await cluster.set('after', 2);
 
@@ -102,7 +102,7 @@ for (const threads of [3, 1, 0]) {
   soak(`a removal just before close is reported, on ${threads} threads`, async (t) => {
     const { cluster, dataDir, failed } = await start(t, { threads });
 
-    rmSync(dataDir, { recursive: true });
+    removeInUse(dataDir);
     await cluster.close();
 
     t.is(failed.length, 3);
