@@ -129,7 +129,20 @@ export const importTable: ImportTable = {
   // The laboratory imports the database, never the reverse.
   'lab/faults': ['raft/quorum', 'storage (types)', 'api', 'network', 'lab/check', ...leaves],
   'lab/text': [],
-  'lab/test': ['clock'],
+  'lab/test': [
+    'api',
+    'client',
+    'cluster',
+    'network',
+    'protocol',
+    'replica',
+    'lab/sim',
+    'lab/faults',
+    'lab/check',
+    'lab/recording',
+    'disposal',
+    ...leaves,
+  ],
   'lab/check': ['lab/text', ...leaves],
   'lab/sim': [
     'raft',
@@ -305,6 +318,7 @@ export const packageTable: PackageTable = {
     'src/remote/sign.ts',
     'src/socket/socket-folder.ts',
     'src/lab/check/page/web-page.ts',
+    'src/lab/test/page.ts',
     'src/lab/chistributed/',
     'src/cli/',
     'src/replica/input-log/input-log-file.ts',
@@ -343,6 +357,7 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   'node:path': [
+    'src/lab/test/page.ts',
     'src/socket/socket-folder.ts',
     'src/remote/',
     'build/reference/',
@@ -386,7 +401,7 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   'node:util': [
-    'src/lab/test/ambient/',
+    'src/lab/test/',
     'src/lab/measure/',
     'src/options.ts',
     'src/api/',

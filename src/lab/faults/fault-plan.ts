@@ -91,9 +91,18 @@ function drawFault(prng: Prng, at: number, options: PlanOptions): PlannedFault {
   const name = prng.pick(options.names);
   const isBrief = name === 'restart' || name === 'transfer';
   const lengthMs = isBrief ? briefMs : prng.int(lengths.minMs, lengths.maxMs);
-  let fault = kinds[name](prng, options);
-  while (!isPossible(fault, options.size)) fault = kinds[name](prng, options);
+  const fault = drawNamed(name, prng, options);
   return { at, until: Math.min(at + lengthMs, options.durationMs), fault };
+}
+
+/** What a fault must fit. */
+type Target = Pick<PlanOptions, 'seed' | 'size'>;
+
+/** Draws a fault of this name that a cluster of this size can have. */
+export function drawNamed(name: NemesisName, prng: Prng, target: Target): FaultSpec {
+  let fault = kinds[name](prng, target);
+  while (!isPossible(fault, target.size)) fault = kinds[name](prng, target);
+  return fault;
 }
 
 /** Whether a cluster of this size can have the fault. One or two nodes have no minority. */
@@ -113,7 +122,7 @@ function nodesOf(size: number): string[] {
   return Array.from({ length: size }, (_, position) => `n${position + 1}`);
 }
 
-const kinds: Readonly<Record<NemesisName, (prng: Prng, options: PlanOptions) => FaultSpec>> = {
+const kinds: Readonly<Record<NemesisName, (prng: Prng, options: Target) => FaultSpec>> = {
   partition: (prng) => drawPartition(prng, shapes),
   'one-way': (prng) => drawPartition(prng, oneWayShapes),
   ...faultKinds,
@@ -134,7 +143,7 @@ function disk(prng: Prng, faults: DiskFaults): FaultSpec {
 }
 
 /** Only the disks of one minority ever lie, because their nodes may never come back. */
-function lyingDisk(prng: Prng, { seed, size }: PlanOptions, faults: DiskFaults): FaultSpec {
+function lyingDisk(prng: Prng, { seed, size }: Target, faults: DiskFaults): FaultSpec {
   const nodes = new Prng(seed).fork('liars').shuffle(nodesOf(size)).slice(0, minorityOf(size));
   const own = { seed: prng.int(0, 2 ** 31), silentMax: 1 };
   return { kind: 'disk', nodes, faults: { ...own, ...faults } };

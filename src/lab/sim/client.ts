@@ -2,6 +2,7 @@
 
 import type { ActorId } from '../../actor/space.js';
 import { EmbeddedClient } from '../../client/embedded-client.js';
+import type { ClientOptions } from '../../client/options.js';
 import type { Clock } from '../../clock.js';
 import type { MemberTable } from '../../member-table.js';
 import type { Prng } from '../../prng.js';
@@ -21,6 +22,16 @@ export interface ClientWorld extends SimEnvironment {
   stir(): void;
 }
 
+/** How the clients of a world differ. */
+export interface SimClientOptions {
+  /** The main thread has opened the cluster. It looks at the calendar for all. */
+  readonly isMain: boolean;
+  /** Default: every other client reads with messages only. */
+  readonly readsMemory?: boolean;
+  /** Default: what the scenario says. */
+  readonly limits?: ClientOptions;
+}
+
 export class SimClient {
   readonly id: string;
   readonly actor: ActorId;
@@ -30,16 +41,15 @@ export class SimClient {
   readonly #world: ClientWorld;
   readonly #prng: Prng;
   readonly #inbox = new Inbox();
-  readonly #isMain: boolean;
+  readonly #options: SimClientOptions;
   #incarnation = 1;
   #isWoken = false;
   #isStalled = false;
   readonly #waiting: (() => void)[] = [];
   #tickEnds: (() => void)[] = [];
 
-  /** The main thread has opened the cluster. It looks at the calendar for all. */
-  constructor(world: ClientWorld, self: End, { isMain }: { readonly isMain: boolean }) {
-    this.#isMain = isMain;
+  constructor(world: ClientWorld, self: End, options: SimClientOptions) {
+    this.#options = options;
     const { time, host } = world;
     this.id = self.id;
     this.actor = self.actor;
@@ -79,6 +89,7 @@ export class SimClient {
   #connect(): EmbeddedClient {
     const world = this.#world;
     const { setup, wiring } = world;
+    const { isMain, readsMemory = this.actor % 2 === 0, limits } = this.#options;
     const client = new EmbeddedClient({
       actor: {
         id: this.actor,
@@ -87,8 +98,8 @@ export class SimClient {
         link: (peer: ActorId) => wiring.wire(this.actor, peer),
       },
       members: world.members,
-      // Every other client reads with messages only.
-      stores: this.actor % 2 === 0 ? world.nodes.map(({ memory }) => memory) : undefined,
+      stores: readsMemory ? world.nodes.map(({ memory }) => memory) : undefined,
+      machines: [...(setup.machines?.keys() ?? [])],
       run: world.host.run,
       tickMs: setup.options.tickMs,
       options: {
@@ -96,6 +107,7 @@ export class SimClient {
         batchBytesMax: setup.options.entryBytesMax,
         serialWindowMax: setup.options.serialWindowMax,
         seed: setup.seed % 2 ** 32,
+        ...limits,
       },
       clock: this.clock,
       calendar: () => world.host.calendarMs,
@@ -105,7 +117,7 @@ export class SimClient {
       },
       leave: () => {},
     });
-    if (this.#isMain) client.watchCalendar();
+    if (isMain) client.watchCalendar();
     return client;
   }
 
@@ -155,6 +167,11 @@ export class SimClient {
     time.setTimer(this.#prng.int(unawareMs.min, unawareMs.max), () => {
       this.do(() => this.store.noticeFaults());
     });
+  }
+
+  /** Whether calls wait for the end of the tick. */
+  get hasUnsentCalls(): boolean {
+    return this.#tickEnds.length > 0;
   }
 
   /** Ends the tick and sends its calls. False if there were none. */

@@ -1,12 +1,16 @@
 /** What simulated nodes and clients share. `World` provides it. */
 import type { Prng } from '../../prng.js';
+import type { Machine } from '../../protocol/custom-machine.js';
 import type { ProcessHost } from './process-host.js';
 import type { Scenario } from './scenario.js';
 import type { VirtualTime } from './virtual-time.js';
 import type { End, Wiring } from './wire.js';
 
 export interface SimEnvironment {
-  readonly setup: Pick<Scenario, 'options' | 'seed'>;
+  readonly setup: Pick<Scenario, 'options' | 'seed'> & {
+    /** What makes each custom machine, by its name. Default: none. */
+    readonly machines?: ReadonlyMap<string, () => Machine>;
+  };
   readonly time: VirtualTime;
   readonly host: ProcessHost;
   readonly wiring: Wiring;

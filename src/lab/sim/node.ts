@@ -11,6 +11,7 @@ import { type BootedReplica, bootReplica, type ReplicaRecord } from '../../repli
 import { isStorageFailure } from '../../replica/node/node-storage.js';
 import { Timekeeper } from '../../replica/node/timekeeper.js';
 import type { Storage } from '../../storage/storage.js';
+import { MachineHost } from '../../store/machine-host.js';
 import { reserveStoreMemory } from '../../store/memory/memory.js';
 import type { Disk } from './disk/disk.js';
 import type { SimEnvironment } from './environment.js';
@@ -98,7 +99,7 @@ export class SimNode {
   }
 
   start(): void {
-    const { wiring, ends, host, members } = this.#world;
+    const { wiring, ends, host, members, setup } = this.#world;
     if (this.#booted !== undefined || !host.isRunning) return;
     this.isRefused = false;
     this.incarnation += 1;
@@ -109,11 +110,13 @@ export class SimNode {
       this.#storage = storage;
       const { run, calendarOffsetMs } = host;
       const record = { ...this.#record, startedAtMs: this.clock.nowMs(), run, calendarOffsetMs };
+      const machines = [...(setup.machines ?? [])];
       const booted = bootReplica(record, {
         members,
         incarnation,
         storage,
         memory: this.memory,
+        machines: new Map(machines.map(([name, make]) => [name, new MachineHost(make())])),
         exchange: {
           channel: (to) => wiring.wire(this.actor, to),
           hold: (source) => this.#inbox.hold(source),

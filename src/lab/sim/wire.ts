@@ -26,6 +26,8 @@ export interface WiringOptions {
   readonly time: VirtualTime;
   readonly nodes: readonly End[];
   readonly clients: readonly End[];
+  /** All actor ids are below it, also those of later clients. Default: no client comes later. */
+  readonly actorsMax?: number | undefined;
   readonly seed: number | string;
   /** Draws how long a frame is under way when nothing is wrong, in ms. */
   readonly drawLatencyMs: () => number;
@@ -73,7 +75,7 @@ export class Wiring {
     this.options = options;
     const { nodes, clients, seed } = options;
     const actors = [...nodes, ...clients].map(({ actor }) => actor);
-    this.space = new SimulatedSpace(Math.max(...actors) + 1, options);
+    this.space = new SimulatedSpace(options.actorsMax ?? Math.max(...actors) + 1, options);
     this.network = new Network<SimFrame>({
       nodes: nodes.map(({ id }) => id),
       clients: clients.map(({ id }) => id),
@@ -87,6 +89,13 @@ export class Wiring {
     });
     for (const { id, actor } of [...nodes, ...clients]) this.#names.set(actor, id);
     for (const { actor } of clients) this.space.setIncarnation(actor, 1);
+  }
+
+  /** A client that follows a dead one may have its name. */
+  addClient({ id, actor }: End): void {
+    if (![...this.#names.values()].includes(id)) this.network.addEnd(id, 'clients');
+    this.#names.set(actor, id);
+    this.space.setIncarnation(actor, 1);
   }
 
   nameOf(actor: ActorId): string {
@@ -178,8 +187,8 @@ export class Wire implements Channel, ClientLink {
     this.#wiring = wiring;
     this.#source = source;
     this.#destination = destination;
-    const { capacity, clients } = wiring.options;
-    const isAnswer = clients.some(({ actor }) => actor === destination);
+    const { capacity, nodes } = wiring.options;
+    const isAnswer = !nodes.some(({ actor }) => actor === destination);
     this.#capacity = {
       control: isAnswer ? capacity.answerBytes : capacity.controlBytes,
       bulk: capacity.bulkBytes,

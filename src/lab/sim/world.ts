@@ -5,8 +5,10 @@
  * It does one thing at a time and lets promises settle after each that may have settled one; no
  * other work of the thread can come in between.
  */
+import { nextTick } from '../../clock.js';
 import { createMemberTable, type MemberTable } from '../../member-table.js';
 import { Prng } from '../../prng.js';
+import type { Machine } from '../../protocol/custom-machine.js';
 import { failoverCandidate } from '../../replica/failover.js';
 import { Invariants } from './checks/invariants.js';
 import type { Report } from './checks/ledger.js';
@@ -14,6 +16,7 @@ import { type ClientWorld, SimClient } from './client.js';
 import { type Disk, MemoryDisk } from './disk/disk.js';
 import { FileDisk } from './disk/file-disk.js';
 import type { StorageWatch } from './disk/storage-incarnation.js';
+import type { SimFrame } from './inbox.js';
 import { type NodeWorld, SimNode } from './node.js';
 import { ProcessHost } from './process-host.js';
 import type { Probe } from './recording/probe.js';
@@ -28,12 +31,18 @@ export interface Violation {
   readonly text: string;
   /** Virtual time. */
   readonly atMs: number;
+  /** What a node has thrown. */
+  readonly error?: unknown;
 }
 
 export interface WorldOptions {
   readonly seed: number;
   readonly nodes: readonly string[];
   readonly clients: number;
+  /** How many there may be with those of `addClient`. Default: no more. */
+  readonly clientsMax?: number;
+  /** What makes each custom machine, by its name. Default: none. */
+  readonly machines?: ReadonlyMap<string, () => Machine>;
   readonly options: ScenarioOptions;
   /** How fast the clock of each node runs; default: right. */
   readonly clockRates?: readonly number[];
@@ -47,8 +56,6 @@ export interface WorldOptions {
   readonly probe?: Probe | undefined;
 }
 
-const { nextTick } = process;
-
 /** Actor ids of clients begin after those of all nodes. */
 const firstClientActor = 100;
 
@@ -59,7 +66,7 @@ export class World implements NodeWorld, ClientWorld {
   readonly wiring: Wiring;
   /** None of them runs before it is started. */
   readonly nodes: readonly SimNode[];
-  readonly clients: readonly SimClient[];
+  readonly clients: SimClient[];
   readonly invariants: Invariants;
   /** Draws everything that is random during the run. */
   readonly prng: Prng;
@@ -71,7 +78,9 @@ export class World implements NodeWorld, ClientWorld {
   /** Here each node tells the others which space it lacks. */
   readonly shortages: SharedArrayBuffer;
   readonly members: MemberTable;
-  readonly ends: { readonly nodes: readonly End[]; readonly clients: readonly End[] };
+  readonly ends: { readonly nodes: readonly End[]; readonly clients: End[] };
+  /** Hears of each frame that a client sends, before the network judges it. */
+  onClientFrame: ((frame: SimFrame) => void) | undefined;
   #deliveries = 0;
   #violation: Violation | undefined;
   #isStirred = false;
@@ -120,10 +129,22 @@ export class World implements NodeWorld, ClientWorld {
     return this.#deliveries;
   }
 
+  /** Connects one more client while the nodes run. */
+  addClient<Client extends SimClient>(id: string, make: (self: End) => Client): Client {
+    const self = { id, actor: firstClientActor + this.clients.length };
+    this.wiring.addClient(self);
+    this.ends.clients.push(self);
+    const client = make(self);
+    this.clients.push(client);
+    for (const node of this.nodes) node.tell(({ replica }) => replica.attachClient(self.actor, 1));
+    return client;
+  }
+
   /** The first violation ends the run. */
-  report(invariant: string, text: string): void {
+  report(invariant: string, text: string, error?: unknown): void {
     if (this.#violation !== undefined) return;
     this.#violation = { invariant, text, atMs: this.time.nowMs() };
+    if (error !== undefined) Object.defineProperty(this.#violation, 'error', { value: error });
     this.note(`violation: ${invariant}: ${text}`);
     if (this.setup.trace === undefined) return;
     for (const node of this.nodes) this.trace.remark(this.time.nowMs(), `then ${nodeText(node)}`);
@@ -174,6 +195,12 @@ export class World implements NodeWorld, ClientWorld {
   async runUntil(ms: number): Promise<void> {
     while (this.#do(ms)) if (this.#isStirred) await this.settle();
     if (this.#violation === undefined) this.time.advanceTo(ms);
+  }
+
+  /** Asks before each thing that it does. Also ends if nothing is due, or an invariant broke. */
+  async runWhile(isGoingOn: () => boolean): Promise<void> {
+    do if (this.#isStirred) await this.settle();
+    while (isGoingOn() && this.#do(Number.MAX_VALUE));
   }
 
   /** Does the one thing that is due next. False if there is nothing, or an invariant broke. */
@@ -244,16 +271,17 @@ export class World implements NodeWorld, ClientWorld {
 
   /** A node threw: on a thread its actor would have died. */
   failed(node: SimNode, error: unknown): void {
-    this.report('a node never fails', `${node.id}: ${textOf(error)}`);
+    this.report('a node never fails', `${node.id}: ${textOf(error)}`, error);
   }
 
   #connect(): Wiring {
-    const { options, seed } = this.setup;
+    const { options, seed, clientsMax } = this.setup;
     const { minMs, maxMs } = options.latencyMs;
     const prng = this.prng.fork('latency');
     const nameOf = (actor: number): string => this.wiring.nameOf(actor);
     return new Wiring({
       ...this.ends,
+      actorsMax: clientsMax && firstClientActor + clientsMax,
       time: this.time,
       seed,
       drawLatencyMs: () => minMs + (maxMs - minMs) * prng.next(),
@@ -268,7 +296,7 @@ export class World implements NodeWorld, ClientWorld {
       },
       sent: (frame) => {
         const node = this.nodes[frame.source - 1];
-        if (node === undefined) return;
+        if (node === undefined) return this.onClientFrame?.(frame);
         this.invariants.sent(node, frame, nameOf);
         if (frame.destination >= firstClientActor) return;
         const ends = [node.id, nameOf(frame.destination)] as const;

@@ -17,7 +17,17 @@ const methods = ['apply', 'query', 'snapshot', 'restore'] as const;
 /** Rejects with `RAFT_MACHINE_FAILED` if the module, its factory or the machine is not right. */
 export async function loadMachine(url: string): Promise<Machine> {
   if (isAbsentMachine(url)) return absentMachineOf(url);
-  const machine = make(url, await factoryOf(url)) as Partial<Machine> | null | undefined;
+  return (await loadMachineMaker(url))();
+}
+
+/** Loads the module once, for any number of machines. Both steps fail as `loadMachine` does. */
+export async function loadMachineMaker(url: string): Promise<() => Machine> {
+  const factory = await factoryOf(url);
+  return () => checked(url, make(url, factory));
+}
+
+function checked(url: string, made: unknown): Machine {
+  const machine = made as Partial<Machine> | null | undefined;
   const lacking = methods.find((method) => typeof machine?.[method] !== 'function');
   if (lacking !== undefined) throw failed(`the machine of ${url} has no method ${lacking}`);
   const name: unknown = machine?.name;

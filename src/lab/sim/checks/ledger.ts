@@ -22,6 +22,8 @@ interface Committed {
 const termsMax = 2 ** 20;
 
 export class Ledger {
+  /** A digest reads the whole state. If that may be large, fewer of them are compared. */
+  comparesRarely = false;
   readonly #report: Report;
   readonly #written = new Map<number, Written>();
   /** By index. */
@@ -131,7 +133,7 @@ export class Ledger {
 
   /** Whether the state at an index is compared: a digest costs more than most turns. */
   isCompared(index: number): boolean {
-    return index % 4 === 0;
+    return this.comparesRarely ? Number.isInteger(Math.log2(index)) : index % 4 === 0;
   }
 
   /**

@@ -1,0 +1,43 @@
+/** The names of the faults that `simulate` can draw. */
+import type { NemesisName } from '../../faults/fault-plan.js';
+
+/** Those of `balsa chaos` that need no disk. */
+export const nodeFaultNames = [
+  'partition',
+  'one-way',
+  'loss',
+  'delay',
+  'duplication',
+  'reordering',
+  'corruption',
+  'pause',
+  'crash',
+  'restart',
+  'transfer',
+] as const;
+
+export const clientFaultNames = [
+  'cut-off',
+  'client-pause',
+  'lost-reply',
+  'lease-end',
+  'compaction',
+  'client-crash',
+] as const;
+
+export type NodeFaultName = Extract<NemesisName, (typeof nodeFaultNames)[number]>;
+export type ClientFaultName = (typeof clientFaultNames)[number];
+
+/** A fault of the nodes, or of a named client. docs/lab/simulate.md says what each does. */
+export type FaultName = (typeof nodeFaultNames)[number] | (typeof clientFaultNames)[number];
+
+export const faultNames: readonly FaultName[] = [...nodeFaultNames, ...clientFaultNames];
+
+/** What `all` stands for. A crash changes what a test may expect, so it has to be asked for. */
+export const usualFaultNames: readonly FaultName[] = faultNames.filter((name) => {
+  return name !== 'client-crash';
+});
+
+export function isOfClient(name: FaultName): name is ClientFaultName {
+  return clientFaultNames.some((one) => one === name);
+}

@@ -1,0 +1,88 @@
+/** Carries out the faults of a seed, each at its moment. */
+import { assertNever } from '../../../errors.js';
+import type { FaultSpec } from '../../faults/fault.js';
+import { Nemesis } from '../../faults/nemesis.js';
+import { faultSentence } from '../../faults/sentence.js';
+import type { TestBed } from '../test-bed.js';
+import type { SimThread } from '../thread.js';
+import { ClientFaults } from './client-faults.js';
+import type { DrawnFault, FaultSource } from './draw.js';
+import { FaultLog } from './fault-log.js';
+import { type ClientFaultName, isOfClient } from './names.js';
+
+export class SeededFaults {
+  readonly log: FaultLog;
+  /** Those whose time has come. */
+  readonly begun: DrawnFault[] = [];
+  readonly #bed: TestBed;
+  readonly #source: FaultSource;
+  readonly #clients: ClientFaults;
+
+  constructor(bed: TestBed, source: FaultSource) {
+    this.#bed = bed;
+    this.#source = source;
+    this.log = new FaultLog(bed, 'drawn');
+    this.#clients = new ClientFaults(bed, this.log);
+  }
+
+  /** A thread is about to send or to hear something. Only one that works has moments. */
+  moment(thread: SimThread): void {
+    if (thread.runs.size === 0) return;
+    thread.moments += 1;
+    const fault = this.#source(thread.id, thread.moments);
+    if (fault === undefined) return;
+    if (fault.delayMs === 0) this.#begin(fault, thread);
+    else this.#bed.world.time.setTimer(fault.delayMs, () => this.#begin(fault, thread));
+  }
+
+  #begin(fault: DrawnFault, thread: SimThread): void {
+    if (thread.runs.size === 0) return;
+    this.begun.push(fault);
+    const { name, lengthMs, spec } = fault;
+    const forMs = lengthMs === 'long' ? this.#clients.longMs(thread) : lengthMs;
+    if (isOfClient(name)) this.#hurtClient(name, thread, forMs);
+    else if (spec !== undefined) this.#hurtNodes(spec, forMs, `${thread.id} ${fault.moment}`);
+  }
+
+  #hurtClient(name: ClientFaultName, thread: SimThread, forMs: number): unknown {
+    const clients = this.#clients;
+    switch (name) {
+      case 'cut-off':
+        return clients.cutOff(thread, forMs);
+      case 'client-pause':
+        return clients.pause(thread, forMs);
+      case 'lost-reply':
+        return clients.loseReply(thread);
+      case 'lease-end':
+        return clients.endLeases(thread);
+      case 'client-crash':
+        return clients.crash(thread);
+      case 'compaction':
+        // It must not hit a watch or a scan of the test itself.
+        if (this.#bed.test.store.counters.readers > 0) return undefined;
+        return clients.compact().catch((error: unknown) => this.#bed.fail(error));
+      default:
+        return assertNever(name);
+    }
+  }
+
+  #hurtNodes(fault: FaultSpec, forMs: number, label: string): void {
+    const { world } = this.#bed;
+    const nemesis: Nemesis = new Nemesis({
+      target: world,
+      clock: world.time,
+      plan: [{ at: 0, until: forMs, fault }],
+      prng: world.prng.fork(label),
+      onFault: ({ what, victims }) => {
+        if (what !== 'begins') return;
+        this.log.begin(faultSentence(fault, victims), forMs, () => nemesis.stop(), {
+          nodes: victims.nodes,
+          links: victims.links.map(({ source, destination }) => [source, destination]),
+          isCut: fault.kind === 'partition',
+          isTimed: fault.kind !== 'transfer',
+        });
+      },
+    });
+    nemesis.schedule();
+  }
+}

@@ -1,0 +1,132 @@
+/** Runs the function of a simulation once, and says how it ended. */
+import { nextTurn } from '../../clock.js';
+import { RaftError } from '../../errors.js';
+import type { Recording } from '../recording/recording.js';
+import { Probe } from '../sim/recording/probe.js';
+import { inside } from './ambient/ambient.js';
+import { callText } from './calls.js';
+import type { DrawnFault, FaultSource } from './faults/draw.js';
+import { FaultLog } from './faults/fault-log.js';
+import { SeededFaults } from './faults/seeded-faults.js';
+import { type Sim, simOf } from './sim.js';
+import { isHopeless, stuckError } from './stuck.js';
+import { type SimulationSetup, TestBed } from './test-bed.js';
+
+/** The function that `simulate` runs for each seed. */
+export type SimulatedTest = (sim: Sim) => unknown;
+
+export interface SeedPlan {
+  readonly seed: number;
+  readonly faults: FaultSource;
+  /** Default false. */
+  readonly isRecorded?: boolean;
+}
+
+export interface SeedResult {
+  /** Absent if the seed has passed. */
+  readonly failure: { readonly error: unknown } | undefined;
+  readonly faults: readonly DrawnFault[];
+  readonly sentences: readonly string[];
+  readonly steps: number;
+  readonly recording: Recording | undefined;
+}
+
+/** After so many steps the driver looks whether the program can still go on. */
+const lookEvery = 256;
+
+export async function runSeed(
+  setup: SimulationSetup,
+  test: SimulatedTest,
+  plan: SeedPlan,
+): Promise<SeedResult> {
+  const run = new SeedRun(setup, plan);
+  try {
+    return await run.to(test);
+  } finally {
+    run.bed.end();
+  }
+}
+
+class SeedRun {
+  readonly bed: TestBed;
+  readonly #drawn: SeededFaults;
+  readonly #byHand: FaultLog;
+  #steps = 0;
+  #end: { readonly error: unknown } | 'passed' | undefined;
+
+  constructor(setup: SimulationSetup, { seed, faults, isRecorded }: SeedPlan) {
+    this.bed = new TestBed(setup, seed, isRecorded ? new Probe() : undefined);
+    this.#drawn = new SeededFaults(this.bed, faults);
+    this.#byHand = new FaultLog(this.bed, 'by hand');
+    this.bed.onMoment = (thread) => this.#drawn.moment(thread);
+  }
+
+  async to(test: SimulatedTest): Promise<SeedResult> {
+    const { bed } = this;
+    // Custom machines run in the driver. They must not see the real time either.
+    await inside(bed.test, () => this.#drive(test));
+    const stuck = this.#end === undefined ? { error: this.#whyStuck() } : undefined;
+    // Only now does Node.js tell of rejections that nobody has handled. Other tests run, too.
+    await nextTurn();
+    const failure = bed.uncaught ?? stuck ?? (this.#end === 'passed' ? undefined : this.#end);
+    const { begun: faults, log } = this.#drawn;
+    const { sentences } = log;
+    return { failure, faults, sentences, steps: this.#steps, recording: this.#recording() };
+  }
+
+  async #drive(test: SimulatedTest): Promise<void> {
+    const { bed } = this;
+    const { world } = bed;
+    bed.start();
+    await world.runWhile(() => !world.nodes.every(({ booted }) => booted?.replica.lastApplied));
+    if (world.violation !== undefined) return;
+    bed.test.do(async () => {
+      try {
+        await test(simOf(bed, this.#byHand));
+        this.#end = 'passed';
+      } catch (error) {
+        this.#end = { error };
+      }
+    });
+    await world.runWhile(() => this.#isGoingOn());
+  }
+
+  #isGoingOn(): boolean {
+    const { bed } = this;
+    if (this.#end !== undefined || bed.uncaught !== undefined) return false;
+    this.#steps += 1;
+    if (this.#steps > bed.setup.stepsMax) return false;
+    return this.#steps % lookEvery !== 0 || !isHopeless(bed);
+  }
+
+  #whyStuck(): unknown {
+    const { bed } = this;
+    const { violation } = bed.world;
+    if (violation?.error instanceof RaftError) return violation.error;
+    if (violation !== undefined) {
+      const text = `'${violation.invariant}' does not hold: ${violation.text}`;
+      return new RaftError('RAFT_BROKEN_INVARIANT', text, { cause: violation.error });
+    }
+    const isEndless = this.#steps > bed.setup.stepsMax;
+    return stuckError(bed, { isEndless, inForce: this.#byHand.inForce });
+  }
+
+  #recording(): Recording | undefined {
+    const { world, threads } = this.bed;
+    const { probe, seed, options } = world.setup;
+    if (probe === undefined) return undefined;
+    const at = world.time.nowMs();
+    probe.add({
+      at: 0,
+      kind: 'pace',
+      hopMs: (options.latencyMs.minMs + options.latencyMs.maxMs) / 2,
+    });
+    for (const { id: client, calls } of threads) {
+      for (const call of calls) {
+        const text = `${callText(call)}: no answer`;
+        probe.add({ at, kind: 'call', client, text, begunAt: call.begunAt, outcome: 'info' });
+      }
+    }
+    return probe.finish(`seed ${seed} fails`, world.members.ids);
+  }
+}

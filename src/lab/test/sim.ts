@@ -1,0 +1,109 @@
+/** What the function of a simulation is given. */
+import type { Client } from '../../client/client.js';
+import { callback, checkOption, checkOptions, decimal, optional } from '../../options.js';
+import { notedStore } from './calls.js';
+import { ClientFaults } from './faults/client-faults.js';
+import type { FaultLog, Heal } from './faults/fault-log.js';
+import { type SimCluster, simClusterOf } from './sim-cluster.js';
+import type { TestBed } from './test-bed.js';
+import type { SimThread } from './thread.js';
+
+/** One seed of a simulation. Its methods can be taken apart: `({ run, cluster }) => …`. */
+export interface Sim {
+  /** The seed of this run. */
+  readonly seed: number;
+  /** The test's own store, whose calls wait until the cluster answers, and the faults of nodes. */
+  readonly cluster: SimCluster;
+  /**
+   * Calls `work` with a store of its own, and resolves to its result. Faults hit that store, and
+   * the timers that `work` sets. Runs with the same name are one client.
+   */
+  run<T>(this: void, name: string, work: (store: Client) => T | PromiseLike<T>): Promise<T>;
+  /** Nothing passes between this client and the nodes. It loses its leases after their `ttlMs`. */
+  cutOff(this: void, name: string, options?: ClientFaultOptions): ClientFault;
+  /** This client stands still, with its timers. It loses its leases after their `ttlMs`. */
+  pause(this: void, name: string, options?: ClientFaultOptions): ClientFault;
+  /** The next write of this client is done, but its call rejects with an unknown outcome. */
+  loseReply(this: void, name: string): void;
+  /** The nodes end all leases and locks of this client now. It hears of that a little later. */
+  endLeases(this: void, name: string): void;
+  /** Compacts the history up to the present revision. */
+  compact(this: void): Promise<void>;
+  /**
+   * Nothing of this client runs again, not even a `finally`. Its runs reject with `RAFT_STOPPED`,
+   * and its leases end after their `ttlMs`. The next `run` of the name is a new client.
+   */
+  crash(this: void, name: string): void;
+}
+
+/** How long a fault of a client lasts. */
+export interface ClientFaultOptions {
+  /** In virtual ms >= 0. Default: until it is released. */
+  readonly forMs?: number;
+}
+
+/** A fault of a client that is in force. Disposing it heals it. */
+export interface ClientFault extends Disposable {
+  /** Heals it. */
+  release(): void;
+}
+
+const faultOptions = { forMs: optional(decimal({ min: 0 })) };
+
+/** `log` gets the faults that the test causes. */
+export function simOf(bed: TestBed, log: FaultLog): Sim {
+  const faults = new ClientFaults(bed, log);
+  const threadOf = (name: string): SimThread => {
+    bed.assertRunning();
+    return bed.threadOf(name);
+  };
+  const lasting = (begin: (thread: SimThread, forMs: number) => Heal): Sim['pause'] => {
+    return (name, options = {}) => {
+      const { forMs } = checkOptions<{ forMs: number | undefined }>(faultOptions, options);
+      const release = begin(threadOf(name), forMs ?? Number.POSITIVE_INFINITY);
+      return { release, [Symbol.dispose]: release };
+    };
+  };
+  return {
+    seed: bed.world.setup.seed,
+    cluster: simClusterOf(bed, log),
+    run: (name, work) => run(bed, name, work),
+    cutOff: lasting((thread, forMs) => faults.cutOff(thread, forMs)),
+    pause: lasting((thread, forMs) => faults.pause(thread, forMs)),
+    loseReply: (name) => faults.loseReply(threadOf(name)),
+    endLeases: (name) => faults.endLeases(threadOf(name)),
+    crash: (name) => faults.crash(threadOf(name)),
+    compact: async () => {
+      bed.assertRunning();
+      await faults.compact();
+    },
+  };
+}
+
+function run<T>(
+  bed: TestBed,
+  name: string,
+  work: (store: Client) => T | PromiseLike<T>,
+): Promise<T> {
+  const result = new Promise<T>((resolve, reject) => {
+    bed.assertRunning();
+    checkOption(callback, 'work', work);
+    const thread = bed.threadFor(name);
+    const crashed = (error: unknown): void => {
+      thread.runs.delete(crashed);
+      // A test that lets a client crash need not wait for it.
+      queueMicrotask(() => result.catch(() => {}));
+      reject(error);
+    };
+    thread.runs.add(crashed);
+    thread.do(async () => {
+      try {
+        resolve(await work(notedStore(bed, thread)));
+      } catch (error) {
+        reject(error);
+      }
+      thread.runs.delete(crashed);
+    });
+  });
+  return result;
+}

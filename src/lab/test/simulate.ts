@@ -1,0 +1,106 @@
+/** Runs a program's own code on a simulated cluster, once for each seed. */
+import { callback, checkOption } from '../../options.js';
+import type { Machine } from '../../protocol/custom-machine.js';
+import { loadMachineMaker } from '../../replica/node/machine-module.js';
+import { installAmbient } from './ambient/ambient.js';
+import { drawnFaults, listedFaults } from './faults/draw.js';
+import type { FaultName } from './faults/names.js';
+import { type SimulateOptions, type SimulateSettings, settingsOf } from './options.js';
+import { writePage } from './page.js';
+import { runSeed, type SeedResult, type SimulatedTest } from './seed.js';
+import { shrinkFaults } from './shrink.js';
+import { type SimulationError, simulationError } from './simulation-error.js';
+import type { SimulationSetup } from './test-bed.js';
+
+/** What `simulate` resolves to when every seed has passed. */
+export interface SimulationReport {
+  /** How many seeds have run. */
+  readonly seeds: number;
+  /** How often each fault has begun, in all seeds together. */
+  readonly faults: Readonly<Partial<Record<FaultName, number>>>;
+}
+
+/**
+ * Runs `test` once for each seed: on real nodes and clients, under virtual time, with the faults
+ * that the seed draws. Rejects with a `SimulationError` for the first seed that fails.
+ *
+ * @example
+ * await simulate({ seeds: 200 }, async (sim) => {
+ *   await Promise.all(['a', 'b'].map((name) => sim.run(name, myWorker)));
+ *   assert.equal(await sim.cluster.get('n'), 2);
+ * });
+ */
+export function simulate(options: SimulateOptions, test: SimulatedTest): Promise<SimulationReport>;
+/** The same with the default options. */
+export function simulate(test: SimulatedTest): Promise<SimulationReport>;
+export async function simulate(
+  first: SimulateOptions | SimulatedTest,
+  second?: SimulatedTest,
+): Promise<SimulationReport> {
+  const isShort = typeof first === 'function' && second === undefined;
+  const settings = settingsOf(isShort ? {} : (first as SimulateOptions));
+  const test = checkOption(callback, 'test', isShort ? first : second) as SimulatedTest;
+  const setup = { ...settings, machineMakers: await machineMakersOf(settings) };
+  const ambient = installAmbient();
+  try {
+    return await runSeeds(setup, test);
+  } finally {
+    ambient[Symbol.dispose]();
+  }
+}
+
+async function machineMakersOf(settings: SimulateSettings): Promise<Map<string, () => Machine>> {
+  const { machines, stateMachine } = settings;
+  const urls = stateMachine === undefined ? machines : { ...machines, '': stateMachine };
+  const makers = new Map<string, () => Machine>();
+  for (const [name, url] of Object.entries(urls)) {
+    const make = await loadMachineMaker(url);
+    // A module that makes no machine is not the failure of a seed.
+    make();
+    makers.set(name, make);
+  }
+  return makers;
+}
+
+async function runSeeds(setup: SimulationSetup, test: SimulatedTest): Promise<SimulationReport> {
+  const { seed: only, size } = setup;
+  const [first, seeds] = only === undefined ? [1, setup.seeds] : [only, 1];
+  const faults: Partial<Record<FaultName, number>> = {};
+  for (let seed = first; seed < first + seeds; seed += 1) {
+    const plan = { seed, faults: drawnFaults(seed, setup.faults, size) };
+    const result = await runSeed(setup, test, plan);
+    if (result.failure !== undefined) throw await explain(setup, test, seed, result);
+    for (const { name } of result.faults) faults[name] = (faults[name] ?? 0) + 1;
+  }
+  return { seeds, faults };
+}
+
+/** The last run of the test is the one that the error tells of. */
+async function explain(
+  setup: SimulationSetup,
+  test: SimulatedTest,
+  seed: number,
+  first: SeedResult,
+): Promise<SimulationError> {
+  let last = first;
+  const rerun = async (faults: SeedResult['faults'], isRecorded = false): Promise<SeedResult> => {
+    last = await runSeed(setup, test, { seed, faults: listedFaults(faults), isRecorded });
+    return last;
+  };
+  const { shrink, stepsMax, page: file } = setup;
+  const smallest = shrink ? await shrinkFaults(first, rerun, stepsMax) : first;
+  if (last !== smallest || file !== undefined) await rerun(smallest.faults, file !== undefined);
+  const notes = last.failure === undefined ? [notRepeated] : [];
+  let page: string | undefined;
+  try {
+    if (file && last.failure && last.recording) page = writePage(file, last.recording);
+  } catch (error) {
+    notes.push(`The page could not be written: ${(error as Error).message}`);
+  }
+  const { failure, sentences } = last.failure === undefined ? smallest : last;
+  return simulationError({ seed, cause: failure?.error, faults: sentences, page, notes });
+}
+
+const notRepeated =
+  'It passed when it ran again. So it depends on more than its seed, such as on a variable that ' +
+  'an earlier run has changed.';

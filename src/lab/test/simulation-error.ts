@@ -1,0 +1,36 @@
+/** The error of a seed that has failed. */
+import { RaftError } from '../../errors.js';
+import { describe } from '../../options.js';
+
+/** What is known of a failed seed. */
+export interface SeedFailure {
+  /** The seed. */
+  readonly seed: number;
+  /** What the test has thrown, or why it cannot end. */
+  readonly cause: unknown;
+  /** The faults that the seed has drawn and that are left after shrinking, as sentences. */
+  readonly faults: readonly string[];
+  /** The path of the page that replays the run, if one was written. */
+  readonly page: string | undefined;
+  /** More lines for the message. */
+  readonly notes: readonly string[];
+}
+
+/** What `simulate` rejects with if a seed fails. Its code is `RAFT_SIMULATION_FAILED`. */
+export interface SimulationError extends RaftError, Omit<SeedFailure, 'notes' | 'cause'> {}
+
+export function simulationError(failure: SeedFailure): SimulationError {
+  const { seed, cause, faults, page, notes } = failure;
+  const { message = describe(cause) } = (cause ?? {}) as { message?: unknown };
+  const lines = [
+    `seed ${seed} fails: ${String(message).trim()}`,
+    '',
+    faults.length === 0 ? 'It fails without any drawn fault.' : 'Faults:',
+    ...faults.map((sentence) => `  ${sentence}`),
+    ...notes,
+    ...(page === undefined ? [] : [`This page replays it: ${page}`]),
+    `Repeat it with the option { seed: ${seed} }, or with BALSA_SEED=${seed}`,
+  ];
+  const error = new RaftError('RAFT_SIMULATION_FAILED', lines.join('\n'), { cause });
+  return Object.assign(error, { seed, faults, page });
+}

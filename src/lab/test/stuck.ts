@@ -1,0 +1,74 @@
+/** Finds out that a program will never end, and says what it waits for. */
+import { RaftError } from '../../errors.js';
+import { callText } from './calls.js';
+import { roundedText } from './faults/fault-log.js';
+import type { TestBed } from './test-bed.js';
+import type { SimThread } from './thread.js';
+
+/** A cluster without faults answers within this time, if it ever does. */
+const patienceMs = 30_000;
+const threadsShownMax = 8;
+
+/**
+ * Whether nothing is left that could wake the program. The cluster need not be at rest for that: a
+ * client that waits for a lock asks about it for ever.
+ */
+export function isHopeless(bed: TestBed): boolean {
+  const nowMs = bed.world.time.nowMs();
+  if (nowMs < bed.activeAtMs + bed.setup.requestTimeoutMs + patienceMs) return false;
+  if (!bed.isSettled) return false;
+  const leases = bed.leader?.machine.leases;
+  if ((bed.leader?.machine.nextEndMs ?? Infinity) < Infinity) return false;
+  const ttlMs = leases?.rows.reduce((most, row) => Math.max(most, row.ttlMs), 0) ?? 0;
+  const mayExpire = nowMs < bed.activeAtMs + ttlMs + patienceMs;
+  return bed.threads.every((thread) => {
+    if (thread.isSilent && mayExpire) return false;
+    if (thread.isPaused) return true;
+    const hasLimit = [...thread.calls].some(({ untilMs }) => untilMs > nowMs);
+    return !hasLimit && ![...thread.timers].some(({ isRef }) => isRef());
+  });
+}
+
+export interface StuckDetails {
+  /** Whether the seed has used up its steps. */
+  readonly isEndless: boolean;
+  /** The faults that the test has caused, and not healed. */
+  readonly inForce: readonly string[];
+}
+
+export function stuckError(bed: TestBed, { isEndless, inForce }: StuckDetails): RaftError {
+  const { threads, setup, world } = bed;
+  const outside = [
+    ...new Set(threads.flatMap(({ outsides }) => [...outsides].map(({ what }) => what))),
+  ];
+  const waits = threads.flatMap((thread) => waitOf(thread, thread === bed.test));
+  const more = waits.length - threadsShownMax;
+  const lines = [
+    ...waits.slice(0, threadsShownMax),
+    ...(more > 0 ? [`${more} more wait`] : []),
+    ...inForce.map((fault) => `the test has not healed this: ${fault}`),
+  ];
+  let head = 'the program waits, but nothing is left that could wake it';
+  if (isEndless) {
+    const passed = roundedText(world.time.nowMs());
+    head = `the program has not ended after ${setup.stepsMax} steps and ${passed}`;
+    lines.push('if it needs more, raise stepsMax');
+  }
+  if (outside.length > 0) {
+    head = `the program waits for something outside the simulation: ${outside.join(', ')}`;
+    lines.push('virtual time cannot wait for that: do it before simulate, or use a fake');
+  }
+  if (lines.length === 0) lines.push(`the test ${unknownWait}`);
+  return new RaftError('RAFT_SIMULATION_STUCK', [head, ...lines].join('\n  '));
+}
+
+const unknownWait = 'waits for a promise that nothing inside the simulation settles';
+
+function waitOf(thread: SimThread, isTest: boolean): string[] {
+  const { id, calls, timers, runs, outsides, hasCrashed } = thread;
+  const [call] = calls;
+  if (hasCrashed) return [];
+  if (call !== undefined) return [`${id} waits for ${callText(call)}`];
+  if (timers.size > 0) return [`${id} waits for a timer`];
+  return isTest || runs.size === 0 || outsides.size > 0 ? [] : [`${id} ${unknownWait}`];
+}

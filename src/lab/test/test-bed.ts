@@ -1,0 +1,175 @@
+/** The simulated cluster of one seed, with the threads of the program and what happened to them. */
+import { RaftError } from '../../errors.js';
+import { isRole } from '../../network/selector.js';
+import { checkOption, invalidValue, text, unknownNode } from '../../options.js';
+import { Prng } from '../../prng.js';
+import type { Machine } from '../../protocol/custom-machine.js';
+import { clientFrame } from '../../protocol/frames.js';
+import type { BootedReplica } from '../../replica/boot.js';
+import { leaderOf } from '../sim/checks/agreement.js';
+import { SimulatedCluster } from '../sim/cluster.js';
+import type { Probe } from '../sim/recording/probe.js';
+import type { ScenarioOptions } from '../sim/scenario.js';
+import type { SimulateSettings } from './options.js';
+import { SimThread, type ThreadHost } from './thread.js';
+
+/** What all seeds of one `simulate` share. */
+export interface SimulationSetup extends SimulateSettings {
+  readonly machineMakers: ReadonlyMap<string, () => Machine>;
+}
+
+const mebibyte = 2 ** 20;
+const settlingMs = 10_000;
+const dayMs = 86_400_000;
+/** Names in one seed. One that has crashed and runs again counts twice. */
+const namesMax = 1_000;
+/** The threads of the test itself and of the operator. */
+const ownNames = ['the test', 'the operator'] as const;
+const reserved: readonly string[] = [...ownNames, 'nodes', 'clients', 'everyone'];
+
+/** The timing and the limits are the defaults of `createCluster`, but for a smaller store. */
+const nodeOptions = {
+  tickMs: 10,
+  heartbeatTicks: 5,
+  electionTicksMin: 15,
+  electionTicksMax: 30,
+  preVote: true,
+  checkQuorum: true,
+  leaseDriftTicks: 2,
+  entryBytesMax: mebibyte,
+  logBytesMax: 64 * mebibyte,
+  checkpointBytes: 16 * mebibyte,
+  storeBytesMax: 64 * mebibyte,
+  inflightEntriesMax: 1_024,
+  sessionsMax: 10_000,
+  serialWindowMax: 65_536,
+  forwardsMax: 65_536,
+  controlBytes: mebibyte,
+  bulkBytes: 4 * mebibyte,
+  answerBytes: 4 * mebibyte,
+} satisfies Partial<ScenarioOptions>;
+
+/** How long a message takes differs from seed to seed, and so does who overtakes whom. */
+const latencies = [
+  { minMs: 0.05, maxMs: 0.3 },
+  { minMs: 0.05, maxMs: 2 },
+  { minMs: 0.2, maxMs: 8 },
+];
+
+export class TestBed implements ThreadHost {
+  readonly world: SimulatedCluster;
+  readonly setup: SimulationSetup;
+  /** Its calls wait until the cluster answers. No fault is drawn for it. */
+  readonly test: SimThread;
+  /** It compacts the history, and reads shared memory for those who `peek`. */
+  readonly operator: SimThread;
+  /** The newest thread of each name. */
+  readonly named: Map<string, SimThread> = new Map();
+  onMoment: ThreadHost['onMoment'] = () => {};
+  /** The first exception of the program that nobody could catch. */
+  uncaught: { readonly error: unknown } | undefined;
+  /** When the program last did something, in virtual ms. */
+  activeAtMs = 0;
+  /** Faults in force that will heal by themselves. */
+  healing = 0;
+  /** When the last fault has healed, in virtual ms. */
+  healedAtMs = 0;
+  isOver = false;
+
+  constructor(setup: SimulationSetup, seed: number, probe: Probe | undefined) {
+    this.setup = setup;
+    const { size, requestTimeoutMs, machineMakers } = setup;
+    const latencyMs = new Prng(seed).fork('pace').pick(latencies);
+    this.world = new SimulatedCluster({
+      seed,
+      nodes: Array.from({ length: size }, (_, position) => `n${position + 1}`),
+      clients: 0,
+      clientsMax: namesMax + ownNames.length,
+      machines: machineMakers,
+      options: { ...nodeOptions, requestTimeoutMs, latencyMs },
+      probe,
+    });
+    this.world.invariants.ledger.comparesRarely = true;
+    this.world.onClientFrame = ({ kind, source }) => {
+      if (kind !== clientFrame.write) return;
+      for (const thread of this.named.values()) if (thread.actor === source) thread.writes();
+    };
+    this.test = this.#add(ownNames[0], { requestTimeoutMs: dayMs, readsMemory: false });
+    this.operator = this.#add(ownNames[1], { requestTimeoutMs: dayMs, readsMemory: true });
+  }
+
+  get leader(): BootedReplica | undefined {
+    return leaderOf(this.world.nodes)?.booted;
+  }
+
+  /** The test's own thread first. */
+  get threads(): SimThread[] {
+    return [this.test, ...this.named.values()];
+  }
+
+  /** Starts the nodes. As on threads, one of them campaigns at once. */
+  start(): void {
+    const { nodes, prng } = this.world;
+    for (const node of nodes) node.start();
+    const first = prng.fork('first').pick(nodes);
+    for (const node of nodes) {
+      node.act(({ raft }) => raft.leaderEnded(0, { campaigns: node === first }));
+    }
+  }
+
+  /** The thread of a name. It is made if there is none, or if it has crashed. */
+  threadFor(name: string): SimThread {
+    const known = this.named.get(checkOption(text('the name of a client'), 'name', name));
+    if (known !== undefined && !known.hasCrashed) return known;
+    if (isRole(name) || reserved.includes(name) || this.world.members.ids.includes(name)) {
+      throw invalidValue('name', name, 'a name that means no node, no role and no group');
+    }
+    if (this.world.clients.length >= namesMax + ownNames.length) {
+      throw new RaftError('RAFT_OVERLOADED', `a seed can have ${namesMax} named clients`, {
+        details: { outcome: 'rejected' },
+      });
+    }
+    const { requestTimeoutMs } = this.setup;
+    const thread = this.#add(name, { requestTimeoutMs, readsMemory: false });
+    thread.moments = known?.moments ?? 0;
+    this.named.set(name, thread);
+    return thread;
+  }
+
+  /** Throws `RAFT_UNKNOWN_NODE` if `sim.run` has not been given this name. */
+  threadOf(name: string): SimThread {
+    const thread = this.named.get(checkOption(text('the name of a client'), 'name', name));
+    if (thread === undefined) throw unknownNode(name, this.named.keys());
+    return thread;
+  }
+
+  /** Whether a cluster that can elect a leader, and answer, has had the time for that. */
+  get isSettled(): boolean {
+    return this.healing === 0 && this.world.time.nowMs() > this.healedAtMs + settlingMs;
+  }
+
+  fail(error: unknown): void {
+    this.uncaught ??= { error };
+  }
+
+  /** Throws `RAFT_STOPPED` after the end of the seed. */
+  assertRunning(): void {
+    if (!this.isOver) return;
+    throw new RaftError('RAFT_STOPPED', `seed ${this.world.setup.seed} of the simulation is over`, {
+      details: { outcome: 'rejected' },
+    });
+  }
+
+  end(): void {
+    this.isOver = true;
+    this.world.discard();
+  }
+
+  #add(name: string, own: { requestTimeoutMs: number; readsMemory: boolean }): SimThread {
+    const { requestTimeoutMs, readsMemory } = own;
+    const limits = { requestTimeoutMs, codec: this.setup.codec };
+    return this.world.addClient(name, (self) => {
+      return new SimThread(this, self, { isMain: false, readsMemory, limits });
+    });
+  }
+}
