@@ -28,6 +28,7 @@ const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
 const clusterEntries = {
   index: 'index.js',
   dashboard: 'lab/live/index.js',
+  test: 'lab/test/index.js',
 };
 
 /** The same for the entries that are of use without one. */

@@ -16,6 +16,7 @@ import { ratios } from './ratios.js';
 import { recovery } from './recovery.js';
 import { reelection } from './reelection.js';
 import { restart } from './restart.js';
+import { simulate } from './simulate.js';
 import { simulation } from './simulation.js';
 import { single } from './single.js';
 import { sizes } from './sizes.js';
@@ -50,6 +51,7 @@ export const benchmarks: readonly Benchmark[] = [
   snapshot,
   backup,
   simulation,
+  simulate,
 ];
 
 /** `balsa bench failover`. */

@@ -1,6 +1,6 @@
 /**
  * balsa: a whole Raft cluster inside one Node.js process. This is the main public entry. The others
- * are `balsa/actor`, `balsa/chaos`, `balsa/dashboard` and `balsa/raft`, and those of
+ * are `balsa/actor`, `balsa/chaos`, `balsa/dashboard`, `balsa/raft` and `balsa/test`, and those of
  * src/adapters/. `balsa/worker` is the code of the nodes, for the option `worker`.
  */
 import './disposal.js';

@@ -203,6 +203,19 @@ const dashboard: PageOutline = {
   sections: [section('Serving the page', '', 'dashboard DashboardOptions Dashboard')],
 };
 
+const test: PageOutline = {
+  file: 'test.md',
+  title: '`balsa/test`',
+  summary: 'Your own code under faults and virtual time, from a seed',
+  introduction: 'Tests your own code under faults. docs/lab/simulate.md shows it at work.',
+  entry: 'balsa/test',
+  sections: [
+    section('Simulating', '', 'simulate SimulateOptions SimulatedTest FaultName'),
+    section('Inside a seed', '', 'Sim SimCluster ClientFaultOptions ClientFault'),
+    section('Results', '', 'SimulationReport SimulationError'),
+  ],
+};
+
 function adapter(name: string, summary: string, names: string): PageOutline {
   return {
     file: `${name}.md`,
@@ -220,6 +233,7 @@ export const outline: readonly PageOutline[] = [
   options,
   events,
   faults,
+  test,
   raft,
   actor,
   chaos,

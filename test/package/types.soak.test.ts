@@ -6,11 +6,12 @@ import { addPackages, filesIn, installed, link, root, run, unpacked } from './pr
 
 /** A call that must not compile shows that an entry is not `any`. */
 const program = `
-  import { type Cluster, createCluster } from 'balsa';
+  import { type Cluster, createCluster, type Store } from 'balsa';
   import { Supervisor } from 'balsa/actor';
   import { checkHistory } from 'balsa/chaos';
   import { dashboard } from 'balsa/dashboard';
   import { Raft } from 'balsa/raft';
+  import { simulate } from 'balsa/test';
 
   export async function open(): Promise<Cluster> {
     // @ts-expect-error
@@ -23,6 +24,12 @@ const program = `
     await dashboard(1);
     // @ts-expect-error
     new Raft(1);
+    // @ts-expect-error
+    await simulate({ faults: 'some' }, () => {});
+    await simulate(async (sim) => {
+      const count: number = await sim.run('a', (store: Store) => store.increment('n'));
+      await sim.cluster.set('count', count);
+    });
     return await createCluster();
   }
 `;

@@ -214,6 +214,7 @@ export const importTable: ImportTable = {
     'raft/quorum',
     'cluster',
     'lab/sim',
+    'lab/test',
     'replica',
     'storage',
     'store',

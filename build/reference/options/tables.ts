@@ -21,6 +21,8 @@ import { onceOptions } from '../../../src/events.js';
 import { bounds } from '../../../src/lab/check/call-check.js';
 import { historyCheckOptions } from '../../../src/lab/check/history-check.js';
 import { dashboardOptions } from '../../../src/lab/live/dashboard.js';
+import { simulateOptions } from '../../../src/lab/test/options.js';
+import { clientFaultOptions } from '../../../src/lab/test/sim.js';
 import { distributions } from '../../../src/network/distribution.js';
 import { partitionOptions, releaseOptions } from '../../../src/network/installed.js';
 import { effectOption, linkOptions, ruleOptions } from '../../../src/network/rule.js';
@@ -87,6 +89,8 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   CheckOptions: limitsOf(bounds),
   HistoryCheckOptions: limitsOf(historyCheckOptions),
   DashboardOptions: limitsOf(dashboardOptions),
+  SimulateOptions: limitsOf(simulateOptions),
+  ClientFaultOptions: limitsOf(clientFaultOptions),
   AdapterOptions: limitsOf(adapterOptions),
   LevelOptions: limitsOf(levelOptions),
   SessionStoreOptions: limitsOf(sessionStoreOptions),

@@ -24,6 +24,7 @@ export const entryFiles: Readonly<Record<string, string>> = {
   'balsa/keyv': 'src/adapters/keyv',
   'balsa/level': 'src/adapters/level/index',
   'balsa/raft': 'src/raft/index',
+  'balsa/test': 'src/lab/test/index',
 };
 
 /** Parts of a type that the reference shows as a whole. */

@@ -65,7 +65,10 @@ export function signatureOf(node: Declared, compiler: Compiler): Signature {
   return {
     ...docstringOf(node),
     typeParameters: typeParametersOf(node),
-    parameters: (node.parameters ?? []).map((parameter) => memberOf(parameter, compiler)),
+    parameters: (node.parameters ?? [])
+      .map((parameter) => memberOf(parameter, compiler))
+      // A caller does not pass `this`.
+      .filter(({ name }) => name !== 'this'),
     result: typeTextOf(node.type, compiler.resolve),
   };
 }

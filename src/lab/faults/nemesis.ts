@@ -13,12 +13,17 @@ import { faultSentence, linksOf, type Victims } from './sentence.js';
 
 /** What scripts and faults ask of a node. */
 export interface NodeReport {
+  /** Its name, such as `n1`. */
   readonly id: string;
   /** `running`, `paused`, `starting` or `down`. */
   readonly state: string;
+  /** Its role in Raft, such as `leader` or `follower`. */
   readonly role: string;
+  /** The latest term that it has seen. */
   readonly currentTerm: number;
+  /** The last entry that it knows to be committed. */
   readonly commitIndex: number;
+  /** The last entry that it has applied. */
   readonly lastApplied: number;
 }
 

@@ -19,10 +19,7 @@ import { type FaultName, faultNames, usualFaultNames } from './faults/names.js';
 export interface SimulateOptions {
   /** How many seeds to run. They count from 1. 1 to 1,000,000,000, default 100. */
   readonly seeds?: number;
-  /**
-   * Runs only this seed, whatever `seeds` says. A whole number from 0 to 2³² − 1. Default: the
-   * environment variable `BALSA_SEED`, or none.
-   */
+  /** Runs only this seed, whatever `seeds` says. Default: `BALSA_SEED` of the environment. */
   readonly seed?: number;
   /** The faults that seeds draw. Default `all`, which is every fault except `client-crash`. */
   readonly faults?: 'all' | 'none' | readonly (FaultName | 'all')[];
@@ -74,7 +71,7 @@ const faults: Option<readonly FaultName[]> = {
   },
 };
 
-const table: OptionTable<SimulateSettings> = {
+export const simulateOptions: OptionTable<SimulateSettings> = {
   seeds: whole({ min: 1, max: 1e9, default: 100 }),
   seed: optional(clusterSeed),
   faults,
@@ -90,7 +87,7 @@ const table: OptionTable<SimulateSettings> = {
 
 /** Throws `RAFT_INVALID_OPTION`. */
 export function settingsOf(options: SimulateOptions = {}): SimulateSettings {
-  const settings = checkOptions(table, options);
+  const settings = checkOptions(simulateOptions, options);
   return { ...settings, seed: settings.seed ?? seedOfEnvironment() };
 }
 

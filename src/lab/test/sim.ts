@@ -1,6 +1,13 @@
 /** What the function of a simulation is given. */
 import type { Client } from '../../client/client.js';
-import { callback, checkOption, checkOptions, decimal, optional } from '../../options.js';
+import {
+  callback,
+  checkOption,
+  checkOptions,
+  decimal,
+  type OptionTable,
+  optional,
+} from '../../options.js';
 import { notedStore } from './calls.js';
 import { ClientFaults } from './faults/client-faults.js';
 import type { FaultLog, Heal } from './faults/fault-log.js';
@@ -38,7 +45,7 @@ export interface Sim {
 
 /** How long a fault of a client lasts. */
 export interface ClientFaultOptions {
-  /** In virtual ms >= 0. Default: until it is released. */
+  /** The virtual time after which it heals. Default: until it is released. */
   readonly forMs?: number;
 }
 
@@ -48,7 +55,9 @@ export interface ClientFault extends Disposable {
   release(): void;
 }
 
-const faultOptions = { forMs: optional(decimal({ min: 0 })) };
+export const clientFaultOptions: OptionTable<{ forMs: number | undefined }> = {
+  forMs: optional(decimal({ min: 0 })),
+};
 
 /** `log` gets the faults that the test causes. */
 export function simOf(bed: TestBed, log: FaultLog): Sim {
@@ -59,7 +68,7 @@ export function simOf(bed: TestBed, log: FaultLog): Sim {
   };
   const lasting = (begin: (thread: SimThread, forMs: number) => Heal): Sim['pause'] => {
     return (name, options = {}) => {
-      const { forMs } = checkOptions<{ forMs: number | undefined }>(faultOptions, options);
+      const { forMs } = checkOptions(clientFaultOptions, options);
       const release = begin(threadOf(name), forMs ?? Number.POSITIVE_INFINITY);
       return { release, [Symbol.dispose]: release };
     };

@@ -1,0 +1,70 @@
+/** How many seeds a second a test of `balsa/test` gets, on one thread. */
+import type { Store } from '../src/api/store.js';
+import { isRaftError, RaftError } from '../src/errors.js';
+import { stopwatch } from '../src/lab/measure/stopwatch.js';
+import type { Sim } from '../src/lab/test/index.js';
+import { whole } from '../src/options.js';
+import { setting } from '../src/setting.js';
+import { type Benchmark, benchmark } from './harness/benchmark.js';
+
+const kinds = ['none', 'all'] as const;
+
+export const simulate: Benchmark = benchmark({
+  name: 'simulate',
+  question: 'How many seeds a second does a test of your code get?',
+  method:
+    'Calls `simulate` of `balsa/test` on one thread, first without faults and then with all. ' +
+    'In each seed, two clients on three nodes add 1 to a counter, and the test reads it. A ' +
+    'client repeats its named write until it is answered. The time includes the first seeds, ' +
+    'in which the compiler warms up.',
+  options: { seeds: setting('runs of each', whole({ min: 1, max: 1_000_000, default: 1_000 })) },
+  examples: { 'one thread': '' },
+  tiny: '--seeds 1',
+  run: async ({ seeds }, { signal, tell }) => {
+    // Loaded here, because it changes what other commands would import from Node.js.
+    const entry = await import('../src/lab/test/index.js');
+    const rows = [];
+    for (const faults of kinds) {
+      tell(rows.length / kinds.length, `faults: ${faults}`);
+      const elapsed = stopwatch();
+      const report = await entry
+        .simulate({ seeds, faults, shrink: false }, (sim) => countTwice(sim, signal))
+        .finally(() => signal.throwIfAborted());
+      const { ms, cpuMs } = elapsed();
+      const faultCount = Object.values(report.faults).reduce((sum, count) => sum + count, 0);
+      rows.push({
+        faults,
+        seeds: report.seeds,
+        seedsPerSecond: (1_000 * report.seeds) / ms,
+        seedsPerCpuSecond: (1_000 * report.seeds) / cpuMs,
+        faultsPerSeed: faultCount / report.seeds,
+      });
+    }
+    return { kinds: rows };
+  },
+  rows: (result) => result.kinds,
+  columns: [
+    { head: 'faults', of: ({ faults }) => faults },
+    { head: 'seeds', of: ({ seeds }) => seeds },
+    { head: 'seeds/s', hasRange: true, of: ({ seedsPerSecond }) => seedsPerSecond },
+    { head: 'by CPU time', of: ({ seedsPerCpuSecond }) => seedsPerCpuSecond },
+    { head: 'faults a seed', digits: 1, of: ({ faultsPerSeed }) => faultsPerSeed },
+  ],
+});
+
+async function countTwice(sim: Sim, signal: AbortSignal): Promise<void> {
+  signal.throwIfAborted();
+  await Promise.all(['a', 'b'].map((name) => sim.run(name, (store) => addOne(store, name))));
+  const count = await sim.cluster.get('n');
+  if (count !== 2) throw new RaftError('RAFT_BROKEN_INVARIANT', `the count is ${count}, not 2`);
+}
+
+async function addOne(store: Store, session: string): Promise<number> {
+  for (;;) {
+    try {
+      return await store.increment('n', 1, { once: { session, serial: 1 } });
+    } catch (error) {
+      if (!isRaftError(error, 'RAFT_TIMEOUT')) throw error;
+    }
+  }
+}
