@@ -21,10 +21,13 @@ interface Proposed {
  * changes have to fit into a cache.
  */
 const entryBytesWanted = 2 ** 18;
+/** A follower, and a leader with little to do, need no more memory. */
+const firstBytes = 2 ** 12;
 
 export class Proposals {
-  readonly #payload: Buffer;
-  readonly #view: DataView;
+  readonly #entryBytesMax: number;
+  #payload: Buffer;
+  #view: DataView;
   #start = 0;
   #used = 0;
   #origins: Origin[] = [];
@@ -33,7 +36,8 @@ export class Proposals {
   #expected = 0;
 
   constructor(entryBytesMax: number) {
-    this.#payload = Buffer.alloc(entryBytesMax);
+    this.#entryBytesMax = entryBytesMax;
+    this.#payload = Buffer.alloc(Math.min(firstBytes, entryBytesMax));
     this.#view = viewOf(this.#payload);
   }
 
@@ -57,7 +61,7 @@ export class Proposals {
   }
 
   hasSpace(byteLength: number): boolean {
-    return this.#used + byteLength <= this.#payload.length;
+    return this.#used + byteLength <= this.#entryBytesMax;
   }
 
   /**
@@ -68,12 +72,21 @@ export class Proposals {
    */
   add(batch: ByteRange, origin: Origin, timeMs: number): boolean {
     const end = this.#used + batch.end - batch.start;
+    if (end > this.#payload.length) this.#grow();
     copyBytes(batch, this.#payload, this.#used);
     if (!isOneBatch(this.#view, this.#used, end)) return false;
     this.#view.setFloat64(this.#used + batchField.timeMs, timeMs, true);
     this.#used = end;
     this.#origins.push(origin);
     return true;
+  }
+
+  /** Payloads that were taken stay valid, in the old memory. */
+  #grow(): void {
+    const larger = Buffer.alloc(this.#entryBytesMax);
+    this.#payload.copy(larger, this.#start, this.#start, this.#used);
+    this.#payload = larger;
+    this.#view = viewOf(larger);
   }
 
   /**

@@ -42,6 +42,8 @@ export interface WiringOptions {
 }
 
 const slabBytes = 2 ** 18;
+/** Many runs are short. */
+const firstSlabBytes = 2 ** 15;
 /** If all actors together send more frames at one moment, they are in an endless loop. */
 const framesAtOnceMax = 20_000;
 
@@ -66,7 +68,7 @@ export class Wiring {
   readonly space: Space;
   readonly #names = new Map<ActorId, string>();
   readonly #wires = new Map<number, Wire>();
-  #slab: Buffer = Buffer.alloc(slabBytes);
+  #slab: Buffer = Buffer.alloc(firstSlabBytes);
   #used = 0;
   #framesNow = 0;
   #countedMs = -1;
