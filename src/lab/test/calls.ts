@@ -5,6 +5,7 @@ import type { Client } from '../../client/client.js';
 import { EmbeddedClient } from '../../client/embedded-client.js';
 import { isRaftError } from '../../errors.js';
 import type { CallEvent } from '../recording/recording.js';
+import { current } from './ambient/context.js';
 import type { TestBed } from './test-bed.js';
 import type { PendingCall, SimThread } from './thread.js';
 
@@ -106,6 +107,8 @@ class CallNotes {
 
   #follow(method: string, args: readonly unknown[], call: () => unknown): Promise<unknown> {
     const thread = this.#thread;
+    // Code of the seed that a real event has woken gets no answer: it might try for ever.
+    if (this.#bed.isOver) return current() ? new Promise(() => {}) : this.#refuse();
     const begunAt = thread.nowMs();
     const timeoutMs = this.#noteLimits(args.at(-1));
     const pending = { method, args, begunAt, untilMs: timeoutMs && begunAt + timeoutMs };
@@ -133,6 +136,10 @@ class CallNotes {
         throw error;
       },
     );
+  }
+
+  async #refuse(): Promise<void> {
+    this.#bed.assertRunning();
   }
 
   /** Returns the `timeoutMs` of these options, or 0. A value that looks like them does no harm. */

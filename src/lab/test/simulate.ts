@@ -98,7 +98,10 @@ async function explain(
     notes.push(`The page could not be written: ${(error as Error).message}`);
   }
   const { failure, sentences } = last.failure === undefined ? smallest : last;
-  return simulationError({ seed, cause: failure?.error, faults: sentences, page, notes });
+  const error = simulationError({ seed, cause: failure?.error, faults: sentences, page, notes });
+  // After an assertion of its own has failed, ava shows no other error. Then nobody would see this.
+  if ((error.cause as Error | undefined)?.name === 'TestFailure') console.error(error.message);
+  return error;
 }
 
 const notRepeated =

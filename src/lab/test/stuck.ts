@@ -25,7 +25,9 @@ export function isHopeless(bed: TestBed): boolean {
     if (thread.isSilent && mayExpire) return false;
     if (thread.isPaused) return true;
     const hasLimit = [...thread.calls].some(({ untilMs }) => untilMs > nowMs);
-    return !hasLimit && ![...thread.timers].some(({ isRef }) => isRef());
+    // A call keeps a real thread alive, also for timers that would not do so themselves.
+    const hasTimer = [...thread.timers].some(({ isRef }) => thread.calls.size > 0 || isRef());
+    return !hasLimit && !hasTimer;
   });
 }
 

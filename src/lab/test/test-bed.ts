@@ -3,6 +3,7 @@ import { RaftError } from '../../errors.js';
 import { isRole } from '../../network/selector.js';
 import { checkOption, invalidValue, text, unknownNode } from '../../options.js';
 import { Prng } from '../../prng.js';
+import { batchField } from '../../protocol/command.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { clientFrame } from '../../protocol/frames.js';
 import type { BootedReplica } from '../../replica/boot.js';
@@ -61,8 +62,6 @@ export class TestBed implements ThreadHost {
   readonly setup: SimulationSetup;
   /** Its calls wait until the cluster answers. No fault is drawn for it. */
   readonly test: SimThread;
-  /** It compacts the history, and reads shared memory for those who `peek`. */
-  readonly operator: SimThread;
   /** The newest thread of each name. */
   readonly named: Map<string, SimThread> = new Map();
   onMoment: ThreadHost['onMoment'] = () => {};
@@ -75,6 +74,8 @@ export class TestBed implements ThreadHost {
   /** When the last fault has healed, in virtual ms. */
   healedAtMs = 0;
   isOver = false;
+  #operator: SimThread | undefined;
+  #names = 0;
 
   constructor(setup: SimulationSetup, seed: number, probe: Probe | undefined) {
     this.setup = setup;
@@ -89,13 +90,21 @@ export class TestBed implements ThreadHost {
       options: { ...nodeOptions, requestTimeoutMs, latencyMs },
       probe,
     });
-    this.world.invariants.ledger.comparesRarely = true;
-    this.world.onClientFrame = ({ kind, source }) => {
-      if (kind !== clientFrame.write) return;
+    // Only a custom machine can make nodes differ. Its state may be large, so digests get rarer.
+    this.world.invariants.ledger.isCompared = (index) =>
+      machineMakers.size > 0 && (index <= 16 || Number.isInteger(Math.log2(index)));
+    this.world.onClientFrame = ({ kind, source, bytes, start }) => {
+      // A batch without a session only opens one.
+      if (kind !== clientFrame.write || !bytes.readDoubleLE(start + batchField.clientId)) return;
       for (const thread of this.named.values()) if (thread.actor === source) thread.writes();
     };
     this.test = this.#add(ownNames[0], { requestTimeoutMs: dayMs, readsMemory: false });
-    this.operator = this.#add(ownNames[1], { requestTimeoutMs: dayMs, readsMemory: true });
+  }
+
+  /** It compacts the history, and reads shared memory for those who `peek`. */
+  get operator(): SimThread {
+    this.#operator ??= this.#add(ownNames[1], { requestTimeoutMs: dayMs, readsMemory: true });
+    return this.#operator;
   }
 
   get leader(): BootedReplica | undefined {
@@ -124,13 +133,14 @@ export class TestBed implements ThreadHost {
     if (isRole(name) || reserved.includes(name) || this.world.members.ids.includes(name)) {
       throw invalidValue('name', name, 'a name that means no node, no role and no group');
     }
-    if (this.world.clients.length >= namesMax + ownNames.length) {
+    if (this.#names === namesMax) {
       throw new RaftError('RAFT_OVERLOADED', `a seed can have ${namesMax} named clients`, {
         details: { outcome: 'rejected' },
       });
     }
     const { requestTimeoutMs } = this.setup;
     const thread = this.#add(name, { requestTimeoutMs, readsMemory: false });
+    this.#names += 1;
     thread.moments = known?.moments ?? 0;
     this.named.set(name, thread);
     return thread;

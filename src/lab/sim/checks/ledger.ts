@@ -22,8 +22,8 @@ interface Committed {
 const termsMax = 2 ** 20;
 
 export class Ledger {
-  /** A digest reads the whole state. If that may be large, fewer of them are compared. */
-  comparesRarely = false;
+  /** Whether the state at an index is compared: a digest costs more than most turns. */
+  isCompared: (index: number) => boolean = (index) => index % 4 === 0;
   readonly #report: Report;
   readonly #written = new Map<number, Written>();
   /** By index. */
@@ -129,11 +129,6 @@ export class Ledger {
       const text = `after entry ${index} ${nodeId} has state ${digest}, others ${known}`;
       this.#report('state machine safety', text);
     }
-  }
-
-  /** Whether the state at an index is compared: a digest costs more than most turns. */
-  isCompared(index: number): boolean {
-    return this.comparesRarely ? Number.isInteger(Math.log2(index)) : index % 4 === 0;
   }
 
   /**

@@ -1,0 +1,189 @@
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import type { RaftError } from '../../../src/index.js';
+import { simulate } from '../../../src/lab/test/index.js';
+import { sized, soak, times } from '../../soak.js';
+import { byHand, countOnce, persist } from './programs.js';
+
+test('a client that is cut off reads nothing, and loses its lock after its ttlMs', async (t) => {
+  await byHand(async (sim) => {
+    const lock = await sim.run('a', (store) => store.lock('cron', { ttlMs: 500 }));
+    const beganMs = performance.now();
+    const fault = sim.cutOff('a');
+
+    const next = await sim.run('b', (store) => store.lock('cron'));
+
+    t.true(lock.signal.aborted && next.token > lock.token);
+    t.is(Math.floor((performance.now() - beganMs) / 100), 5);
+    await t.throwsAsync(
+      sim.run('a', (store) => store.get('x')),
+      { code: 'RAFT_TIMEOUT' },
+    );
+    await t.throwsAsync(
+      sim.run('a', (store) => store.peek('x')),
+      { code: 'RAFT_TRY_GET' },
+    );
+    fault.release();
+    t.is(await sim.run('a', countOnce), 1);
+  });
+});
+
+test('a brief fault costs no lease, also if two overlap', async (t) => {
+  await byHand(async (sim) => {
+    const lock = await sim.run('a', (store) => store.lock('cron', { ttlMs: 500 }));
+    sim.cutOff('a', { forMs: 300 });
+    sim.pause('a', { forMs: 400 });
+    sim.pause('a', { forMs: 100 });
+
+    await sleep(10_000);
+
+    t.false(lock.signal.aborted);
+    t.is((await sim.cluster.locks()).length, 1);
+  });
+});
+
+test('a paused holder does not know of its loss, and its write arrives late', async (t) => {
+  await byHand(async (sim) => {
+    const lock = await sim.run('a', (store) => store.lock('cron', { ttlMs: 500 }));
+    const late = sim.run('a', (store) => store.set('owner', 'a'));
+    let hasRung = false;
+    await sim.run('a', () => void setTimeout(() => (hasRung = true), 1));
+    const fault = sim.pause('a');
+
+    await sim.run('b', (store) => store.lock('cron').then(() => store.set('owner', 'b')));
+    t.false(lock.signal.aborted || hasRung);
+    fault.release();
+    await late;
+
+    t.true(lock.signal.aborted && hasRung);
+    t.is(await sim.cluster.get('owner'), 'a');
+  });
+});
+
+test('a write whose reply is lost is done, and settle() finds that out', async (t) => {
+  await byHand(async (sim) => {
+    await sim.run('a', async (store) => {
+      sim.loseReply('a');
+      t.is(await store.get('n'), undefined);
+
+      const error = await t.throwsAsync<RaftError>(store.increment('n', 1, { timeoutMs: 200 }));
+
+      t.is(error.details.outcome, 'unknown');
+      t.like(await error.settle(), { done: true });
+      t.is(await store.increment('n', 1, { timeoutMs: 200 }), 2);
+    });
+  });
+});
+
+test('leases that are ended lose their keys, and their holder hears of it', async (t) => {
+  await byHand(async (sim) => {
+    const lease = await sim.run('a', (store) => store.lease());
+    await sim.run('a', (store) => store.set('alive', 1, { leaseId: lease.id }));
+
+    sim.endLeases('a');
+    await once(lease.signal, 'abort');
+    await sleep(100);
+
+    t.is(await sim.cluster.get('alive'), undefined);
+  });
+});
+
+test('a compaction ends a watch that begins before it', async (t) => {
+  await byHand(async (sim) => {
+    await sim.compact();
+    const { revision } = await sim.cluster.set('x', 1);
+    for (const value of [2, 3, 4]) await sim.cluster.set('x', value);
+
+    await sim.compact();
+    await sim.compact();
+
+    const watching = sim.run('a', (store) => store.watch('x', { since: revision }).next());
+    await t.throwsAsync(watching, { code: 'RAFT_COMPACTED' });
+  });
+});
+
+test('a client that crashes runs no finally, and its name can run again', async (t) => {
+  await byHand(async (sim) => {
+    const running = sim.run('a', async (store) => {
+      await store.lock('cron', { ttlMs: 500 });
+      await sleep(1_000).finally(() => t.fail());
+    });
+    await sleep(200);
+
+    sim.crash('a');
+    await sleep(1);
+
+    await t.throwsAsync(running, { code: 'RAFT_STOPPED' });
+    t.is((await sim.cluster.locks()).length, 1);
+    await sim.run('a', (store) => store.lock('cron'));
+    await sleep(2_000);
+  });
+});
+
+test('clients crash by a seed when that is asked for', async (t) => {
+  let crashes = 0;
+  const report = await simulate({ seeds: 20, faults: ['client-crash'] }, async (sim) => {
+    await sim.run('a', countOnce).catch(() => (crashes += 1));
+  });
+
+  t.true(crashes > 0);
+  t.deepEqual(report.faults, { 'client-crash': crashes });
+});
+
+sized("the test's own calls and watches never fail, whatever is drawn", async (t) => {
+  await simulate({ seeds: times(3, 150) }, async ({ run, cluster }) => {
+    const changes = cluster.watch('own');
+    const work = run('a', async (store) => {
+      for (let serial = 1; serial <= 10; serial += 1) await countOnce(store, serial);
+    });
+    for (let round = 1; round <= 10; round += 1) {
+      await cluster.transaction(async (tx) =>
+        tx.set('own', ((await tx.get<number>('own')) ?? 0) + 1),
+      );
+      t.is(await cluster.get('own'), round);
+      t.false((await changes.next()).done);
+    }
+    await work;
+  });
+});
+
+test('faults of nodes by hand wait for a leader, and calls wait for the nodes', async (t) => {
+  await byHand(async ({ cluster }) => {
+    await cluster.set('n', 0);
+    await cluster.crash('all');
+    const [first] = await cluster.crash('leader', { restart: false });
+    const [second] = await cluster.pause('leader');
+    const counting = cluster.increment('n');
+    await sleep(20_000);
+
+    t.not(first, second);
+    t.deepEqual(
+      cluster
+        .status()
+        .nodes.map(({ state }) => state)
+        .sort(),
+      ['down', 'paused', 'running'],
+    );
+    cluster.resume('all');
+    t.is(await counting, 1);
+    await cluster.restart('all');
+    t.true(cluster.nodes.includes(await cluster.waitForLeader()));
+  });
+});
+
+soak('many locks that have ended under faults leave nothing behind', async (t) => {
+  await simulate({ seeds: 20 }, async (sim) => {
+    const work = (name: string) =>
+      sim.run(name, async (store) => {
+        for (let round = 0; round < 25; round += 1) {
+          const lock = await persist(() => store.lock('x', { ttlMs: 300 })).catch(() => undefined);
+          await lock?.release().catch(() => undefined);
+        }
+      });
+    await Promise.all(['a', 'b', 'c'].map(work));
+    await sleep(30_000);
+
+    t.deepEqual(await sim.cluster.locks(), []);
+  });
+});

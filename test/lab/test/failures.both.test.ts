@@ -1,0 +1,168 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setImmediate as immediate, setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import type { Sim } from '../../../src/lab/test/index.js';
+import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
+import { byHand, countBlindly, countOnce, failureOf, persist, twoCount } from './programs.js';
+
+const doubled = twoCount(countBlindly);
+
+test('the error has the seed, the cause and the faults, and its seed repeats it', async (t) => {
+  const error = await failureOf({ faults: ['lost-reply'] }, doubled);
+  const again = await failureOf({ faults: ['lost-reply'], seed: error.seed }, doubled);
+
+  t.like(error.cause, { code: 'ERR_ASSERTION', actual: 3 });
+  t.regex(error.faults.join('\n'), /^after \d+ ms, the reply to a write of [ab] is lost$/);
+  t.true(error.message.includes(`BALSA_SEED=${error.seed}`));
+  t.is(again.message, error.message);
+});
+
+soak('shrinking leaves the one fault that matters, and the last run is that failure', async (t) => {
+  let shrunk = 0;
+  for (let seed = 1; seed <= 100; seed += 1) {
+    let last: unknown;
+    const run = async (sim: Sim) => {
+      last = await doubled(sim).catch((error) => error);
+      if (last) throw last;
+    };
+    const whole = await failureOf({ seed, shrink: false }, run).catch(() => undefined);
+    if (whole === undefined || whole.faults.length < 2) continue;
+
+    const error = await failureOf({ seed }, run);
+
+    t.is(error.cause, last as never);
+    t.notRegex(error.message, /passed when it ran again/);
+    if (error.faults.length === 1) shrunk += 1;
+  }
+  t.true(shrunk > 0);
+});
+
+test('a mistake that needs no fault is told without any', async (t) => {
+  const lostUpdate = twoCount(async (store) => {
+    const count = await persist(() => store.get<number>('n'));
+    await persist(() => store.set('n', (count ?? 0) + 1));
+  });
+
+  const error = await failureOf({ seed: 2 }, lostUpdate);
+
+  t.deepEqual(error.faults, []);
+  t.like(error.cause, { actual: 1 });
+});
+
+test('a failure that depends on an earlier run says so', async (t) => {
+  let runs = 0;
+  const error = await failureOf({ page: join(directoryOf(t), 'page.html') }, () => {
+    if (runs++ === 0) throw new Error('first');
+  });
+
+  t.like(error, { cause: { message: 'first' }, page: undefined });
+  t.regex(error.message, /depends on more than its seed/);
+});
+
+test('whatever is thrown, and wherever, fails the seed', async (t) => {
+  const mine = new Error('mine');
+  const raise = () => {
+    throw mine;
+  };
+  const places = [
+    () => setTimeout(raise, 5),
+    () => process.nextTick(raise),
+    () => Promise.reject(mine),
+    (sim: Sim) => sim.run('a', raise),
+  ];
+  for (const place of places) {
+    const error = await failureOf({}, async (sim) => {
+      place(sim);
+      await sleep(10);
+    });
+    t.is(error.cause, mine as never, `${place}`);
+  }
+  for (const thrown of [undefined, null, 'text', Object.create(null), Symbol.iterator]) {
+    t.is((await failureOf({}, () => Promise.reject(thrown))).cause, thrown);
+  }
+});
+
+test('the page has the calls as they were made, and the faults', async (t) => {
+  const page = join(directoryOf(t), 'new', 'page.html');
+  const error = await failureOf({ page, faults: ['lost-reply'] }, async (sim) => {
+    const value = { text: '</script>' };
+    await sim.cluster.set('key', value);
+    value.text = 'changed';
+    await doubled(sim);
+  });
+
+  const [, data = ''] = /id="data">(.*?)<\/script>/s.exec(readFileSync(page, 'utf8')) ?? [];
+  const texts = JSON.parse(data).recording.events.map(({ text }: { text?: string }) => text);
+  t.is(error.page, page);
+  t.true(texts.includes("set 'key', { text: '</script>' }"));
+  t.true(texts.includes("increment 'n': RAFT_TIMEOUT"));
+  t.true(texts.includes("get 'n': 3"));
+  t.true(texts.some((text = '') => text.endsWith('is lost')));
+});
+
+test('a page that cannot be written hides no failure', async (t) => {
+  const file = join(directoryOf(t), 'file');
+  writeFileSync(file, '');
+
+  const error = await failureOf({ page: join(file, 'page.html') }, () => Promise.reject(7));
+
+  t.like(error, { cause: 7, page: undefined });
+  t.regex(error.message, /could not be written/);
+});
+
+const stuck: Record<string, [RegExp, (sim: Sim) => unknown]> = {
+  nothing: [/the test waits for a promise that nothing/, () => new Promise(() => {})],
+  'a file': [
+    /outside the simulation: a file/,
+    (sim) => sim.run('a', () => readFile(process.execPath)),
+  ],
+  'a held lock': [
+    /b waits for lock 'x'/,
+    (sim) =>
+      sim.run('a', (store) => store.lock('x')).then(() => sim.run('b', (store) => store.lock('x'))),
+  ],
+  'a change': [/a waits for watch 'x'/, (sim) => sim.run('a', (store) => store.watch('x').next())],
+  'nodes that stay down': [
+    /has not healed this: n1 has crashed/,
+    (sim) => sim.cluster.crash('all', { restart: false }).then(() => sim.cluster.get('x')),
+  ],
+  'a client that stays paused': [
+    /has not healed this: a is paused/,
+    (sim) => Promise.all([sim.run('a', () => sleep(5)), sim.pause('a')]),
+  ],
+  'the end of a loop': [
+    /not ended after 20000 steps/,
+    async () => {
+      for (;;) await immediate();
+    },
+  ],
+};
+
+for (const [what, [message, run]] of Object.entries(stuck)) {
+  test(`a program that waits for ${what} is told so`, async (t) => {
+    const { cause } = await failureOf({ faults: 'none', stepsMax: 20_000 }, run);
+
+    t.is(cause.code, 'RAFT_SIMULATION_STUCK');
+    t.regex(cause.message, message);
+  });
+}
+
+test('a long wait that will end is no hang', async (t) => {
+  await byHand(
+    async (sim) => {
+      await sim.cluster.set('brief', 1, { ttlMs: 600_000 });
+      t.false((await sim.cluster.watch('brief').next()).done);
+      await sim.run('a', (store) => store.lock('x', { ttlMs: 100_000 }));
+      await t.throwsAsync(sim.cluster.lock('x', { timeoutMs: 100_000 }), { code: 'RAFT_TIMEOUT' });
+      const signal = AbortSignal.timeout(100_000);
+      await t.throwsAsync(sim.cluster.lock('x', { signal }), { any: true, name: 'TimeoutError' });
+      sim.crash('a');
+      await sim.cluster.lock('x');
+      await sim.run('b', countOnce);
+    },
+    { seeds: 1 },
+  );
+});

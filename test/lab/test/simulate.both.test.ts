@@ -1,0 +1,220 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import { type Sim, simulate } from '../../../src/lab/test/index.js';
+import { sized, soak, times } from '../../soak.js';
+import { byHand, countOnce, failureOf, persist, twoCount } from './programs.js';
+
+const stateMachine = new URL('fixtures/sum-machine.js', import.meta.url);
+
+/** What three clients see, and when. */
+function traced(traces: Map<number, string>) {
+  return async (sim: Sim) => {
+    const lines: string[] = [];
+    const work = (name: string) =>
+      sim.run(name, async (store) => {
+        for (let serial = 1; serial <= 3; serial += 1) {
+          await sleep(Math.random() * 5);
+          lines.push(
+            `${name} ${await countOnce(store, serial)} ${performance.now()} ${Date.now()}`,
+          );
+        }
+      });
+    await Promise.all(['a', 'b', 'c'].map(work));
+    traces.set(sim.seed, lines.join());
+  };
+}
+
+sized(
+  'a correct program finishes under all faults, of which no crash of a client is one',
+  async (t) => {
+    const seeds = times(20, 600);
+
+    const report = await simulate({ seeds }, twoCount(countOnce));
+
+    t.is(report.seeds, seeds);
+    t.is(report.faults['client-crash'], undefined);
+    t.true(Object.keys(report.faults).length >= times(3, 14));
+  },
+);
+
+test('a seed is the same alone, among others, and beside another simulation', async (t) => {
+  const [among, beside, alone] = [new Map(), new Map(), new Map()];
+
+  await Promise.all([
+    simulate({ seeds: 8 }, traced(among)),
+    simulate({ seeds: 8 }, traced(beside)),
+  ]);
+  for (let seed = 8; seed >= 1; seed -= 1) await simulate({ seed, seeds: 5 }, traced(alone));
+
+  t.deepEqual(beside, among);
+  t.deepEqual([...alone].reverse(), [...among]);
+  t.is(new Set(among.values()).size, 8);
+});
+
+soak('BALSA_SEED repeats a failure in another process', async (t) => {
+  const program = `
+    import { countBlindly, failureOf, twoCount } from '${new URL('programs.js', import.meta.url)}';
+    const seeds = new Set();
+    const run = twoCount(countBlindly);
+    const error = await failureOf({}, (sim) => seeds.add(sim.seed) && run(sim));
+    console.log(JSON.stringify({ seed: error.seed, message: error.message, seeds: seeds.size }));`;
+  const run = (BALSA_SEED: string) => {
+    const options = { env: { ...process.env, BALSA_SEED }, stdio: 'pipe' } as const;
+    return JSON.parse(
+      `${execFileSync(process.execPath, ['--input-type=module', '-e', program], options)}`,
+    );
+  };
+
+  const first = run('');
+
+  t.deepEqual(run(` ${first.seed}\r`), { ...first, seeds: 1 });
+  t.throws(() => run('abc'), { message: /BALSA_SEED is 'abc'/ });
+});
+
+test('days pass in a moment, and keys expire in them', async (t) => {
+  await byHand(async (sim) => {
+    await sim.cluster.set('brief', 1, { ttlMs: 3_600_000 });
+    const before = [Date.now(), performance.now()] as const;
+
+    await sleep(3_599_000);
+    t.is(await sim.cluster.get('brief'), 1);
+    await sleep(3 * 86_400_000);
+
+    t.is(await sim.cluster.get('brief'), undefined);
+    t.true(Date.now() - before[0] >= 3 * 86_400_000);
+    t.true(performance.now() - before[1] >= 3 * 86_400_000);
+    t.is(await sim.cluster.increment('n'), 1);
+  });
+});
+
+test('run resolves to the result of its work, and each run has a store to close', async (t) => {
+  await byHand(async ({ run }) => {
+    await run('a', (store) => store.close());
+
+    t.is(await run('a', (store) => store.increment('n')), 1);
+    t.is(await run('b', (store) => store.peek('n')), 1);
+    t.is(await run('b', (store) => store.id), await run('b', (store) => store.id));
+    await t.throwsAsync(
+      run('a', () => assert.fail('mine')),
+      { message: 'mine' },
+    );
+  });
+});
+
+sized('custom machines work through crashes of nodes', async (t) => {
+  const options = { seeds: times(3, 100), stateMachine, machines: { other: stateMachine } };
+  await simulate(options, async (sim) => {
+    await sim.run('a', async (store) => {
+      for (let serial = 1; serial <= 3; serial += 1) {
+        await persist(() => store.submit(serial, { once: { session: 'a', serial } }));
+      }
+    });
+    await sim.cluster.restart('all');
+
+    t.is(await sim.cluster.query(null), 6);
+    t.is(await sim.cluster.machine('other').query(null), 0);
+    await t.throwsAsync(sim.cluster.submit('throw'), { code: 'RAFT_MACHINE_FAILED' });
+  });
+});
+
+test('a machine that differs from node to node fails the seed', async (t) => {
+  const error = await failureOf({ stateMachine }, async (sim) => {
+    await sim.cluster.submit('own');
+    await sleep(1_000);
+  });
+
+  t.is(error.cause.code, 'RAFT_BROKEN_INVARIANT');
+});
+
+test('bad options are refused before any seed runs', async (t) => {
+  const bad = [
+    { seeds: 0 },
+    { seeds: '200' },
+    { seed: -1 },
+    { sedes: 5 },
+    { faults: 'some' },
+    { faults: ['cutoff'] },
+    { size: 10 },
+    { stateMachine: './machine.js' },
+    null,
+  ];
+  for (const options of bad) {
+    const running = simulate(options as never, () => t.fail());
+    await t.throwsAsync(running, { code: 'RAFT_INVALID_OPTION' }, JSON.stringify(options));
+  }
+  await t.throwsAsync(simulate({}, undefined as never), { code: 'RAFT_INVALID_OPTION' });
+  const absent = new URL('fixtures/absent.js', import.meta.url);
+  await t.throwsAsync(
+    simulate({ stateMachine: absent }, () => t.fail()),
+    { code: 'RAFT_MACHINE_FAILED' },
+  );
+});
+
+test('bad names are refused', async (t) => {
+  await byHand(async (sim) => {
+    for (const name of ['', 'n1', 'leader', 'nodes', 7]) {
+      await t.throwsAsync(
+        sim.run(name as never, () => t.fail()),
+        { code: 'RAFT_INVALID_OPTION' },
+      );
+    }
+    await t.throwsAsync(sim.run('a', undefined as never), { code: 'RAFT_INVALID_OPTION' });
+    t.throws(() => sim.cutOff('nobody'), { code: 'RAFT_UNKNOWN_NODE' });
+  });
+});
+
+test('what a seed leaves running is dropped, and what is kept of it refuses', async (t) => {
+  let rounds = 0;
+  let kept!: Sim;
+  await simulate({ seeds: 1, faults: 'none' }, async (sim) => {
+    kept = sim;
+    void sim.run('server', () => new Promise(() => setInterval(() => rounds++, 10)));
+    await sleep(105);
+  });
+  await byHand(() => sleep(1_000));
+
+  t.is(rounds, 10);
+  await t.throwsAsync(
+    kept.run('a', () => t.fail()),
+    { code: 'RAFT_STOPPED' },
+  );
+  await t.throwsAsync(kept.cluster.get('a'), { code: 'RAFT_STOPPED' });
+  await t.throwsAsync(kept.cluster.restart('all'), { code: 'RAFT_STOPPED' });
+});
+
+soak('clusters of every size survive their faults', async (t) => {
+  for (const size of [1, 2, 4, 5, 9]) {
+    t.like(await simulate({ size, seeds: 40 }, twoCount(countOnce)), { seeds: 40 });
+  }
+});
+
+soak('a seed has 1,000 clients, and refuses one more', async (t) => {
+  await simulate({ seeds: 2 }, async (sim) => {
+    await Promise.all(Array.from({ length: 1_000 }, (_, at) => sim.run(`c ${at}`, countOnce)));
+
+    t.is(await sim.cluster.get('n'), 1_000);
+    await t.throwsAsync(
+      sim.run('one more', () => t.fail()),
+      { code: 'RAFT_OVERLOADED' },
+    );
+  });
+});
+
+soak('a burst is done, and a full store refuses writes but survives a restart', async (t) => {
+  await byHand(
+    async ({ cluster }) => {
+      await Promise.all(Array.from({ length: 50_000 }, (_, at) => cluster.set(`k/${at}`, at)));
+      const fill = async () => {
+        for (let at = 0; ; at += 1) await cluster.set(`large/${at}`, new Uint8Array(500_000));
+      };
+
+      await t.throwsAsync(fill, { code: 'RAFT_OVERLOADED' });
+      await cluster.restart('all');
+
+      t.is(await cluster.count({ prefix: 'k/' }), 50_000);
+    },
+    { seeds: 1 },
+  );
+});
