@@ -226,10 +226,10 @@ function raftErrorOf(record: ErrorRecord): RaftError {
 }
 
 function pack(error: unknown, depth: number): ErrorRecord {
-  if (!(error instanceof Error)) return { name: 'Error', message: describe(error) };
+  if (!isLikeError(error)) return { name: 'Error', message: describe(error) };
   const code: unknown = 'code' in error ? error.code : undefined;
   return {
-    name: error.name,
+    name: error.name ?? 'Error',
     message: error.message,
     ...(error.stack === undefined ? {} : { stack: error.stack }),
     ...(typeof code === 'string' ? { code } : {}),
@@ -238,8 +238,17 @@ function pack(error: unknown, depth: number): ErrorRecord {
   };
 }
 
+/** Under Jest, errors of Node.js have another class. Vitest replaces a cause by a plain copy. */
+function isLikeError(thrown: unknown): thrown is Error {
+  const { message, stack } = Object(thrown);
+  return thrown instanceof Error || (typeof message === 'string' && typeof stack === 'string');
+}
+
 function describe(thrown: unknown): string {
-  return typeof thrown === 'string' ? thrown : `a thrown ${typeof thrown}: ${String(thrown)}`;
+  if (typeof thrown === 'string') return thrown;
+  // An object without a prototype cannot be made a text.
+  const hasText = typeof Object(thrown).toString === 'function';
+  return hasText ? `a thrown ${typeof thrown}: ${String(thrown)}` : 'a thrown object';
 }
 
 function isErrorCode(code: unknown): code is ErrorCode {

@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
+import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import {
   type ErrorRecord,
@@ -106,6 +107,17 @@ test('what is no error at all can be packed too', (t) => {
   t.is(unpackError(packError('just text')).message, 'just text');
   t.is(unpackError(packError(undefined)).message, 'a thrown undefined: undefined');
   t.is(unpackError(packError(Symbol('s'))).message, 'a thrown symbol: Symbol(s)');
+  t.is(unpackError(packError(Object.create(null))).message, 'a thrown object');
+});
+
+test('a cause of another context, or a plain copy of one, keeps its message and stack', (t) => {
+  const copy = { __proto__: null, name: 'TypeError', message: 'no', stack: 'TypeError: no' };
+
+  for (const cause of [copy, runInNewContext('new TypeError("no")')]) {
+    const record = new RaftError('RAFT_TIMEOUT', 'late', { cause }).toJSON();
+
+    t.deepEqual(record.cause, { name: 'TypeError', message: 'no', stack: cause.stack });
+  }
 });
 
 test('a cycle of causes is cut, not followed for ever', (t) => {
