@@ -9,7 +9,7 @@ import { type SimulateOptions, type SimulateSettings, settingsOf } from './optio
 import { writePage } from './page.js';
 import { runSeed, type SeedResult, type SimulatedTest } from './seed.js';
 import { shrinkFaults } from './shrink.js';
-import { type SimulationError, simulationError } from './simulation-error.js';
+import { printIfHidden, type SimulationError, simulationError } from './simulation-error.js';
 import type { SimulationSetup } from './test-bed.js';
 
 /** What `simulate` resolves to when every seed has passed. */
@@ -69,7 +69,11 @@ async function runSeeds(setup: SimulationSetup, test: SimulatedTest): Promise<Si
   for (let seed = first; seed < first + seeds; seed += 1) {
     const plan = { seed, faults: drawnFaults(seed, setup.faults, size) };
     const result = await runSeed(setup, test, plan);
-    if (result.failure !== undefined) throw await explain(setup, test, seed, result);
+    if (result.failure !== undefined) {
+      const error = await explain(setup, test, seed, result);
+      printIfHidden(error);
+      throw error;
+    }
     for (const { name } of result.faults) faults[name] = (faults[name] ?? 0) + 1;
   }
   return { seeds, faults };

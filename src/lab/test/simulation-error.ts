@@ -1,5 +1,5 @@
 /** The error of a seed that has failed. */
-import { RaftError } from '../../errors.js';
+import { packError, RaftError } from '../../errors.js';
 import { describe } from '../../options.js';
 
 /** What is known of a failed seed. */
@@ -32,5 +32,24 @@ export function simulationError(failure: SeedFailure): SimulationError {
     `Repeat it with the option { seed: ${seed} }, or with BALSA_SEED=${seed}`,
   ];
   const error = new RaftError('RAFT_SIMULATION_FAILED', lines.join('\n'), { cause });
+  // Test runners point at the first line of the user in a stack, and ava shows no cause.
+  error.stack = String(error.stack).replace(error.message, (text) => text + framesOf(cause));
+  // Vitest shows only this record. It first replaces the cause by a copy with its differences.
+  const toJSON = (): unknown => {
+    const copy = error.cause === cause ? {} : { cause: error.cause };
+    return { ...packError(error), seed, faults, page, ...copy };
+  };
+  Object.defineProperty(error, 'toJSON', { value: toJSON });
   return Object.assign(error, { seed, faults, page });
+}
+
+/** After a failed `t.is`, ava shows that assertion alone, and not what the test rejects with. */
+export function printIfHidden(error: SimulationError): void {
+  if (Object(error.cause).name === 'TestFailure') console.error(`\n${error.message}\n`);
+}
+
+/** The lines of a stack that are not in Node.js, each after a line break. */
+function framesOf(thrown: unknown): string {
+  const frames = String(Object(thrown).stack).match(/\n {4}at (?!.*\bnode:).*/g);
+  return frames?.join('') ?? '';
 }

@@ -1,4 +1,5 @@
 /** Loads the module of a custom machine in the thread of a node, and makes the machine. */
+import { importHere } from '../../actor/host.js';
 import { RaftError } from '../../errors.js';
 import { describe } from '../../options.js';
 import { messageWithFlag } from '../../permission.js';
@@ -38,7 +39,7 @@ function checked(url: string, made: unknown): Machine {
 async function factoryOf(url: string): Promise<MachineFactory> {
   let module: MachineModule & { readonly default?: MachineModule | null };
   try {
-    const loading = typeof importModule === 'function' ? importModule(url) : import(url);
+    const loading = typeof importModule === 'function' ? importModule(url) : importHere(url);
     module = (await loading) as typeof module;
   } catch (cause) {
     throw failed(`${url} cannot be loaded: ${messageWithFlag(cause)}`, cause);
