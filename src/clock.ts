@@ -7,7 +7,7 @@
 import { Freezes } from './clock/freezes.js';
 import { afterDelay, afterInput, type Cancel, hrtime } from './clock/real-timers.js';
 
-export { afterInput, type Cancel, mainProcess, nextTick } from './clock/real-timers.js';
+export { afterInput, type Cancel, mainProcess, nextTick, throwLater } from './clock/real-timers.js';
 
 /** A source of time and of calls that come later. */
 export interface Clock {

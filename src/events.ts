@@ -4,7 +4,7 @@
  * Not `node:events`, for three reasons: there a listener that throws keeps the ones after it from
  * hearing, `error` is a kind with a meaning of its own, and a wait has no filter.
  */
-import { nextTick } from './clock.js';
+import { throwLater } from './clock.js';
 import {
   abortSignal,
   callback,
@@ -175,9 +175,7 @@ export class EventHub<E extends TaggedEvent> implements EventSource<E> {
       try {
         if (hearers.has(hearer)) hearer.hear(event);
       } catch (error) {
-        nextTick(() => {
-          throw error;
-        });
+        throwLater(error);
       }
     }
   }

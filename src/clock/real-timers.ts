@@ -55,6 +55,13 @@ export function nextTick(callback: () => void): void {
   unsimulated(() => realNextTick(callback));
 }
 
+/** Makes it an uncaught exception: of the process, or of the simulation whose code is running. */
+export function throwLater(error: unknown): void {
+  realNextTick(() => {
+    throw error;
+  });
+}
+
 const setTimeout = unfaked(timers, 'setTimeout');
 const clearTimeout = unfaked(timers, 'clearTimeout');
 const setImmediate = unfaked(timers, 'setImmediate');

@@ -250,7 +250,7 @@ export const packageTable: PackageTable = {
   comlink: ['src/actor/control.ts', 'src/actor/comlink-node-adapter.d.ts'],
   commander: ['src/cli/', 'build/reference/'],
   // Examples of the documentation are in TypeScript, too.
-  esbuild: ['test/docs.test.ts'],
+  esbuild: ['test/docs.test.ts', 'test/lab/test/ambient.soak.test.ts'],
   express: ['examples/', 'test/'],
   'express-rate-limit': ['examples/', 'test/'],
   'express-session': ['src/adapters/express-session.ts', 'examples/', 'test/'],

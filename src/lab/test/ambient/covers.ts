@@ -4,6 +4,7 @@
  * A cover is a proxy of the function that it finds, be it real or the fake of a test. Only a call
  * from simulated code goes elsewhere. So a cover that somebody keeps, or puts back, does no harm.
  */
+import { promisify } from 'node:util';
 import { coveredKey, simulations } from '../../../clock/real-timers.js';
 import { current, type Surroundings } from './context.js';
 import type { Callback } from './timers.js';
@@ -12,10 +13,12 @@ import type { Callback } from './timers.js';
 export interface Place {
   /** Fake timers replace some owners, too. */
   readonly owner: () => object | undefined;
-  readonly name: string | symbol;
+  readonly name: string;
   readonly call: (surroundings: Surroundings, args: unknown[], covered: Callback) => unknown;
   /** For a class: the arguments that its constructor gets. */
   readonly construct?: (surroundings: Surroundings, args: unknown[]) => unknown[];
+  /** What `util.promisify` makes of it. */
+  readonly promisified?: Place['call'];
   /** Whether this function can stay as it is. */
   readonly isFine?: (found: Callback) => boolean;
 }
@@ -24,7 +27,7 @@ type Owner = Record<string | symbol, Callback | undefined>;
 
 interface Placed {
   readonly owner: Owner;
-  readonly name: string | symbol;
+  readonly name: string;
   readonly isOwn: boolean;
 }
 
@@ -74,14 +77,16 @@ function covered(found: Callback | undefined): Callback | undefined {
   return (found as Owner | undefined)?.[coveredKey];
 }
 
-function cover(found: Callback, { call, construct }: Place): Callback {
+function cover(found: Callback, { call, construct, promisified }: Place): Callback {
   const known = coverOf.get(found);
   if (known !== undefined) return known;
   const proxy: Callback = new Proxy(found, {
     get(target, key, receiver): unknown {
       // A subclass inherits from the cover, but is none.
       if (key === coveredKey) return receiver === proxy ? target : undefined;
-      return Reflect.get(target, key);
+      const surroundings = key === promisify.custom && simulations() && current();
+      if (!surroundings || !promisified) return Reflect.get(target, key);
+      return (...args: unknown[]) => promisified(surroundings, args, target);
     },
     apply(target, self, args): unknown {
       const surroundings = simulations() && current();

@@ -6,7 +6,6 @@
 import { createHook } from 'node:async_hooks';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
-import { promisify } from 'node:util';
 import { afterDelay, afterInput, realScheduler, unfaked } from '../../../clock/real-timers.js';
 import { mainProcess } from '../../../clock.js';
 import type { Surroundings } from './context.js';
@@ -24,21 +23,19 @@ interface WaitOptions {
   readonly signal?: AbortSignal;
 }
 
-const { Timeout, Immediate } = findClasses();
+let timerClasses: Classes | undefined;
 const nextTick = unfaked(mainProcess, 'nextTick');
 
 const withCallbacks: Record<string, Place['call']> = {
-  setTimeout: (_, [callback, delayMs, ...args]) =>
-    new Timeout(checked(callback), delayMs ?? 1, args, false, true),
-  setInterval: (_, [callback, delayMs, ...args]) =>
-    new Timeout(checked(callback), delayMs ?? 1, args, true, true),
-  setImmediate: (_, [callback, ...args]) => new Immediate(checked(callback), args),
+  setTimeout: (_, args) => newTimeout(args, { repeats: false }),
+  setInterval: (_, args) => newTimeout(args, { repeats: true }),
+  setImmediate: (_, [callback, ...args]) => new (classes().Immediate)(checked(callback), args),
   clearTimeout: clear,
   clearInterval: clear,
   clearImmediate: clear,
 };
 
-const withPromises = {
+const withPromises = preferReal(promises, {
   setTimeout: (_, [delayMs, value, options]) =>
     realScheduler.wait(delayMs as number, options as WaitOptions).then(() => value),
   async setImmediate(_, [value, options]) {
@@ -51,22 +48,21 @@ const withPromises = {
   setInterval: async function* (_, [delayMs, value, options]) {
     for (;;) yield realScheduler.wait(delayMs as number, options as WaitOptions).then(() => value);
   },
-} satisfies Record<string, Place['call']>;
+});
 
 export const fakes: readonly Place[] = [
-  ...placesOf(globalThis, withCallbacks),
-  ...placesOf(timers, withCallbacks),
+  ...placesOf(globalThis, withCallbacks).map(withPromisified),
+  ...placesOf(timers, withCallbacks).map(withPromisified),
   ...placesOf(promises, withPromises),
-  ...(['setTimeout', 'setImmediate'] as const).map((name): Place => {
-    const isFine = (found: Callback): boolean => isReal(found, name);
-    const call = withPromises[name];
-    return { owner: () => globalThis[name], name: promisify.custom, call, isFine };
+  // A fake of Sinon that a module has kept calls these.
+  ...Object.entries(withCallbacks).map(([name, call]): Place => {
+    return { owner: () => (globalThis.setTimeout as { clock?: object }).clock, name, call };
   }),
   ...placesOf(promises.scheduler, {
     wait: (_, [delayMs, options]) => realScheduler.wait(delayMs as number, options as WaitOptions),
     yield: () => realScheduler.yield(),
   }),
-  ...placesOf(AbortSignal, { timeout: timeoutSignal }),
+  ...placesOf(AbortSignal, preferReal(AbortSignal, { timeout: timeoutSignal })),
   ...processes.flatMap((owner) =>
     placesOf(owner, { nextTick: (_, [callback, ...args]) => nextTick(checked(callback), ...args) }),
   ),
@@ -76,25 +72,58 @@ export const fakes: readonly Place[] = [
 
 function placesOf(owner: object, calls: Record<string, Place['call']>): Place[] {
   return Object.entries(calls).map(([name, call]) => {
-    return { owner: () => owner, name, call, isFine: (found) => isReal(found, name) };
+    const real = realOf(owner, name);
+    return { owner: () => owner, name, call, isFine: (found) => found === real };
   });
 }
 
-function isReal(found: Callback, name: string): boolean {
-  return found.name === name && !('clock' in found);
+function withPromisified(place: Place): Place {
+  const { name } = place;
+  const hasOne = name === 'setTimeout' || name === 'setImmediate';
+  return hasOne ? { ...place, promisified: withPromises[name] } : place;
 }
 
-function findClasses(): Classes {
-  const classes: Record<string, unknown> = {};
+/** The function of Node.js, unless it is a fake already. Those of node:test may have its name. */
+function realOf(owner: object, name: string): Callback | undefined {
+  const found: Callback | undefined = Reflect.get(owner, name);
+  const isReal = found?.name === name && !('clock' in found) && !String(found).includes('mock');
+  return isReal ? found : undefined;
+}
+
+/** Takes the functions of Node.js itself, unless they were fakes already when balsa was loaded. */
+function preferReal<Name extends string>(
+  owner: object,
+  calls: Record<Name, Place['call']>,
+): Record<Name, Place['call']> {
+  const chosen = { ...calls };
+  for (const name of Object.keys(calls) as Name[]) {
+    const real = realOf(owner, name);
+    if (real !== undefined) chosen[name] = (_, args) => real(...args);
+  }
+  return chosen;
+}
+
+/** Node.js exports neither class. */
+function classes(): Classes {
+  if (timerClasses !== undefined) return timerClasses;
+  const seen: Record<string, unknown> = {};
   const hook = createHook({
     init(_id, type, _trigger, resource): void {
-      classes[type] = resource.constructor;
+      seen[type] = resource.constructor;
     },
   }).enable();
   afterDelay(1, () => undefined, { ref: false })();
   afterInput(() => undefined)();
   hook.disable();
-  return classes as unknown as Classes;
+  timerClasses = seen as unknown as Classes;
+  return timerClasses;
+}
+
+function newTimeout(
+  [callback, delayMs, ...args]: unknown[],
+  { repeats }: { repeats: boolean },
+): NodeJS.Timeout {
+  return new (classes().Timeout)(checked(callback), delayMs ?? 1, args, repeats, true);
 }
 
 function checked(callback: unknown): Callback {
@@ -104,6 +133,7 @@ function checked(callback: unknown): Callback {
 }
 
 function clear(_: Surroundings, [timer]: unknown[], fake: Callback): void {
+  const { Timeout, Immediate } = classes();
   if (timer instanceof Timeout || timer instanceof Immediate) timer[Symbol.dispose]();
   // It passes `this` to the real `clearTimeout`, which knows the numbers of timers.
   else if (typeof timer !== 'object') Timeout.prototype.close.call(timer);
@@ -113,7 +143,7 @@ function clear(_: Surroundings, [timer]: unknown[], fake: Callback): void {
 function timeoutSignal(_: Surroundings, [delayMs]: unknown[]): AbortSignal {
   const controller = new AbortController();
   const abort = (): void => controller.abort(new DOMException('The time is up', 'TimeoutError'));
-  new Timeout(abort, delayMs, undefined, false, false);
+  newTimeout([abort, delayMs], { repeats: false }).unref();
   return controller.signal;
 }
 

@@ -33,10 +33,12 @@ const kinds: readonly Kind[] = [
   { types: /^(?:GET\w+REQWRAP|QUERYWRAP)$/, what: 'a DNS query', isBusy: request },
   { types: /^(?:TCP|PIPE)CONNECTWRAP$/, what: 'a socket', isBusy: request },
   { types: /^(?:TCP|TCPSERVER|PIPESERVER|UDP)WRAP$/, what: 'a socket', isBusy: handle },
+  { types: /^HTTPCLIENTREQUEST$/, what: 'an HTTP request', isBusy: request },
   // The first `console.log` may open a pipe, which it never reads.
   { types: /^PIPEWRAP$/, what: 'a pipe', isBusy: (pipe) => !!pipe.reading && handle(pipe, false) },
   { types: /^PROCESSWRAP$/, what: 'a child process', isBusy: handle },
   { types: /^WORKER$/, what: 'a worker thread', isBusy: handle },
+  { types: /^MESSAGEPORT$/, what: 'a message port', isBusy: handle },
   { types: /^ZLIB$/, what: 'zlib', isBusy: (zlib) => !!zlib.buffer },
   {
     types: /^(?!HTTP)[A-Z0-9]+REQUEST$/,
@@ -58,14 +60,15 @@ export class RealWork {
   notice(id: number, type: string, native: Native, surroundings: Surroundings): void {
     const kind = kinds.find(({ types }) => types.test(type));
     if (kind === undefined) return;
-    const what = kind.what + callSite();
+    const trace = deepTrace();
     // A synchronous call makes a resource, too. Only a tick later can they be told apart.
     surroundings.stir();
     nextTick(() => {
       surroundings.stir();
       if (!kind.isBusy(native, false)) return;
       const isBusy = (): boolean => kind.isBusy(native, work.wasCalled);
-      const work: Work = { isBusy, wait: surroundings.outside(what), wasCalled: false };
+      const wait = surroundings.outside(describe(kind.what, String(trace.stack)));
+      const work: Work = { isBusy, wait, wasCalled: false };
       this.#works.set(id, work);
       this.#hook.enable();
       this.#cancel ??= afterDelay(lookEveryMs, this.#look, { ref: false });
@@ -102,16 +105,22 @@ export class RealWork {
 /** Enough to get past the frames of Node.js. */
 const framesMax = 30;
 
-/** The first frame below the hook that is neither of Node.js nor of a package. */
-function callSite(): string {
+function deepTrace(): Error {
   const { stackTraceLimit } = Error;
   Reflect.set(Error, 'stackTraceLimit', framesMax);
-  const frames = String(new Error().stack).split('\n');
+  const trace = new Error();
   Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
+  return trace;
+}
+
+/** Adds the first frame that is not of Node.js, of a package, or of this folder. */
+function describe(what: string, stack: string): string {
+  if (stack.includes('node:internal/modules/esm/load:')) return 'an import() of a new module';
+  const frames = stack.split('\n').slice(1);
+  const ownFolder = /\((.*[/\\])/.exec(frames[0] ?? '')?.[1] ?? 'node_modules';
   const site = frames
-    .slice(frames.findIndex((frame) => frame.includes('node:internal/async_hooks')))
-    .filter((frame) => !/[( ]node:|node_modules/.test(frame))
+    .filter((frame) => !/[( ]node:|node_modules/.test(frame) && !frame.includes(ownFolder))
     .map((frame) => /([^/\\( ]+:\d+):\d+\)?$/.exec(frame)?.[1])
     .find((found) => found !== undefined);
-  return site === undefined ? '' : ` (at ${site})`;
+  return site === undefined ? what : `${what} (at ${site})`;
 }

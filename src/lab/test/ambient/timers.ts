@@ -3,7 +3,7 @@
  *
  * Every way to wait ends in a `Timeout` or an `Immediate`, whoever kept which function. The program
  * gets that very object, so Node.js checks the arguments, and its own functions clear it. This
- * relies on fields with an underscore, which are the same from Node.js 20 to 24.
+ * relies on fields with an underscore, which Node.js 20 and 24 both have.
  */
 import { AsyncResource } from 'node:async_hooks';
 import type { Surroundings } from './context.js';
@@ -50,13 +50,14 @@ export function unpark(): void {
 export function takeTimeout(timeout: NodeTimeout, surroundings: Surroundings): void {
   const scope = new AsyncResource('balsa.timer');
   const delayMs = Math.trunc(timeout._idleTimeout);
-  let callback: Callback | null = timeout._onTimeout;
+  const args = timeout._timerArgs ?? [];
+  let callback: Callback | null | undefined = timeout._onTimeout;
   let isRef = timeout.hasRef();
   let pending: Disposable | undefined;
 
   const arm = (): NodeTimeout => {
     pending?.[Symbol.dispose]();
-    if (callback === null) return timeout;
+    if (!callback) return timeout;
     timeout._destroyed = false;
     pending = surroundings.setTimer(delayMs, fire, () => isRef);
     return timeout;
@@ -64,7 +65,7 @@ export function takeTimeout(timeout: NodeTimeout, surroundings: Surroundings): v
   const fire = (): void => {
     pending = undefined;
     try {
-      if (callback) scope.runInAsyncScope(callback, timeout, ...(timeout._timerArgs ?? []));
+      if (callback) scope.runInAsyncScope(callback, timeout, ...args);
     } finally {
       if (timeout._repeat) arm();
       else if (pending === undefined) end();
@@ -88,10 +89,10 @@ export function takeTimeout(timeout: NodeTimeout, surroundings: Surroundings): v
   Object.assign(timeout, { refresh: arm, ref: setRef(true), unref: setRef(false), hasRef });
   Object.defineProperty(timeout, '_onTimeout', {
     get: () => callback,
-    // Every way to clear a timeout sets this to null.
-    set(value: Callback | null): void {
+    // Every way to clear a timeout empties this.
+    set(value: typeof callback): void {
       callback = value;
-      if (value !== null) return;
+      if (value) return;
       pending?.[Symbol.dispose]();
       pending = undefined;
     },
@@ -101,22 +102,20 @@ export function takeTimeout(timeout: NodeTimeout, surroundings: Surroundings): v
 
 export function takeImmediate(immediate: NodeImmediate, surroundings: Surroundings): void {
   const scope = new AsyncResource('balsa.timer');
-  const callback = immediate._onImmediate;
+  const { _onImmediate: callback, _argv: args = [] } = immediate;
   // It stays in the real queue. If the event loop comes first, that is not its end.
   let isPassed = false;
   const pass = (): void => {
     isPassed = true;
   };
   const fire = (): void => {
-    pending = undefined;
     immediate[Symbol.dispose]();
-    scope.runInAsyncScope(callback, immediate, ...(immediate._argv ?? []));
+    scope.runInAsyncScope(callback, immediate, ...args);
   };
-  const isRef = (): boolean => isPassed || isNew || immediate.hasRef();
-  // Node.js refs it after the hook.
-  let isNew = true;
-  let pending: Disposable | undefined = surroundings.setTimer(0, fire, isRef);
-  isNew = false;
+  // Node.js refs it only after the hook.
+  const isRef = (): boolean => isPassed || pending === undefined || immediate.hasRef();
+  let pending: Disposable | undefined;
+  pending = surroundings.setTimer(0, fire, isRef);
   Object.defineProperty(immediate, '_onImmediate', {
     get: () => pass,
     set(): void {

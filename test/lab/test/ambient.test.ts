@@ -1,0 +1,218 @@
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { pbkdf2, randomBytes, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { readFile, readFileSync } from 'node:fs';
+import files from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { setTimeout as importedTimeout } from 'node:timers';
+import { setTimeout as importedSleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { Worker } from 'node:worker_threads';
+import { gzip, gzipSync } from 'node:zlib';
+import test from 'ava';
+import { calendarMs, nextTick, nextTurn, sleep, systemClock } from '../../../src/clock.js';
+import { inside, installAmbient } from '../../../src/lab/test/ambient/ambient.js';
+import { fakeAsNodeTest, fakeAsSinon } from '../../host/fixtures/fakes.js';
+import { cases, globals } from './ambient/cases.js';
+import { hourMs, SmallWorld, simulated, startMs } from './ambient/small-world.js';
+
+const kept = {
+  setTimeout,
+  setImmediate,
+  Date,
+  promisified: promisify(setTimeout),
+  required: createRequire(import.meta.url)('node:timers/promises').setTimeout,
+};
+const fakers = { 'node:test': fakeAsNodeTest, Sinon: fakeAsSinon };
+const thisFile = new URL(import.meta.url);
+const wait = (delayMs: number): Promise<void> => new Promise((go) => setTimeout(go, delayMs));
+
+for (const [title, run] of Object.entries(cases)) {
+  test.serial(title, async (t) => {
+    await t.notThrowsAsync(run, 'without fake timers');
+    for (const [name, fake] of Object.entries(fakers)) {
+      const fakes = fake();
+      await t.notThrowsAsync(run().finally(fakes[Symbol.dispose]), `under ${name}`);
+    }
+  });
+}
+
+test.serial('functions that a module has kept or imported by name are virtual', async (t) => {
+  const work = async (): Promise<unknown[]> => {
+    await importedSleep(hourMs);
+    await kept.required(hourMs);
+    await kept.promisified(hourMs);
+    await new Promise((resolve) => kept.setTimeout(resolve, hourMs));
+    await new Promise((resolve) => importedTimeout(resolve, hourMs));
+    await new Promise((resolve) => kept.setImmediate(resolve));
+    return [kept.Date.now(), randomUUID()];
+  };
+
+  const first = await simulated(work);
+
+  t.is(first[0], startMs + 5 * hourMs);
+  t.deepEqual(await simulated(work), first);
+  t.not(randomUUID(), randomUUID());
+});
+
+test.serial('dates from inside and outside are of one class', async (t) => {
+  const outer = new Date(startMs);
+
+  const inner = await simulated(() => {
+    assert.deepEqual(new Date(), outer);
+    t.true(outer instanceof Date && new Date().constructor === Date);
+    t.false(new Date() instanceof class extends Date {});
+    return new Date();
+  });
+
+  t.deepEqual(inner, outer);
+  t.is(inner.constructor, Date);
+});
+
+test.serial('code beside a simulation keeps real time, timers and chance', async (t) => {
+  const installation = installAmbient();
+  t.teardown(installation[Symbol.dispose]);
+  const world = new SmallWorld();
+  world.random = () => -1;
+  const before = globals();
+
+  t.is(
+    inside(world, () => Math.random()),
+    -1,
+  );
+
+  t.true(Math.random() >= 0);
+  const date = new Date();
+  t.true(Math.min(Date.now(), date.getTime(), calendarMs()) > Date.UTC(2020, 0));
+  await wait(1);
+  t.is(world.timers.size, 0);
+  t.deepEqual(globals(), before, 'between seeds, nothing is covered');
+});
+
+test.serial("balsa's own clock is real, also if simulated code calls it", async (t) => {
+  const installation = installAmbient();
+  t.teardown(installation[Symbol.dispose]);
+  const world = new SmallWorld();
+  const beforeMs = systemClock.nowMs();
+
+  await inside(world, async () => {
+    await sleep(systemClock, 2);
+    await nextTurn();
+    t.true(systemClock.nowMs() >= beforeMs + 2);
+  });
+
+  t.is(world.timers.size, 0);
+});
+
+test.serial('a real timer can be cleared inside, and a virtual one outside', async (t) => {
+  const real = setTimeout(() => t.fail('the real one has fired'), 1);
+  const world = new SmallWorld();
+
+  const virtual = await world.run(() => {
+    clearTimeout(real);
+    return setTimeout(() => {}, 1);
+  });
+  await wait(2);
+
+  t.is(world.timers.size, 1);
+  clearTimeout(virtual);
+  t.is(world.timers.size, 0);
+});
+
+test.serial('a real timer that simulated code refreshes stays real', async (t) => {
+  let fired = (): void => {};
+  const next = (): Promise<void> => new Promise((resolve) => (fired = resolve));
+  const real = setTimeout(() => fired(), 1);
+  await next();
+  await nextTurn();
+  const world = new SmallWorld();
+
+  await Promise.all([next(), world.run(() => real.refresh())]);
+
+  t.is(world.timers.size, 0);
+});
+
+test.serial('timers that a seed leaves behind are not in the lists of Node.js', async (t) => {
+  const left = await simulated(() => [setInterval(() => {}, 1), setTimeout(() => {}, 1)]);
+
+  t.deepEqual(
+    left.map((timer) => Reflect.get(timer, '_idleNext')),
+    [null, null],
+  );
+});
+
+for (const [name, fake] of Object.entries(fakers)) {
+  test.serial(`a neighbour may install and remove fakes of ${name} at any time`, async (t) => {
+    const before = globals();
+    const running = simulated(async () => {
+      for (let count = 0; count < 40; count++) await wait(hourMs);
+      return [Date.now(), process.hrtime()[0]];
+    });
+    for (let count = 0; count < 10; count++) {
+      const fakes = fake();
+      setTimeout(() => t.fail('the fake was not used'), 1);
+      await new Promise<void>((resolve) => nextTick(resolve));
+      fakes[Symbol.dispose]();
+      await new Promise<void>((resolve) => nextTick(resolve));
+    }
+
+    t.deepEqual(await running, [startMs + 40 * hourMs, 40 * 3_600]);
+    await wait(2);
+    t.deepEqual(globals(), before);
+  });
+}
+
+test.serial('a rejection beside a simulation still reaches its listeners', (t) => {
+  const installation = installAmbient();
+  t.teardown(installation[Symbol.dispose]);
+  const others = process.listeners('unhandledRejection');
+  process.removeAllListeners('unhandledRejection');
+  t.teardown(() => others.map((other) => process.on('unhandledRejection', other)));
+
+  void Promise.reject('beside');
+
+  return once(process, 'unhandledRejection').then(([reason]) => t.is(reason, 'beside'));
+});
+
+const realWork: [string, () => Promise<unknown>][] = [
+  ['a file', () => files.readFile(thisFile)],
+  ['a file', () => new Promise((resolve) => readFile(thisFile, resolve))],
+  ['a job of crypto', () => new Promise((resolve) => pbkdf2('a', 'b', 9, 8, 'sha1', resolve))],
+  ['zlib', () => new Promise((resolve) => gzip('text', resolve))],
+  ['a child process', () => once(execFile(process.execPath, ['--version']), 'exit')],
+  ['a worker thread', () => once(new Worker('', { eval: true, execArgv: [] }), 'exit')],
+];
+
+test.serial('real work is reported with its place, until it ends', async (t) => {
+  for (const [what, work] of realWork) {
+    const world = new SmallWorld();
+
+    await world.run(work);
+
+    const sites = world.begun.map((begun) => begun.replace(/\.[jt]s:\d+/, ''));
+    t.true(sites.includes(`${what} (at ambient.test)`), String(world.begun));
+  }
+});
+
+test.serial('a socket is real work until it is closed', async (t) => {
+  const server = createServer((socket) => socket.end('hello')).listen(0, '127.0.0.1');
+  t.teardown(() => server.close());
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  const world = new SmallWorld();
+
+  const chunks = await world.run(() => connect(port, '127.0.0.1').toArray());
+
+  t.is(chunks.join(''), 'hello');
+  t.regex(world.begun[0] ?? '', /^a socket \(at ambient\.test/);
+});
+
+test.serial('a synchronous call is no real work to wait for', async (t) => {
+  const world = new SmallWorld();
+
+  await world.run(() => [readFileSync(thisFile), randomBytes(8), gzipSync('text')]);
+
+  t.deepEqual(world.begun, []);
+});
