@@ -435,6 +435,7 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   'node:zlib': [
+    'test/lab/test/ambient.test.ts',
     'benchmarks/harness/recovery-steps.ts',
     'src/replica/node/node-script.ts',
     'src/actor/mailbox/envelope.ts',

@@ -48,7 +48,8 @@ const imports = `import assert from 'node:assert'; import lodash from 'lodash';
   import * as balsa from './cases.mjs'; const realTick = process.nextTick;`;
 
 const files: ProjectFiles = {
-  'sinon.js': `${imports} import { test } from 'node:test'; import sinon from '@sinonjs/fake-timers';
+  'sinon.js': `${imports} import { test } from 'node:test';
+    import sinon from '@sinonjs/fake-timers';
     const toFake = Object.keys(sinon.timers).filter((name) => name !== 'nextTick');
     const fakes = { all: () => sinon.install({ toFake }).uninstall };
     ${suite}${keptFake}`,

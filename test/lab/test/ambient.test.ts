@@ -162,6 +162,24 @@ for (const [name, fake] of Object.entries(fakers)) {
     await wait(2);
     t.deepEqual(globals(), before);
   });
+
+  test.serial(
+    `fakes of ${name} that outlast a simulation put back the real functions`,
+    async (t) => {
+      const before = globals();
+
+      for (const awaits of [0, 1, 2, 3]) {
+        const running = simulated(async () => {
+          for (let count = 0; count < 10; count++) await undefined;
+        });
+        for (let count = 0; count < awaits; count++) await undefined;
+        const fakes = fake();
+        await running.finally(fakes[Symbol.dispose]);
+
+        t.deepEqual(globals(), before);
+      }
+    },
+  );
 }
 
 test.serial('a rejection beside a simulation still reaches its listeners', (t) => {

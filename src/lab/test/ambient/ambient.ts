@@ -39,10 +39,19 @@ export function installAmbient(): Disposable {
   };
 }
 
-/** Runs code, and all that it starts, in these surroundings. It needs an installation. */
+/**
+ * Runs code, and all that it starts, in these surroundings. It needs an installation. It is
+ * cheapest if the caller is inside, too.
+ */
 export function inside<T>(surroundings: Surroundings, run: () => T): T {
-  if (current() === undefined) (simulations() as Installation | undefined)?.cover();
-  return within(surroundings, run);
+  if (current() !== undefined) return within(surroundings, run);
+  const installation = simulations() as Installation | undefined;
+  installation?.cover();
+  try {
+    return within(surroundings, run);
+  } finally {
+    installation?.uncover();
+  }
 }
 
 /** A thread has one at most, which all copies of balsa share. */
@@ -64,6 +73,12 @@ class Installation implements Simulations {
 
   cover(): void {
     this.#covers.put();
+    this.#isCovered = true;
+  }
+
+  uncover(): void {
+    this.#covers.remove();
+    this.#isCovered = false;
   }
 
   leave<T>(run: () => T): T {
@@ -94,17 +109,16 @@ class Installation implements Simulations {
 
   #entered(): void {
     const resource: Owned = executionAsyncResource();
-    const isSimulated = resource[surroundingsKey] !== undefined;
-    if (isSimulated && !this.#isCovered) this.#covers.put();
-    // Between seeds, other tests find the globals as they have left them.
-    if (!isSimulated && isOfEventLoop(resource)) this.#covers.remove();
-    this.#isCovered = isSimulated;
+    if (resource[surroundingsKey] !== undefined) {
+      if (!this.#isCovered) this.cover();
+    } else if ('callback' in resource || resource instanceof AsyncResource) {
+      // The driver waits for a tick after each step, and a scope may return to simulated code.
+      this.#isCovered = false;
+    } else {
+      // Other tests find the globals as they have left them.
+      this.uncover();
+    }
   }
-}
-
-/** Whether it is neither a promise, a tick, nor a scope that any function can enter. */
-function isOfEventLoop(resource: object): boolean {
-  return !('then' in resource || 'callback' in resource || resource instanceof AsyncResource);
 }
 
 /** A listener could not keep a rejection from the listeners of the test runner. */
