@@ -136,6 +136,7 @@ export const importTable: ImportTable = {
     'network',
     'protocol',
     'replica',
+    'store',
     'lab/sim',
     'lab/faults',
     'lab/check',

@@ -26,7 +26,7 @@ export interface FaultSpan extends Span {
 export interface Happening {
   readonly at: number;
   readonly text: string;
-  readonly kind: 'election' | 'fault' | 'verdict' | 'change';
+  readonly kind: 'election' | 'fault' | 'verdict' | 'change' | 'failure';
 }
 
 /** Calls that end within the same moment are one mark on the strip. */
@@ -60,8 +60,9 @@ export class Chronicle {
         break;
       case 'fault': {
         const text = event.isOver ? `Over: ${event.text}` : event.text;
-        this.happenings.push({ at, text, kind: 'fault' });
         const before = this.#faultOf.get(event.fault);
+        // A fault that takes no time is told once.
+        if (before?.from !== at) this.happenings.push({ at, text, kind: 'fault' });
         if (before !== undefined) before.to = at;
         this.#faultOf.delete(event.fault);
         if (event.isOver) break;
@@ -72,7 +73,7 @@ export class Chronicle {
       }
       case 'call':
         this.#count(event.outcome, Math.floor(at / callsBinMs));
-        if (event.client.startsWith('watch ')) {
+        if (event.isListed || event.client.startsWith('watch ')) {
           this.happenings.push({ at, text: `${event.client}: ${event.text}`, kind: 'change' });
         }
         break;
@@ -86,6 +87,9 @@ export class Chronicle {
       }
       case 'verdict':
         this.happenings.push({ at, text: verdictText(event), kind: 'verdict' });
+        break;
+      case 'failure':
+        this.happenings.push({ at, text: `The test fails: ${event.text}`, kind: 'failure' });
         break;
       default:
         break;

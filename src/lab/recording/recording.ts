@@ -30,6 +30,7 @@ export type RecordedEvent = { readonly at: number } & (
   | PaceEvent
   | ClientsEvent
   | VerdictEvent
+  | FailureEvent
 );
 
 /** What a node is, from now on. */
@@ -123,6 +124,8 @@ export interface CallEvent {
   readonly begunAt: number;
   /** `info`: nobody knows whether it was done. */
   readonly outcome: 'ok' | 'fail' | 'info';
+  /** Whether the page lists it among what happened. Default: only changes of a watch. */
+  readonly isListed?: boolean;
 }
 
 /** What all clients together did since the last event of this kind. */
@@ -144,6 +147,13 @@ export interface PaceEvent {
 export interface ClientsEvent {
   readonly kind: 'clients';
   readonly areRunning: boolean;
+}
+
+/** The test of a simulation has failed. */
+export interface FailureEvent {
+  readonly kind: 'failure';
+  /** The message of its error. */
+  readonly text: string;
 }
 
 /** Whether what clients saw was linearizable. */

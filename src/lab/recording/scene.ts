@@ -175,6 +175,7 @@ function apply(scene: Mutable, event: Exclude<RecordedEvent, { readonly kind: 'm
       scene.hasClients = event.areRunning;
       break;
     case 'election':
+    case 'failure':
       break;
   }
 }

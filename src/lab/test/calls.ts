@@ -118,7 +118,8 @@ class CallNotes {
       thread.calls.delete(pending);
       const at = thread.nowMs();
       this.#bed.activeAtMs = at;
-      probe?.add({ at, kind: 'call', client: thread.id, text: asked + told(), begunAt, outcome });
+      if (asked)
+        this.#bed.calls.push({ at, client: thread.id, text: asked + told(), begunAt, outcome });
     };
     const result = call() as Promise<unknown>;
     thread.calls.add(pending);

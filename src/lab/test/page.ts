@@ -1,10 +1,39 @@
-/** Writes the page that replays a seed. */
+/** The page that replays a failed seed. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import type { Json } from '../check/json.js';
 import { webPage } from '../check/page/web-page.js';
+import { loadEvents } from '../recording/events.js';
 import type { PageData } from '../recording/live.js';
 import type { Recording } from '../recording/recording.js';
+import { callText } from './calls.js';
+import type { TestBed } from './test-bed.js';
+
+/** A longer run gets no chart of its load: most of it would be empty. */
+const chartMsMax = 3_600_000;
+
+/** `undefined` if the seed was not recorded. */
+export function recordingOf(bed: TestBed, failure: string): Recording | undefined {
+  const { world, threads } = bed;
+  const { probe, seed, options } = world.setup;
+  if (probe === undefined) return undefined;
+  const at = bed.test.nowMs();
+  const { minMs, maxMs } = options.latencyMs;
+  probe.add({ at: 0, kind: 'pace', hopMs: (minMs + maxMs) / 2 });
+  const open = threads.flatMap(({ id: client, calls }) =>
+    Array.from(calls, (call) => {
+      const text = `${callText(call)}: no answer`;
+      return { at, client, text, begunAt: call.begunAt, outcome: 'info' } as const;
+    }),
+  );
+  const calls = [...bed.calls, ...open].map((call) => {
+    return { ...call, kind: 'call', isListed: true } as const;
+  });
+  for (const call of calls) probe.add(call);
+  if (at < chartMsMax) for (const load of loadEvents(calls)) probe.add(load);
+  probe.add({ at, kind: 'failure', text: failure });
+  return probe.finish(`seed ${seed} fails`, world.members.ids);
+}
 
 /** Returns the absolute path. Throws the error of the file system. */
 export function writePage(file: string, recording: Recording): string {

@@ -4,11 +4,12 @@ import { RaftError } from '../../errors.js';
 import type { Recording } from '../recording/recording.js';
 import { Probe } from '../sim/recording/probe.js';
 import { inside } from './ambient/ambient.js';
-import { callText } from './calls.js';
 import type { DrawnFault, FaultSource } from './faults/draw.js';
 import { FaultLog } from './faults/fault-log.js';
 import { SeededFaults } from './faults/seeded-faults.js';
+import { recordingOf } from './page.js';
 import { type Sim, simOf } from './sim.js';
+import { messageOf } from './simulation-error.js';
 import { isHopeless, stuckError } from './stuck.js';
 import { type SimulationSetup, TestBed } from './test-bed.js';
 
@@ -28,6 +29,7 @@ export interface SeedResult {
   readonly faults: readonly DrawnFault[];
   readonly sentences: readonly string[];
   readonly steps: number;
+  /** Of a recorded seed that has failed. */
   readonly recording: Recording | undefined;
 }
 
@@ -71,7 +73,8 @@ class SeedRun {
     const failure = bed.uncaught ?? stuck ?? (this.#end === 'passed' ? undefined : this.#end);
     const { begun: faults, log } = this.#drawn;
     const { sentences } = log;
-    return { failure, faults, sentences, steps: this.#steps, recording: this.#recording() };
+    const recording = failure && recordingOf(bed, messageOf(failure.error));
+    return { failure, faults, sentences, steps: this.#steps, recording };
   }
 
   async #drive(test: SimulatedTest): Promise<void> {
@@ -109,24 +112,5 @@ class SeedRun {
     }
     const isEndless = this.#steps > bed.setup.stepsMax;
     return stuckError(bed, { isEndless, inForce: this.#byHand.inForce });
-  }
-
-  #recording(): Recording | undefined {
-    const { world, threads } = this.bed;
-    const { probe, seed, options } = world.setup;
-    if (probe === undefined) return undefined;
-    const at = world.time.nowMs();
-    probe.add({
-      at: 0,
-      kind: 'pace',
-      hopMs: (options.latencyMs.minMs + options.latencyMs.maxMs) / 2,
-    });
-    for (const { id: client, calls } of threads) {
-      for (const call of calls) {
-        const text = `${callText(call)}: no answer`;
-        probe.add({ at, kind: 'call', client, text, begunAt: call.begunAt, outcome: 'info' });
-      }
-    }
-    return probe.finish(`seed ${seed} fails`, world.members.ids);
   }
 }

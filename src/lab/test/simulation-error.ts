@@ -1,4 +1,6 @@
 /** The error of a seed that has failed. */
+
+import { stripVTControlCharacters } from 'node:util';
 import { packError, RaftError } from '../../errors.js';
 import { describe } from '../../options.js';
 
@@ -19,11 +21,16 @@ export interface SeedFailure {
 /** What `simulate` rejects with if a seed fails. Its code is `RAFT_SIMULATION_FAILED`. */
 export interface SimulationError extends RaftError, Omit<SeedFailure, 'notes' | 'cause'> {}
 
+/** The message of whatever was thrown, without the colours of a test runner. */
+export function messageOf(thrown: unknown): string {
+  const { message } = (thrown ?? {}) as { message?: unknown };
+  return typeof message === 'string' ? stripVTControlCharacters(message).trim() : describe(thrown);
+}
+
 export function simulationError(failure: SeedFailure): SimulationError {
   const { seed, cause, faults, page, notes } = failure;
-  const { message = describe(cause) } = (cause ?? {}) as { message?: unknown };
   const lines = [
-    `seed ${seed} fails: ${String(message).trim()}`,
+    `seed ${seed} fails: ${messageOf(cause)}`,
     '',
     faults.length === 0 ? 'It fails without any drawn fault.' : 'Faults:',
     ...faults.map((sentence) => `  ${sentence}`),

@@ -1,9 +1,11 @@
 /** Finds out that a program will never end, and says what it waits for. */
 import { RaftError } from '../../errors.js';
+import { ownerOf } from '../../protocol/frames.js';
+import { isTicket } from '../../store/leases/lease-row.js';
 import { callText } from './calls.js';
 import { roundedText } from './faults/fault-log.js';
 import type { TestBed } from './test-bed.js';
-import type { SimThread } from './thread.js';
+import type { PendingCall, SimThread } from './thread.js';
 
 /** A cluster without faults answers within this time, if it ever does. */
 const patienceMs = 30_000;
@@ -43,7 +45,7 @@ export function stuckError(bed: TestBed, { isEndless, inForce }: StuckDetails): 
   const outside = [
     ...new Set(threads.flatMap(({ outsides }) => [...outsides].map(({ what }) => what))),
   ];
-  const waits = threads.flatMap((thread) => waitOf(thread, thread === bed.test));
+  const waits = threads.flatMap((thread) => waitOf(thread, bed));
   const more = waits.length - threadsShownMax;
   const lines = [
     ...waits.slice(0, threadsShownMax),
@@ -66,11 +68,22 @@ export function stuckError(bed: TestBed, { isEndless, inForce }: StuckDetails): 
 
 const unknownWait = 'waits for a promise that nothing inside the simulation settles';
 
-function waitOf(thread: SimThread, isTest: boolean): string[] {
+/** `, which a has not released`, if this is a wait for a lock. */
+function holderText({ method, args }: PendingCall, { leader, threads }: TestBed): string {
+  const rows = method === 'lock' ? (leader?.machine.leases.rows ?? []) : [];
+  const line = rows.filter(isTicket).filter(({ lock }) => lock === args[0]);
+  const [first] = line.sort((one, other) => one.token - other.token);
+  const holder = first && threads.find(({ actor }) => actor === ownerOf(first.owner).actor);
+  return holder === undefined ? '' : `, which ${holder.id} has not released`;
+}
+
+function waitOf(thread: SimThread, bed: TestBed): string[] {
   const { id, calls, timers, runs, outsides, hasCrashed } = thread;
   const [call] = calls;
   if (hasCrashed) return [];
-  if (call !== undefined) return [`${id} waits for ${callText(call)}`];
+  if (call !== undefined) return [`${id} waits for ${callText(call)}${holderText(call, bed)}`];
   if (timers.size > 0) return [`${id} waits for a timer`];
-  return isTest || runs.size === 0 || outsides.size > 0 ? [] : [`${id} ${unknownWait}`];
+  return thread === bed.test || runs.size === 0 || outsides.size > 0
+    ? []
+    : [`${id} ${unknownWait}`];
 }

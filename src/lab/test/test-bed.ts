@@ -7,6 +7,7 @@ import { batchField } from '../../protocol/command.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { clientFrame } from '../../protocol/frames.js';
 import type { BootedReplica } from '../../replica/boot.js';
+import type { CallEvent } from '../recording/recording.js';
 import { leaderOf } from '../sim/checks/agreement.js';
 import { SimulatedCluster } from '../sim/cluster.js';
 import type { Probe } from '../sim/recording/probe.js';
@@ -64,6 +65,8 @@ export class TestBed implements ThreadHost {
   readonly test: SimThread;
   /** The newest thread of each name. */
   readonly named: Map<string, SimThread> = new Map();
+  /** The calls that have ended, if the seed is recorded. */
+  readonly calls: (Omit<CallEvent, 'kind'> & { readonly at: number })[] = [];
   onMoment: ThreadHost['onMoment'] = () => {};
   /** The first exception of the program that nobody could catch. */
   uncaught: { readonly error: unknown } | undefined;

@@ -120,7 +120,7 @@ const stuck: Record<string, [RegExp, (sim: Sim) => unknown]> = {
     (sim) => sim.run('a', () => readFile(process.execPath)),
   ],
   'a held lock': [
-    /b waits for lock 'x'/,
+    /b waits for lock 'x', which a has not released/,
     (sim) =>
       sim.run('a', (store) => store.lock('x')).then(() => sim.run('b', (store) => store.lock('x'))),
   ],
