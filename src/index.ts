@@ -48,6 +48,7 @@ export type { BackupOptions, ExportedSnapshot } from './cluster/backups/backup.j
 export type { ImportedSnapshot } from './cluster/backups/import.js';
 export { type Cluster, createCluster } from './cluster/cluster.js';
 export type { ClusterEvent, DownReason } from './cluster/event.js';
+export type { OrClient, WithClients } from './cluster/faults/client-objects.js';
 export type { DiskFaults } from './cluster/faults/disk-faults.js';
 export type {
   Fault,

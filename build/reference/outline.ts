@@ -143,6 +143,7 @@ const faults: PageOutline = {
     ),
     section('Partitions', 'Cluster', '.partition .isolate PartitionOptions PartitionShape'),
     section('Links', 'Cluster', '.link LinkOptions .rule Rule Effect Distribution'),
+    section('Clients', 'Cluster', '.endLeases WithClients OrClient'),
     section('Healing', 'Cluster', '.heal .faults Fault ReleaseOptions'),
     section('Disks', 'Cluster', '.disk DiskFaults'),
     section('Messages', 'Cluster', '.slowMotion SlowMotionOptions .hopMs .onMessage .held .inject'),
@@ -213,6 +214,7 @@ const test: PageOutline = {
     section('Simulating', '', 'simulate SimulateOptions SimulatedTest FaultName'),
     section('Inside a seed', '', 'Sim SimCluster ClientFaultOptions ClientFault'),
     section('Results', '', 'SimulationReport SimulationError'),
+    section('A live cluster', '', 'createTestCluster TestClusterOptions Teardown TestCluster'),
   ],
 };
 

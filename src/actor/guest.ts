@@ -40,6 +40,8 @@ export interface GuestPort {
   readonly peers: readonly ActorId[];
   /** Empty. Ports had to be transferred once, and programs that still do so go on working. */
   readonly control: ArrayBuffer;
+  /** @internal What the guest wants to be called. */
+  readonly guestName?: string | undefined;
 }
 
 /** An actor in a thread that its supervisor has not started. `openGuest` makes one. */
@@ -182,21 +184,23 @@ function enter(control: MessagePort, record: ActorRecord, { start, loop, clock }
 }
 
 /** What the thread of a supervisor is sent. */
-type Call = Pick<GuestPort, 'supervisor' | 'peers'> & { readonly control: MessagePort };
+type Call = Pick<GuestPort, 'supervisor' | 'peers' | 'guestName'> & {
+  readonly control: MessagePort;
+};
 
 /** Where a supervisor receives guests. */
 export interface Reception {
   readonly loop: Loop;
   /** The first message on `control` is the `ActorRecord` of the guest, or an `ErrorRecord`. */
-  readonly admit: (control: MessagePort, peers: readonly ActorId[]) => void;
+  readonly admit: (control: MessagePort, peers: readonly ActorId[], name?: string) => void;
 }
 
 /** The supervisors of this thread. */
 const receptions = new Map<number, Reception>();
 
 function hear(message: unknown): void {
-  const { supervisor, control, peers } = (message ?? {}) as Partial<Call>;
-  if (control && peers) receptions.get(supervisor ?? 0)?.admit(control, peers);
+  const { supervisor, control, peers, guestName } = (message ?? {}) as Partial<Call>;
+  if (control && peers) receptions.get(supervisor ?? 0)?.admit(control, peers, guestName);
 }
 
 /** Receives every guest that comes, until disposed. */
@@ -214,8 +218,8 @@ export function receiveGuests(supervisor: number, reception: Reception): Disposa
 /** The guest's end of the channel. It closes if the supervisor is gone or does not answer. */
 function callSupervisor(port: GuestPort): MessagePort {
   const { port1, port2 } = new MessageChannel();
-  const { supervisor, peers, space } = port;
-  send(port.threadId, { supervisor, peers, control: port2 }).then(
+  const { supervisor, peers, space, guestName } = port;
+  send(port.threadId, { supervisor, peers, guestName, control: port2 }).then(
     () => {
       // Some supervisor of that thread has got the call, perhaps another one.
       if (new Space(space).incarnation(supervisorId) === 0) port1.close();

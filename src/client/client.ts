@@ -6,7 +6,7 @@ import type { ReadOptions, Store, SubmitResult, Value, WriteOptions } from '../a
  * `cluster.client` is the one on the thread of the cluster.
  */
 export interface Client extends Store {
-  /** Its name in faults, as in `cluster.isolate(client.id)`. Handles of one client share it. */
+  /** Its name in faults: the `id` that `connect` got, or `c` and a number. Handles share it. */
   readonly id: string;
   /** Whether every call is refused. */
   readonly isClosed: boolean;

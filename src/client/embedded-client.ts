@@ -35,6 +35,7 @@ import type { Client, ClientCounters, MachineClient } from './client.js';
 import { clientName } from './client-name.js';
 import { CommandEncoder } from './command-encoder.js';
 import { type ClientCore, coreOf } from './core.js';
+import type { ImportStep } from './import-step.js';
 import { Holdings } from './leases/holdings.js';
 import { listLocks } from './leases/lock-list.js';
 import { checkLockName } from './leases/lock-name.js';
@@ -53,16 +54,10 @@ type BatchCall = CheckedCall & Partial<ReadCall & WriteCall> & Begun;
 const listOfKeys: Option<readonly Key[]> = anyList('keys');
 const compactable = whole({ min: 1 });
 
-/** A command of `Cluster.importSnapshot`: `op.stage` or `op.adopt`. */
-interface ImportStep {
-  readonly code: number;
-  readonly id: string;
-  readonly part: Uint8Array | undefined;
-  readonly args: readonly number[];
-}
-
 export class EmbeddedClient extends StoreMethods implements Client {
   readonly id: string;
+  /** No other client of any cluster has this name. */
+  readonly owner: string;
   readonly #core: ClientCore;
   readonly #encoder: CommandEncoder;
   readonly #messages: MessageReads;
@@ -77,7 +72,8 @@ export class EmbeddedClient extends StoreMethods implements Client {
     const isHandle = origin instanceof EmbeddedClient;
     const core = isHandle ? origin.#core : coreOf(origin);
     super(isHandle ? origin : core.engine);
-    this.id = isHandle ? origin.id : clientName(origin.actor.id, origin.members);
+    this.id = isHandle ? origin.id : (origin.id ?? clientName(origin.actor.id, origin.members));
+    this.owner = core.owner;
     this.#core = core;
     this.#encoder = new CommandEncoder(core.engine, core.tickMs);
     this.#messages = new MessageReads(core, (call, instead) =>

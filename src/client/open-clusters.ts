@@ -14,6 +14,7 @@ import { isRaftError } from '../errors.js';
 import { checkOption, group, invalidOption, type Option, optional, text } from '../options.js';
 import { type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../waiting.js';
 import type { Client } from './client.js';
+import { clientIdOption } from './client-name.js';
 import { EmbeddedClient } from './embedded-client.js';
 import { type ClientPort, openClient, portOption } from './port.js';
 
@@ -21,15 +22,21 @@ import { type ClientPort, openClient, portOption } from './port.js';
 export interface ConnectOptions extends WaitOptions {
   /** The `name` that `createCluster` got. Default: the only cluster of the process. */
   readonly name?: string;
+  /**
+   * Opens a separate client, which faults know by this name: `cluster.isolate('worker')`. It has 1
+   * to 100 characters, and is not that of a node, a role or an open client. Default: a handle to
+   * the client of this thread, whose id is `c` and a number.
+   */
+  readonly id?: string;
 }
 
 /**
  * Opens a client of a cluster in this thread. With a port, it is the cluster that the port leads
  * to. Otherwise it is a cluster that is open in any thread of this process.
  *
- * Without a port, a thread has one client for a cluster. Each call gives a handle to it. Closing
- * the handle leaves the others open. A client does not keep the process alive, except while calls
- * are pending. It is released when its thread ends.
+ * Without a port or an `id`, a thread has one client for a cluster. Each call gives a handle to it.
+ * Closing the handle leaves the others open. A client does not keep the process alive, except while
+ * calls are pending. It is released when its thread ends. Beside a port, `options` gives the `id`.
  *
  * Rejects with `RAFT_INVALID_OPTION` for a wrong argument and if several clusters fit, with
  * `RAFT_TIMEOUT` or the reason of the signal if there is no cluster in time, with `RAFT_STOPPED` if
@@ -39,15 +46,23 @@ export interface ConnectOptions extends WaitOptions {
  * await using store = await connect();
  * await store.set('answer', 42);
  */
-export async function connect(target?: ClientPort | ConnectOptions): Promise<Client> {
+export async function connect(
+  target?: ClientPort | ConnectOptions,
+  options?: Pick<ConnectOptions, 'id'>,
+): Promise<Client> {
   const checked = checkOption(targetOption, 'options', target);
-  return 'guest' in checked ? openClient(checked) : openClusters().connect(checked);
+  // `ports.map(connect)` passes an index.
+  const { id } = checkOption(idOption, 'options', typeof options === 'number' ? {} : options);
+  if ('guest' in checked) return openClient(checked, id);
+  return openClusters().connect({ ...checked, id: checked.id ?? id });
 }
 
-type Wanted = WaitLimit & { readonly name: string | undefined };
+type Wanted = WaitLimit & { readonly name: string | undefined; readonly id: string | undefined };
+
+const idOption = group<Pick<Wanted, 'id'>>({ id: clientIdOption }, {});
 
 export const wantedOption: Option<Wanted> = group<Wanted>(
-  { ...waitOptions, name: optional(text('a name')) },
+  { ...waitOptions, name: optional(text('a name')), id: clientIdOption },
   {},
 );
 
@@ -60,6 +75,8 @@ const targetOption: Option<ClientPort | Wanted> = {
 interface OpenCluster {
   readonly name: string | undefined;
   readonly port: ClientPort;
+  /** Whether a `connect` without a name finds it. */
+  readonly isListed: boolean;
 }
 
 interface KnownCluster extends OpenCluster {
@@ -118,17 +135,17 @@ class OpenClusters {
     this.#channel = undefined;
   }
 
-  async connect({ name, ...limit }: Wanted): Promise<EmbeddedClient> {
+  async connect({ name, id, ...limit }: Wanted): Promise<EmbeddedClient> {
     const example = name === undefined ? '' : `{ name: '${name}' }`;
     const what = `a createCluster(${example}) in any thread of this process`;
     const wait = { wake: (): void => {} };
     this.#waits.add(wait);
     try {
-      const look = (): EmbeddedClient | undefined => this.#find(name);
+      const look = (): KnownCluster | undefined => this.#find(name);
       const onChange = (wake: () => void): unknown => Object.assign(wait, { wake });
-      return new EmbeddedClient(
-        await waitUntil({ clock: limitClock, what, look, onChange, ...limit }),
-      );
+      const found = await waitUntil({ clock: limitClock, what, look, onChange, ...limit });
+      if (id !== undefined) return await openClient(found.port, id);
+      return new EmbeddedClient(found.client as EmbeddedClient);
     } finally {
       this.#waits.delete(wait);
       this.forget();
@@ -150,17 +167,19 @@ class OpenClusters {
   }
 
   #tell(): void {
-    const news = [...this.#known.values()].map(({ name, port }): OpenCluster => ({ name, port }));
+    const news = [...this.#known.values()].map(
+      ({ name, port, isListed }): OpenCluster => ({ name, port, isListed }),
+    );
     this.join().postMessage(news);
   }
 
-  /** The client of the cluster, once it is certain that no other cluster fits. */
-  #find(name: string | undefined): EmbeddedClient | undefined {
+  /** The cluster with its client, once it is certain that no other cluster fits. */
+  #find(name: string | undefined): KnownCluster | undefined {
     // A cluster may have closed while this thread was blocked.
     this.forget();
     this.join();
-    const fitting = [...this.#known.values()].filter(
-      (one) => name === undefined || one.name === name,
+    const fitting = [...this.#known.values()].filter((one) =>
+      name === undefined ? one.isListed : one.name === name,
     );
     for (const cluster of fitting) {
       const { client, error } = cluster;
@@ -170,7 +189,7 @@ class OpenClusters {
       if (cluster.client === undefined) cluster.opening ??= this.#open(cluster);
     }
     if (fitting.some(({ client }) => client === undefined)) return undefined;
-    if (fitting.length < 2) return fitting[0]?.client;
+    if (fitting.length < 2) return fitting[0] && { ...fitting[0] };
     const names = fitting.map((one) => one.name ?? 'one without a name').join(', ');
     const expected = 'one of them; give each a name of its own: createCluster({ name })';
     throw invalidOption('name', `fits ${fitting.length} clusters (${names})`, expected);

@@ -1,8 +1,8 @@
 /** How a thread gets a client of a cluster: by a port, which is plain data. */
 
 import { type GuestPort, openGuest } from '../actor/guest.js';
-import { calendarMs } from '../clock.js';
-import { RaftError } from '../errors.js';
+import { calendarMs, limitClock, sleep } from '../clock.js';
+import { isRaftError, RaftError } from '../errors.js';
 import { MemberTable } from '../member-table.js';
 import type { Option } from '../options.js';
 import { EmbeddedClient } from './embedded-client.js';
@@ -21,15 +21,31 @@ export interface ClientPort extends Pick<ClientSetup, 'stores' | 'machines' | 'r
   readonly options?: ClientOptions;
 }
 
+/** The cluster hears a little later that a client has ended. So a taken id is asked for again. */
+const takenId = { triesMax: 10, againMs: 10 } as const;
+
 /** Opens the client of a port in this thread; `connect` says how it ends. */
-export async function openClient(clientPort: ClientPort): Promise<EmbeddedClient> {
+export async function openClient(clientPort: ClientPort, id?: string): Promise<EmbeddedClient> {
+  for (let tries = 1; ; tries += 1) {
+    try {
+      return await openOnce(clientPort, id);
+    } catch (error) {
+      const isTaken = isRaftError(error, 'RAFT_INVALID_OPTION') && error.details['isTaken'];
+      if (!isTaken || tries === takenId.triesMax) throw error;
+      await sleep(limitClock, takenId.againMs);
+    }
+  }
+}
+
+async function openOnce(clientPort: ClientPort, id: string | undefined): Promise<EmbeddedClient> {
   const { guest: port, failures, options, machines, run, tickMs } = clientPort;
   const members = new MemberTable(clientPort.members);
   let client: EmbeddedClient | undefined;
-  const guest = await openGuest(port, (context) => {
+  const guest = await openGuest({ ...port, guestName: id }, (context) => {
     const stores = (context.data ?? clientPort.stores?.slice()) as SharedArrayBuffer[] | undefined;
     const opened = new EmbeddedClient({
       actor: context,
+      id,
       clock: context.space.clock.forLimits,
       members,
       ...(failures ? { failures: new FailureBoard(failures, members) } : {}),

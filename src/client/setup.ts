@@ -18,6 +18,8 @@ export interface PeerSetup {
 
 export interface ClientSetup {
   readonly actor: ClientActor;
+  /** Its name in faults. Default: one that follows from its actor. */
+  readonly id?: string | undefined;
   readonly members: MemberTable;
   readonly options?: ClientOptions;
   /** Default: the clock of the machine. */

@@ -107,8 +107,9 @@ export class Assembly implements AsyncDisposable {
     });
     // Not in the port: a program may keep that after the close.
     this.supervisor.guestData = this.members.storeMemories;
-    this.supervisor.onGuest = (actor) => {
-      this.networkFaults.addClient(actor);
+    this.supervisor.checkGuestName = (name) => this.members.checkClientName(name);
+    this.supervisor.onGuest = (actor, name) => {
+      this.networkFaults.addClient(actor, name);
       const watch = this.supervisor.monitor(actor, () => {
         watch[Symbol.dispose]();
         this.networkFaults.removeClient(actor);
@@ -148,6 +149,7 @@ export class Assembly implements AsyncDisposable {
   }
 
   emit(event: ClusterEvent): void {
+    this.networkFaults.notice(event);
     this.events.emit(event);
   }
 

@@ -22,13 +22,15 @@ import type { Assembly } from './assembly.js';
 import { type BackupOptions, exportSnapshot } from './backups/backup.js';
 import { type ImportedSnapshot, importSnapshot } from './backups/import.js';
 import type { ClusterEvent } from './event.js';
+import type { OrClient, WithClients } from './faults/client-objects.js';
 import type { DiskFaults } from './faults/disk-faults.js';
+import { endLeases } from './faults/lease-revocation.js';
 import type { Fault, HeldMessage, InjectedMessage, SeenMessage } from './faults/network-faults.js';
 import { type CrashOptions, NodeFaults } from './faults/node-faults.js';
 import { type SlowMotionOptions, slowMotionOptions } from './faults/slow-motion.js';
 import { transferLeadership } from './leadership-transfer.js';
 import type { ClusterObserver } from './observer.js';
-import { type ClusterParts, openWith, startParts } from './opening.js';
+import { type ClusterParts, type Listing, openWith, startParts } from './opening.js';
 import type { ClusterOptions, ResolvedOptions } from './options.js';
 import { openAfterCommands, refuseShared, warnInClusterWorker } from './other-processes.js';
 import { prometheusText } from './prometheus.js';
@@ -81,8 +83,12 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
   }
 
   /** @internal Programs use `createCluster`. */
-  static async open(options: ResolvedOptions, access: Access = 'private'): Promise<Cluster> {
-    return new Cluster(await startParts(options, access));
+  static async open(
+    options: ResolvedOptions,
+    access: Access = 'private',
+    listing: Listing = { isListed: true },
+  ): Promise<Cluster> {
+    return new Cluster(await startParts(options, access, listing));
   }
 
   // ── the store ──
@@ -331,32 +337,38 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
     return this.#nodeFaults.resume(who);
   }
 
-  /** Cuts links between nodes; clients still reach every node. */
-  partition(shape: PartitionShape, options?: PartitionOptions): Fault {
+  /** Cuts links between nodes. A client still reaches every node, unless the shape names it. */
+  partition(shape: WithClients<PartitionShape>, options?: PartitionOptions): Fault {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.partition(shape, options);
   }
 
-  /** Cuts these nodes off from all others, each by itself. `client.id` cuts a client off. */
-  isolate(who: Selector, options?: PartitionOptions): Fault {
+  /** Cuts these nodes and clients off from all other nodes, each by itself. */
+  isolate(who: OrClient<Selector>, options?: PartitionOptions): Fault {
     this.#assembly.assertOpen();
-    return this.#assembly.networkFaults.partition(
-      { kind: 'isolate', nodes: who },
-      options,
-      'isolate',
-    );
+    const shape = { kind: 'isolate', nodes: who } as const;
+    return this.#assembly.networkFaults.partition(shape, options, 'isolate');
   }
 
   /** Makes links lose, delay, duplicate, corrupt, reorder or throttle their messages. */
-  link(options: LinkOptions): Fault {
+  link(options: WithClients<LinkOptions>): Fault {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.link(options);
   }
 
   /** Installs one rule of the network. */
-  rule(rule: Rule): Fault {
+  rule(rule: WithClients<Rule>): Fault {
     this.#assembly.assertOpen();
     return this.#assembly.networkFaults.rule(rule);
+  }
+
+  /**
+   * Ends all leases and locks of a client, and its waits for locks. Resolves when the nodes have
+   * ended them. The client learns it by itself. Rejects with `RAFT_UNKNOWN_NODE`, and as
+   * `WaitOptions` say; after a timeout they still end as soon as there is a leader.
+   */
+  endLeases(client: Client | string, options: WaitOptions = {}): Promise<void> {
+    return endLeases({ assembly: this.#assembly, observer: this.#observer }, client, options);
   }
 
   /**

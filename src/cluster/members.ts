@@ -3,10 +3,12 @@
  * clients. This is the owner of the table of members, which all threads read (`member-table.ts`).
  */
 
-import { clientName } from '../client/client-name.js';
+import { clientName, isGeneratedName } from '../client/client-name.js';
 import { allocateFailures } from '../client/routing/failure-board.js';
+import { RaftError } from '../errors.js';
 import { createMemberTable, type MemberRow, type MemberTable } from '../member-table.js';
-import { unknownNode } from '../options.js';
+import { isRole } from '../network/selector.js';
+import { describe, invalidValue, unknownNode } from '../options.js';
 import type { NodeId } from '../raft/index.js';
 import { allocateGauges, GaugeBoard, type Gauges } from '../replica/gauges.js';
 import { createMemory, type MemoryStorageBuffers } from '../storage/index.js';
@@ -26,7 +28,10 @@ export interface MemberNode extends MemberRow {
   gauges(): Gauges;
 }
 
-/** The names of actors: nodes have their own names, clients have `c` and a number. */
+/** What `between` calls many ends at once. */
+const groups: readonly string[] = ['nodes', 'clients', 'everyone'];
+
+/** The names of actors: nodes have their own names, clients have theirs, or `c` and a number. */
 export class ClusterMembers {
   readonly table: MemberTable;
   /** Where each node tells the others that it is short of space: a word for each slot. */
@@ -35,6 +40,7 @@ export class ClusterMembers {
   readonly failures: SharedArrayBuffer = allocateFailures(slotsMax);
   readonly #bySlot: readonly MemberNode[];
   readonly #clients = new Map<number, string>();
+  readonly #clientActors = new Map<string, number>();
 
   constructor(options: ResolvedOptions, allocateActor: () => number) {
     this.table = createMemberTable(options.nodes.map((id) => ({ id, actor: allocateActor() })));
@@ -71,15 +77,35 @@ export class ClusterMembers {
     if (usedBytes >= collectFromBytes) promptCollection();
   }
 
-  addClient(actor: number): string {
-    const name = clientName(actor, this.table);
+  /** The actor of each client, by its name. */
+  get clients(): ReadonlyMap<string, number> {
+    return this.#clientActors;
+  }
+
+  /** Throws `RAFT_INVALID_OPTION` for a name that means somebody else in a fault. */
+  checkClientName(name: string): void {
+    const refuse = (what: string): RaftError =>
+      invalidValue('id', name, `a name that is not ${what}`);
+    if (this.table.withId(name) !== undefined) throw refuse('that of a node');
+    if (isRole(name) || groups.includes(name)) throw refuse('that of a role or a group');
+    if (isGeneratedName(name)) throw refuse('of the form that clients without an id get');
+    if (!this.#clientActors.has(name)) return;
+    const message = `id ${describe(name)} belongs to an open client; close it, or choose another`;
+    throw new RaftError('RAFT_INVALID_OPTION', message, {
+      details: { outcome: 'rejected', option: 'id', isTaken: true },
+    });
+  }
+
+  addClient(actor: number, name: string = clientName(actor, this.table)): string {
     this.#clients.set(actor, name);
+    this.#clientActors.set(name, actor);
     return name;
   }
 
   removeClient(actor: number): string | undefined {
     const name = this.#clients.get(actor);
     this.#clients.delete(actor);
+    if (name !== undefined) this.#clientActors.delete(name);
     return name;
   }
 

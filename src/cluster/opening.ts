@@ -25,6 +25,11 @@ export interface ClusterParts {
   readonly client: EmbeddedClient;
 }
 
+/** Whether a `connect` without a name finds the cluster. */
+export interface Listing {
+  readonly isListed: boolean;
+}
+
 /** `open` starts the cluster. A node that cannot serve is reported as a warning of the process. */
 export async function openWith<T extends Pick<ClusterObserver, 'status'>>(
   given: ClusterOptions,
@@ -42,7 +47,11 @@ export async function openWith<T extends Pick<ClusterObserver, 'status'>>(
 }
 
 /** Starts the nodes and the client. If it rejects, nothing is left behind. */
-export async function startParts(options: ResolvedOptions, access: Access): Promise<ClusterParts> {
+export async function startParts(
+  options: ResolvedOptions,
+  access: Access,
+  { isListed }: Listing,
+): Promise<ClusterParts> {
   const assembly: Assembly = new Assembly(options, () => observer.status().leaderId, access);
   const observer = new ClusterObserver(assembly);
   const operators = new OperatorSessions(assembly, observer);
@@ -56,7 +65,7 @@ export async function startParts(options: ResolvedOptions, access: Access): Prom
     // Only a later run and custom machines look at the calendar.
     const hasMachines = Object.keys(options.machines).length > 0;
     if (options.dataDir !== undefined || hasMachines) client.watchCalendar();
-    openClusters().announce({ name: options.name, port, client });
+    openClusters().announce({ name: options.name, port, client, isListed });
     return { assembly, observer, client };
   } catch (error) {
     assembly.refuse(error);

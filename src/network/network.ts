@@ -58,8 +58,9 @@ import {
   actingRulesOf,
   activate,
   copiesOf,
+  hasTurned,
+  isBlocking,
   isLostBy,
-  isSpent,
   type Treatment,
   treatmentOf,
 } from './verdict.js';
@@ -74,8 +75,8 @@ export interface NetworkOptions<T = unknown> extends QueueBounds {
   readonly seed: number | string;
   /**
    * Called at the end of each call that changed rules, partitions or ends, or that discarded
-   * frames. Also called when a rule has reached its `limit`. After that, other links may be clean,
-   * and other frames due. Default: no call.
+   * frames. Also called when a rule has passed its `skip` or reached its `limit`. After that, other
+   * links may be clean, and other frames due. Default: no call.
    */
   readonly onChange?: () => void;
   /**
@@ -130,7 +131,7 @@ export class Network<T> {
     const actingRules = actingRulesOf(frame, link.rules);
     link.counters.submitted += 1;
     const arrivesMs = this.#judge(link, frame, actingRules);
-    if (actingRules.some(({ rule }) => isSpent(rule))) this.#changed();
+    if (actingRules.some(({ rule }) => hasTurned(rule))) this.#changed();
     return arrivesMs;
   }
 
@@ -244,6 +245,13 @@ export class Network<T> {
     if (link === undefined) return true;
     const isIdle = link.scheduled === 0 && link.held === 0;
     return isIdle && link.cut === undefined && link.rules.length === 0;
+  }
+
+  /** Whether no frame gets through this link until a fault is taken away. */
+  isBlocked(source: string, destination: string): boolean {
+    const link = this.#links.of(source, destination);
+    if (link === undefined) return false;
+    return link.cut !== undefined || link.rules.some(({ rule }) => isBlocking(rule));
   }
 
   /** Every link between two nodes, or between a node and a client. */

@@ -10,7 +10,13 @@ import { assertNever } from '../errors.js';
 import { checkOption, invalidOption, listOf, optional, variants } from '../options.js';
 import { majorityOf, minorityOf } from '../raft/quorum.js';
 import { type Link, linkOption } from './link.js';
-import { resolve, type Selector, type SelectorContext, selectorOption } from './selector.js';
+import {
+  resolve,
+  resolveEnds,
+  type Selector,
+  type SelectorContext,
+  selectorOption,
+} from './selector.js';
 
 /** A partition by shape and role, as a script or a nemesis says it. */
 export type PartitionShape =
@@ -50,28 +56,36 @@ const shapeOption = variants<PartitionShape>({
  * Throws what `resolve` throws, and `RAFT_INVALID_OPTION` for a shape that needs more nodes.
  */
 export function cutLinks(given: PartitionShape, context: SelectorContext): Link[] {
+  const clients = new Set(context.clients);
+  const links = linksOf(checkOption(shapeOption, 'partition', given), context);
+  // Clients do not talk to each other.
+  return links.filter(
+    ({ source, destination }) => !clients.has(source) || !clients.has(destination),
+  );
+}
+
+function linksOf(shape: PartitionShape, context: SelectorContext): Link[] {
   const { nodes, prng } = context;
-  const shape = checkOption(shapeOption, 'partition', given);
   switch (shape.kind) {
     case 'symmetric': {
-      const groups = shape.groups.map((group) => resolve(group, context));
+      const groups = shape.groups.map((group) => resolveEnds(group, context));
       const [only] = groups;
       return symmetric(groups.length === 1 && only ? [only, without(nodes, only)] : groups);
     }
     case 'one-way': {
-      const from = shape.from === undefined ? undefined : resolve(shape.from, context);
-      const to = shape.to === undefined ? undefined : resolve(shape.to, context);
+      const from = shape.from === undefined ? undefined : resolveEnds(shape.from, context);
+      const to = shape.to === undefined ? undefined : resolveEnds(shape.to, context);
       if (from === undefined && to === undefined) {
         throw invalidOption('partition', 'has neither from nor to', 'at least one of them');
       }
       return linksBetween(from ?? without(nodes, to), to ?? without(nodes, from));
     }
     case 'isolate':
-      return isolate(nodes, resolve(shape.nodes, context));
+      return isolate(nodes, resolveEnds(shape.nodes, context));
     case 'halves':
       return halves(prng.shuffle(nodes));
     case 'majority-minority': {
-      const minority = resolve(shape.minority ?? 'minority', context);
+      const minority = resolveEnds(shape.minority ?? 'minority', context);
       return majorityMinority(nodes, minority);
     }
     case 'bridge': {
@@ -124,8 +138,9 @@ export function halves(nodes: readonly string[]): Link[] {
 /** Cuts a minority off. Throws `RAFT_INVALID_OPTION` if the rest has no majority. */
 function majorityMinority(nodes: readonly string[], minority: readonly string[]): Link[] {
   const sizeMax = minorityOf(nodes.length);
-  if (minority.length === 0 || minority.length > sizeMax) {
-    const found = `is ${minority.length} of ${nodes.length} nodes`;
+  const size = minority.filter((id) => nodes.includes(id)).length;
+  if (size === 0 || size > sizeMax) {
+    const found = `is ${size} of ${nodes.length} nodes`;
     throw invalidOption('partition.minority', found, `1 to ${sizeMax}`);
   }
   return symmetric([minority, without(nodes, minority)]);

@@ -119,6 +119,7 @@ export class Router implements Disposable {
   }
 
   #onChange(): void {
+    this.#options.onChange?.();
     this.#pump(this.#options.clock.nowMs());
     this.refresh();
   }

@@ -33,6 +33,8 @@ export const roles = [
   'minority without the leader',
 ] as const;
 
+const quotedRoles = roles.map((role) => `'${role}'`);
+
 /** The roles by which nodes can be selected. A role is resolved when the fault happens. */
 export type SelectorRole = (typeof roles)[number];
 
@@ -49,6 +51,8 @@ export const selectorOption: Option<Selector> = {
 export interface SelectorContext {
   /** All nodes, in their order. */
   readonly nodes: readonly string[];
+  /** The clients that a partition may name. Default: none. */
+  readonly clients?: readonly string[];
   /** The leader, if one is known. */
   readonly leaderId?: string | undefined;
   /** Draws what is random. */
@@ -72,6 +76,16 @@ export function resolve(selector: Selector, context: SelectorContext): string[] 
   return context.nodes.filter((id) => selected.has(id));
 }
 
+/** As `resolve`, but the selector may also name clients. They follow the nodes. */
+export function resolveEnds(selector: Selector, context: SelectorContext): string[] {
+  const { nodes, clients = [] } = context;
+  const names = [checkOption(selectorOption, 'selector', selector)].flat();
+  const others = names.filter((name) => !clients.includes(name));
+  const stranger = others.find((name) => !nodes.includes(name) && !isRole(name));
+  if (stranger !== undefined) throw unknownNode(stranger, [...nodes, ...clients, ...quotedRoles]);
+  return [...resolve(others, context), ...clients.filter((id) => names.includes(id))];
+}
+
 /**
  * Whether a selector cannot be resolved without a leader. It draws nothing, and throws for a
  * mistake as `resolve` does.
@@ -84,7 +98,7 @@ export function needsLeader(selector: Selector, nodes: readonly string[]): boole
 function resolveOne(one: string, context: SelectorContext): readonly string[] {
   const { nodes, prng } = context;
   if (nodes.includes(one)) return [one];
-  if (!isRole(one)) throw unknownNode(one, [...nodes, ...roles.map((role) => `'${role}'`)]);
+  if (!isRole(one)) throw unknownNode(one, [...nodes, ...quotedRoles]);
   switch (one) {
     case 'all':
       return nodes;

@@ -72,6 +72,20 @@ export function isSpent(rule: ActiveRule): boolean {
   return rule.matched >= rule.skip + rule.limit;
 }
 
+/** Whether the rule lets no frame through from now on, as long as it is installed. */
+export function isBlocking({ effect, kinds, content, limit, skip, matched }: ActiveRule): boolean {
+  if (kinds !== undefined || content !== undefined || limit < Infinity) return false;
+  if (skip > 0 && matched <= skip) return false;
+  // A frame with a flipped bit fails its checksum.
+  const loses = (effect.kind === 'drop' || effect.kind === 'corrupt') && effect.rate === 1;
+  return loses || effect.kind === 'hold';
+}
+
+/** Whether the frame that it has just acted on was its first after `skip`, or its last. */
+export function hasTurned(rule: ActiveRule): boolean {
+  return isSpent(rule) || (rule.skip > 0 && rule.matched === rule.skip + 1);
+}
+
 /** The lane of a link, for a rule that is new to it. */
 export function createLane(rule: ActiveRule, source: string, destination: string): RuleLane {
   const prng = rule.prng.fork(source).fork(destination);

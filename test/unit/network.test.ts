@@ -5,6 +5,7 @@ import '../network/hold.test.js';
 import '../network/laws.test.js';
 import '../network/network.test.js';
 import '../network/partition.test.js';
+import '../network/reach.test.js';
 import '../network/router.test.js';
 import '../network/rule.test.js';
 import '../network/selector.test.js';

@@ -55,7 +55,9 @@ export class Supervisor implements AsyncDisposable {
   /** Called in every turn, for frames that had no room. True if there is more to do. */
   onTurn: (() => boolean) | undefined;
   /** Called with the id of every guest that comes, before it can send anything. */
-  onGuest: ((actor: ActorId) => void) | undefined;
+  onGuest: ((actor: ActorId, name?: string) => void) | undefined;
+  /** @internal Throws for a name that a guest may not have. */
+  checkGuestName: ((name: string) => void) | undefined;
   /** What every guest finds as `context.data`. */
   guestData: unknown;
 
@@ -105,7 +107,7 @@ export class Supervisor implements AsyncDisposable {
     this.#madeMs = systemClock.nowMs();
     this.#reception = receiveGuests(this.#madeMs, {
       loop,
-      admit: (control, peers) => this.#admit(control, peers),
+      admit: (control, peers, name) => this.#admit(control, peers, name),
     });
     this.#self.live({ turn: () => this.#turn() });
   }
@@ -358,14 +360,15 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /** A guest has come: it is told who it is, or why it cannot be let in. */
-  #admit(control: MessagePort, peers: readonly ActorId[]): void {
+  #admit(control: MessagePort, peers: readonly ActorId[], name?: string): void {
     try {
+      if (name !== undefined) this.checkGuestName?.(name);
       const actor = this.allocateActor();
       // Before its peers hear of it: they look at its incarnation at once.
       this.space.setIncarnation(actor, (this.#incarnations[actor] ?? 0) + 1);
       for (const peer of peers) if (this.#isAllocated(peer)) void this.connect(actor, peer);
       const record = this.#recordOf(actor);
-      this.onGuest?.(actor);
+      this.onGuest?.(actor, name);
       control.postMessage({ ...record, data: this.guestData });
       this.#guests.set(actor, new ControlClient(control, `actor ${actor}`, this.#clock));
       this.#watchGuest(control, record);

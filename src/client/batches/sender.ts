@@ -10,6 +10,7 @@
  */
 import type { Lane, Refusal } from '../../actor/mailbox/link.js';
 import type { Mailbox } from '../../actor/mailbox/mailbox.js';
+import type { Silences } from '../../actor/silences.js';
 import type { ActorId, Space } from '../../actor/space.js';
 import type { Clock } from '../../clock.js';
 import type { Prng } from '../../prng.js';
@@ -31,7 +32,7 @@ import {
 /** What a client needs from the actor that it lives in. */
 export interface ClientActor {
   readonly id: ActorId;
-  readonly space: Pick<Space, 'incarnation' | 'setWaiting'> & Partial<Pick<Space, 'silences'>>;
+  readonly space: Pick<Space, 'incarnation' | 'setWaiting'> & { readonly silences?: Silences };
   readonly mailbox: Pick<Mailbox, 'drain' | 'release'>;
   link(peer: ActorId): ClientLink | undefined;
 }

@@ -17,19 +17,23 @@ import {
   type ReleaseOptions,
 } from '../../network/installed.js';
 import type { Link, TrafficCounters } from '../../network/link.js';
-import { cutLinks, isolate, type PartitionShape } from '../../network/partition.js';
+import { cutLinks, type PartitionShape } from '../../network/partition.js';
 import { Router } from '../../network/router.js';
 import type { Direction, Ends, LinkOptions, Participants, Rule } from '../../network/rule.js';
 import { isRole, resolve, type Selector } from '../../network/selector.js';
 import { checkOption, checkOptions, type OptionTable, text } from '../../options.js';
 import { Prng } from '../../prng.js';
+import { ownerName } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import { type MessageRecord, recordOf } from '../../replica/records/message-record.js';
 import { frameOfRecord } from '../../replica/records/record-frame.js';
 import { decodeMessage, frameName } from '../../replica/wire.js';
+import type { ClusterEvent } from '../event.js';
 import type { ClusterMembers } from '../members.js';
 import type { ResolvedOptions } from '../options.js';
+import { type WithClients, withIds } from './client-objects.js';
 import { checkCut, checkLinkScope, checkRuleScope, withPresentKinds } from './fault-scope.js';
+import { SilentClients } from './silent-clients.js';
 import { SlowMotion } from './slow-motion.js';
 
 /**
@@ -111,13 +115,16 @@ export class NetworkFaults implements Disposable {
   readonly #faults = new Set<Fault>();
   readonly #viewers = new Set<(message: SeenMessage) => void>();
   readonly #slowMotion: SlowMotion;
+  readonly #silent: SilentClients;
 
   constructor(options: NetworkFaultsOptions) {
     const { supervisor, members, clock } = options;
     const { seed } = options.options;
     this.#options = options;
     this.#prng = new Prng(seed).fork('selectors');
+    this.#silent = new SilentClients(supervisor.space, members);
     this.#router = new Router({
+      onChange: () => this.#silent.review(this.#router.network),
       nodes: members.table.ids,
       seed,
       clock,
@@ -147,8 +154,22 @@ export class NetworkFaults implements Disposable {
     return [...this.#faults];
   }
 
-  addClient(actor: number): void {
-    this.#router.network.addEnd(this.#options.members.addClient(actor), 'clients');
+  /** Whether a client is cut off also depends on the state of the nodes that it reaches. */
+  notice(event: ClusterEvent): void {
+    if (event.kind === 'leader-elected') this.#silent.leaderId = event.nodeId;
+    if ('nodeId' in event) this.#silent.review(this.#router.network);
+  }
+
+  /** The name that the leases of a client have; `undefined` if no open client has this id. */
+  readonly ownerOf = (id: string): string | undefined => {
+    const { members, supervisor, options } = this.#options;
+    const actor = members.clients.get(id);
+    if (actor === undefined) return undefined;
+    return ownerName(options.newClusterId, actor, supervisor.space.incarnation(actor));
+  };
+
+  addClient(actor: number, name?: string): void {
+    this.#router.network.addEnd(this.#options.members.addClient(actor, name), 'clients');
   }
 
   removeClient(actor: number): void {
@@ -162,7 +183,12 @@ export class NetworkFaults implements Disposable {
   }
 
   /** `standardName` is the name of a partition whose options have none. */
-  partition(shape: PartitionShape, options: PartitionOptions = {}, standardName?: string): Fault {
+  partition(
+    given: WithClients<PartitionShape>,
+    options: PartitionOptions = {},
+    standardName?: string,
+  ): Fault {
+    const shape = this.#withIds<PartitionShape>('partition', given);
     const { mode } = checkOptions(partitionOptions, options, 'partition');
     const links = this.#linksCutBy(shape);
     checkCut(shape, links, this.#options.members.nodes.length);
@@ -171,8 +197,8 @@ export class NetworkFaults implements Disposable {
     return this.#install(name, installed, { kind: 'partition', links, mode });
   }
 
-  link(given: LinkOptions): Fault {
-    const options = this.#withoutRoles('link', given);
+  link(given: WithClients<LinkOptions>): Fault {
+    const options = this.#withoutRoles('link', this.#withIds<LinkOptions>('link', given));
     checkLinkScope(options, this.#ends);
     return this.#install('link', this.#router.network.link(guarded(options)), {
       kind: 'link',
@@ -180,8 +206,8 @@ export class NetworkFaults implements Disposable {
     });
   }
 
-  rule(given: Rule): Fault {
-    const rule = this.#withoutRoles('rule', given);
+  rule(given: WithClients<Rule>): Fault {
+    const rule = this.#withoutRoles('rule', this.#withIds<Rule>('rule', given));
     checkRuleScope(rule, this.#ends);
     const installed = this.#router.network.install(guarded(rule));
     return this.#install(installed.name, installed, { kind: 'rule', rule });
@@ -300,18 +326,15 @@ export class NetworkFaults implements Disposable {
     return { nodes, clients: new Set([...members.ends().keys()].filter((id) => !nodes.has(id))) };
   }
 
-  /** A client can be isolated, too. All other shapes are made of nodes. */
   #linksCutBy(shape: PartitionShape): Link[] {
-    const accept = (): Link[] => {
-      if (!isObject(shape) || shape.kind !== 'isolate') return cutLinks(shape, this.#context);
-      const { nodes, clients } = this.#ends;
-      const named = [shape.nodes].flat();
-      const lonely = named.filter((id) => clients.has(id));
-      const others = lonely.length === 0 ? shape.nodes : named.filter((id) => !clients.has(id));
-      const links = cutLinks({ ...shape, nodes: others }, this.#context);
-      return [...links, ...isolate([...nodes], lonely)];
-    };
+    const clients = [...this.#options.members.clients.keys()];
+    const accept = (): Link[] => cutLinks(shape, { ...this.#context, clients });
     return checkOption({ expected: 'an object with a kind', accept }, 'partition', shape);
+  }
+
+  #withIds<T>(name: string, given: WithClients<T>): T {
+    const accept = (): { readonly value: T } => ({ value: withIds(given, this.ownerOf) as T });
+    return checkOption({ expected: 'an object with options', accept }, name, given).value;
   }
 
   /** Replaces roles in a rule by the nodes that have them now. */

@@ -8,3 +8,9 @@ export type { ClientFault, ClientFaultOptions, Sim } from './sim.js';
 export type { SimCluster } from './sim-cluster.js';
 export { type SimulationReport, simulate } from './simulate.js';
 export type { SimulationError } from './simulation-error.js';
+export {
+  createTestCluster,
+  type Teardown,
+  type TestCluster,
+  type TestClusterOptions,
+} from './test-cluster.js';

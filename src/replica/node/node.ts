@@ -87,6 +87,8 @@ export interface NodeControl {
   inspect(): Promise<{ lastApplied: number; digest: string; keys: number }>;
   /** Pieces with pairs of numbers: a lease, and the ms until it ends. */
   leases(): Promise<Float64Array[]>;
+  /** Whether a thread has a lease with this ticket or an earlier one. */
+  hasLeases(owner: string, lastTicket: number): boolean;
   /** The last entries of the log, at most so many. */
   logTail(entriesMax: number): LogTail;
   transferLeadership(to: string): ReturnType<Raft['transferLeadership']>;
@@ -252,6 +254,11 @@ class Node implements Behavior {
   readonly control: NodeControl & Record<string, (...args: never[]) => unknown> = {
     inspect: () => this.#inPieces(this.#booted.replica.inspect()),
     leases: () => this.#inPieces(this.#booted.machine.timesLeft()),
+    hasLeases: (owner: string, lastTicket: number) => {
+      const { leases } = this.#booted.machine;
+      for (const { ticket = 0 } of leases.of(owner)) if (ticket <= lastTicket) return true;
+      return false;
+    },
     logTail: (entriesMax: number) => tailOf(this.#opened.storage.log, entriesMax),
     turns: () => {
       this.#meter ??= new TurnMeter();

@@ -1,0 +1,87 @@
+/** A live cluster for one test. */
+import type { Client } from '../../client/client.js';
+import { connect } from '../../client/open-clusters.js';
+import { Cluster } from '../../cluster/cluster.js';
+import { openWith } from '../../cluster/opening.js';
+import type { ClusterOptions } from '../../cluster/options.js';
+import { openAfterCommands, refuseShared } from '../../cluster/other-processes.js';
+import { checkOption, invalidOption, type Option, text } from '../../options.js';
+
+/** Registers a function that a test runner calls at the end of the test. */
+export type Teardown = (close: () => Promise<void>) => unknown;
+
+/** The options of `createCluster`, and how the cluster is closed. */
+export interface TestClusterOptions extends ClusterOptions {
+  /** The beginning of `cluster.options.name`. A random part follows it. Default: `test`. */
+  readonly name?: string;
+  /**
+   * Closes the cluster at the end of the test: the `t` of ava or node:test, the context of a test
+   * of Vitest, or a function such as `t.teardown` or `onTestFinished`. Default: you close it.
+   */
+  readonly teardown?:
+    | Teardown
+    | { readonly teardown: Teardown }
+    | { readonly after: Teardown }
+    | { readonly onTestFinished: Teardown };
+}
+
+/** A cluster that `connect` finds only by its port, or by the whole of `options.name`. */
+export interface TestCluster extends Cluster {
+  /**
+   * Opens a client that faults know by this id. It ends with the cluster. Rejects as
+   * `connect(port, { id })` does.
+   */
+  connect(id?: string): Promise<Client>;
+}
+
+const hooks = ['teardown', 'after', 'onTestFinished'] as const;
+
+const teardownOption: Option<Teardown> = {
+  expected: `a function, or the context of a test with one of ${hooks.join(', ')}`,
+  default: () => undefined,
+  accept: (given) => {
+    const context = Object(given) as Partial<Record<(typeof hooks)[number], Teardown>>;
+    const hook = hooks.find((name) => typeof context[name] === 'function');
+    if (hook !== undefined) return (close) => context[hook]?.(close);
+    // This comes second, because the context of Vitest is a function, too.
+    return typeof given === 'function' ? (given as Teardown) : undefined;
+  },
+};
+
+const plainOptions: Option<TestClusterOptions> = {
+  expected: 'an object with options',
+  accept: (given) =>
+    typeof given === 'object' && given !== null && !Array.isArray(given) ? given : undefined,
+};
+
+/**
+ * Starts a cluster that no other test can find by accident. Rejects as `createCluster` does.
+ *
+ * @example
+ * const cluster = await createTestCluster({ teardown: t });
+ * const worker = await cluster.connect('worker');
+ * cluster.isolate(worker);
+ */
+export async function createTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  const { teardown, name = 'test', ...others } = checkOption(plainOptions, 'options', options);
+  const register = checkOption(teardownOption, 'teardown', teardown);
+  checkOption(text('a name'), 'name', name);
+  refuseShared(others);
+  let opening: Promise<Cluster> | undefined;
+  // The test may end while the cluster starts.
+  const close = async (): Promise<void> => (await opening?.catch(() => undefined))?.close();
+  try {
+    register(close);
+  } catch (error) {
+    const expected = 'a function that works alone; under node:test, give t instead of t.after';
+    throw invalidOption('teardown', 'has thrown', expected, error);
+  }
+  opening = openWith(others, (own) => {
+    const named = { ...own, name: `${name}-${own.newClusterId}` };
+    return openAfterCommands(named, () => Cluster.open(named, 'private', { isListed: false }));
+  });
+  const cluster = await opening;
+  return Object.assign(cluster, {
+    connect: async (id?: string) => connect(await cluster.port(), id === undefined ? {} : { id }),
+  });
+}
