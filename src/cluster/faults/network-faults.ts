@@ -17,11 +17,11 @@ import {
   type ReleaseOptions,
 } from '../../network/installed.js';
 import type { Link, TrafficCounters } from '../../network/link.js';
-import { cutLinks, type PartitionShape } from '../../network/partition.js';
+import type { PartitionShape } from '../../network/partition.js';
 import { Router } from '../../network/router.js';
-import type { Direction, Ends, LinkOptions, Participants, Rule } from '../../network/rule.js';
-import { isRole, resolve, type Selector } from '../../network/selector.js';
-import { checkOption, checkOptions, type OptionTable, text } from '../../options.js';
+import type { LinkOptions, Rule } from '../../network/rule.js';
+import type { Selector } from '../../network/selector.js';
+import { checkOptions, type OptionTable, text } from '../../options.js';
 import { Prng } from '../../prng.js';
 import { ownerName } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
@@ -31,8 +31,8 @@ import { decodeMessage, frameName } from '../../replica/wire.js';
 import type { ClusterEvent } from '../event.js';
 import type { ClusterMembers } from '../members.js';
 import type { ResolvedOptions } from '../options.js';
-import { type WithClients, withIds } from './client-objects.js';
-import { checkCut, checkLinkScope, checkRuleScope, withPresentKinds } from './fault-scope.js';
+import type { WithClients } from './client-objects.js';
+import { FaultResolver } from './fault-resolver.js';
 import { SilentClients } from './silent-clients.js';
 import { SlowMotion } from './slow-motion.js';
 
@@ -111,7 +111,7 @@ export interface NetworkFaultsOptions {
 export class NetworkFaults implements Disposable {
   readonly #options: NetworkFaultsOptions;
   readonly #router: Router;
-  readonly #prng: Prng;
+  readonly #resolver: FaultResolver;
   readonly #faults = new Set<Fault>();
   readonly #viewers = new Set<(message: SeenMessage) => void>();
   readonly #slowMotion: SlowMotion;
@@ -121,7 +121,13 @@ export class NetworkFaults implements Disposable {
     const { supervisor, members, clock } = options;
     const { seed } = options.options;
     this.#options = options;
-    this.#prng = new Prng(seed).fork('selectors');
+    this.#resolver = new FaultResolver({
+      nodes: () => members.table.ids,
+      clients: () => [...members.clients.keys()],
+      leaderId: options.leaderId,
+      ownerOf: this.ownerOf,
+      prng: new Prng(seed).fork('selectors'),
+    });
     this.#silent = new SilentClients(supervisor.space, members);
     this.#router = new Router({
       onChange: () => this.#silent.review(this.#router.network),
@@ -179,7 +185,7 @@ export class NetworkFaults implements Disposable {
 
   /** The nodes that a selector means at this moment. `leaderId`: the caller has just seen it. */
   resolve(who: Selector, leaderId?: NodeId): NodeId[] {
-    return resolve(who, { ...this.#context, ...(leaderId !== undefined && { leaderId }) });
+    return this.#resolver.nodes(who, leaderId);
   }
 
   /** `standardName` is the name of a partition whose options have none. */
@@ -188,18 +194,15 @@ export class NetworkFaults implements Disposable {
     options: PartitionOptions = {},
     standardName?: string,
   ): Fault {
-    const shape = this.#withIds<PartitionShape>('partition', given);
     const { mode } = checkOptions(partitionOptions, options, 'partition');
-    const links = this.#linksCutBy(shape);
-    checkCut(shape, links, this.#options.members.nodes.length);
+    const { shape, links } = this.#resolver.partition(given);
     const name = options.name ?? standardName ?? `partition ${shape.kind}`;
     const installed = this.#router.network.partition(links, { mode, name });
     return this.#install(name, installed, { kind: 'partition', links, mode });
   }
 
   link(given: WithClients<LinkOptions>): Fault {
-    const options = this.#withoutRoles('link', this.#withIds<LinkOptions>('link', given));
-    checkLinkScope(options, this.#ends);
+    const options = this.#resolver.link(given);
     return this.#install('link', this.#router.network.link(guarded(options)), {
       kind: 'link',
       options,
@@ -207,8 +210,7 @@ export class NetworkFaults implements Disposable {
   }
 
   rule(given: WithClients<Rule>): Fault {
-    const rule = this.#withoutRoles('rule', this.#withIds<Rule>('rule', given));
-    checkRuleScope(rule, this.#ends);
+    const rule = this.#resolver.rule(given);
     const installed = this.#router.network.install(guarded(rule));
     return this.#install(installed.name, installed, { kind: 'rule', rule });
   }
@@ -311,60 +313,6 @@ export class NetworkFaults implements Disposable {
     this.#router[Symbol.dispose]();
   }
 
-  get #context(): { nodes: readonly NodeId[]; leaderId: NodeId | undefined; prng: Prng } {
-    const { members, leaderId } = this.#options;
-    return {
-      nodes: members.table.ids,
-      leaderId: leaderId(),
-      prng: this.#prng,
-    };
-  }
-
-  get #ends(): Participants {
-    const { members } = this.#options;
-    const nodes = new Set(members.table.ids);
-    return { nodes, clients: new Set([...members.ends().keys()].filter((id) => !nodes.has(id))) };
-  }
-
-  #linksCutBy(shape: PartitionShape): Link[] {
-    const clients = [...this.#options.members.clients.keys()];
-    const accept = (): Link[] => cutLinks(shape, { ...this.#context, clients });
-    return checkOption({ expected: 'an object with a kind', accept }, 'partition', shape);
-  }
-
-  #withIds<T>(name: string, given: WithClients<T>): T {
-    const accept = (): { readonly value: T } => ({ value: withIds(given, this.ownerOf) as T });
-    return checkOption({ expected: 'an object with options', accept }, name, given).value;
-  }
-
-  /** Replaces roles in a rule by the nodes that have them now. */
-  #withoutRoles<T extends Pick<Rule, 'between' | 'kinds'>>(name: string, given: T): T {
-    const accept = (rule: unknown): T => withPresentKinds(this.#resolveRoles(rule as T));
-    return checkOption({ expected: 'an object with options', accept }, name, given);
-  }
-
-  #resolveRoles<T extends Pick<Rule, 'between'>>(rule: T): T {
-    const between = rule?.between;
-    if (!isObject(between) || !isDirection(between)) return rule;
-    const { from, to } = between;
-    return {
-      ...rule,
-      between: {
-        ...between,
-        ...(from === undefined ? {} : { from: this.#endsOf(from) }),
-        ...(to === undefined ? {} : { to: this.#endsOf(to) }),
-      },
-    };
-  }
-
-  #endsOf(ends: Ends): Ends {
-    const list = typeof ends === 'string' ? [ends] : ends;
-    if (!Array.isArray(list) || !list.some(isRole)) return ends;
-    const ids = list.flatMap((end) => (isRole(end) ? this.resolve(end) : [end]));
-    // A single node has no followers, and no link to another node either.
-    return ids.length > 0 ? ids : 'nodes';
-  }
-
   #install(name: string, installed: Installed, effect: FaultEffect): Fault {
     const release = (options?: ReleaseOptions): void => {
       if (!installed.isInstalled) return;
@@ -413,8 +361,4 @@ function guarded<T extends Pick<Rule, 'content'>>(rule: T): T {
 
 function isObject(value: unknown): value is object {
   return typeof value === 'object' && value !== null;
-}
-
-function isDirection(between: NonNullable<Rule['between']>): between is Direction {
-  return !Array.isArray(between);
 }

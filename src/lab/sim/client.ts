@@ -26,6 +26,8 @@ export interface ClientWorld extends SimEnvironment {
 export interface SimClientOptions {
   /** The main thread has opened the cluster. It looks at the calendar for all. */
   readonly isMain: boolean;
+  /** Whether `store.id` is its name in the network. Default: it follows from the actor. */
+  readonly isNamed?: boolean;
   /** Default: every other client reads with messages only. */
   readonly readsMemory?: boolean;
   /** Default: what the scenario says. */
@@ -89,7 +91,7 @@ export class SimClient {
   #connect(): EmbeddedClient {
     const world = this.#world;
     const { setup, wiring } = world;
-    const { isMain, readsMemory = this.actor % 2 === 0, limits } = this.#options;
+    const { isMain, isNamed, readsMemory = this.actor % 2 === 0, limits } = this.#options;
     const client = new EmbeddedClient({
       actor: {
         id: this.actor,
@@ -97,6 +99,7 @@ export class SimClient {
         mailbox: this.#inbox,
         link: (peer: ActorId) => wiring.wire(this.actor, peer),
       },
+      id: isNamed ? this.id : undefined,
       members: world.members,
       stores: readsMemory ? world.nodes.map(({ memory }) => memory) : undefined,
       machines: [...(setup.machines?.keys() ?? [])],

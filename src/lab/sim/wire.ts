@@ -12,7 +12,7 @@ import { type ActorId, allocateSpace, Space, supervisorId } from '../../actor/sp
 import type { ClientLink } from '../../client/batches/sender.js';
 import { Network } from '../../network/network.js';
 import type { Channel } from '../../replica/channel.js';
-import { frameName } from '../../replica/wire.js';
+import { decodeMessage, frameName } from '../../replica/wire.js';
 import type { SimFrame } from './inbox.js';
 import type { VirtualTime } from './virtual-time.js';
 
@@ -251,7 +251,11 @@ export class Wire implements Channel, ClientLink {
     const kind = frameName(frame.kind);
     const byteLength = bodyBytes;
     const nowMs = wiring.options.time.nowMs();
-    wiring.network.submit({ source, destination, kind, byteLength, payload: frame }, nowMs);
+    const content = (): unknown => decodeMessage(frame, source, destination);
+    wiring.network.submit(
+      { source, destination, kind, byteLength, content, payload: frame },
+      nowMs,
+    );
   }
 
   send(lane: Lane, kind: number, body: Uint8Array, correlationId: number): boolean {

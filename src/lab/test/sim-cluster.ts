@@ -1,14 +1,17 @@
 /** `sim.cluster`: the store of the test itself, with the faults of nodes and of the network. */
 import type { Client } from '../../client/client.js';
-import { sleep } from '../../clock.js';
-import { crashOptions } from '../../cluster/faults/node-faults.js';
-import { RaftError } from '../../errors.js';
-import { needsLeader, resolve, type Selector } from '../../network/selector.js';
-import { checkOptions } from '../../options.js';
+import type { OrClient, WithClients } from '../../cluster/faults/client-objects.js';
+import { FaultResolver } from '../../cluster/faults/fault-resolver.js';
+import type { Fault } from '../../cluster/faults/network-faults.js';
+import type { PartitionOptions, ReleaseOptions } from '../../network/installed.js';
+import type { PartitionShape } from '../../network/partition.js';
+import type { LinkOptions, Rule } from '../../network/rule.js';
+import type { Selector } from '../../network/selector.js';
 import type { NodeReport } from '../faults/nemesis.js';
-import { faultSentence } from '../faults/sentence.js';
 import { notedStore } from './calls.js';
-import type { FaultLog, Heal } from './faults/fault-log.js';
+import type { FaultLog } from './faults/fault-log.js';
+import { NetworkByHand } from './faults/network-by-hand.js';
+import { NodesByHand } from './faults/nodes-by-hand.js';
 import type { TestBed } from './test-bed.js';
 
 /** The store of the test itself. Its other methods do what those of a `Cluster` do. */
@@ -27,15 +30,29 @@ export interface SimCluster extends Client {
   pause(who: Selector): Promise<string[]>;
   /** Lets paused nodes go on. */
   resume(who: Selector): string[];
+  /** Cuts these nodes and named clients off, each by itself. */
+  isolate(who: OrClient<Selector>, options?: PartitionOptions): Fault;
+  /** Cuts links between nodes, and those of the clients that the shape names. */
+  partition(shape: WithClients<PartitionShape>, options?: PartitionOptions): Fault;
+  /** Makes links lose, delay, duplicate, corrupt, reorder or throttle their messages. */
+  link(options: WithClients<LinkOptions>): Fault;
+  /** Installs one rule of the network. */
+  rule(rule: WithClients<Rule>): Fault;
+  /** Releases all faults of these four methods. Drawn faults heal by themselves. */
+  heal(options?: ReleaseOptions): void;
 }
 
-/** The supervisor of a live cluster waits as long. */
-const restartMs = 10;
-const lookMs = 10;
-
 export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
-  const { world } = bed;
-  const nodes = new NodesByHand(bed, log);
+  const { world, named } = bed;
+  const resolver = new FaultResolver({
+    nodes: () => world.members.ids,
+    clients: () => [...named.keys()],
+    leaderId: () => world.status().leaderId,
+    ownerOf: (id) => named.get(id)?.store.owner,
+    prng: world.prng.fork('by hand'),
+  });
+  const nodes = new NodesByHand(bed, log, resolver);
+  const network = new NetworkByHand(bed, log, resolver);
   const methods: Omit<SimCluster, keyof Client> = {
     nodes: world.members.ids,
     status: () => world.status(),
@@ -44,79 +61,11 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
     restart: (who) => nodes.restart(who),
     pause: (who) => nodes.pause(who),
     resume: (who) => nodes.resume(who),
+    isolate: (who, options) => network.partition({ kind: 'isolate', nodes: who }, options),
+    partition: (shape, options) => network.partition(shape, options),
+    link: (options) => network.link(options),
+    rule: (rule) => network.rule(rule),
+    heal: (options) => network.heal(options),
   };
   return Object.assign(notedStore(bed, bed.test), methods);
-}
-
-class NodesByHand {
-  readonly #bed: TestBed;
-  readonly #log: FaultLog;
-  /** What ends the crash or the pause of each node. */
-  readonly #heals = { crash: new Map<string, Heal>(), pause: new Map<string, Heal>() };
-  #selections = 0;
-
-  constructor(bed: TestBed, log: FaultLog) {
-    this.#bed = bed;
-    this.#log = log;
-  }
-
-  async waitForLeader(): Promise<string> {
-    const { world, test, setup } = this.#bed;
-    const untilMs = world.time.nowMs() + setup.requestTimeoutMs;
-    for (;;) {
-      this.#bed.assertRunning();
-      const { leaderId } = world.status();
-      if (leaderId !== undefined) return leaderId;
-      if (this.#bed.isSettled && world.time.nowMs() > untilMs) {
-        throw new RaftError('RAFT_NO_LEADER', 'no node leads, and no fault will heal by itself');
-      }
-      await sleep(test.clock, lookMs);
-    }
-  }
-
-  async crash(who: Selector, options = {}): Promise<string[]> {
-    const { restart } = checkOptions(crashOptions, options);
-    return await this.#hurt('crash', who, restart ? restartMs : Number.POSITIVE_INFINITY);
-  }
-
-  pause(who: Selector): Promise<string[]> {
-    return this.#hurt('pause', who, Number.POSITIVE_INFINITY);
-  }
-
-  async restart(who: Selector): Promise<string[]> {
-    const ids = await this.#hurt('crash', who, Number.POSITIVE_INFINITY);
-    for (const id of ids) this.#heals.crash.get(id)?.();
-    return ids;
-  }
-
-  resume(who: Selector): string[] {
-    const ids = this.#resolve(who);
-    for (const id of ids) this.#heals.pause.get(id)?.();
-    return ids;
-  }
-
-  async #hurt(kind: 'crash' | 'pause', who: Selector, forMs: number): Promise<string[]> {
-    const { world } = this.#bed;
-    const isLeaderless = world.status().leaderId === undefined;
-    if (isLeaderless && needsLeader(who, world.members.ids)) await this.waitForLeader();
-    const ids = this.#resolve(who);
-    for (const node of world.nodes.filter(({ id }) => ids.includes(id))) {
-      const { id } = node;
-      this.#heals.pause.get(id)?.();
-      if (kind === 'crash') this.#heals.crash.get(id)?.();
-      node[kind]();
-      const text = faultSentence({ kind, nodes: id }, { nodes: [id], links: [] });
-      const undo = (): void => (kind === 'crash' ? node.start() : node.resume());
-      this.#heals[kind].set(id, this.#log.begin(text, forMs, undo, { nodes: [id] }));
-    }
-    return ids;
-  }
-
-  #resolve(who: Selector): string[] {
-    this.#bed.assertRunning();
-    const { world } = this.#bed;
-    this.#selections += 1;
-    const prng = world.prng.fork('by hand').fork(this.#selections);
-    return resolve(who, { nodes: world.members.ids, leaderId: world.status().leaderId, prng });
-  }
 }

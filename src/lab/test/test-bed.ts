@@ -1,7 +1,8 @@
 /** The simulated cluster of one seed, with the threads of the program and what happened to them. */
+import { clientIdOption } from '../../client/client-name.js';
 import { RaftError } from '../../errors.js';
 import { isRole } from '../../network/selector.js';
-import { checkOption, invalidValue, text, unknownNode } from '../../options.js';
+import { checkOption, invalidValue, type Option, unknownNode } from '../../options.js';
 import { Prng } from '../../prng.js';
 import { batchField } from '../../protocol/command.js';
 import type { Machine } from '../../protocol/custom-machine.js';
@@ -27,6 +28,10 @@ const dayMs = 86_400_000;
 const namesMax = 1_000;
 /** The threads of the test itself and of the operator. */
 const ownNames = ['the test', 'the operator'] as const;
+const clientName = {
+  expected: clientIdOption.expected,
+  accept: clientIdOption.accept,
+} as Option<string>;
 const reserved: readonly string[] = [...ownNames, 'nodes', 'clients', 'everyone'];
 
 /** The timing and the limits are the defaults of `createCluster`, but for a smaller store. */
@@ -131,7 +136,7 @@ export class TestBed implements ThreadHost {
 
   /** The thread of a name. It is made if there is none, or if it has crashed. */
   threadFor(name: string): SimThread {
-    const known = this.named.get(checkOption(text('the name of a client'), 'name', name));
+    const known = this.named.get(checkOption(clientName, 'name', name));
     if (known !== undefined && !known.hasCrashed) return known;
     if (isRole(name) || reserved.includes(name) || this.world.members.ids.includes(name)) {
       throw invalidValue('name', name, 'a name that means no node, no role and no group');
@@ -151,7 +156,7 @@ export class TestBed implements ThreadHost {
 
   /** Throws `RAFT_UNKNOWN_NODE` if `sim.run` has not been given this name. */
   threadOf(name: string): SimThread {
-    const thread = this.named.get(checkOption(text('the name of a client'), 'name', name));
+    const thread = this.named.get(checkOption(clientName, 'name', name));
     if (thread === undefined) throw unknownNode(name, this.named.keys());
     return thread;
   }
@@ -182,7 +187,7 @@ export class TestBed implements ThreadHost {
     const { requestTimeoutMs, readsMemory } = own;
     const limits = { requestTimeoutMs, codec: this.setup.codec };
     return this.world.addClient(name, (self) => {
-      return new SimThread(this, self, { isMain: false, readsMemory, limits });
+      return new SimThread(this, self, { isMain: false, isNamed: true, readsMemory, limits });
     });
   }
 }

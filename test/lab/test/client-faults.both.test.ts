@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import type { RaftError } from '../../../src/index.js';
-import { simulate } from '../../../src/lab/test/index.js';
+import type { Client, Fault, RaftError } from '../../../src/index.js';
+import { type SimCluster, simulate } from '../../../src/lab/test/index.js';
 import { sized, soak, times } from '../../soak.js';
 import { byHand, countOnce, persist } from './programs.js';
 
@@ -169,6 +169,45 @@ test('faults of nodes by hand wait for a leader, and calls wait for the nodes', 
     t.is(await counting, 1);
     await cluster.restart('all');
     t.true(cluster.nodes.includes(await cluster.waitForLeader()));
+  });
+});
+
+test('the faults of the network accept names, and silence whom they cut off', async (t) => {
+  const cuts: ((cluster: SimCluster, leader: string, a: Client) => Fault)[] = [
+    (cluster) => cluster.isolate('a'),
+    (cluster, _, a) => cluster.isolate(a),
+    (cluster, leader) => cluster.partition({ kind: 'symmetric', groups: [[leader, 'a']] }),
+    (cluster) => cluster.link({ between: { from: 'a', to: 'nodes' }, lossRate: 1 }),
+    (cluster) => cluster.rule({ between: { from: 'nodes', to: 'a' }, effect: { kind: 'drop' } }),
+  ];
+  for (const cut of cuts) {
+    await byHand(
+      async ({ run, cluster }) => {
+        const a = await run('a', (store) => store);
+        const lock = await a.lock('cron', { ttlMs: 500 });
+
+        const fault = cut(cluster, await cluster.waitForLeader(), a);
+        await cluster.lock('cron');
+        cluster.heal();
+
+        t.true(lock.signal.aborted && !fault.isInstalled, `${cut}`);
+        t.is(await countOnce(a), 1);
+        t.throws(() => cluster.isolate('nobody'), { code: 'RAFT_UNKNOWN_NODE' });
+      },
+      { seeds: 1 },
+    );
+  }
+});
+
+test('a rule can look into messages', async (t) => {
+  await byHand(async ({ cluster }) => {
+    const kinds = new Set();
+    const content = (message: unknown) => !kinds.add((message as { kind: string }).kind);
+    cluster.rule({ content, effect: { kind: 'drop' } });
+
+    await cluster.set('x', 1);
+
+    t.true(kinds.has('append-entries'));
   });
 });
 

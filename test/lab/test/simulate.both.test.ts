@@ -95,7 +95,7 @@ test('run resolves to the result of its work, and each run has a store to close'
 
     t.is(await run('a', (store) => store.increment('n')), 1);
     t.is(await run('b', (store) => store.peek('n')), 1);
-    t.is(await run('b', (store) => store.id), await run('b', (store) => store.id));
+    t.is(await run('b', (store) => store.id), 'b');
     await t.throwsAsync(
       run('a', () => assert.fail('mine')),
       { message: 'mine' },

@@ -55,10 +55,6 @@ export class FaultLog {
   once(text: string): void {
     this.begin(text, Number.POSITIVE_INFINITY, () => {})();
   }
-
-  healAll(): void {
-    for (const heal of [...this.#inForce.keys()]) heal();
-  }
 }
 
 const units = [

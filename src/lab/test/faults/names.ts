@@ -1,8 +1,7 @@
 /** The names of the faults that `simulate` can draw. */
-import type { NemesisName } from '../../faults/fault-plan.js';
 
 /** Those of `balsa chaos` that need no disk. */
-export const nodeFaultNames = [
+const nodeFaultNames = [
   'partition',
   'one-way',
   'loss',
@@ -25,7 +24,6 @@ export const clientFaultNames = [
   'client-crash',
 ] as const;
 
-export type NodeFaultName = Extract<NemesisName, (typeof nodeFaultNames)[number]>;
 export type ClientFaultName = (typeof clientFaultNames)[number];
 
 /** A fault of the nodes, or of a named client. docs/lab/simulate.md says what each does. */

@@ -1,0 +1,119 @@
+/** The faults of the network that a test causes. `SimCluster` describes the methods. */
+import type { WithClients } from '../../../cluster/faults/client-objects.js';
+import type { FaultResolver } from '../../../cluster/faults/fault-resolver.js';
+import type { Fault, FaultEffect } from '../../../cluster/faults/network-faults.js';
+import {
+  type Installed,
+  type PartitionOptions,
+  partitionOptions,
+  type ReleaseOptions,
+} from '../../../network/installed.js';
+import type { Link } from '../../../network/link.js';
+import type { PartitionShape } from '../../../network/partition.js';
+import { cutOffClients } from '../../../network/reach.js';
+import type { LinkOptions, Rule } from '../../../network/rule.js';
+import { checkOptions } from '../../../options.js';
+import { faultSentence } from '../../faults/sentence.js';
+import type { TestBed } from '../test-bed.js';
+import type { SimThread } from '../thread.js';
+import type { FaultLog, Heal } from './fault-log.js';
+
+export class NetworkByHand {
+  readonly #bed: TestBed;
+  readonly #log: FaultLog;
+  readonly #resolver: FaultResolver;
+  readonly #faults = new Set<Fault>();
+  /** The clients that these faults cut off, and what ends the silence of each. */
+  readonly #silent = new Map<SimThread, Heal>();
+  /** Whether a client is cut off also depends on the state of the nodes that it reaches. */
+  #watch: Disposable | undefined;
+
+  constructor(bed: TestBed, log: FaultLog, resolver: FaultResolver) {
+    this.#bed = bed;
+    this.#log = log;
+    this.#resolver = resolver;
+  }
+
+  partition(given: WithClients<PartitionShape>, options: PartitionOptions = {}): Fault {
+    const { mode } = checkOptions(partitionOptions, options, 'partition');
+    const { shape, links } = this.#resolver.partition(given);
+    const text = faultSentence({ kind: 'partition', shape, mode }, { nodes: [], links });
+    const installed = this.#network.partition(links, options);
+    return this.#install(installed, { kind: 'partition', links, mode }, text, links);
+  }
+
+  link(given: WithClients<LinkOptions>): Fault {
+    const options = this.#resolver.link(given);
+    return this.#install(
+      this.#network.link(options),
+      { kind: 'link', options },
+      'links are changed',
+    );
+  }
+
+  rule(given: WithClients<Rule>): Fault {
+    const rule = this.#resolver.rule(given);
+    const installed = this.#network.install(rule);
+    return this.#install(installed, { kind: 'rule', rule }, `a rule acts: ${installed.name}`);
+  }
+
+  heal(options?: ReleaseOptions): void {
+    for (const fault of [...this.#faults]) fault.release(options);
+  }
+
+  get #network(): TestBed['world']['wiring']['network'] {
+    this.#bed.assertRunning();
+    return this.#bed.world.wiring.network;
+  }
+
+  #install(
+    installed: Installed,
+    effect: FaultEffect,
+    text: string,
+    cut: readonly Link[] = [],
+  ): Fault {
+    const { ids } = this.#bed.world.members;
+    const links = cut
+      .filter(({ source, destination }) => ids.includes(source) && ids.includes(destination))
+      .map(({ source, destination }) => [source, destination] as const);
+    const end = this.#log.begin(text, Infinity, () => this.#review(), { links, isCut: true });
+    const release = (options?: ReleaseOptions): void => {
+      installed.release(options);
+      this.#faults.delete(fault);
+      end();
+    };
+    const fault: Fault = {
+      name: installed.name,
+      effect,
+      get isInstalled() {
+        return installed.isInstalled;
+      },
+      release,
+      [Symbol.dispose]: () => release(),
+    };
+    this.#faults.add(fault);
+    this.#watch ??= this.#bed.world.afterEachTurn(() => this.#review());
+    this.#review();
+    return fault;
+  }
+
+  #review(): void {
+    const { world, named } = this.#bed;
+    const { leaderId, nodes } = world.status();
+    const cutOff = cutOffClients(this.#faults.size === 0 ? [] : named.keys(), {
+      nodes: world.members.ids,
+      running: nodes.filter(({ state }) => state === 'running').map(({ id }) => id),
+      leaderId,
+      isBlocked: (source, destination) => world.wiring.network.isBlocked(source, destination),
+    });
+    for (const thread of named.values()) {
+      const speak = this.#silent.get(thread);
+      if (cutOff.has(thread.id) === (speak !== undefined)) continue;
+      if (speak === undefined) this.#silent.set(thread, thread.silence());
+      else if (this.#silent.delete(thread)) speak();
+    }
+    if (this.#faults.size > 0) return;
+    this.#watch?.[Symbol.dispose]();
+    this.#watch = undefined;
+  }
+}

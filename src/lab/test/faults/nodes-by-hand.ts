@@ -1,0 +1,85 @@
+/** The crashes and pauses of nodes that a test causes. `SimCluster` describes the methods. */
+import { sleep } from '../../../clock.js';
+import type { FaultResolver } from '../../../cluster/faults/fault-resolver.js';
+import { crashOptions } from '../../../cluster/faults/node-faults.js';
+import { RaftError } from '../../../errors.js';
+import { needsLeader, type Selector } from '../../../network/selector.js';
+import { checkOptions } from '../../../options.js';
+import { faultSentence } from '../../faults/sentence.js';
+import type { TestBed } from '../test-bed.js';
+import type { FaultLog, Heal } from './fault-log.js';
+
+/** The supervisor of a live cluster waits as long. */
+const restartMs = 10;
+const lookMs = 10;
+
+export class NodesByHand {
+  readonly #bed: TestBed;
+  readonly #log: FaultLog;
+  /** What ends the crash or the pause of each node. */
+  readonly #heals = { crash: new Map<string, Heal>(), pause: new Map<string, Heal>() };
+  readonly #resolver: FaultResolver;
+
+  constructor(bed: TestBed, log: FaultLog, resolver: FaultResolver) {
+    this.#resolver = resolver;
+    this.#bed = bed;
+    this.#log = log;
+  }
+
+  async waitForLeader(): Promise<string> {
+    const { world, test, setup } = this.#bed;
+    const untilMs = world.time.nowMs() + setup.requestTimeoutMs;
+    for (;;) {
+      this.#bed.assertRunning();
+      const { leaderId } = world.status();
+      if (leaderId !== undefined) return leaderId;
+      if (this.#bed.isSettled && world.time.nowMs() > untilMs) {
+        throw new RaftError('RAFT_NO_LEADER', 'no node leads, and no fault will heal by itself');
+      }
+      await sleep(test.clock, lookMs);
+    }
+  }
+
+  async crash(who: Selector, options = {}): Promise<string[]> {
+    const { restart } = checkOptions(crashOptions, options);
+    return await this.#hurt('crash', who, restart ? restartMs : Number.POSITIVE_INFINITY);
+  }
+
+  pause(who: Selector): Promise<string[]> {
+    return this.#hurt('pause', who, Number.POSITIVE_INFINITY);
+  }
+
+  async restart(who: Selector): Promise<string[]> {
+    const ids = await this.#hurt('crash', who, Number.POSITIVE_INFINITY);
+    for (const id of ids) this.#heals.crash.get(id)?.();
+    return ids;
+  }
+
+  resume(who: Selector): string[] {
+    const ids = this.#resolve(who);
+    for (const id of ids) this.#heals.pause.get(id)?.();
+    return ids;
+  }
+
+  async #hurt(kind: 'crash' | 'pause', who: Selector, forMs: number): Promise<string[]> {
+    const { world } = this.#bed;
+    const isLeaderless = world.status().leaderId === undefined;
+    if (isLeaderless && needsLeader(who, world.members.ids)) await this.waitForLeader();
+    const ids = this.#resolve(who);
+    for (const node of world.nodes.filter(({ id }) => ids.includes(id))) {
+      const { id } = node;
+      this.#heals.pause.get(id)?.();
+      if (kind === 'crash') this.#heals.crash.get(id)?.();
+      node[kind]();
+      const text = faultSentence({ kind, nodes: id }, { nodes: [id], links: [] });
+      const undo = (): void => (kind === 'crash' ? node.start() : node.resume());
+      this.#heals[kind].set(id, this.#log.begin(text, forMs, undo, { nodes: [id] }));
+    }
+    return ids;
+  }
+
+  #resolve(who: Selector): string[] {
+    this.#bed.assertRunning();
+    return this.#resolver.nodes(who);
+  }
+}
