@@ -273,7 +273,7 @@ export const packageTable: PackageTable = {
   uplot: ['web/dashboard/load-charts.ts'],
   yaml: ['src/lab/chistributed/configuration.ts'],
   zeromq: ['src/lab/chistributed/broker/', 'test/lab/chistributed/broker/'],
-  'node:assert': ['test/'],
+  'node:assert': ['examples/mistakes/', 'test/'],
   'node:async_hooks': ['src/lab/test/ambient/', 'test/'],
   'node:buffer': ['src/adapters/level/', 'src/cli/', 'src/lab/text/'],
   'node:child_process': [
@@ -384,6 +384,7 @@ export const packageTable: PackageTable = {
   'node:stream': ['src/cli/', 'test/'],
   'node:test': ['test/host/fixtures/fakes.ts'],
   'node:timers': [
+    'examples/mistakes/',
     'src/lab/test/ambient/',
     'src/clock/real-timers.ts',
     'src/lab/chistributed/run-script.ts',

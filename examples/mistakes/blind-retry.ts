@@ -1,0 +1,23 @@
+/** A payment times out and is sent again. But it was done, and only its reply was lost. */
+import assert from 'node:assert/strict';
+import type { Store } from 'balsa';
+import type { Sim } from 'balsa/test';
+import { retry } from './retry.js';
+
+export async function wrong(store: Store, payment: { id: string; amount: number }): Promise<void> {
+  await retry(() => store.increment('balance', payment.amount));
+}
+
+/** Names the write, so that a repeat changes nothing. */
+export async function right(store: Store, payment: { id: string; amount: number }): Promise<void> {
+  const once = { session: payment.id, serial: 1 };
+  await retry(() => store.increment('balance', payment.amount, { once }));
+}
+
+export async function check(sim: Sim, deposit: typeof right): Promise<void> {
+  await sim.run('till', async (store) => {
+    for (const id of ['p1', 'p2', 'p3']) await deposit(store, { id, amount: 10 });
+  });
+
+  assert.equal(await sim.cluster.get('balance'), 30, 'a payment was not counted exactly once');
+}

@@ -1,0 +1,32 @@
+/** `simulate` finds classic mistakes. The files beside this one show that it accuses no twin. */
+import { readFileSync } from 'node:fs';
+import test from 'ava';
+import { soak } from '../../../soak.js';
+import { isCleared, isFound, mistakes, simulateProgram } from './catalogue.js';
+
+test.serial('a blind retry is found, and its twin passes', async (t) => {
+  await isFound(t, 'blind-retry');
+  await isCleared(t, 'blind-retry', 20);
+});
+
+test.serial('the README of the mistakes has a row for each', (t) => {
+  const page = new URL('../../../../../examples/mistakes/README.md', import.meta.url);
+
+  const rows = readFileSync(page, 'utf8').matchAll(/^\| \[([\w-]+)\]/gm);
+
+  t.deepEqual(
+    Array.from(rows, ([, name]) => name),
+    mistakes,
+  );
+});
+
+for (const name of mistakes) soak(`200 seeds find the mistake of ${name}`, isFound, name);
+
+/** These are races, which need no fault. */
+const races = ['lost-update', 'watch-gap'];
+
+for (const name of mistakes.filter((name) => !races.includes(name))) {
+  soak(`the mistake of ${name} does not show without a fault`, async (t) => {
+    t.like(await simulateProgram(name, 'wrong', { seeds: 20, faults: 'none' }), { seeds: 20 });
+  });
+}
