@@ -1,19 +1,19 @@
 /** The examples that are whole files, in a project, and the recipes with jobs that throw. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
-import { createCluster, type Store } from '../src/index.js';
+import { createCluster } from '../src/index.js';
 import { directoryOf } from './directory.js';
+import { functionOf } from './lab/test/recipes/recipe-code.js';
 import { exampleFiles } from './markdown.js';
 import { soak } from './soak.js';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
-const recipes = readFileSync(join(root, 'docs/guide/recipes.md'), 'utf8');
 
 /** The files must not find an etcd, or the test runner that runs this test. */
 const env = { PORT: '0', TMPDIR: process.env['TMPDIR'] };
@@ -36,13 +36,6 @@ async function node(cwd: string, ...words: string[]): Promise<string> {
   return (await run).stdout;
 }
 
-function functionOf(
-  name: string,
-): (store: Store, job: (value: unknown) => unknown) => Promise<void> {
-  const [text] = new RegExp(`^async function ${name}\\(.*?^}`, 'ms').exec(recipes) ?? [];
-  return new Function(`return ${text}`)();
-}
-
 async function serve(t: ExecutionContext, cwd: string) {
   const server = spawn(process.execPath, ['server.mjs'], { cwd, env });
   t.teardown(() => void server.kill('SIGKILL'));
@@ -62,6 +55,9 @@ test('every example that is a file has a test that runs it', (t) => {
     'bank.test.mjs',
     'job-queue-machine.ts', // An example of its page loads it.
     'main.mjs',
+    'mistake.mjs', // lab/test/tutorial.soak.test.ts runs these three.
+    'payments.mjs',
+    'payments.test.mjs',
     'server.mjs',
     'session.test.js', // It needs Vitest, which host/test-runners.test.ts installs.
     'visit.mjs',
@@ -114,7 +110,8 @@ test.serial('a job of the queue that throws is taken by the next worker', async 
   await t.throwsAsync(workOnAll(cluster, fail), { message: /mail server/ });
   await workOnAll(cluster, (job) => done.push(job));
 
-  t.deepEqual([done, await cluster.count()], [['send a mail'], 0]);
+  t.deepEqual(done, ['send a mail']);
+  t.deepEqual([await cluster.count(), await cluster.get('done/job/1')], [1, { result: 1 }]);
 });
 
 test.serial('a job that runs alone and throws lets the next thread take over', async (t) => {

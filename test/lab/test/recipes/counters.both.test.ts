@@ -1,0 +1,82 @@
+/** The recipes that count, under faults. A call that fails may have counted, but never twice. */
+import assert from 'node:assert/strict';
+import { simulate } from '../../../../src/lab/test/index.js';
+import { sized, times } from '../../../soak.js';
+import { functionOf, runFile } from './recipe-code.js';
+
+const seeds = times(10, 2000);
+
+/** Starts the server on a store. Resolves to a function that visits it, always in one session. */
+async function serve(store): Promise<() => Promise<string>> {
+  let handle: (request: object, response: object) => void;
+  await runFile('server.mjs', {
+    randomUUID: () => assert.fail('the request has a cookie'),
+    createCluster: () => store,
+    createServer: (handler) => {
+      handle = handler;
+      return { listen() {} };
+    },
+    process: { env: {}, once() {} },
+  });
+  const request = { url: '/', headers: { cookie: 'session=ann' } };
+  return () =>
+    new Promise((end) => handle(request, { setHeader() {}, writeHead: () => ({ end }), end }));
+}
+
+sized('the HTTP server counts every visit that it answers, under faults', async (t) => {
+  const result = await simulate({ seeds }, async (sim) => {
+    const pages = await sim.run('server', async (store) => {
+      const visit = await serve(store);
+      return [...(await Promise.all([visit(), visit()])), await visit()];
+    });
+
+    const served = pages.filter((page) => page !== 'RAFT_TIMEOUT\n');
+    for (const page of served) assert.match(page, /^[123] visits, [123] hits/);
+    const visits = new Set(served.map((page) => page.split(', ')[0]));
+    const hits = new Set(served.map((page) => page.split(', ')[1]));
+    assert.deepEqual([visits.size, hits.size], [served.length, served.length], pages.join(''));
+  });
+
+  t.is(result.seeds, seeds);
+});
+
+/** Makes two calls on each of two clients. Resolves to the results of those that were answered. */
+async function answersOf(sim, callOf): Promise<unknown[]> {
+  const work = async (store) => {
+    const call = await callOf(store);
+    const answer = () => call().catch(({ code }) => assert.equal(code, 'RAFT_TIMEOUT'));
+    return [await answer(), await answer()];
+  };
+  const answers = await Promise.all(['a', 'b'].map((name) => sim.run(name, work)));
+  return answers.flat().filter((answer) => answer !== undefined);
+}
+
+sized('the threads of the pool count every visit once, under faults', async (t) => {
+  const result = await simulate({ seeds }, async (sim) => {
+    const counts = await answersOf(sim, async (store) => {
+      const countVisit = await runFile('visit.mjs', { connect: () => store });
+      return () => countVisit('/');
+    });
+
+    const hits = (await sim.cluster.get('hits/')) ?? 0;
+    assert.equal(new Set(counts).size, counts.length);
+    assert.ok(hits >= counts.length && hits <= 4, `${hits} hits, and the answers ${counts}`);
+  });
+
+  t.is(result.seeds, seeds);
+});
+
+sized('the limit allows as many calls in a minute as it says, under faults', async (t) => {
+  const isAllowed = functionOf('isAllowed');
+
+  const result = await simulate({ seeds }, async (sim) => {
+    const start = Date.now();
+    const answers = await answersOf(sim, (store) => () => isAllowed(store, '10.0.0.1', 2));
+
+    const minutes = 1 + Math.floor((Date.now() - start) / 60_000);
+    const allowed = answers.filter(Boolean).length;
+    assert.ok(allowed <= 2 * minutes && answers.length - allowed <= 2, `the answers ${answers}`);
+  });
+
+  t.is(result.seeds, seeds);
+});

@@ -1,0 +1,87 @@
+/** The recipes that run jobs, and the test of the bank, under faults. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isPassing, retry } from '../../../../examples/mistakes/retry.js';
+import { simulate } from '../../../../src/lab/test/index.js';
+import { sized, times } from '../../../soak.js';
+import { functionOf, runFile } from './recipe-code.js';
+
+const seeds = times(10, 2000);
+
+sized(
+  'each job that runs alone gets its turn, and is told if it is not alone, under faults',
+  async (t) => {
+    const runAlone = functionOf('runAlone');
+
+    const result = await simulate({ seeds }, async (sim) => {
+      const tokens: number[] = [];
+      const job = async (signal: AbortSignal, token: number) => {
+        tokens.push(token);
+        await sleep(300);
+        // If the signal never comes, the seed fails because it does not end.
+        if (Math.max(...tokens) > token && !signal.aborted) await once(signal, 'abort');
+      };
+      await Promise.all(['a', 'b'].map((name) => sim.run(name, (store) => runAlone(store, job))));
+
+      assert.equal(new Set(tokens).size, 2);
+    });
+
+    t.is(result.seeds, seeds);
+  },
+);
+
+sized('each job of the queue has exactly one result, under faults', async (t) => {
+  const workOnAll = functionOf('workOnAll');
+
+  const result = await simulate({ seeds }, async (sim) => {
+    await sim.cluster.setMany([
+      ['job/1', 'sweep'],
+      ['job/2', 'dust'],
+    ]);
+    const work = (store) => retry(() => workOnAll(store, (job) => sleep(100, `${job}: done`)));
+    while ((await sim.cluster.count({ prefix: 'job/' })) > 0) {
+      await Promise.all(['a', 'b'].map((name) => sim.run(name, work)));
+    }
+
+    const first = await sim.cluster.entry('done/job/1');
+    const second = await sim.cluster.entry('done/job/2');
+    assert.deepEqual([first.version, first.value], [1, { result: 'sweep: done' }]);
+    assert.deepEqual([second.version, second.value], [1, { result: 'dust: done' }]);
+  });
+
+  t.is(result.seeds, seeds);
+});
+
+/** Waits for the end of an outage, as docs/guide/outcomes.md shows. */
+async function commitOnce(store, code): Promise<void> {
+  try {
+    await store.transaction(code);
+  } catch (error) {
+    if (!isPassing(error)) throw error;
+    const { done } = await retry(() => error.settle());
+    if (!done) await commitOnce(store, code);
+  }
+}
+
+sized('the test of the bank passes under faults', async (t) => {
+  const result = await simulate({ seeds }, async (sim) => {
+    let body: (context: object) => Promise<void>;
+    const test = (title: string, run) => {
+      if (title.startsWith('no money is lost')) body = run;
+    };
+    // Faults hit only named clients.
+    const transaction = (code) => sim.run('bank', (store) => commitOnce(store, code));
+    const createTestCluster = () => ({
+      setMany: (entries) => sim.cluster.setMany(entries),
+      getMany: (keys) => sim.cluster.getMany(keys),
+      crash: (who) => sim.cluster.crash(who),
+      transaction,
+    });
+    await runFile('bank.test.mjs', { test, createTestCluster });
+
+    await body({ deepEqual: assert.deepEqual });
+  });
+
+  t.is(result.seeds, seeds);
+});

@@ -1,0 +1,54 @@
+/** The three programs of docs/lab/tutorial.md under ava: each prints what the page shows. */
+import { spawnSync } from 'node:child_process';
+import { symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { exampleFiles, examplesOf, pages } from '../../markdown.js';
+import { emptyProject, link, type ProjectFiles, root, run } from '../../package/project.js';
+
+const page = pages.find(({ path }) => path === 'docs/lab/tutorial.md');
+const programs = examplesOf(page).filter(({ file }) => file === 'payments.mjs');
+const outputs = Array.from(page.text.matchAll(/^```text\n(.*?)^```$/gms), ([, text]) => text);
+
+/** ava indents the lines. The ms at which a fault begins moves with any change of the nodes. */
+const words = (text: string): string => text.trim().replace(/after \d+ ms|\s+/g, ' ');
+
+function projectOf(t: ExecutionContext, files: ProjectFiles): string {
+  const cwd = emptyProject(t, files);
+  link(cwd, 'ava');
+  symlinkSync(root, join(cwd, 'node_modules/balsa'));
+  return cwd;
+}
+
+function check(t: ExecutionContext, step: number, status: number, variables = {}): void {
+  const cwd = projectOf(t, {
+    'payments.mjs': programs[step].text,
+    'payments.test.mjs': exampleFiles['payments.test.mjs'],
+  });
+  const env = { TMPDIR: process.env['TMPDIR'], ...variables };
+
+  // ava gives up after 10 s without a result, which a loaded machine may need.
+  const command = [join(root, 'node_modules/.bin/ava'), '--timeout=5m'];
+  const result = spawnSync(process.execPath, command, { cwd, env, encoding: 'utf8' });
+
+  t.is(result.status, status, result.stdout + result.stderr);
+  t.true(words(result.stdout).includes(words(outputs[step])), result.stdout);
+}
+
+test.serial('the first program of the tutorial lets a timeout escape', check, 0, 1);
+
+test.serial('the second program of the tutorial pays twice', check, 1, 1);
+
+test.serial('the variable of the tutorial repeats that failure', check, 1, 1, {
+  BALSA_SEED: /`BALSA_SEED=(\d+) npx ava`/.exec(page.text)?.[1] ?? 'none',
+});
+
+test.serial('the mended program of the tutorial passes', check, 2, 0);
+
+test.serial('the README of the mistakes shows how to try one', async (t) => {
+  const cwd = projectOf(t, { 'mistake.mjs': exampleFiles['mistake.mjs'] });
+
+  await t.throwsAsync(run(cwd, process.execPath, 'mistake.mjs'), {
+    message: /two leaders at once/,
+  });
+});
