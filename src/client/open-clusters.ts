@@ -30,13 +30,15 @@ export interface ConnectOptions extends WaitOptions {
   readonly id?: string;
 }
 
+/** Opens a client that faults know by `options.id`. Rejects as `connect(port)` does. */
+export function connect(port: ClientPort, options: Pick<ConnectOptions, 'id'>): Promise<Client>;
 /**
  * Opens a client of a cluster in this thread. With a port, it is the cluster that the port leads
  * to. Otherwise it is a cluster that is open in any thread of this process.
  *
  * Without a port or an `id`, a thread has one client for a cluster. Each call gives a handle to it.
  * Closing the handle leaves the others open. A client does not keep the process alive, except while
- * calls are pending. It is released when its thread ends. Beside a port, `options` gives the `id`.
+ * calls are pending. It is released when its thread ends.
  *
  * Rejects with `RAFT_INVALID_OPTION` for a wrong argument and if several clusters fit, with
  * `RAFT_TIMEOUT` or the reason of the signal if there is no cluster in time, with `RAFT_STOPPED` if
@@ -46,6 +48,7 @@ export interface ConnectOptions extends WaitOptions {
  * await using store = await connect();
  * await store.set('answer', 42);
  */
+export function connect(target?: ClientPort | ConnectOptions): Promise<Client>;
 export async function connect(
   target?: ClientPort | ConnectOptions,
   options?: Pick<ConnectOptions, 'id'>,

@@ -125,6 +125,21 @@ test('a stalled client loses its lock meanwhile, and learns so when it goes on',
   t.true(lock.signal.aborted);
 });
 
+test('a client learns of a silence that began and ended while its thread was busy', async (t) => {
+  const { a, pass, finish, cut } = await open();
+  const short = await finish(a.store.lease({ ttlMs: 500 }));
+  const long = await finish(a.store.lease({ ttlMs: 700 }));
+  a.stall();
+  const heal = cut(a);
+  await pass(600);
+  heal();
+  await pass(600);
+
+  a.resume();
+
+  t.deepEqual([short.signal.aborted, long.signal.aborted], [true, false]);
+});
+
 test('revoked leases end at the nodes first, and later leases stay', async (t) => {
   const { a, b, pass, finish, held } = await open();
   const lock = await finish(a.store.lock('job'));
@@ -144,9 +159,11 @@ test('revoked leases end at the nodes first, and later leases stay', async (t) =
 sized('holder and nodes agree, however close the heal is to the deadline', async (t) => {
   const ends = new Set<boolean>();
   for (let seed = 1; seed <= times(12, 300); seed += 1) {
-    const { world, a, pass, finish, cut, held } = await open(seed);
+    const { world, a, b, pass, finish, cut, held } = await open(seed);
     const prng = new Prng(seed);
     const lock = await finish(a.store.lock('job', { ttlMs: 500 }));
+    const lease = await finish(a.store.lease({ ttlMs: 500 }));
+    await finish(a.store.set('mine', 1, { leaseId: lease.id }));
     const isStalled = prng.chance(0.5);
 
     const heal = cut(a);
@@ -161,6 +178,7 @@ sized('holder and nodes agree, however close the heal is to the deadline', async
     await pass(10_000);
 
     t.deepEqual(await held(), lock.signal.aborted ? [] : ['job'], `seed ${seed}`);
+    t.is(await finish(b.store.get('mine')), lease.signal.aborted ? undefined : 1, `seed ${seed}`);
     ends.add(lock.signal.aborted);
     world.discard();
   }

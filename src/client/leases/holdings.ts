@@ -144,7 +144,9 @@ export class Holdings {
   async close(): Promise<void> {
     const closings = Array.from(this.#open, (holding) => holding.close());
     for (const { fail } of this.#waits) fail(stopped('rejected'));
-    await Promise.allSettled(closings);
+    const released = Promise.allSettled(closings);
+    // A silent client would only wait for its time limit. Its releases are repeated, or it ends.
+    if (!this.#parts.core.lapses.isSilent) await released;
   }
 
   /** Replaces a holding that has lapsed before its caller got it. */
@@ -231,7 +233,7 @@ export class Holdings {
 
   /** The nodes have the holding, or may have it. */
   #confirm(holding: Holding): void {
-    if (holding.hasEnded) holding.release().catch(() => undefined);
+    if (holding.hasEnded) giveUp(holding);
     else this.#open.add(holding);
   }
 }

@@ -28,6 +28,10 @@ export class Lapses {
     this.#clock = clock;
   }
 
+  get isSilent(): boolean {
+    return this.#silence?.isSilent === true;
+  }
+
   /** Calls back once if the ticket lapses before `forget`, but never during this call. */
   watch(ticket: number, watched: Watched): void {
     if (this.#silence === undefined) return;

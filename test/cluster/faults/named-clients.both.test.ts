@@ -141,6 +141,20 @@ test('endLeases ends the locks and waits of one client, and no later ones', asyn
   t.true(await cluster.breakLock('job', { token: later.token }));
 });
 
+test('a holder that is cut off closes without waiting for the nodes', async (t) => {
+  // Longer than a test may take.
+  const long = 3_600_000;
+  await using cluster = await createCluster({ threads: 0, requestTimeoutMs: long });
+  const a = await connect(await cluster.port(), { id: 'a' });
+  await a.lock('job', { ttlMs: long });
+  cluster.isolate(a);
+
+  await a.close();
+
+  await t.notThrowsAsync(cluster.lock('job', { ttlMs: long }));
+  cluster.isolate(cluster.client);
+});
+
 soak(
   'a busy thread keeps its lock, until it is cut off by the id that it has chosen',
   async (t) => {
