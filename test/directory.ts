@@ -1,10 +1,14 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ExecutionContext } from 'ava';
+
+/** A test, or whatever else can clean up at its end. */
+export interface Lifetime {
+  teardown(run: () => void): void;
+}
 
 /** An empty directory that goes with its test. */
-export function directoryOf(t: ExecutionContext): string {
+export function directoryOf(t: Lifetime): string {
   const directory = mkdtempSync(join(tmpdir(), 'balsa-test-'));
   t.teardown(() => rmSync(directory, { recursive: true, force: true }));
   return directory;

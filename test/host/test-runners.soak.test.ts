@@ -1,7 +1,22 @@
-/** The real Vitest, Jest and tsx. They come from the registry, so only the soak runs them. */
+/** The real test runners and tsx. Most come from the registry, so only the soak runs them. */
+import assert from 'node:assert';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { stripVTControlCharacters } from 'node:util';
 import test from 'ava';
+import { type SimulationError, simulate } from '../../src/lab/test/index.js';
 import { exampleFiles } from '../markdown.js';
-import { addPackages, installed, run } from '../package/project.js';
+import { addPackages, installed, link, run } from '../package/project.js';
+import {
+  failingName,
+  mistake,
+  type Runner,
+  runners,
+  suiteOf,
+  sumMachine,
+  variantNames,
+} from './runner-suites.js';
 
 const tests = (tool: string, advancing: string): string => `
 for (const threads of [0, 3]) {
@@ -27,19 +42,87 @@ test('skipped time', async () => {
   ${tool}.useRealTimers();
 }, 60_000);`;
 
+const cleanups: (() => void)[] = [];
+/** One project has all runners. */
+let project = '';
+
+test.before(async (t) => {
+  t.timeout(600_000);
+  project = await installed(
+    { teardown: (cleanup) => cleanups.push(cleanup) },
+    {
+      'vitest.test.js': `import { expect, test, vi } from 'vitest';
+        const load = () => import('balsa'); ${tests('vi', 'shouldAdvanceTime')}`,
+      'jest.test.cjs': `const load = () => require('balsa'); ${tests('jest', 'advanceTimers')}`,
+      'session.test.js': exampleFiles['session.test.js'] ?? '',
+      'sum.js': sumMachine,
+      ...Object.assign({}, ...runners.map(suiteOf)),
+    },
+  );
+  await addPackages(project, 'vitest@3', 'jest@29', 'sinon@22.1.0');
+  link(project, 'ava');
+});
+
+test.after.always(() => {
+  for (const cleanup of cleanups) cleanup();
+});
+
 test.serial('a cluster works under the fake timers of Vitest and Jest', async (t) => {
   t.timeout(600_000);
-  const cwd = await installed(t, {
-    'vitest.test.js': `import { expect, test, vi } from 'vitest';
-      const load = () => import('balsa'); ${tests('vi', 'shouldAdvanceTime')}`,
-    'jest.test.cjs': `const load = () => require('balsa'); ${tests('jest', 'advanceTimers')}`,
-    'session.test.js': exampleFiles['session.test.js'] ?? '',
-  });
-  await addPackages(cwd, 'vitest@3', 'jest@29');
 
-  await t.notThrowsAsync(run(cwd, 'npx', 'vitest', 'run', 'vitest.test.js', 'session'));
-  await t.notThrowsAsync(run(cwd, 'npx', 'jest', '--testRegex', 'jest.test.cjs'));
+  await t.notThrowsAsync(run(project, 'npx', 'vitest', 'run', 'vitest.test.js', 'session'));
+  await t.notThrowsAsync(run(project, 'npx', 'jest', '--testRegex', 'jest.test.cjs'));
 });
+
+function runFiles(
+  { name, extension, command }: Runner,
+  files: readonly string[],
+): Promise<unknown> {
+  const [program = '', ...words] = command.split(' ');
+  const paths = files.map((file) => `${name}/${file}.test.${extension}`);
+  return run(project, program, ...words, ...paths);
+}
+
+/** What the mistake of the suites gives in this process, which has another build of balsa. */
+function expectedFailure(): Promise<SimulationError> {
+  const test = new Function('sleep', `${mistake} return countsTwice;`)(sleep)(assert.deepEqual);
+  return simulate(test).catch((error) => error);
+}
+
+for (const runner of runners) {
+  const { name, extension } = runner;
+
+  test.serial(`balsa/test works in ${name}, with real timers and with fakes`, async (t) => {
+    t.timeout(600_000);
+    const { seed, faults } = await expectedFailure();
+
+    await runFiles(runner, variantNames);
+
+    for (const variant of variantNames) {
+      const seen = readFileSync(join(project, `seen/${name}-${variant}.json`), 'utf8');
+      t.deepEqual(JSON.parse(seen), { seed, faults }, variant);
+    }
+  });
+
+  test.serial(`${name} shows the seed, the faults and the line of a failure`, async (t) => {
+    t.timeout(600_000);
+    const { seed, faults } = await expectedFailure();
+    const file = `${failingName}.test.${extension}`;
+    const lines = readFileSync(join(project, name, file), 'utf8').split('\n');
+    const line = lines.findIndex((text) => text.includes('compare({')) + 1;
+
+    const { message } = await t.throwsAsync(runFiles(runner, [failingName]));
+
+    const printed = stripVTControlCharacters(message);
+    t.true(faults.length > 0);
+    for (const text of [`BALSA_SEED=${seed}`, ...faults, `${file}:${line}:`]) {
+      t.true(printed.includes(text), `${text} is not in ${printed}`);
+    }
+    t.regex(printed, /seed \d+ fails: Expected values to be strictly deep-equal/);
+    t.regex(printed, runner.failure);
+    t.notRegex(printed, /Failed to fully serialize/);
+  });
+}
 
 test.serial('a custom machine in TypeScript loads under tsx', async (t) => {
   t.timeout(600_000);

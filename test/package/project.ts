@@ -4,8 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import type { ExecutionContext } from 'ava';
-import { directoryOf } from '../directory.js';
+import { directoryOf, type Lifetime } from '../directory.js';
 
 export const root: string = fileURLToPath(new URL('../../../', import.meta.url));
 
@@ -47,7 +46,7 @@ export function filesIn(folder: string): string[] {
 }
 
 /** A project without packages. Its path has a space, as the paths of users do. */
-export function emptyProject(t: ExecutionContext, files: ProjectFiles = {}): string {
+export function emptyProject(t: Lifetime, files: ProjectFiles = {}): string {
   const cwd = join(directoryOf(t), 'my app');
   const all = { 'package.json': '{ "type": "module", "private": true }', ...files };
   for (const [name, text] of Object.entries(all)) {
@@ -68,14 +67,14 @@ export async function addPackages(cwd: string, ...names: readonly string[]): Pro
 }
 
 /** A project in which npm has installed the archive. This needs the registry. */
-export async function installed(t: ExecutionContext, files?: ProjectFiles): Promise<string> {
+export async function installed(t: Lifetime, files?: ProjectFiles): Promise<string> {
   const cwd = emptyProject(t, files);
   await addPackages(cwd, await pack(cwd));
   return cwd;
 }
 
 /** The same without the registry: the declared dependencies are links into the checkout. */
-export async function unpacked(t: ExecutionContext, files?: ProjectFiles): Promise<string> {
+export async function unpacked(t: Lifetime, files?: ProjectFiles): Promise<string> {
   const cwd = emptyProject(t, files);
   const folder = join(cwd, 'node_modules/balsa');
   mkdirSync(folder, { recursive: true });

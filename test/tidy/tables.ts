@@ -245,6 +245,7 @@ export const packageTable: PackageTable = {
     'test/cli/compile.test.ts',
     'test/docs.test.ts',
     'test/package.both.test.ts',
+    'test/package/simulation.both.test.ts',
     'test/host/test-runners.soak.test.ts',
   ],
   'cli-progress': ['src/cli/'],

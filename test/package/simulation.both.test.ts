@@ -1,0 +1,60 @@
+/** `balsa/test` by import and by require, beside the main entry of either kind. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
+import { root, run } from './project.js';
+
+const loads = ['require', 'await import'];
+
+async function evaluate(code: string): Promise<string> {
+  const head = `const require = (await import('node:module')).createRequire(process.cwd() + '/');`;
+  // Like Jest, Node.js cannot require an ES module with this flag.
+  const flags = ['--no-experimental-require-module', '--input-type=module'];
+  return (await run(root, process.execPath, ...flags, '-e', head + code)).stdout;
+}
+
+for (const load of loads) {
+  test(`${load}('balsa/test') fails with the RaftError of both kinds, and writes its page`, async (t) => {
+    const page = join(directoryOf(t), 'failure.html');
+
+    const printed = await evaluate(`
+      const { simulate } = ${load}('balsa/test');
+      const error = await simulate({ seed: 1, page: ${JSON.stringify(page)} }, async (sim) => {
+        await sim.cluster.set('k', 1, { ttlMs: -1 });
+      }).catch((error) => error);
+      for (const { RaftError } of [require('balsa'), await import('balsa')]) {
+        console.log(error instanceof RaftError, error.cause instanceof RaftError);
+      }`);
+
+    t.is(printed, 'true true\ntrue true\n');
+    const script = readFileSync(join(root, 'lib/web/dashboard/page.js'), 'utf8');
+    t.true(readFileSync(page, 'utf8').includes(script.slice(0, 200)));
+  });
+
+  soak(`both kinds connect to the test cluster of ${load}('balsa/test')`, async (t) => {
+    const printed = await evaluate(`
+      const { createTestCluster } = ${load}('balsa/test');
+      const cluster = await createTestCluster({ requestTimeoutMs: 120_000 });
+      await cluster.set('k', 'served');
+      for (const { connect } of [require('balsa'), await import('balsa')]) {
+        const client = await connect({ name: cluster.options.name });
+        console.log(await client.get('k'));
+      }
+      await cluster.close();`);
+
+    t.is(printed, 'served\nserved\n');
+  });
+}
+
+test('the main entry loads nothing of the laboratory', (t) => {
+  const read = (name: string): string => readFileSync(join(root, 'lib/src', name), 'utf8');
+
+  for (const door of ['index.js', 'index.cjs']) {
+    const maps = (read(door).match(/chunk-\w+\.c?js/g) ?? []).map((name) => read(`${name}.map`));
+
+    t.true(maps.some((map) => map.includes('/src/cluster/cluster.ts')));
+    t.false(maps.some((map) => map.includes('/src/lab/')));
+  }
+});
