@@ -1,5 +1,6 @@
 /** A store whose calls are noted: for the page, and to say what a program waits for. */
 import { inspect } from 'node:util';
+import type { Lease } from '../../api/store.js';
 import { outcomeSaidBy } from '../../api/write-outcome.js';
 import type { Client } from '../../client/client.js';
 import { EmbeddedClient } from '../../client/embedded-client.js';
@@ -123,6 +124,7 @@ class CallNotes {
     };
     const result = call() as Promise<unknown>;
     thread.calls.add(pending);
+    if (method === 'lock' || method === 'lease') this.#countHolding(result as Promise<Lease>);
     return result.then(
       (value) => {
         for (const name of resultCalls[method] ?? []) {
@@ -141,6 +143,17 @@ class CallNotes {
 
   async #refuse(): Promise<void> {
     this.#bed.assertRunning();
+  }
+
+  #countHolding(holding: Promise<Pick<Lease, 'signal'>>): void {
+    const end = (): void => {
+      this.#thread.holdings -= 1;
+    };
+    this.#thread.holdings += 1;
+    holding.then(({ signal }) => {
+      if (signal.aborted) end();
+      else signal.addEventListener('abort', end, { once: true });
+    }, end);
   }
 
   /** Returns the `timeoutMs` of these options, or 0. A value that looks like them does no harm. */

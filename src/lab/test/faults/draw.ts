@@ -23,8 +23,16 @@ export interface DrawnFault {
   readonly spec?: FaultSpec;
 }
 
-/** Says which fault, if any, belongs to a moment of a client. */
-export type FaultSource = (client: string, moment: number) => DrawnFault | undefined;
+/** What a client has to lose at a moment. */
+export interface Stakes {
+  /** It has a lock or a lease, or waits for one. */
+  readonly holds: boolean;
+  /** It has a watch, a scan or a transaction, which need the history. */
+  readonly reads: boolean;
+}
+
+/** Says which faults belong to a moment of a client. */
+export type FaultSource = (client: string, moment: number, stakes: Stakes) => DrawnFault[];
 
 /** The chance of a moment. High ones hit the start of a program, low ones also its end. */
 const rates = [0.5, 0.25, 0.25, 0.12, 0.12, 0.06, 0.03, 0.01, 0.002];
@@ -32,26 +40,80 @@ const countsMax = [1, 2, 2, 3, 4, 6];
 const briefMs = [20, 100, 400, 1_500];
 /** A program that holds a lock and works has no moment meanwhile. */
 const delaysMaxMs = [0, 0, 0, 0, 2, 50, 1_000, 15_000];
+/** The chance of a moment at which a client has something to lose. */
+const aimedRates = [0, 0, 0.3, 0.3, 0.15, 0.15, 0.05, 0.01];
+const holderDelaysMaxMs = [0, 0, 50, 1_000];
+const awayMs = [100, 400, 1_500, 4_000];
+/** A pause counts twice, because only then does the holder go on as if nothing had happened. */
+const losses: readonly FaultName[] = ['lease-end', 'cut-off', 'client-pause', 'client-pause'];
+const silences: readonly FaultName[] = ['cut-off', 'client-pause'];
 
 /** Only these faults. */
 export function listedFaults(faults: readonly DrawnFault[]): FaultSource {
-  return (client, moment) => faults.find((one) => one.client === client && one.moment === moment);
+  return (client, moment) => faults.filter((one) => one.client === client && one.moment === moment);
+}
+
+/** The faults of a seed. */
+export function drawnFaults(seed: number, names: readonly FaultName[], size: number): FaultSource {
+  const sources = [
+    blindFaults(seed, names, size),
+    holderFaults(seed, names),
+    readerFaults(seed, names),
+  ];
+  return (...when) => sources.flatMap((source) => source(...when));
 }
 
 /** Each seed leaves some kinds out, so that the others meet each other more often. */
-export function drawnFaults(seed: number, names: readonly FaultName[], size: number): FaultSource {
+function blindFaults(seed: number, names: readonly FaultName[], size: number): FaultSource {
   const prng = new Prng(seed).fork('faults');
   const rate = prng.pick(rates);
   let left = names.length === 0 ? 0 : prng.pick(countsMax);
   const some = names.filter((name) => prng.chance(isOfClient(name) ? 0.6 : 0.15));
   const kinds = some.length > 0 ? some : names;
   return (client, moment) => {
-    if (left === 0 || !prng.chance(rate)) return undefined;
+    if (left === 0 || !prng.chance(rate)) return [];
     left -= 1;
     const name = prng.pick(kinds);
     const delayMs = name === 'lost-reply' ? 0 : prng.pick(delaysMaxMs) * prng.next();
     const drawn = { name, client, moment, delayMs, lengthMs: drawLength(name, prng) };
-    return isOfClient(name) ? drawn : { ...drawn, spec: drawNamed(name, prng, { seed, size }) };
+    return [isOfClient(name) ? drawn : { ...drawn, spec: drawNamed(name, prng, { seed, size }) }];
+  };
+}
+
+/** Once takes away what a client holds. Blind faults are often used up before it holds anything. */
+function holderFaults(seed: number, names: readonly FaultName[]): FaultSource {
+  const prng = new Prng(seed).fork('faults of holders');
+  const kinds = losses.filter((name) => names.includes(name));
+  const isNow = once(prng);
+  return (client, moment, { holds }) => {
+    if (!holds || kinds.length === 0 || !isNow()) return [];
+    const delayMs = prng.pick(holderDelaysMaxMs) * prng.next();
+    return [{ name: prng.pick(kinds), client, moment, delayMs, lengthMs: 'long' }];
+  };
+}
+
+/** Once compacts while a reader is away. At any other time, a compaction seldom hits a reader. */
+function readerFaults(seed: number, names: readonly FaultName[]): FaultSource {
+  const prng = new Prng(seed).fork('faults of readers');
+  const kinds = names.includes('compaction') ? silences.filter((name) => names.includes(name)) : [];
+  const isNow = once(prng);
+  return (client, moment, { reads }) => {
+    if (!reads || kinds.length === 0 || !isNow()) return [];
+    const lengthMs = prng.pick(awayMs);
+    return [
+      { name: prng.pick(kinds), client, moment, delayMs: 0, lengthMs },
+      { name: 'compaction', client, moment, delayMs: 0.9 * lengthMs, lengthMs: 0 },
+    ];
+  };
+}
+
+/** A function that says yes at most once. */
+function once(prng: Prng): () => boolean {
+  let rate = prng.pick(aimedRates);
+  return () => {
+    if (!prng.chance(rate)) return false;
+    rate = 0;
+    return true;
   };
 }
 

@@ -29,10 +29,11 @@ export class SeededFaults {
   moment(thread: SimThread): void {
     if (thread.runs.size === 0) return;
     thread.moments += 1;
-    const fault = this.#source(thread.id, thread.moments);
-    if (fault === undefined) return;
-    if (fault.delayMs === 0) this.#begin(fault, thread);
-    else this.#bed.world.time.setTimer(fault.delayMs, () => this.#begin(fault, thread));
+    const stakes = { holds: thread.holdings > 0, reads: thread.store.counters.readers > 0 };
+    for (const fault of this.#source(thread.id, thread.moments, stakes)) {
+      if (fault.delayMs === 0) this.#begin(fault, thread);
+      else this.#bed.world.time.setTimer(fault.delayMs, () => this.#begin(fault, thread));
+    }
   }
 
   #begin(fault: DrawnFault, thread: SimThread): void {

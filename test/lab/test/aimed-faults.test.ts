@@ -1,0 +1,44 @@
+/** The faults that a seed aims at clients which have something to lose. */
+import test from 'ava';
+import { drawnFaults } from '../../../src/lab/test/faults/draw.js';
+import { type FaultName, usualFaultNames } from '../../../src/lab/test/faults/names.js';
+
+const nothing = { holds: false, reads: false };
+
+/** For each of 200 seeds, the faults of 20 moments that it has only because of these stakes. */
+function aimed(stakes: object, names: readonly FaultName[] = usualFaultNames) {
+  const faultsOf = (seed: number, own: object) => {
+    const source = drawnFaults(seed, names, 3);
+    return Array.from({ length: 20 }, (_, at) => source('a', at + 1, { ...nothing, ...own }));
+  };
+  return Array.from({ length: 200 }, (_, seed) => {
+    const blind = faultsOf(seed, {});
+    return faultsOf(seed, stakes).flatMap((faults, at) => faults.slice(blind[at].length));
+  }).filter((faults) => faults.length > 0);
+}
+
+test('most seeds take away once what a client holds', (t) => {
+  const seeds = aimed({ holds: true });
+
+  t.true(seeds.length > 100 && seeds.every((faults) => faults.length === 1));
+  const names = new Set(seeds.map(([{ name }]) => name));
+  t.deepEqual([...names].sort(), ['client-pause', 'cut-off', 'lease-end']);
+});
+
+test('most seeds compact the history once while a reader is away', (t) => {
+  const seeds = aimed({ reads: true });
+
+  t.true(seeds.length > 100);
+  for (const [away, compaction, ...others] of seeds) {
+    t.deepEqual([compaction.name, others], ['compaction', []]);
+    t.true(away.delayMs < compaction.delayMs && compaction.delayMs < away.lengthMs);
+  }
+});
+
+test('no fault is aimed that the option faults does not name', (t) => {
+  const stakes = { holds: true, reads: true };
+
+  t.deepEqual(aimed(stakes, ['compaction', 'lost-reply']), []);
+  const names = aimed(stakes, ['cut-off']).flatMap((faults) => faults.map(({ name }) => name));
+  t.deepEqual([...new Set(names)], ['cut-off']);
+});
