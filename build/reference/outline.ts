@@ -160,6 +160,11 @@ const raft: PageOutline = {
   unfolded: ['Message'],
   sections: [
     section('The node', '', 'Raft RaftOptions Ready RaftStatus InvariantError'),
+    section(
+      'Members',
+      '',
+      'changeConfiguration leaveJoint MemberChange RaftMembership Configuration',
+    ),
     section('Messages', '', 'Envelope Message MessageOf OutboundMessage Entry EntryHeader'),
   ],
 };

@@ -1,6 +1,7 @@
 /**
  * The voter's half of an election: answers PreVote and RequestVote, in any role.
  */
+import { isVoter } from './configuration.js';
 import { lastIndex, lastTerm } from './log.js';
 import type { MessageOf } from './message.js';
 import { send, sendAfterDurable } from './outbox.js';
@@ -23,6 +24,19 @@ export function isLeaderProtected(
   { isTransfer }: MessageOf<'request-vote'>,
 ): boolean {
   return state.options.checkQuorum && !isTransfer && hearsLeader(state);
+}
+
+/**
+ * True when a request must not even move the term, because its sender is no voter here
+ * (dissertation 4.2.3). It is heard if it could get the vote: it may be a voter by entries that
+ * this node lacks. Only such entries let it take over from a leader that is heard.
+ */
+export function isDisturbance(state: RaftState, message: MessageOf<'request-vote'>): boolean {
+  if (isVoter(state.configuration, message.from)) return false;
+  if (!isUpToDate(state, message)) return true;
+  const { log } = state;
+  const isAhead = message.lastLogTerm > lastTerm(log) || message.lastLogIndex > lastIndex(log);
+  return hearsLeader(state) && !(message.isTransfer && isAhead);
 }
 
 /** Answers a request for a vote in the current term. */

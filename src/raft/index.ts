@@ -83,6 +83,14 @@
  * parts (§7, `snapshot.ts`). The core says which part is to go and to come; the bytes, and what
  * they mean, are the caller's, who keeps the snapshot that `transfer` names until it is through.
  *
+ * ## Members
+ *
+ * `proposeChange()` adds, promotes, demotes and removes nodes, by joint consensus (dissertation
+ * 4.3). A configuration is in the header of its entry, and in force while that is the newest in the
+ * log. The caller stores and sends it with the header, and keeps `configurationAt(index)` with each
+ * snapshot. `ready.membership` tells of each new one, and comes before step 1. `membership/` has
+ * the rules.
+ *
  * ## Reads
  *
  * `readIndex()` works at the leader and at followers. Each read ends in exactly one of `reads` and
@@ -96,7 +104,15 @@
  * trusted.
  */
 export { InvariantError } from './assert.js';
-export type { Configuration, ConfigurationOptions } from './configuration.js';
+export type { Configuration, ConfigurationOptions, RaftMembership } from './configuration.js';
+export {
+  type ChangeRefusal,
+  type ChangeResult,
+  changeConfiguration,
+  leaveJoint,
+  type MemberChange,
+} from './membership/change.js';
+export type { ChangeOptions } from './membership/reconfiguration.js';
 export type * from './message.js';
 export type * from './message-names.js';
 export type { RaftOptions, RecoveredLog } from './options.js';

@@ -3,6 +3,7 @@
  */
 
 import { takeUntaken, termAt } from './log.js';
+import { advanceChange, isChangeDue } from './membership/reconfiguration.js';
 import { askForReads, isQuestionDue } from './reads/read-index.js';
 import type { Leadership, Ready } from './ready.js';
 import { advanceCommit, areAppendsDue, sendAppends } from './replication.js';
@@ -23,23 +24,30 @@ export function isReadyDue(state: RaftState): boolean {
     outbox.readsAborted.length > 0 ||
     isHardStateNew(state) ||
     isLeadershipNew(state) ||
+    state.membership !== handed.membership ||
     isQuestionDue(state) ||
-    (leadership !== undefined && areAppendsDue(state, leadership))
+    (leadership !== undefined &&
+      (areAppendsDue(state, leadership) || isChangeDue(state, leadership)))
   );
 }
 
 /** Takes everything that is to be done. */
 export function takeReady(state: RaftState): Ready {
+  if (state.leadership !== undefined && isChangeDue(state, state.leadership)) {
+    advanceChange(state, state.leadership);
+  }
   askForReads(state);
   if (state.leadership !== undefined) sendAppends(state, state.leadership);
   forgetOvertaken(state);
   const { outbox, handed } = state;
   const hardState = isHardStateNew(state) ? hardStateOf(state) : undefined;
   const leadership = isLeadershipNew(state) ? leadershipOf(state) : undefined;
+  const membership = state.membership === handed.membership ? undefined : state.membership;
   const entries = takeUntaken(state.log);
   state.outbox = createOutbox();
   handed.batch += 1;
   handed.commitIndex = state.commitIndex;
+  handed.membership = state.membership;
   if (hardState !== undefined) handed.hardState = hardState;
   if (leadership !== undefined) handed.leadership = leadership;
   if (hardState !== undefined || entries.length > 0) {
@@ -56,8 +64,13 @@ export function takeReady(state: RaftState): Ready {
     readsAborted: outbox.readsAborted,
     commitIndex: state.commitIndex,
   };
-  if (hardState === undefined && leadership === undefined) return ready;
-  return { ...ready, ...(hardState && { hardState }), ...(leadership && { leadership }) };
+  if (hardState === undefined && leadership === undefined && membership === undefined) return ready;
+  return {
+    ...ready,
+    ...(hardState && { hardState }),
+    ...(leadership && { leadership }),
+    ...(membership && { membership }),
+  };
 }
 
 /** What the caller reports as stored. */

@@ -11,6 +11,7 @@
  * it.
  */
 import { assert } from './assert.js';
+import { membershipOfSnapshot, noMembership, type RaftMembership } from './configuration.js';
 import type { Entry, EntryHeader } from './message.js';
 import type { RecoveredLog } from './options.js';
 
@@ -37,6 +38,8 @@ export interface Log {
   baseBytes: number;
   /** Oldest first. */
   runs: TermRun[];
+  /** Oldest first, and never empty: the first is committed, and the others are held entries. */
+  memberships: RaftMembership[];
   /** Payloads from `untakenIndex` on, not yet handed out. */
   untaken: Uint8Array[];
   untakenIndex: number;
@@ -51,7 +54,7 @@ export interface Position {
 }
 
 /** Builds the log from what storage recovered; all of it counts as durable. */
-export function createLog(recovered: RecoveredLog): Log {
+export function createLog(recovered: RecoveredLog, membership: RaftMembership = noMembership): Log {
   const { snapshotIndex, snapshotTerm } = recovered;
   let entries = recovered.entries;
   let base: Position = { index: snapshotIndex, term: snapshotTerm };
@@ -69,13 +72,12 @@ export function createLog(recovered: RecoveredLog): Log {
     dropped: 0,
     baseBytes: 0,
     runs: [],
+    memberships: [membership],
     untaken: [],
     untakenIndex: base.index + 1,
     stableIndex: base.index,
   };
-  for (const { index, term, kind, byteLength } of entries) {
-    pushHeader(log, { index, term, kind, byteLength });
-  }
+  for (const entry of entries) pushHeader(log, headerOf(entry));
   log.stableIndex = lastIndex(log);
   log.untakenIndex = lastIndex(log) + 1;
   return log;
@@ -87,6 +89,25 @@ export function lastIndex(log: Log): number {
 
 export function lastTerm(log: Log): number {
   return log.runs.at(-1)?.term ?? log.baseTerm;
+}
+
+/** Copies the header out of an entry. Commands and noops all get one shape. */
+export function headerOf(entry: EntryHeader): EntryHeader {
+  const { index, term, kind, byteLength } = entry;
+  if (kind !== 'configuration' || entry.configuration === undefined) {
+    return { index, term, kind, byteLength };
+  }
+  return { index, term, kind, byteLength, configuration: entry.configuration };
+}
+
+export function newestMembership({ memberships }: Log): RaftMembership {
+  return memberships[memberships.length - 1] ?? noMembership;
+}
+
+/** The membership that holds at the index. Undefined after the end, or if it is forgotten. */
+export function membershipAt(log: Log, index: number): RaftMembership | undefined {
+  if (index > lastIndex(log)) return undefined;
+  return log.memberships.findLast((membership) => membership.index <= index);
 }
 
 /** The entry at the index, if it is held. */
@@ -124,6 +145,7 @@ export function truncateFrom(log: Log, index: number): void {
   log.headers.length = slot(log, index);
   log.bytesThrough.length = slot(log, index);
   while ((log.runs.at(-1)?.firstIndex ?? 0) >= index) log.runs.pop();
+  while (newestMembership(log).index >= index) log.memberships.pop();
   log.untaken.length = Math.max(0, index - log.untakenIndex);
   log.untakenIndex = Math.min(log.untakenIndex, index);
   // What is written now may be the old entry: it no longer counts as stored.
@@ -140,6 +162,7 @@ export function takeUntaken(log: Log): Entry[] {
     const header = headerAt(log, untakenIndex + i);
     assert(header !== undefined, 'every payload in the core has its header');
     const { index, term, kind, byteLength } = header;
+    if (kind === 'configuration') return { ...header, payload };
     return { index, term, kind, byteLength, payload };
   });
 }
@@ -174,6 +197,7 @@ export function compactThrough(log: Log, index: number): void {
     log.bytesThrough = log.bytesThrough.slice(log.dropped);
     log.dropped = 0;
   }
+  while ((log.memberships[1]?.index ?? Number.POSITIVE_INFINITY) <= index) log.memberships.shift();
   const keep = log.runs.findLastIndex((run) => run.firstIndex <= index + 1);
   log.runs.splice(0, index === lastIndex(log) ? log.runs.length : Math.max(0, keep));
 }
@@ -182,14 +206,16 @@ export function compactThrough(log: Log, index: number): void {
  * A snapshot has taken the place of everything up to a position. If the log holds the entry there
  * with the same term it goes on behind it; else it is forgotten (§7).
  */
-export function restoreLog(log: Log, { index, term }: Position): void {
+export function restoreLog(log: Log, { index, term }: Position, saved?: RaftMembership): void {
   assert(index > log.baseIndex, 'a snapshot that is installed is ahead of the last one');
   assert(log.untaken.length === 0, 'a snapshot is installed when all entries were handed out');
   if (termAt(log, index) === term) {
     log.stableIndex = Math.max(log.stableIndex, index);
     compactThrough(log, index);
+    log.memberships[0] = membershipOfSnapshot(saved, log.memberships[0] ?? noMembership);
     return;
   }
+  log.memberships = [membershipOfSnapshot(saved, log.memberships[0] ?? noMembership)];
   log.baseBytes = bytesUpTo(log, lastIndex(log));
   log.baseIndex = index;
   log.baseTerm = term;
@@ -226,6 +252,11 @@ function pushHeader(log: Log, header: EntryHeader): void {
   const bytes = bytesUpTo(log, lastIndex(log)) + header.byteLength;
   if (lastTerm(log) !== header.term || log.runs.length === 0) {
     log.runs.push({ term: header.term, firstIndex: header.index });
+  }
+  if (header.kind === 'configuration' && header.configuration !== undefined) {
+    const { index, configuration } = header;
+    // At a start, entries that the snapshot covers may be older than its membership.
+    if (index > newestMembership(log).index) log.memberships.push({ index, configuration });
   }
   log.headers.push(header);
   log.bytesThrough.push(bytes);

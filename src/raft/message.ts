@@ -9,9 +9,9 @@
  * that leaves the core (`OutboundMessage`) names the entries it carries, the caller adds the bytes
  * when it encodes the frame; a message that arrives (`Message`) has them.
  */
+import type { Configuration, NodeId, RaftMembership } from './configuration.js';
 
-/** Name of a node: `n1`, `n2`, … Unique in a cluster. */
-export type NodeId = string;
+export type { NodeId };
 
 /**
  * What an entry is for: `command` is client data, `noop` opens a term (§8), `configuration` changes
@@ -34,6 +34,8 @@ export interface EntryHeader {
   readonly kind: EntryKind;
   /** Size of the payload; 0 for a noop. */
   readonly byteLength: number;
+  /** Of a `configuration` entry: the members from here on. Store and send it with the header. */
+  readonly configuration?: Configuration;
 }
 
 /**
@@ -187,12 +189,18 @@ type Properties<F> = { readonly [N in Exclude<keyof F, Optional<F>>]: ValueOf<F[
 interface SentLoad {
   /** Consecutive, the first has index `prevLogIndex + 1`. */
   'append-entries': { readonly entries: readonly EntryHeader[] };
+  /** `membership`: the members at `snapshotIndex`. */
+  'install-snapshot': { readonly membership?: RaftMembership };
 }
 
 interface ReceivedLoad {
   'append-entries': { readonly entries: readonly Entry[] };
   /** `isLast`: the snapshot ends with these bytes. */
-  'install-snapshot': { readonly bytes: Uint8Array; readonly isLast: boolean };
+  'install-snapshot': {
+    readonly bytes: Uint8Array;
+    readonly isLast: boolean;
+    readonly membership?: RaftMembership;
+  };
 }
 
 type BodyOf<K extends MessageKind, Load> = { readonly kind: K } & Properties<

@@ -4,9 +4,11 @@
  * All times are in ticks; how long a tick is, only the caller knows.
  */
 import {
-  type Configuration,
   type ConfigurationOptions,
   createConfiguration,
+  membershipOfSnapshot,
+  noMembership,
+  type RaftMembership,
 } from './configuration.js';
 import type { EntryHeader, HardState, NodeId } from './message.js';
 
@@ -27,14 +29,22 @@ export interface RecoveredLog {
    * be sent.
    */
   readonly baseTerm?: number;
+  /**
+   * What was stored with the snapshot: `configurationAt(snapshotIndex)`, or the `membership` of its
+   * parts. It may be left out only if the members had never changed by then.
+   */
+  readonly membership?: RaftMembership;
 }
 
 /** How a node starts. All times are in ticks; the caller decides how long a tick is. */
 export interface RaftOptions {
   /** The name of this node. */
   readonly id: NodeId;
-  /** The members of the cluster. */
-  readonly configuration: ConfigurationOptions;
+  /**
+   * The members that the cluster began with. A newer configuration in `log` takes their place.
+   * Leave it out for a node that joins later: it waits until a leader sends it the log.
+   */
+  readonly configuration?: ConfigurationOptions;
   /** Term and vote as stored; default term 0 and no vote, a node that never ran. */
   readonly hardState?: HardState;
   /** The log as stored. Default: an empty log. */
@@ -92,7 +102,8 @@ export interface RaftOptions {
 
 /** Options with nothing left open. */
 export interface ResolvedRaftOptions extends Required<Omit<RaftOptions, 'configuration'>> {
-  readonly configuration: Configuration;
+  /** The members at the snapshot, or at the start of the log. */
+  readonly membership: RaftMembership;
 }
 
 const kibibyte = 1024;
@@ -105,7 +116,7 @@ export function resolveOptions(options: RaftOptions): ResolvedRaftOptions {
   const log = options.log ?? { snapshotIndex: 0, snapshotTerm: 0, entries: [] };
   const resolved: ResolvedRaftOptions = {
     ...options,
-    configuration: createConfiguration(options.configuration),
+    membership: firstMembership(options, log),
     hardState: options.hardState ?? { currentTerm: 0 },
     log,
     applied: options.applied ?? log.snapshotIndex,
@@ -130,6 +141,19 @@ export function resolveOptions(options: RaftOptions): ResolvedRaftOptions {
   checkBounds(resolved);
   checkRecovered(resolved);
   return resolved;
+}
+
+function firstMembership({ configuration }: RaftOptions, log: RecoveredLog): RaftMembership {
+  const given =
+    configuration === undefined
+      ? noMembership
+      : { index: 0, configuration: createConfiguration(configuration) };
+  if (log.membership === undefined) return given;
+  const { index, configuration: saved } = log.membership;
+  checkWhole('log.membership.index', index, 0, log.snapshotIndex);
+  if (saved === undefined) throw new TypeError('log.membership must have a configuration');
+  if (index === 0 && saved.voters?.length === 0) return given;
+  return membershipOfSnapshot({ index, configuration: createConfiguration(saved) }, given);
 }
 
 function checkTimes(options: ResolvedRaftOptions): void {
@@ -163,6 +187,9 @@ function checkRecovered(options: ResolvedRaftOptions): void {
     if (entry.index !== index || entry.term < term || entry.term > hardState.currentTerm) {
       checkWhole('index of a log entry', entry.index, index, index);
       checkWhole(`term of log entry ${index}`, entry.term, term, hardState.currentTerm);
+    }
+    if (entry.kind === 'configuration' && entry.configuration !== undefined) {
+      createConfiguration(entry.configuration);
     }
     index += 1;
     term = entry.term;

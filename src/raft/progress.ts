@@ -13,6 +13,7 @@
  *     ├──────────────────┼──────────────────┼─────────────┤
  *                    matchIndex        nextIndex - 1      last
  */
+import type { RaftMembership } from './configuration.js';
 import { bytesBetween, type Log, lastIndex } from './log.js';
 import type { NodeId } from './message.js';
 
@@ -52,6 +53,7 @@ export interface Progress {
 interface Transfer {
   readonly index: number;
   readonly term: number;
+  readonly membership: RaftMembership;
   /** Where the part begins that is under way, or is sent next. */
   offset: number;
   isSent: boolean;

@@ -3,15 +3,18 @@
  */
 
 import { assert } from './assert.js';
-import type { Configuration } from './configuration.js';
+import type { Configuration, RaftMembership } from './configuration.js';
 import { confirmDurable, isReadyDue, takeReady } from './leadership-transfer.js';
-import { compactThrough, indexLeaving, lastIndex, lastTerm, termAt } from './log.js';
+import { compactThrough, indexLeaving, lastIndex, lastTerm, membershipAt, termAt } from './log.js';
+import type { MemberChange } from './membership/change.js';
+import { type ChangeOptions, isCaughtUp, proposeChange } from './membership/reconfiguration.js';
 import type { Message, NodeId } from './message.js';
 import { type RaftOptions, resolveOptions } from './options.js';
 import { dueTicks, elapse, endQuiescence, hasNothingToDo } from './quiescence.js';
 import { holdsLease } from './reads/lease.js';
 import { askReadIndex } from './reads/read-index.js';
 import type {
+  ProposeChangeResult,
   ProposeResult,
   RaftStatus,
   ReadIndexResult,
@@ -25,7 +28,13 @@ import { tickElection } from './roles/follower.js';
 import { propose, tickLeader, transferLeadership } from './roles/leader.js';
 import { becomeFollower } from './roles/transition.js';
 import { completeInstall, oldestTransfer, refuseInstall, restartTransfer } from './snapshot.js';
-import { createState, hearsLeader, type RaftState, type SnapshotPosition } from './state.js';
+import {
+  createState,
+  hearsLeader,
+  type RaftState,
+  type SnapshotPosition,
+  savedSnapshot,
+} from './state.js';
 import { heardPeers, statusOf } from './status.js';
 import { step } from './step.js';
 
@@ -90,6 +99,25 @@ export class Raft {
    */
   propose(payload: Uint8Array): ProposeResult {
     return propose(this.#state, payload);
+  }
+
+  /**
+   * Begins a change of members at the leader. All steps are one change, and only one is under way
+   * at a time. It is complete when `membership` has no outgoing voters and is committed.
+   */
+  proposeChange(
+    changes: readonly MemberChange[],
+    options: ChangeOptions = {},
+  ): ProposeChangeResult {
+    return proposeChange(this.#state, changes, options);
+  }
+
+  /**
+   * Whether a peer of this leader answers, and has what was committed up to two heartbeats ago.
+   * Wait for that before you promote a learner. False if this node does not lead.
+   */
+  isCaughtUp(id: NodeId): boolean {
+    return isCaughtUp(this.#state, id);
   }
 
   /**
@@ -192,15 +220,16 @@ export class Raft {
   snapshotTaken(index: number, term: number): void {
     const state = this.#state;
     assert(index <= state.lastApplied, 'only what was applied is in a snapshot');
-    if (index > state.snapshot.index) state.snapshot = { index, term };
+    if (index > state.snapshot.index) state.snapshot = savedSnapshot(state.log, { index, term });
   }
 
   /**
    * Reports that the parts of a snapshot were put together, stored, and taken for the state of the
-   * state machine, which has now applied everything up to `index`.
+   * state machine, which has now applied everything up to `index`. `membership` is that of the
+   * parts. It is needed if messages were handled since the batch with the last part.
    */
-  installed(index: number, term: number): void {
-    completeInstall(this.#state, { index, term });
+  installed(index: number, term: number, membership?: RaftMembership): void {
+    completeInstall(this.#state, { index, term }, membership);
   }
 
   /** Reports that what was received is of no use; the leader is asked for it from the start. */
@@ -226,6 +255,19 @@ export class Raft {
   /** The voters and learners that this node counts with. */
   get configuration(): Configuration {
     return this.#state.configuration;
+  }
+
+  /** That configuration, and the index of its entry. */
+  get membership(): RaftMembership {
+    return this.#state.membership;
+  }
+
+  /**
+   * The membership that holds at the index, to be stored with a snapshot of that index. Undefined
+   * after the end of the log, and where compaction has forgotten it.
+   */
+  configurationAt(index: number): RaftMembership | undefined {
+    return membershipAt(this.#state.log, index);
   }
 
   /** The peers that a leader has heard lately. None if this node does not lead. */
@@ -288,7 +330,7 @@ export class Raft {
     return this.#state.log.stableIndex;
   }
 
-  /** Every member has stored the log up to here. */
+  /** Every member has stored the log up to here. It goes back to 0 when a member is added. */
   get replicatedByAll(): number {
     return this.#state.replicatedByAll;
   }

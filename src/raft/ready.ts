@@ -2,6 +2,8 @@
  * Ready: one batch of what the core wants done. `index.ts` tells in which order.
  */
 
+import type { RaftMembership } from './configuration.js';
+import type { ChangeRefusal } from './membership/change.js';
 import type { Entry, HardState, NodeId, OutboundMessage, SnapshotPart } from './message.js';
 import type { ProgressState } from './progress.js';
 
@@ -58,6 +60,11 @@ export interface Ready {
   readonly readsAborted: readonly number[];
   /** Present when role, leader or term differ from the batch before. */
   readonly leadership?: Leadership;
+  /**
+   * Present when the configuration in force differs from the batch before, also when one was taken
+   * back. Act on it first: the messages, commits and reads of this batch may depend on it.
+   */
+  readonly membership?: RaftMembership;
 }
 
 /** The answer to a proposal. Accepted means appended here, not committed. */
@@ -68,6 +75,20 @@ export type ProposeResult =
       readonly reason: 'not-leader' | 'transferring' | 'uncommitted-limit';
       readonly leaderId?: NodeId;
     };
+
+/**
+ * The answer to `Raft.proposeChange`. Accepted means appended and in force here, not committed.
+ * `no-commit-in-term`: the leader is new, so try again soon. `stale-configuration`: `expectedIndex`
+ * is not the index of the configuration.
+ */
+export type ProposeChangeResult =
+  | { readonly accepted: true; readonly index: number; readonly term: number }
+  | {
+      readonly accepted: false;
+      readonly reason: 'not-leader' | 'transferring' | 'no-commit-in-term' | 'stale-configuration';
+      readonly leaderId?: NodeId;
+    }
+  | ChangeRefusal;
 
 /** The answer to `Raft.transferLeadership`. Accepted means begun, not done. */
 export type TransferResult =
@@ -131,6 +152,8 @@ export interface RaftStatus {
   readonly transferee?: NodeId;
   /** Reads waiting at this node, for its own clients and for followers. */
   readonly readsWaiting: number;
-  /** At a leader: every other member. */
+  /** The configuration in force. It is committed if its index is not above `commitIndex`. */
+  readonly membership?: RaftMembership;
+  /** At a leader: every other member, and those whose removal it has yet to commit. */
   readonly progress?: Readonly<Record<NodeId, ProgressStatus>>;
 }

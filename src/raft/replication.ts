@@ -34,7 +34,8 @@ export function sendAppends(state: RaftState, { progress }: LeaderState): void {
   }
 }
 
-function sendAppend(state: RaftState, peer: Progress): void {
+/** Sends the peer its next entries, or none. */
+export function sendAppend(state: RaftState, peer: Progress): void {
   const { log, commitIndex } = state;
   const prevLogIndex = peer.nextIndex - 1;
   const prevLogTerm = termAt(log, prevLogIndex);
@@ -180,6 +181,8 @@ function startWithinLog({ log, snapshot }: RaftState, peer: Progress): void {
 export function orderTakeover(state: RaftState, peer: Progress): void {
   const { leadership, log } = state;
   if (leadership?.transferee !== peer.id || peer.matchIndex !== lastIndex(log)) return;
+  // A leader that leaves gives the order when it steps down.
+  if (leadership.isLeaving) return;
   leadership.isLeaseForfeited = true;
   send(state, peer.id, { kind: 'timeout-now' });
 }

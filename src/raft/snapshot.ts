@@ -12,18 +12,26 @@
  * another leader it begins anew: two nodes may write the same state in different bytes.
  */
 import { assert } from './assert.js';
+import type { RaftMembership } from './configuration.js';
 import { restoreLog } from './log.js';
+import { adoptConfiguration } from './membership/adoption.js';
 import type { MessageOf } from './message.js';
 import { acknowledge, send, sendAfterDurable } from './outbox.js';
 import { becomeProbe, type Progress } from './progress.js';
-import { hearPeer, type RaftState, type SnapshotPosition } from './state.js';
+import {
+  hearPeer,
+  type RaftState,
+  type SavedSnapshot,
+  type SnapshotPosition,
+  savedSnapshot,
+} from './state.js';
 
 /** The leader has forgotten what the peer needs: it gets the snapshot instead. */
-export function offerSnapshot(peer: Progress, { index, term }: SnapshotPosition): void {
+export function offerSnapshot(peer: Progress, { index, term, membership }: SavedSnapshot): void {
   peer.state = 'snapshot';
   peer.emptyDue = false;
   peer.probeSent = false;
-  peer.transfer = { index, term, offset: 0, isSent: false, sentAt: 0 };
+  peer.transfer = { index, term, membership, offset: 0, isSent: false, sentAt: 0 };
 }
 
 /** Sends the part that the peer waits for; the caller puts the bytes in. */
@@ -32,8 +40,14 @@ export function sendSnapshotPart(state: RaftState, peer: Progress): void {
   assert(transfer !== undefined, 'a peer that gets a snapshot has a transfer');
   transfer.isSent = true;
   transfer.sentAt = state.timers.now;
-  const { index: snapshotIndex, term: snapshotTerm, offset } = transfer;
-  send(state, peer.id, { kind: 'install-snapshot', snapshotIndex, snapshotTerm, offset });
+  const { index: snapshotIndex, term: snapshotTerm, offset, membership } = transfer;
+  send(state, peer.id, {
+    kind: 'install-snapshot',
+    snapshotIndex,
+    snapshotTerm,
+    offset,
+    membership,
+  });
 }
 
 /** The follower says where it wants to go on. */
@@ -110,6 +124,7 @@ export function handleInstallSnapshot(
     term: snapshotTerm,
     from: message.from,
     nextOffset: end,
+    membership: message.membership,
   };
   state.outbox.snapshotParts.push(message);
   if (!message.isLast) askForPart(state, message, end);
@@ -127,15 +142,21 @@ export function forgetOvertaken(state: RaftState): void {
 }
 
 /** The caller has stored the whole snapshot and put its state in the place of the old one. */
-export function completeInstall(state: RaftState, { index, term }: SnapshotPosition): void {
+export function completeInstall(
+  state: RaftState,
+  { index, term }: SnapshotPosition,
+  membership: RaftMembership | undefined,
+): void {
   const { incoming } = state;
   assert(index > state.commitIndex, 'an installed snapshot is ahead of what is committed here');
-  restoreLog(state.log, { index, term });
+  const received = incoming?.index === index ? incoming.membership : undefined;
+  restoreLog(state.log, { index, term }, membership ?? received);
+  adoptConfiguration(state);
   state.commitIndex = index;
   state.lastApplied = index;
   state.handed.commitIndex = index;
   state.verifiedIndex = Math.max(state.verifiedIndex, index);
-  state.snapshot = { index, term };
+  state.snapshot = savedSnapshot(state.log, { index, term });
   state.incoming = undefined;
   if (incoming !== undefined && state.leadership === undefined) {
     acknowledge(state, incoming.from, { matchIndex: index, prevLogIndex: index });

@@ -3,8 +3,9 @@
  *
  * It is changed by `roles/transition.ts` and by the handler that owns the field, nowhere else.
  */
-import type { Configuration } from './configuration.js';
-import { createLog, type Log, lastIndex, lastTerm } from './log.js';
+import { assert } from './assert.js';
+import type { Configuration, RaftMembership } from './configuration.js';
+import { createLog, type Log, lastIndex, lastTerm, membershipAt, newestMembership } from './log.js';
 import type { HardState, NodeId, OutboundMessage, SnapshotPart } from './message.js';
 import type { ResolvedRaftOptions } from './options.js';
 import type { Progress } from './progress.js';
@@ -13,6 +14,8 @@ import type { ConfirmedRead, Leadership, Role } from './ready.js';
 export interface RaftState {
   readonly id: NodeId;
   readonly options: ResolvedRaftOptions;
+  /** The newest of the log, and its configuration. Changed by `adoptConfiguration` only. */
+  membership: RaftMembership;
   configuration: Configuration;
 
   /** Invariant: never decreases. Changed by `raiseTerm` only. */
@@ -32,7 +35,7 @@ export interface RaftState {
   /** Every member has stored the log up to here. */
   replicatedByAll: number;
   /** The newest snapshot that the caller has; 0 and 0 if none. */
-  snapshot: SnapshotPosition;
+  snapshot: SavedSnapshot;
   /** Follower: the snapshot that is being received. */
   incoming: IncomingSnapshot | undefined;
 
@@ -59,6 +62,11 @@ export interface SnapshotPosition {
   readonly term: number;
 }
 
+/** A snapshot, and the members at its index. */
+export interface SavedSnapshot extends SnapshotPosition {
+  readonly membership: RaftMembership;
+}
+
 /** Reads that wait: at a leader for its quorum, elsewhere for the leader. */
 interface ReadQueue {
   /** Oldest first. */
@@ -82,6 +90,7 @@ interface IncomingSnapshot extends SnapshotPosition {
   readonly from: NodeId;
   /** Bytes that are here. */
   readonly nextOffset: number;
+  readonly membership: RaftMembership | undefined;
 }
 
 /** All in ticks since the node was created. */
@@ -106,7 +115,7 @@ interface Timers {
 
 /** Volatile state of a leader; begins afresh with each term. */
 export interface LeaderState {
-  /** All members but the leader itself. */
+  /** All members but the leader itself, and those whose removal it has yet to commit. */
   readonly progress: Map<NodeId, Progress>;
   /**
    * Index of the noop that opened the term. Until it is committed the commit index may be stale.
@@ -122,6 +131,13 @@ export interface LeaderState {
    * election at once, so no lease holds for the rest of the term.
    */
   isLeaseForfeited: boolean;
+  /** A change of members has steps left (`membership/reconfiguration.ts`). */
+  isChanging: boolean;
+  /** It is committed that this leader is no voter. It steps down soon. */
+  isLeaving: boolean;
+  /** The commit index at the last heartbeat, and at the one before it. */
+  heartbeatCommitIndex: number;
+  catchUpIndex: number;
 }
 
 /** What the next `ready()` will hand out besides entries and hard state. */
@@ -139,6 +155,7 @@ interface Handed {
   hardState: HardState;
   commitIndex: number;
   leadership: Leadership;
+  membership: RaftMembership;
   /** Oldest first; bounded by the batches that the caller has under way. */
   readonly writes: PendingWrite[];
   durableHardState: HardState;
@@ -156,13 +173,15 @@ const readIdsPerIncarnation = 2 ** 32;
 
 /** A node that has just started: a follower, whatever it was before (§5.2). */
 export function createState(options: ResolvedRaftOptions): RaftState {
-  const { id, configuration, hardState, applied, electionTicksMin, electionTicksMax } = options;
-  const log = createLog(options.log);
+  const { id, hardState, applied, electionTicksMin, electionTicksMax } = options;
+  const log = createLog(options.log, options.membership);
+  const membership = newestMembership(log);
   const { currentTerm } = hardState;
   return {
     id,
     options,
-    configuration,
+    membership,
+    configuration: membership.configuration,
     currentTerm,
     votedFor: hardState.votedFor,
     role: 'follower',
@@ -172,7 +191,10 @@ export function createState(options: ResolvedRaftOptions): RaftState {
     lastApplied: applied,
     verifiedIndex: applied,
     replicatedByAll: 0,
-    snapshot: { index: options.log.snapshotIndex, term: options.log.snapshotTerm },
+    snapshot: savedSnapshot(log, {
+      index: options.log.snapshotIndex,
+      term: options.log.snapshotTerm,
+    }),
     incoming: undefined,
     timers: {
       now: 0,
@@ -195,10 +217,18 @@ export function createState(options: ResolvedRaftOptions): RaftState {
       hardState,
       commitIndex: applied,
       leadership: { role: 'follower', currentTerm },
+      membership,
       writes: [],
       durableHardState: hardState,
     },
   };
+}
+
+/** The snapshot at a position that the log holds or begins at. */
+export function savedSnapshot(log: Log, { index, term }: SnapshotPosition): SavedSnapshot {
+  const membership = membershipAt(log, index);
+  assert(membership !== undefined, 'the members at a snapshot are known');
+  return { index, term, membership };
 }
 
 export function createOutbox(): Outbox {

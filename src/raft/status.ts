@@ -25,6 +25,7 @@ export function statusOf(state: RaftState): RaftStatus {
     stableIndex: log.stableIndex,
     replicatedByAll: state.replicatedByAll,
     ...(transferee === undefined ? undefined : { transferee }),
+    membership: state.membership,
     readsWaiting: state.reads.waiting.length,
     ...(leadership === undefined ? undefined : { progress: progressOf(state, leadership) }),
   };

@@ -4,7 +4,13 @@
  */
 
 import { isMember } from './configuration.js';
-import { answerPreVote, answerRequestVote, isLeaderProtected, refuseVote } from './election.js';
+import {
+  answerPreVote,
+  answerRequestVote,
+  isDisturbance,
+  isLeaderProtected,
+  refuseVote,
+} from './election.js';
 import { isResponse, type Message, type MessageKind, type MessageOf } from './message.js';
 import { endQuiescence } from './quiescence.js';
 import { handleReadIndex, handleReadIndexResponse, refuseRead } from './reads/read-index.js';
@@ -23,17 +29,25 @@ import type { RaftState } from './state.js';
 
 export function step(state: RaftState, message: Message): void {
   if (message.to !== state.id || message.from === state.id) return;
-  // Who does not belong to the cluster counts for nothing and moves no term. Requests of unknown
-  // nodes are answered all the same: they may belong to a configuration that this node has yet to
-  // learn (§6).
-  if (isResponse(message) && !isMember(state.configuration, message.from)) return;
+  // Who does not belong to the cluster counts for nothing and moves no term. Unknown leaders and
+  // candidates are answered all the same: they may belong to a configuration that this node has yet
+  // to learn (§6).
+  if (isResponse(message) && !isAnswerExpected(state, message)) return;
+  if (message.kind === 'read-index' && !isMember(state.configuration, message.from)) {
+    refuseRead(state, message);
+    return;
+  }
   // The sender hears no leader. If this node leads, it must send heartbeats again.
-  if (message.kind === 'pre-vote' || message.kind === 'request-vote') endQuiescence(state);
+  const isCampaign = message.kind === 'pre-vote' || message.kind === 'request-vote';
+  if (isCampaign && isMember(state.configuration, message.from)) endQuiescence(state);
   if (message.kind === 'pre-vote') {
     answerPreVote(state, message);
     return;
   }
-  if (message.kind === 'request-vote' && isLeaderProtected(state, message)) {
+  if (
+    message.kind === 'request-vote' &&
+    (isLeaderProtected(state, message) || isDisturbance(state, message))
+  ) {
     refuseVote(state, message);
     return;
   }
@@ -47,6 +61,16 @@ export function step(state: RaftState, message: Message): void {
   }
   const handle = handlers[message.kind] as (state: RaftState, message: Message) => void;
   handle(state, message);
+}
+
+/**
+ * Members answer. Within the term, so do two nodes that need not be members: the leader, and a peer
+ * whose removal is not committed yet.
+ */
+function isAnswerExpected(state: RaftState, { from, term }: Message): boolean {
+  if (isMember(state.configuration, from)) return true;
+  if (term !== state.currentTerm) return false;
+  return from === state.leaderId || (state.leadership?.progress.has(from) ?? false);
 }
 
 type Handler<K extends MessageKind> = (state: RaftState, message: MessageOf<K>) => void;

@@ -35,6 +35,11 @@ export function raftLimits(): LimitTable {
   return new Map(limits);
 }
 
+/** Of `ChangeOptions`. Any other value differs from every index, so the change is refused. */
+export const changeLimits: LimitTable = new Map([
+  ['expectedIndex', { expected: 'a whole number from 0', standard: undefined, dependsOn: [] }],
+]);
+
 function rangeOf(name: string): string {
   try {
     resolveOptions({ ...sample, [name]: -1 });

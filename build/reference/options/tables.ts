@@ -29,7 +29,7 @@ import { effectOption, linkOptions, ruleOptions } from '../../../src/network/rul
 import type { Option } from '../../../src/options.js';
 import { waitOptions } from '../../../src/waiting.js';
 import { type LimitTable, limitsOf } from './limits.js';
-import { raftLimits } from './raft-limits.js';
+import { changeLimits, raftLimits } from './raft-limits.js';
 
 const cluster = limitsOf(clusterOptions);
 const etcd = limitsOf(etcdOptions);
@@ -81,6 +81,7 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   ...variantsOf('Distribution', distributions),
 
   RaftOptions: raftLimits(),
+  ChangeOptions: changeLimits,
   SupervisorOptions: supervisor,
   Backoff: supervisor.get('backoff')?.parts,
   RingOptions: supervisor.get('linkOptions')?.parts,

@@ -3,6 +3,7 @@
  */
 import { isVoter, votersOf } from '../configuration.js';
 import { lastIndex, lastTerm } from '../log.js';
+import { mayCampaign } from '../membership/adoption.js';
 import type { NodeId } from '../message.js';
 import { send, sendAfterDurable } from '../outbox.js';
 import { voteResult } from '../quorum.js';
@@ -11,7 +12,7 @@ import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } fro
 
 /** Campaigns as the election timer does; a learner cannot. */
 export function campaign(state: RaftState): void {
-  if (!isVoter(state.configuration, state.id)) return;
+  if (!mayCampaign(state)) return;
   if (state.options.preVote) startPreVote(state);
   else startVote(state, { isTransfer: false });
 }

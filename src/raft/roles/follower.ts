@@ -2,8 +2,8 @@
  * Follower: obeys the leader of the term, and campaigns when none is heard.
  */
 import { assert } from '../assert.js';
-import { isVoter } from '../configuration.js';
-import { append, lastIndex, lastNotAbove, termAt, truncateFrom } from '../log.js';
+import { append, headerOf, lastIndex, lastNotAbove, termAt, truncateFrom } from '../log.js';
+import { adoptConfiguration, learnReplicatedByAll, mayCampaign } from '../membership/adoption.js';
 import type { MessageOf } from '../message.js';
 import { acknowledge, send, sendAfterDurable } from '../outbox.js';
 import { repeatOverdue } from '../reads/read-index.js';
@@ -16,7 +16,7 @@ export function tickElection(state: RaftState): void {
   const { now, electionResetAt, electionTicks } = state.timers;
   if (now - electionResetAt < electionTicks) {
     repeatOverdue(state);
-  } else if (isVoter(state.configuration, state.id)) {
+  } else if (mayCampaign(state)) {
     campaign(state);
   } else {
     // A learner does not campaign, but it knows that nobody leads it.
@@ -37,9 +37,10 @@ export function handleAppendEntries(state: RaftState, message: MessageOf<'append
     return;
   }
   appendMissing(state, message);
+  adoptConfiguration(state);
   const last = prevLogIndex + entries.length;
   state.verifiedIndex = Math.max(verifiedThrough(state), last);
-  state.replicatedByAll = Math.max(state.replicatedByAll, message.replicatedByAll);
+  learnReplicatedByAll(state, message.replicatedByAll);
   advanceCommitTo(state, message.leaderCommit);
   // Never the length of the log: a tail that this message does not cover may be wrong.
   const matchIndex = Math.max(last, state.commitIndex);
@@ -53,7 +54,8 @@ function appendMissing(
 ): void {
   const { log } = state;
   let index = prevLogIndex;
-  for (const { term, kind, byteLength, payload, index: claimed } of entries) {
+  for (const entry of entries) {
+    const { term, payload, index: claimed } = entry;
     index += 1;
     assert(claimed === index && term <= state.currentTerm, 'the entries of an append follow prev');
     const ownTerm = termAt(log, index);
@@ -62,7 +64,7 @@ function appendMissing(
       assert(index > state.commitIndex, 'a committed entry never changes (State Machine Safety)');
       truncateFrom(log, index);
     }
-    append(log, { index, term, kind, byteLength }, payload);
+    append(log, headerOf(entry), payload);
   }
 }
 
@@ -88,7 +90,7 @@ export function refuseAppend(
 
 /** Learns from the leader what is committed, and answers that this node is alive. */
 export function handleHeartbeat(state: RaftState, message: MessageOf<'heartbeat'>): void {
-  state.replicatedByAll = Math.max(state.replicatedByAll, message.replicatedByAll);
+  learnReplicatedByAll(state, message.replicatedByAll);
   state.timers.isLeaderQuiescent = message.isResting === true;
   advanceCommitTo(state, message.leaderCommit);
   answerHeartbeat(state, message);

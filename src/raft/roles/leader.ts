@@ -24,7 +24,11 @@ export function tickLeader(state: RaftState, leadership: LeaderState): void {
     leadership.transferee = undefined;
   }
   const isHeartbeatDue = timers.now - timers.heartbeatSentAt >= options.heartbeatTicks;
-  if (isHeartbeatDue) timers.heartbeatSentAt = timers.now;
+  if (isHeartbeatDue) {
+    timers.heartbeatSentAt = timers.now;
+    leadership.catchUpIndex = leadership.heartbeatCommitIndex;
+    leadership.heartbeatCommitIndex = state.commitIndex;
+  }
   for (const peer of leadership.progress.values()) {
     if (isHeartbeatDue) peer.probeCredit = true;
     const isCommitNews = peer.commitSent < Math.min(peer.matchIndex, state.commitIndex);
@@ -67,7 +71,7 @@ export function transferLeadership(state: RaftState, to: NodeId): TransferResult
   // Asking again for the same target must not extend the time in which proposals are refused.
   if (leadership.transferee === to) return { accepted: true };
   leadership.transferee = to;
-  leadership.transferStartedAt = timers.now;
+  if (!leadership.isLeaving) leadership.transferStartedAt = timers.now;
   const peer = leadership.progress.get(to);
   if (peer !== undefined) {
     nudge(state, peer);

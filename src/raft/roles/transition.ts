@@ -8,7 +8,7 @@
  *            a leader is heard, a higher term is seen, a majority refuses, the quorum is lost
  */
 import { assert } from '../assert.js';
-import { membersOf } from '../configuration.js';
+import { isVoter, membersOf } from '../configuration.js';
 import { append, lastIndex } from '../log.js';
 import type { NodeId } from '../message.js';
 import { createProgress, type Progress } from '../progress.js';
@@ -91,6 +91,13 @@ export function becomeLeader(state: RaftState): void {
     transferStartedAt: 0,
     busyAt: timers.leaseNow,
     isLeaseForfeited: false,
+    // A joint configuration that is in no entry was given by the caller, who also ends it.
+    isChanging:
+      state.membership.index > 0 &&
+      (configuration.outgoing !== undefined || !isVoter(configuration, id)),
+    isLeaving: false,
+    heartbeatCommitIndex: 0,
+    catchUpIndex: 0,
   };
   timers.heartbeatSentAt = timers.now;
   append(log, { index: termStartIndex, term: currentTerm, kind: 'noop', byteLength: 0 }, noPayload);

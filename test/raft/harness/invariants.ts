@@ -3,6 +3,7 @@
  * throws and so fails the test that caused it.
  */
 import type { NodeId, Ready } from '../../../src/raft/index.js';
+import { MembershipInvariants } from './membership-invariants.js';
 import { decode, type TestNode } from './node.js';
 
 interface Seen {
@@ -24,7 +25,7 @@ export class Invariants {
   /** Every entry that any node ever took as committed. */
   readonly committed: Map<number, Committed> = new Map();
   readonly #nodes: ReadonlyMap<NodeId, TestNode>;
-  readonly #voters: readonly NodeId[];
+  readonly #memberships: MembershipInvariants;
   readonly #leaders: Map<number, NodeId> = new Map();
   readonly #votes: Map<string, NodeId> = new Map();
   readonly #seen: Map<NodeId, Seen> = new Map();
@@ -34,7 +35,7 @@ export class Invariants {
 
   constructor(nodes: ReadonlyMap<NodeId, TestNode>, voters: readonly NodeId[]) {
     this.#nodes = nodes;
-    this.#voters = voters;
+    this.#memberships = new MembershipInvariants(nodes, voters);
   }
 
   /** Highest index that is committed anywhere. */
@@ -43,11 +44,12 @@ export class Invariants {
   }
 
   /** A node hands out entries: each is the same wherever it turns up (Log Matching). */
-  noteReady(node: TestNode, { entries }: Ready): void {
-    for (const { index, term, payload } of entries) {
+  noteReady(node: TestNode, ready: Ready): void {
+    this.#memberships.noteReady(node, ready);
+    for (const { index, term, payload, configuration } of ready.entries) {
       const previous = node.raft.termAt(index - 1);
       const key = `${index}/${term}`;
-      const value = `${previous}|${decode(payload)}`;
+      const value = `${previous}|${decode(payload)}|${JSON.stringify(configuration)}`;
       const known = this.#entries.get(key);
       check(known === undefined || known === value, `${key} is one entry: ${known}, ${value}`);
       this.#entries.set(key, value);
@@ -72,6 +74,7 @@ export class Invariants {
     check(lastApplied <= commitIndex, `${id}: applied <= commit`);
     check(commitIndex <= status.lastLogIndex, `${id}: commit <= last`);
     check(status.firstLogIndex - 1 <= lastApplied, `${id}: compacted <= applied`);
+    this.#memberships.check(node);
     if (votedFor !== undefined) this.#checkVote(id, currentTerm, votedFor);
     if (status.role === 'leader') this.#checkLeader(node, status);
     const commitBefore = seen?.incarnation === node.incarnation ? seen.commitIndex : 0;
@@ -109,6 +112,10 @@ export class Invariants {
         check(node.raft.termAt(index) === term, `leader ${id} of ${currentTerm} lacks ${index}`);
       }
     }
+    for (const peer of this.#nodes.keys()) {
+      // A peer that is removed and added again begins anew.
+      if (!(peer in progress)) this.#matches.delete(`${currentTerm}/${id}/${peer}`);
+    }
     for (const [peer, { matchIndex, nextIndex }] of Object.entries(progress)) {
       const key = `${currentTerm}/${id}/${peer}`;
       check(matchIndex < nextIndex, `${key}: matchIndex < nextIndex`);
@@ -136,10 +143,10 @@ export class Invariants {
       const text = decode(entry.payload);
       const known = this.committed.get(index);
       if (known === undefined) {
-        const holders = this.#voters.filter(
+        const holders = [...this.#nodes.keys()].filter(
           (id) => this.#nodes.get(id)?.durableTermAt(index) === term,
         );
-        const isMajority = holders.length * 2 > this.#voters.length;
+        const isMajority = this.#memberships.isQuorum(holders, node, index);
         check(isMajority, `${index}/${term} is committed and stored on ${holders} only`);
         this.committed.set(index, { term, text, inTerm });
       } else {

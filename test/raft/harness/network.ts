@@ -10,6 +10,8 @@ import { type NodeOptions, TestNode } from './node.js';
 export interface NetworkOptions extends NodeOptions {
   readonly size?: number;
   readonly seed?: number;
+  /** Nodes that run from the start, are empty, and are no members. */
+  readonly joiners?: readonly NodeId[];
   /** What differs from node to node. */
   readonly each?: (id: NodeId) => NodeOptions;
 }
@@ -40,11 +42,17 @@ export class TestNetwork {
   queue: Message[] = [];
   readonly #cut: Set<string> = new Set();
 
-  constructor({ size = 3, seed = 1, each = () => ({}), ...common }: NetworkOptions = {}) {
+  constructor({
+    size = 3,
+    seed = 1,
+    joiners = [],
+    each = () => ({}),
+    ...common
+  }: NetworkOptions = {}) {
     this.prng = new Prng(seed);
     const ids = Array.from({ length: size }, (_, i) => `n${i + 1}`);
     const voters = common.voters ?? ids;
-    for (const id of [...voters, ...(common.learners ?? [])]) {
+    for (const id of [...voters, ...(common.learners ?? []), ...joiners]) {
       const chance = this.prng.fork(`election ${id}`);
       const node = new TestNode({
         drawElectionTicks: (min, max) => chance.int(min, max),
@@ -52,6 +60,7 @@ export class TestNetwork {
         ...each(id),
         id,
         voters,
+        isJoining: joiners.includes(id),
         send: (message) => this.#enqueue(message),
         onReady: (from, ready) => {
           this.invariants.noteReady(from, ready);

@@ -3,13 +3,17 @@
  * state machine that writes down what it applies, and an outlet for messages.
  */
 import {
+  type ChangeOptions,
+  type Configuration,
   type Entry,
   type EntryHeader,
   type HardState,
+  type MemberChange,
   type Message,
   type NodeId,
   type OutboundMessage,
   Raft,
+  type RaftMembership,
   type RaftOptions,
   type Ready,
   type SnapshotPart,
@@ -24,6 +28,8 @@ export interface NodeOptions extends Settings {
   readonly voters?: readonly NodeId[];
   readonly outgoing?: readonly NodeId[];
   readonly learners?: readonly NodeId[];
+  /** The node starts without any configuration. */
+  readonly isJoining?: boolean;
   /** Terms of the entries that the node finds on its disk. */
   readonly terms?: readonly number[];
   /** What the log was compacted to. */
@@ -39,11 +45,18 @@ export interface Applied {
   readonly index: number;
   readonly term: number;
   readonly text: string;
+  readonly configuration?: Configuration;
+}
+
+interface Snapshot {
+  readonly index: number;
+  readonly term: number;
+  readonly membership?: RaftMembership | undefined;
 }
 
 interface Disk {
   hardState: HardState;
-  base: { index: number; term: number };
+  base: Snapshot;
   entries: Entry[];
 }
 
@@ -53,7 +66,7 @@ interface Write {
   readonly entries: readonly Entry[];
   readonly messages: readonly Message[];
   /** A snapshot that was received whole. */
-  readonly snapshot: { readonly index: number; readonly term: number } | undefined;
+  readonly snapshot: Snapshot | undefined;
 }
 
 /** Bytes of a part of a snapshot: small, so that there are several. */
@@ -139,6 +152,15 @@ export class TestNode {
     return result;
   }
 
+  change(
+    changes: readonly MemberChange[],
+    options?: ChangeOptions,
+  ): ReturnType<Raft['proposeChange']> {
+    const result = this.raft.proposeChange(changes, options);
+    this.run();
+    return result;
+  }
+
   campaign(): void {
     this.raft.campaign();
     this.run();
@@ -176,7 +198,13 @@ export class TestNode {
     for (let index = from; index <= to; index += 1) {
       const entry = this.entry(index);
       if (entry === undefined) throw new Error(`${this.id} has no entry ${index} to apply`);
-      this.applied.push({ index, term: entry.term, text: decode(entry.payload) });
+      const { term, payload, configuration } = entry;
+      this.applied.push({
+        index,
+        term,
+        text: decode(payload),
+        ...(configuration && { configuration }),
+      });
     }
     if (to >= from) this.raft.applied(to);
   }
@@ -210,7 +238,7 @@ export class TestNode {
     if (term === undefined || index <= this.disk.base.index) return;
     this.raft.snapshotTaken(index, term);
     this.raft.compact(index);
-    this.disk.base = { index, term };
+    this.disk.base = { index, term, membership: this.raft.configurationAt(index) };
     this.disk.entries = this.disk.entries.filter((entry) => entry.index > index);
     this.log = this.log.filter((entry) => entry.index > index);
   }
@@ -250,9 +278,14 @@ export class TestNode {
       drawElectionTicks: (min) => min,
       ...settings,
       id: this.id,
-      configuration,
+      ...(this.options.isJoining ? undefined : { configuration }),
       hardState,
-      log: { snapshotIndex: base.index, snapshotTerm: base.term, entries },
+      log: {
+        snapshotIndex: base.index,
+        snapshotTerm: base.term,
+        entries,
+        membership: base.membership,
+      },
       incarnation: this.incarnation,
       applied: applied ?? base.index,
     });
@@ -303,7 +336,11 @@ export class TestNode {
     for (const part of parts) {
       this.#received = (part.offset === 0 ? '' : this.#received) + decode(part.bytes);
       if (!part.isLast) continue;
-      installed = { index: part.snapshotIndex, term: part.snapshotTerm };
+      installed = {
+        index: part.snapshotIndex,
+        term: part.snapshotTerm,
+        membership: part.membership,
+      };
       this.applied = JSON.parse(this.#received);
       this.log = behind(this.log, installed);
       this.installs += 1;

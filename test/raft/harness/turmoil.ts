@@ -1,6 +1,8 @@
 /**
  * Turmoil: a random history of faults and work on the network, all from one seed.
  */
+
+import { drawChange } from './members.js';
 import { type FaultRates, type NetworkOptions, TestNetwork } from './network.js';
 import type { TestNode } from './node.js';
 
@@ -15,6 +17,10 @@ export interface TurmoilOptions extends NetworkOptions {
   readonly cut?: number;
   readonly transfer?: number;
   readonly compact?: number;
+  /** The chance that a leader is asked for a change of members in a step. */
+  readonly change?: number;
+  /** No node misses a tick, so leases must hold, and are checked. */
+  readonly hasExactClocks?: boolean;
   /** Nodes take several messages at once. */
   readonly gathering?: number;
   /** Nodes compact what others have yet to get. */
@@ -74,7 +80,7 @@ class Turmoil {
   #step(): void {
     const { net } = this;
     for (const node of net.running) {
-      if (net.prng.next() < 0.9) net.at(node.id, () => node.tick());
+      if (net.prng.next() < 0.9 || this.#options.hasExactClocks) net.at(node.id, () => node.tick());
       if (node.isDiskSlow && net.prng.next() < 0.5) {
         net.at(node.id, () => node.flush(net.prng.int(1, 3)));
       }
@@ -94,6 +100,15 @@ class Turmoil {
       this.#count += 1;
       const result = net.at(node.id, () => node.propose(text));
       if (result.accepted) this.#pending.get(node.id)?.push({ text, ...result });
+    }
+    const { change, hasExactClocks } = this.#options;
+    if (node.raft.role === 'leader' && change !== undefined && net.prng.next() < change) {
+      const changes = drawChange(net.prng, node.raft.configuration, [...net.nodes.keys()]);
+      net.at(node.id, () => node.change(changes));
+    }
+    const leaseIndex = hasExactClocks ? node.raft.leaseReadIndex() : undefined;
+    if (leaseIndex !== undefined && leaseIndex < net.invariants.commitIndex) {
+      throw new Error(`${node.id} reads by its lease at ${leaseIndex}, which is stale`);
     }
     if (net.prng.next() < 0.1) {
       const committed = net.invariants.commitIndex;
@@ -161,17 +176,22 @@ export function runTurmoil(options: TurmoilOptions): Outcome {
   return new Turmoil(options).run();
 }
 
-/**
- * Ends all faults and requires, without a single new write: one leader, equal logs, everything
- * acknowledged present and applied in one order, empty windows, no read waiting.
- */
-export function requireConvergence({ net, acknowledged }: Outcome, ticksMax: number): void {
+/** Heals the network, and lets all nodes run on fast disks. */
+export function endFaults(net: TestNetwork): void {
   net.heal();
   for (const node of net.nodes.values()) {
     node.isDiskSlow = false;
     if (node.isRunning) node.flush();
     else node.restart();
   }
+}
+
+/**
+ * Ends all faults and requires, without a single new write: one leader, equal logs, everything
+ * acknowledged present and applied in one order, empty windows, no read waiting.
+ */
+export function requireConvergence({ net, acknowledged }: Outcome, ticksMax: number): void {
+  endFaults(net);
   net.until(() => net.isConverged, ticksMax, `converged: ${describe(net)}`);
   net.tick(12);
   const [first, ...others] = [...net.nodes.values()];

@@ -1,0 +1,40 @@
+/**
+ * Adoption: a node counts with the newest configuration in its log, committed or not
+ * (dissertation 4.1).
+ */
+import { isMember, isVoter, membersOf } from '../configuration.js';
+import { membershipAt, newestMembership } from '../log.js';
+import type { RaftState } from '../state.js';
+
+/** Call it when the log has gained or lost a configuration: by append, truncation or snapshot. */
+export function adoptConfiguration(state: RaftState): void {
+  const membership = newestMembership(state.log);
+  if (membership === state.membership) return;
+  const before = state.configuration;
+  state.membership = membership;
+  state.configuration = membership.configuration;
+  // Nothing is known of the log of a new member.
+  if (membersOf(state.configuration).some((id) => !isMember(before, id))) state.replicatedByAll = 0;
+}
+
+/**
+ * Takes the leader's word for what every member has stored. A number from before the newest
+ * configuration may have been counted without some of its members.
+ */
+export function learnReplicatedByAll(state: RaftState, index: number): void {
+  if (index > state.replicatedByAll && index >= state.membership.index) {
+    state.replicatedByAll = index;
+  }
+}
+
+/**
+ * A voter may campaign. So may a node that has lost its vote by an entry that it does not know to
+ * be committed: it may be the only one that has the entry, and then no other node can win
+ * (dissertation 4.2.2). Its own vote does not count.
+ */
+export function mayCampaign({ id, log, membership, commitIndex }: RaftState): boolean {
+  if (isVoter(membership.configuration, id)) return true;
+  if (membership.index <= commitIndex) return false;
+  const before = membershipAt(log, membership.index - 1);
+  return before !== undefined && isVoter(before.configuration, id);
+}

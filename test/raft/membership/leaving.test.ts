@@ -1,0 +1,193 @@
+/** Nodes that are removed, the leader among them. */
+import test from 'ava';
+import type { Message } from '../../../src/raft/index.js';
+import { addVoter, carries, change, demote, led, remove } from '../harness/members.js';
+import type { TestNetwork } from '../harness/network.js';
+
+const isAcknowledgement = (message: Message, from: string, index: number): boolean =>
+  message.kind === 'append-entries-response' &&
+  message.from === from &&
+  message.matchIndex >= index;
+
+for (const step of [remove('n1'), demote('n1')]) {
+  test(`C51, C52: after ${step.kind} of the leader another leads without a tick`, (t) => {
+    const { net, n1 } = led({ size: 5 });
+
+    change(net, 'n1', step);
+
+    t.like(net.leader?.raft.status(), { id: 'n2', currentTerm: 2, commitIndex: 4 });
+    t.like(n1.propose('a'), { reason: 'not-leader' });
+    t.is(n1.raft.leaderId, step.kind === 'demote' ? 'n2' : undefined);
+    net.isolate('n1');
+    n1.tick(50);
+    n1.campaign();
+    t.is(n1.raft.role, 'follower');
+  });
+}
+
+test('C52: a leader that removes itself does not count itself, and commits what it took', (t) => {
+  const { net, n1 } = led();
+  net.drop = (message) => isAcknowledgement(message, 'n3', 3);
+  change(net, 'n1', remove('n1'));
+  net.propose('n1', 'behind');
+  t.like(n1.raft.status(), { role: 'leader', commitIndex: 2, lastLogIndex: 4 });
+
+  const answer = {
+    kind: 'append-entries-response',
+    from: 'n3',
+    to: 'n1',
+    term: 1,
+    success: true,
+    prevLogIndex: 2,
+    lastLogIndex: 4,
+  } as const;
+  n1.step({ ...answer, matchIndex: 3 });
+  t.like(n1.raft.status(), { role: 'leader', commitIndex: 3 });
+  t.like(n1.propose('late'), { reason: 'transferring', leaderId: 'n2' });
+  t.is(n1.raft.leaseReadIndex(), undefined);
+
+  n1.step({ ...answer, matchIndex: 4 });
+  t.is(n1.raft.role, 'follower');
+  t.deepEqual(n1.texts, ['behind']);
+  net.settle();
+  t.is(net.leader?.id, 'n2');
+});
+
+test('a removed leader steps down after an election timeout if its last entry hangs', (t) => {
+  const { net, n1 } = led();
+  net.drop = (message) => carries(message, 3) || carries(message, 4);
+  change(net, 'n1', remove('n1'));
+  net.propose('n1', 'hangs');
+  for (const to of ['n2', 'n3']) {
+    const position = { prevLogIndex: 2, prevLogTerm: 1, leaderCommit: 2, replicatedByAll: 0 };
+    const entries = n1.log.slice(2, 3);
+    net.queue.push({ kind: 'append-entries', from: 'n1', to, term: 1, ...position, entries });
+  }
+
+  net.settle();
+  net.tick(9);
+  t.like(n1.raft.status(), { role: 'leader', commitIndex: 3 });
+  net.tick();
+  t.is(net.leader?.id, 'n2');
+});
+
+for (const step of [remove('n1'), demote('n1')]) {
+  test(`the only node with the entry of its own ${step.kind} campaigns (dissertation 4.2.2)`, (t) => {
+    const { net, n1 } = led({ size: 2 });
+    net.drop = (message) => carries(message, 3);
+    change(net, 'n1', step);
+    n1.crash();
+    n1.restart();
+    t.deepEqual(n1.raft.configuration.voters, ['n2']);
+
+    net.heal();
+    net.tick(60);
+
+    t.like(net.leader?.raft.status(), { id: 'n2', currentTerm: 3, membership: { index: 3 } });
+  });
+}
+
+test('a removed follower learns that its removal is committed, and falls silent', (t) => {
+  const { net, n1 } = led();
+  const n3 = net.node('n3');
+  change(net, 'n1', remove('n3'));
+  const spoken: Message[] = [];
+  net.onArrival = (message) => {
+    if (message.from === 'n3' || message.to === 'n3') spoken.push(message);
+  };
+
+  net.tick(60);
+
+  t.like(n3.raft.status(), { commitIndex: 3, membership: n1.raft.membership });
+  t.deepEqual(spoken, []);
+  t.like(n1.transfer('n3'), { reason: 'unknown-node' });
+});
+
+for (const preVote of [true, false]) {
+  for (const checkQuorum of [true, false]) {
+    test(`C57: a removed node moves no term, with ${JSON.stringify({ preVote, checkQuorum })}`, (t) => {
+      const { net, n1 } = led({ size: 5, preVote, checkQuorum });
+      const n5 = net.node('n5');
+      net.isolate('n5');
+      net.tick(30);
+      change(net, 'n1', remove('n5'));
+
+      net.mend();
+      net.tick(60);
+      n5.crash();
+      n5.restart();
+      net.tick(60);
+
+      t.is(n1.raft.role, 'leader');
+      for (const id of ['n1', 'n2', 'n3', 'n4']) t.is(net.node(id).raft.currentTerm, 1);
+      t.like(n5.raft.readIndex(), { reason: 'no-leader' });
+    });
+  }
+}
+
+for (const body of [
+  { kind: 'request-vote', lastLogIndex: 3, lastLogTerm: 1, isTransfer: true },
+  { kind: 'request-vote-response', granted: true },
+  {
+    kind: 'append-entries-response',
+    success: true,
+    matchIndex: 3,
+    prevLogIndex: 2,
+    lastLogIndex: 3,
+  },
+  { kind: 'heartbeat-response', readId: 0, sentAt: 0 },
+  { kind: 'install-snapshot-response', snapshotIndex: 1, snapshotTerm: 1, nextOffset: 0 },
+  { kind: 'read-index', readId: 1 },
+] as const) {
+  test(`C57: ${body.kind} of a removed or unknown node deposes no leader`, (t) => {
+    const { net, n1 } = led();
+    change(net, 'n1', remove('n3'));
+
+    for (const from of ['n3', 'n9']) n1.step({ ...body, from, to: 'n1', term: 9 });
+
+    t.like(n1.raft.status(), { role: 'leader', currentTerm: 1, readsWaiting: 0 });
+  });
+}
+
+test('C57: a removed node that still knows the leader gets no read', (t) => {
+  const { net } = led();
+  const n3 = net.node('n3');
+  change(net, 'n1', remove('n3'));
+
+  const readId = n3.read();
+  net.settle();
+
+  t.true(n3.readsAborted.has(readId));
+});
+
+function idle(net: TestNetwork, ticks: number): void {
+  for (let i = 0; i < ticks; i += 1) {
+    for (const node of net.running) {
+      node.raft.tick(1, { isAwaited: false });
+      node.run();
+    }
+    net.settle();
+  }
+}
+
+test('a change ends quiescence, and a removed node that campaigns does not', (t) => {
+  const { net, n1 } = led({ joiners: ['n4'] });
+  const never = Number.POSITIVE_INFINITY;
+  idle(net, 30);
+  t.is(n1.raft.dueTicks, never);
+  net.drop = ({ to }) => to === 'n3';
+
+  change(net, 'n1', remove('n3'), ...addVoter('n4'));
+  t.not(n1.raft.dueTicks, never);
+  net.node('n3').raft.tick();
+  for (let i = 0; i < 8; i += 1) {
+    net.node('n3').tick(20);
+    idle(net, 5);
+  }
+
+  t.is(net.node('n3').raft.role, 'pre-candidate');
+  for (const id of ['n1', 'n2', 'n4']) {
+    t.is(net.node(id).raft.dueTicks, never);
+    t.is(net.node(id).raft.commitIndex, 3);
+  }
+});
