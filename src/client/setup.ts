@@ -30,6 +30,8 @@ export interface ClientSetup {
   readonly failures?: FailureBoard;
   /** Where the nodes keep their keys. Default: out of reach, so all reads need a message. */
   readonly stores?: readonly SharedArrayBuffer[] | undefined;
+  /** Without `stores`: where a watch begins. Default: the newest revision that it has seen. */
+  readonly newestRevision?: () => number;
   /** For a client that goes on when the cluster moves to another process. */
   readonly peer?: PeerSetup;
   /** The names of the custom state machines. Default: none. */

@@ -166,8 +166,9 @@ export class ClientWatches implements Background {
 
   /** Every change that begins later has a higher revision. */
   get #newestRevision(): number {
-    const { reader, requests } = this.#parts;
-    return reader?.isOpen ? reader.newestRevision : requests.newestRevision;
+    const { reader, requests, setup } = this.#parts;
+    if (reader?.isOpen) return reader.newestRevision;
+    return setup.newestRevision?.() ?? requests.newestRevision;
   }
 
   /** The process must live until the changes that have happened are read. */

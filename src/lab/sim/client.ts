@@ -30,6 +30,10 @@ export interface SimClientOptions {
   readonly isNamed?: boolean;
   /** Default: every other client reads with messages only. */
   readonly readsMemory?: boolean;
+  /** See `ClientSetup`. */
+  readonly newestRevision?: () => number;
+  /** Draws how long it takes to notice a frame, in ms. Default: a moment. */
+  readonly drawWakeMs?: () => number;
   /** Default: what the scenario says. */
   readonly limits?: ClientOptions;
 }
@@ -91,7 +95,13 @@ export class SimClient {
   #connect(): EmbeddedClient {
     const world = this.#world;
     const { setup, wiring } = world;
-    const { isMain, isNamed, readsMemory = this.actor % 2 === 0, limits } = this.#options;
+    const {
+      isMain,
+      isNamed,
+      newestRevision,
+      readsMemory = this.actor % 2 === 0,
+      limits,
+    } = this.#options;
     const client = new EmbeddedClient({
       actor: {
         id: this.actor,
@@ -102,6 +112,7 @@ export class SimClient {
       id: isNamed ? this.id : undefined,
       members: world.members,
       stores: readsMemory ? world.nodes.map(({ memory }) => memory) : undefined,
+      ...(newestRevision && { newestRevision }),
       machines: [...(setup.machines?.keys() ?? [])],
       run: world.host.run,
       tickMs: setup.options.tickMs,
@@ -128,7 +139,8 @@ export class SimClient {
     this.#inbox.put(frame);
     if (this.#isWoken) return;
     this.#isWoken = true;
-    this.#world.time.setTimer(wakeMsMax * this.#prng.next(), () => {
+    const wakeMs = this.#options.drawWakeMs?.() ?? wakeMsMax * this.#prng.next();
+    this.#world.time.setTimer(wakeMs, () => {
       this.do(() => {
         this.#isWoken = false;
         this.store.turn();

@@ -124,12 +124,12 @@ class CallNotes {
     };
     const result = call() as Promise<unknown>;
     thread.calls.add(pending);
-    if (method === 'lock' || method === 'lease') this.#countHolding(result as Promise<Lease>);
     return result.then(
       (value) => {
         for (const name of resultCalls[method] ?? []) {
           this.wrap(value as Methods, name, { method, args: args.slice(0, 1) });
         }
+        if (method in resultCalls) this.#noteHolding(value as Lease);
         end('ok', () => resultText(method, value));
         return value;
       },
@@ -145,15 +145,15 @@ class CallNotes {
     this.#bed.assertRunning();
   }
 
-  #countHolding(holding: Promise<Pick<Lease, 'signal'>>): void {
-    const end = (): void => {
-      this.#thread.holdings -= 1;
-    };
-    this.#thread.holdings += 1;
-    holding.then(({ signal }) => {
-      if (signal.aborted) end();
-      else signal.addEventListener('abort', end, { once: true });
-    }, end);
+  /** Getting a lock or a lease is a moment of its own: the holder may make no further call. */
+  #noteHolding({ signal }: Pick<Lease, 'signal'>): void {
+    const thread = this.#thread;
+    if (signal.aborted) return;
+    thread.holdings += 1;
+    signal.addEventListener('abort', () => {
+      thread.holdings -= 1;
+    });
+    this.#bed.onMoment(thread);
   }
 
   /** Returns the `timeoutMs` of these options, or 0. A value that looks like them does no harm. */

@@ -8,6 +8,7 @@ import { batchField } from '../../protocol/command.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { clientFrame } from '../../protocol/frames.js';
 import type { BootedReplica } from '../../replica/boot.js';
+import { StoreReader } from '../../store/reader.js';
 import type { CallEvent } from '../recording/recording.js';
 import { leaderOf } from '../sim/checks/agreement.js';
 import { SimulatedCluster } from '../sim/cluster.js';
@@ -56,11 +57,15 @@ const nodeOptions = {
   answerBytes: 4 * mebibyte,
 } satisfies Partial<ScenarioOptions>;
 
-/** How long a message takes differs from seed to seed, and so does who overtakes whom. */
-const latencies = [
-  { minMs: 0.05, maxMs: 0.3 },
-  { minMs: 0.05, maxMs: 2 },
-  { minMs: 0.2, maxMs: 8 },
+/**
+ * How long a message takes, and how long a client may be busy before it reads one. Both differ from
+ * seed to seed, and so does who overtakes whom.
+ */
+const paces = [
+  { latencyMs: { minMs: 0.05, maxMs: 0.3 }, busyMsMax: 0.1 },
+  { latencyMs: { minMs: 0.05, maxMs: 0.3 }, busyMsMax: 10 },
+  { latencyMs: { minMs: 0.05, maxMs: 1 }, busyMsMax: 20 },
+  { latencyMs: { minMs: 0.1, maxMs: 4 }, busyMsMax: 0.1 },
 ];
 
 export class TestBed implements ThreadHost {
@@ -84,11 +89,14 @@ export class TestBed implements ThreadHost {
   isOver = false;
   #operator: SimThread | undefined;
   #names = 0;
+  readonly #busyMsMax: number;
+  readonly #reader: StoreReader;
 
   constructor(setup: SimulationSetup, seed: number, probe: Probe | undefined) {
     this.setup = setup;
     const { size, requestTimeoutMs, machineMakers } = setup;
-    const latencyMs = new Prng(seed).fork('pace').pick(latencies);
+    const { latencyMs, busyMsMax } = new Prng(seed).fork('pace').pick(paces);
+    this.#busyMsMax = busyMsMax;
     this.world = new SimulatedCluster({
       seed,
       nodes: Array.from({ length: size }, (_, position) => `n${position + 1}`),
@@ -98,6 +106,7 @@ export class TestBed implements ThreadHost {
       options: { ...nodeOptions, requestTimeoutMs, latencyMs },
       probe,
     });
+    this.#reader = new StoreReader(this.world.nodes.map(({ memory }) => memory));
     // Only a custom machine can make nodes differ. Its state may be large, so digests get rarer.
     this.world.invariants.ledger.isCompared = (index) =>
       machineMakers.size > 0 && (index <= 16 || Number.isInteger(Math.log2(index)));
@@ -186,8 +195,16 @@ export class TestBed implements ThreadHost {
   #add(name: string, own: { requestTimeoutMs: number; readsMemory: boolean }): SimThread {
     const { requestTimeoutMs, readsMemory } = own;
     const limits = { requestTimeoutMs, codec: this.setup.codec };
-    return this.world.addClient(name, (self) => {
-      return new SimThread(this, self, { isMain: false, isNamed: true, readsMemory, limits });
-    });
+    const prng = this.world.prng.fork('busy').fork(name);
+    const options = {
+      isMain: false,
+      isNamed: true,
+      readsMemory,
+      limits,
+      // A watch begins at the present, as it does for a client that reads shared memory.
+      newestRevision: () => this.#reader.newestRevision,
+      drawWakeMs: () => this.#busyMsMax * prng.next() ** 4,
+    };
+    return this.world.addClient(name, (self) => new SimThread(this, self, options));
   }
 }

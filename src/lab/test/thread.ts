@@ -42,7 +42,7 @@ const news: ReadonlySet<number> = new Set([
 export class SimThread extends SimClient implements Surroundings {
   /** How often it has sent or heard something. */
   moments = 0;
-  /** The locks and leases that it has, or waits for. */
+  /** The locks and leases that it has. */
   holdings = 0;
   /** The works of `sim.run` that have not ended. Each is given the error of a crash. */
   readonly runs: Set<(error: unknown) => void> = new Set();

@@ -103,6 +103,18 @@ test('run resolves to the result of its work, and each run has a store to close'
   });
 });
 
+test('a watch begins at the present, whatever its client has seen', async (t) => {
+  await byHand(async ({ run, cluster }) => {
+    await run('a', (store) => store.get('k'));
+    await cluster.set('k', 'before');
+
+    const changes = await run('a', (store) => store.watch('k'));
+    await cluster.set('k', 'after');
+
+    t.like((await changes.next()).value, { changes: [{ value: 'after' }] });
+  });
+});
+
 sized('custom machines work through crashes of nodes', async (t) => {
   const options = { seeds: times(3, 100), stateMachine, machines: { other: stateMachine } };
   await simulate(options, async (sim) => {

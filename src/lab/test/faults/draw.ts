@@ -25,7 +25,7 @@ export interface DrawnFault {
 
 /** What a client has to lose at a moment. */
 export interface Stakes {
-  /** It has a lock or a lease, or waits for one. */
+  /** It has a lock or a lease. */
   readonly holds: boolean;
   /** It has a watch, a scan or a transaction, which need the history. */
   readonly reads: boolean;
@@ -35,13 +35,13 @@ export interface Stakes {
 export type FaultSource = (client: string, moment: number, stakes: Stakes) => DrawnFault[];
 
 /** The chance of a moment. High ones hit the start of a program, low ones also its end. */
-const rates = [0.5, 0.25, 0.25, 0.12, 0.12, 0.06, 0.03, 0.01, 0.002];
+const rates = [0.5, 0.5, 0.3, 0.3, 0.2, 0.12, 0.06, 0.03, 0.01, 0.002];
 const countsMax = [1, 2, 2, 3, 4, 6];
 const briefMs = [20, 100, 400, 1_500];
 /** A program that holds a lock and works has no moment meanwhile. */
 const delaysMaxMs = [0, 0, 0, 0, 2, 50, 1_000, 15_000];
 /** The chance of a moment at which a client has something to lose. */
-const aimedRates = [0, 0, 0.3, 0.3, 0.15, 0.15, 0.05, 0.01];
+const aimedRates = [0, 0.6, 0.4, 0.3, 0.2, 0.1, 0.05, 0.01];
 const holderDelaysMaxMs = [0, 0, 50, 1_000];
 const awayMs = [100, 400, 1_500, 4_000];
 /** A pause counts twice, because only then does the holder go on as if nothing had happened. */
