@@ -322,7 +322,8 @@ export const clusterOptions: OptionTable<CheckedOptions> = {
 function urlSuchAs(example: string): Option<string> {
   return {
     expected: `a URL, such as new URL('${example}', import.meta.url)`,
-    accept: (url) => (url instanceof URL ? url.href : undefined),
+    // Under jsdom, the global class is not that of Node.js.
+    accept: (url) => (Object(url)[Symbol.toStringTag] === 'URL' ? (url as URL).href : undefined),
   };
 }
 
