@@ -90,7 +90,7 @@ soak('the pool counts every visit, and ends with the error of a job', async (t) 
 soak('the test suite passes under ava', async (t) => {
   const ava = join(root, 'node_modules/.bin/ava');
 
-  t.regex(await node(projectOf(t), ava, 'bank.test.mjs'), /1 test passed/);
+  t.regex(await node(projectOf(t), ava, 'bank.test.mjs'), /2 tests passed/);
 });
 
 test.serial('the program that opens a store runs without an etcd', async (t) => {
