@@ -148,6 +148,17 @@ sized("the test's own calls and watches never fail, whatever is drawn", async (t
   });
 });
 
+test('a test without named clients gets faults of nodes', async (t) => {
+  const { faults } = await simulate(
+    { seeds: 8, faults: ['crash', 'cut-off'] },
+    async ({ cluster }) => {
+      for (const count of [1, 2, 3]) t.is(await cluster.increment('n'), count);
+    },
+  );
+
+  t.deepEqual(Object.keys(faults), ['crash']);
+});
+
 test('faults of nodes by hand wait for a leader, and calls wait for the nodes', async (t) => {
   await byHand(async ({ cluster }) => {
     await cluster.set('n', 0);

@@ -25,6 +25,8 @@ export interface DrawnFault {
 
 /** What a client has to lose at a moment. */
 export interface Stakes {
+  /** It is the test itself, which has nothing to lose. Only the nodes get faults. */
+  readonly isTest: boolean;
   /** It has a lock or a lease. */
   readonly holds: boolean;
   /** It has a watch, a scan or a transaction, which need the history. */
@@ -60,12 +62,20 @@ export function drawnFaults(seed: number, names: readonly FaultName[], size: num
     holderFaults(seed, names),
     readerFaults(seed, names),
   ];
-  return (...when) => sources.flatMap((source) => source(...when));
+  const ofNodes = names.filter((name) => !isOfClient(name));
+  const ofTest = blindFaults(seed, ofNodes, size, 'faults of the test');
+  return (...when) =>
+    when[2].isTest ? ofTest(...when) : sources.flatMap((source) => source(...when));
 }
 
 /** Each seed leaves some kinds out, so that the others meet each other more often. */
-function blindFaults(seed: number, names: readonly FaultName[], size: number): FaultSource {
-  const prng = new Prng(seed).fork('faults');
+function blindFaults(
+  seed: number,
+  names: readonly FaultName[],
+  size: number,
+  label = 'faults',
+): FaultSource {
+  const prng = new Prng(seed).fork(label);
   const rate = prng.pick(rates);
   let left = names.length === 0 ? 0 : prng.pick(countsMax);
   const some = names.filter((name) => prng.chance(isOfClient(name) ? 0.6 : 0.15));

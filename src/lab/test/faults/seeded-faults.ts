@@ -25,19 +25,28 @@ export class SeededFaults {
     this.#clients = new ClientFaults(bed, this.log);
   }
 
-  /** A thread is about to send or to hear something. Only one that works has moments. */
+  /** A thread is about to send or to hear something. */
   moment(thread: SimThread): void {
-    if (thread.runs.size === 0) return;
+    if (!this.#isAtWork(thread)) return;
     thread.moments += 1;
-    const stakes = { holds: thread.holdings > 0, reads: thread.store.counters.readers > 0 };
+    const stakes = {
+      isTest: thread === this.#bed.test,
+      holds: thread.holdings > 0,
+      reads: thread.store.counters.readers > 0,
+    };
     for (const fault of this.#source(thread.id, thread.moments, stakes)) {
       if (fault.delayMs === 0) this.#begin(fault, thread);
       else this.#bed.world.time.setTimer(fault.delayMs, () => this.#begin(fault, thread));
     }
   }
 
+  /** The test counts only until it has named a client. So one without any has faults, too. */
+  #isAtWork(thread: SimThread): boolean {
+    return thread === this.#bed.test ? this.#bed.named.size === 0 : thread.runs.size > 0;
+  }
+
   #begin(fault: DrawnFault, thread: SimThread): void {
-    if (thread.runs.size === 0) return;
+    if (!this.#isAtWork(thread)) return;
     this.begun.push(fault);
     const { name, lengthMs, spec } = fault;
     const forMs = lengthMs === 'long' ? this.#clients.longMs(thread) : lengthMs;
