@@ -145,7 +145,19 @@ export interface MethodSettings {
   readonly hasSessions?: boolean;
 }
 
-export function methodOptions({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOptions {
+/** The tables for the latest settings. A simulation opens thousands of stores with a few. */
+const known = new Map<string, MethodOptions>();
+const knownMax = 8;
+
+export function methodOptions(settings: MethodSettings): MethodOptions {
+  const key = `${settings.requestTimeoutMs} ${settings.hasSessions}`;
+  const options = known.get(key) ?? tablesOf(settings);
+  if (known.size === knownMax) known.clear();
+  known.set(key, options);
+  return options;
+}
+
+function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOptions {
   const call: OptionTable<CheckedCall> = {
     timeoutMs: { ...whole({ ...timeLimit, default: requestTimeoutMs }), refusesNull: true },
     signal: optional(abortSignal),

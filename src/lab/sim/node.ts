@@ -25,6 +25,9 @@ const memoryBytesMax = 2 ** 28;
 /** How long a thread that was woken may take to run, in ms. */
 const wakeMsMax = 0.1;
 
+/** Memory of ended runs, zeroed. Mapping new memory is a good part of a short run. */
+const spare: SharedArrayBuffer[] = [];
+
 /** What a node tells the world in which it runs. */
 export interface NodeWorld extends SimEnvironment {
   readonly members: MemberTable;
@@ -42,11 +45,12 @@ export class SimNode {
   readonly disk: Disk;
   readonly clock: LocalClock;
   /** The keys of its store, which clients read. */
-  readonly memory: SharedArrayBuffer = reserveStoreMemory(memoryBytesMax);
+  readonly memory: SharedArrayBuffer = spare.pop() ?? reserveStoreMemory(memoryBytesMax);
   /** How often it was started. */
   incarnation = 0;
   /** Whether the node is down because of its storage. */
   isRefused = false;
+  readonly #firstBytes = this.memory.byteLength;
   readonly #world: NodeWorld;
   readonly #record: ReplicaRecord;
   /** Draws how long it takes until a node that was woken runs. */
@@ -57,6 +61,7 @@ export class SimNode {
   #time: Timekeeper | undefined;
   #timer: Timer | undefined;
   #isWoken = false;
+  #isDiscarded = false;
   /** The node waits for its disk until then. */
   #stalledUntilMs = 0;
 
@@ -100,7 +105,7 @@ export class SimNode {
 
   start(): void {
     const { wiring, ends, host, members, setup } = this.#world;
-    if (this.#booted !== undefined || !host.isRunning) return;
+    if (this.#booted !== undefined || !host.isRunning || this.#isDiscarded) return;
     this.isRefused = false;
     this.incarnation += 1;
     const { incarnation } = this;
@@ -142,6 +147,17 @@ export class SimNode {
       });
     });
     this.wake();
+  }
+
+  /** Gives the memory back. The node never runs again. */
+  discard(): void {
+    if (this.#isDiscarded) return;
+    this.#isDiscarded = true;
+    this.#booted = undefined;
+    this.disk.discard();
+    if (this.memory.byteLength > this.#firstBytes) return;
+    new Uint8Array(this.memory, 0, this.#firstBytes).fill(0);
+    spare.push(this.memory);
   }
 
   crash(): void {

@@ -228,7 +228,7 @@ export class World implements NodeWorld, ClientWorld {
 
   /** Gives the memory back. */
   discard(): void {
-    for (const node of this.nodes) node.disk.discard();
+    for (const node of this.nodes) node.discard();
   }
 
   #do(untilMs: number): boolean {

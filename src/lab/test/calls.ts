@@ -62,6 +62,7 @@ export function notedStore(bed: TestBed, thread: SimThread): Client {
   }
   // Every other read is a message, as on etcd, so that a fault can come between any two calls.
   replace(methods, 'peek', (call, [key]) => {
+    bed.assertRunning();
     return thread.isSilent || store.isClosed ? call() : bed.operator.store.peek(key as string);
   });
   return store;
