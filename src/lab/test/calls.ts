@@ -1,12 +1,14 @@
 /** A store whose calls are noted: for the page, and to say what a program waits for. */
 import { inspect } from 'node:util';
+import { tryGet } from '../../api/refusal.js';
 import type { Lease } from '../../api/store.js';
 import { outcomeSaidBy } from '../../api/write-outcome.js';
 import type { Client } from '../../client/client.js';
 import { EmbeddedClient } from '../../client/embedded-client.js';
-import { isRaftError } from '../../errors.js';
+import { isRaftError, RaftError } from '../../errors.js';
 import type { CallEvent } from '../recording/recording.js';
 import { current } from './ambient/context.js';
+import { messageOf } from './simulation-error.js';
 import type { TestBed } from './test-bed.js';
 import type { PendingCall, SimThread } from './thread.js';
 
@@ -22,6 +24,8 @@ const storeCalls = [
   'delete',
   'increment',
   'cas',
+  'setMany',
+  'readIndex',
   'transaction',
   'lease',
   'lock',
@@ -45,6 +49,9 @@ const resultCalls: Readonly<Record<string, readonly string[]>> = {
   lease: ['close'],
 };
 
+/** Within one step. A burst can have 65,536 calls, and each of them may be repeated. */
+const retriesMax = 70_000;
+const peeksMax = 1_000_000;
 const textCharactersMax = 80;
 
 /** A handle of its own to the client of a thread. Closing it leaves the others open. */
@@ -63,7 +70,10 @@ export function notedStore(bed: TestBed, thread: SimThread): Client {
   // Every other read is a message, as on etcd, so that a fault can come between any two calls.
   replace(methods, 'peek', (call, [key]) => {
     bed.assertRunning();
-    return thread.isSilent || store.isClosed ? call() : bed.operator.store.peek(key as string);
+    if (store.isClosed) return call();
+    notes.countPeek();
+    if (thread.isSilent) throw tryGet('a fault has cut this client off from the nodes');
+    return bed.operator.store.peek(key as string);
   });
   return store;
 }
@@ -111,6 +121,7 @@ class CallNotes {
     const thread = this.#thread;
     // Code of the seed that a real event has woken gets no answer: it might try for ever.
     if (this.#bed.isOver) return current() ? new Promise(() => {}) : this.#refuse();
+    if (this.#isSpinning({ method, args })) return new Promise(() => {});
     const begunAt = thread.nowMs();
     const timeoutMs = this.#noteLimits(args.at(-1));
     const pending = { method, args, begunAt, untilMs: timeoutMs && begunAt + timeoutMs };
@@ -135,11 +146,41 @@ class CallNotes {
         return value;
       },
       (error: unknown) => {
+        this.#bed.spin.failure = { error };
         const why = (): string => `: ${isRaftError(error) ? error.code : valueText(String(error))}`;
         end(outcomeSaidBy(error) === 'unknown' ? 'info' : 'fail', why);
         throw error;
       },
     );
+  }
+
+  /** Throws if a loop of `peek` lets no time pass. */
+  countPeek(): void {
+    const { spin } = this.#bed;
+    spin.peeks += 1;
+    if (spin.peeks > peeksMax) throw this.#stuck('calls peek in a loop that lets no time pass');
+  }
+
+  /** Whether calls follow failures without end, while no time passes. That fails the seed. */
+  #isSpinning(call: Pick<PendingCall, 'method' | 'args'>): boolean {
+    const { spin } = this.#bed;
+    const { failure } = spin;
+    if (failure === undefined) return false;
+    spin.failure = undefined;
+    spin.retries += 1;
+    if (spin.retries <= retriesMax) return false;
+    spin.failure = failure;
+    this.#stuck(`repeats ${callText(call)} for ever, and it rejects at once`, failure.error);
+    return true;
+  }
+
+  #stuck(text: string, cause?: unknown): RaftError {
+    const why = cause === undefined ? '' : `: ${messageOf(cause)}`;
+    const error = new RaftError('RAFT_SIMULATION_STUCK', `${this.#thread.id} ${text}${why}`, {
+      cause,
+    });
+    this.#bed.fail(error);
+    return error;
   }
 
   async #refuse(): Promise<void> {
@@ -169,7 +210,7 @@ class CallNotes {
 }
 
 function resultText(method: string, value: unknown): string {
-  if (['set', 'lease', 'release', 'close', 'compact'].includes(method)) {
+  if (['set', 'setMany', 'lease', 'release', 'close', 'compact'].includes(method)) {
     return (value as { succeeded?: boolean } | undefined)?.succeeded === false ? ': refused' : '';
   }
   if (method === 'lock') return `: token ${(value as { token: number }).token}`;

@@ -10,7 +10,7 @@ import { SeededFaults } from './faults/seeded-faults.js';
 import { recordingOf } from './page.js';
 import { type Sim, simOf } from './sim.js';
 import { messageOf } from './simulation-error.js';
-import { isHopeless, stuckError } from './stuck.js';
+import { isHopeless, outsideOf, stuckError } from './stuck.js';
 import { type SimulationSetup, TestBed } from './test-bed.js';
 
 /** The function that `simulate` runs for each seed. */
@@ -28,6 +28,8 @@ export interface SeedResult {
   readonly failure: { readonly error: unknown } | undefined;
   readonly faults: readonly DrawnFault[];
   readonly sentences: readonly string[];
+  /** What the program had begun in the real world, and what had not ended with it. */
+  readonly outside: readonly string[];
   readonly steps: number;
   /** Of a recorded seed that has failed. */
   readonly recording: Recording | undefined;
@@ -68,13 +70,14 @@ class SeedRun {
     // Custom machines run in the driver. They must not see the real time either.
     await inside(bed.test, () => this.#drive(test));
     const stuck = this.#end === undefined ? { error: this.#whyStuck() } : undefined;
+    const outside = outsideOf(bed);
     // Only now does Node.js tell of rejections that nobody has handled. Other tests run, too.
     await nextTurn();
     const failure = bed.uncaught ?? stuck ?? (this.#end === 'passed' ? undefined : this.#end);
     const { begun: faults, log } = this.#drawn;
     const { sentences } = log;
     const recording = failure && recordingOf(bed, messageOf(failure.error));
-    return { failure, faults, sentences, steps: this.#steps, recording };
+    return { failure, faults, sentences, outside, steps: this.#steps, recording };
   }
 
   async #drive(test: SimulatedTest): Promise<void> {
@@ -92,12 +95,17 @@ class SeedRun {
       }
     });
     await world.runWhile(() => this.#isGoingOn());
+    if (this.#end !== 'passed' || bed.setup.machineMakers.size === 0) return;
+    await bed.compareStates();
+    if (world.violation !== undefined) this.#end = undefined;
   }
 
   #isGoingOn(): boolean {
     const { bed } = this;
     if (this.#end !== undefined || bed.uncaught !== undefined) return false;
     this.#steps += 1;
+    bed.spin.peeks = 0;
+    bed.spin.retries = 0;
     if (this.#steps > bed.setup.stepsMax) return false;
     return this.#steps % lookEvery !== 0 || !isHopeless(bed);
   }

@@ -8,6 +8,7 @@ import {
   type OptionTable,
   optional,
 } from '../../options.js';
+import { inside } from './ambient/ambient.js';
 import { notedStore } from './calls.js';
 import { ClientFaults } from './faults/client-faults.js';
 import type { FaultLog, Heal } from './faults/fault-log.js';
@@ -105,14 +106,18 @@ function run<T>(
       reject(error);
     };
     thread.runs.add(crashed);
-    thread.do(async () => {
+    const start = async (): Promise<void> => {
       try {
-        resolve(await work(notedStore(bed, thread)));
+        // Waiting here, and not in the thread, keeps the caller's `AsyncLocalStorage`.
+        if (thread.isPaused) await new Promise<void>((resume) => thread.do(resume));
+        bed.world.stir();
+        resolve(await inside(thread, async () => work(notedStore(bed, thread))));
       } catch (error) {
         reject(error);
       }
       thread.runs.delete(crashed);
-    });
+    };
+    void start();
   });
   return result;
 }

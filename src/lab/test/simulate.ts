@@ -1,8 +1,10 @@
 /** Runs a program's own code on a simulated cluster, once for each seed. */
-import { callback, checkOption } from '../../options.js';
+import { isRaftError } from '../../errors.js';
+import { callback, checkOption, invalidOption } from '../../options.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { loadMachineMaker } from '../../replica/node/machine-module.js';
 import { installAmbient } from './ambient/ambient.js';
+import { current } from './ambient/context.js';
 import { drawnFaults, listedFaults } from './faults/draw.js';
 import type { FaultName } from './faults/names.js';
 import { type SimulateOptions, type SimulateSettings, settingsOf } from './options.js';
@@ -37,6 +39,9 @@ export async function simulate(
   first: SimulateOptions | SimulatedTest,
   second?: SimulatedTest,
 ): Promise<SimulationReport> {
+  if (current() !== undefined) {
+    throw invalidOption('simulate', 'is called inside a simulation', 'it outside');
+  }
   const isShort = typeof first === 'function' && second === undefined;
   const settings = settingsOf(isShort ? {} : (first as SimulateOptions));
   const test = checkOption(callback, 'test', isShort ? first : second) as SimulatedTest;
@@ -101,7 +106,10 @@ async function explain(
   } catch (error) {
     notes.push(`The page could not be written: ${(error as Error).message}`);
   }
-  const { failure, sentences } = last.failure === undefined ? smallest : last;
+  const { failure, sentences, outside } = last.failure === undefined ? smallest : last;
+  if (outside.length > 0 && !isRaftError(failure?.error, 'RAFT_SIMULATION_STUCK')) {
+    notes.push(`Virtual time has not waited for what is outside: ${outside.join(', ')}`);
+  }
   const error = simulationError({ seed, cause: failure?.error, faults: sentences, page, notes });
   // After an assertion of its own has failed, ava shows no other error. Then nobody would see this.
   if ((error.cause as Error | undefined)?.name === 'TestFailure') console.error(error.message);

@@ -26,11 +26,18 @@ export function isHopeless(bed: TestBed): boolean {
   return bed.threads.every((thread) => {
     if (thread.isSilent && mayExpire) return false;
     if (thread.isPaused) return true;
-    const hasLimit = [...thread.calls].some(({ untilMs }) => untilMs > nowMs);
+    // `settle()` is no call of the store, but it has the time limit of one.
+    const isSettling = thread.calls.size === 0 && thread.store.counters.pendingCalls > 0;
+    const hasLimit = isSettling || [...thread.calls].some(({ untilMs }) => untilMs > nowMs);
     // A call keeps a real thread alive, also for timers that would not do so themselves.
     const hasTimer = [...thread.timers].some(({ isRef }) => thread.calls.size > 0 || isRef());
     return !hasLimit && !hasTimer;
   });
+}
+
+/** What the program has begun in the real world, in words. */
+export function outsideOf({ threads }: TestBed): string[] {
+  return [...new Set(threads.flatMap(({ outsides }) => [...outsides].map(({ what }) => what)))];
 }
 
 export interface StuckDetails {
@@ -42,9 +49,7 @@ export interface StuckDetails {
 
 export function stuckError(bed: TestBed, { isEndless, inForce }: StuckDetails): RaftError {
   const { threads, setup, world } = bed;
-  const outside = [
-    ...new Set(threads.flatMap(({ outsides }) => [...outsides].map(({ what }) => what))),
-  ];
+  const outside = outsideOf(bed);
   const waits = threads.flatMap((thread) => waitOf(thread, bed));
   const more = waits.length - threadsShownMax;
   const lines = [

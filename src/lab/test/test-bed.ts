@@ -2,7 +2,7 @@
 import { clientIdOption } from '../../client/client-name.js';
 import { RaftError } from '../../errors.js';
 import { isRole } from '../../network/selector.js';
-import { checkOption, invalidValue, type Option, unknownNode } from '../../options.js';
+import { checkOption, describe, invalidValue, type Option } from '../../options.js';
 import { Prng } from '../../prng.js';
 import { batchField } from '../../protocol/command.js';
 import type { Machine } from '../../protocol/custom-machine.js';
@@ -23,6 +23,8 @@ export interface SimulationSetup extends SimulateSettings {
 }
 
 const mebibyte = 2 ** 20;
+/** Followers apply an entry within a few heartbeats. */
+const catchUpMs = 200;
 const settlingMs = 10_000;
 const dayMs = 86_400_000;
 /** Names in one seed. One that has crashed and runs again counts twice. */
@@ -86,6 +88,13 @@ export class TestBed implements ThreadHost {
   healing = 0;
   /** When the last fault has healed, in virtual ms. */
   healedAtMs = 0;
+  /** What the program has done since the last step. */
+  readonly spin: { peeks: number; retries: number; failure?: { error: unknown } | undefined } = {
+    peeks: 0,
+    retries: 0,
+  };
+  /** The nodes that the test has crashed or paused. Drawn faults leave them alone. */
+  readonly held: Set<string> = new Set();
   isOver = false;
   #operator: SimThread | undefined;
   #names = 0;
@@ -158,7 +167,7 @@ export class TestBed implements ThreadHost {
     const { requestTimeoutMs } = this.setup;
     const thread = this.#add(name, { requestTimeoutMs, readsMemory: false });
     this.#names += 1;
-    thread.moments = known?.moments ?? 0;
+    if (known !== undefined) thread.succeed(known);
     this.named.set(name, thread);
     return thread;
   }
@@ -166,8 +175,9 @@ export class TestBed implements ThreadHost {
   /** Throws `RAFT_UNKNOWN_NODE` if `sim.run` has not been given this name. */
   threadOf(name: string): SimThread {
     const thread = this.named.get(checkOption(clientName, 'name', name));
-    if (thread === undefined) throw unknownNode(name, this.named.keys());
-    return thread;
+    if (thread !== undefined) return thread;
+    const text = `there is no client ${describe(name)}; give this name to sim.run first`;
+    throw new RaftError('RAFT_UNKNOWN_NODE', text, { details: { outcome: 'rejected' } });
   }
 
   /** Whether a cluster that can elect a leader, and answer, has had the time for that. */
@@ -185,6 +195,17 @@ export class TestBed implements ThreadHost {
     throw new RaftError('RAFT_STOPPED', `seed ${this.world.setup.seed} of the simulation is over`, {
       details: { outcome: 'rejected' },
     });
+  }
+
+  /** Stops the program, lets the nodes apply what is left, and compares their states. */
+  async compareStates(): Promise<void> {
+    const { world } = this;
+    for (const thread of this.threads) thread.stall();
+    await world.runUntil(world.time.nowMs() + catchUpMs);
+    for (const { id, booted } of world.nodes) {
+      if (booted === undefined || booted.machine.isBusy) continue;
+      world.invariants.ledger.apply(id, booted.replica.lastApplied, booted.machine.digest());
+    }
   }
 
   end(): void {

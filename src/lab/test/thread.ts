@@ -60,6 +60,7 @@ export class SimThread extends SimClient implements Surroundings {
   hasCrashed = false;
   readonly #host: ThreadHost;
   readonly #random: Prng;
+  #cuts = new Set<{ speak: () => void }>();
   #pauses = 0;
   #silences = 0;
   #hasToldOfCalls = false;
@@ -140,6 +141,23 @@ export class SimThread extends SimClient implements Surroundings {
       }
       speak();
     };
+  }
+
+  /** As `silence`, but it also holds for the threads that follow this one after a crash. */
+  silenceName(): () => void {
+    const cut = { speak: this.silence() };
+    this.#cuts.add(cut);
+    return () => {
+      this.#cuts.delete(cut);
+      cut.speak();
+    };
+  }
+
+  /** Takes the place of a thread with the same name, which has crashed. */
+  succeed(crashed: SimThread): void {
+    this.moments = crashed.moments;
+    this.#cuts = crashed.#cuts;
+    for (const cut of this.#cuts) cut.speak = this.silence();
   }
 
   /** The nodes count it as gone until the result is called. */

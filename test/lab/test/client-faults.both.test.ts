@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
@@ -119,6 +120,49 @@ test('a client that crashes runs no finally, and its name can run again', async 
     await sim.run('a', (store) => store.lock('cron'));
     await sleep(2_000);
   });
+});
+
+test('a cut outlasts a crash, and a run that waits for a pause keeps its context', async (t) => {
+  await byHand(async (sim) => {
+    await sim.run('a', countOnce);
+    const cut = sim.cutOff('a');
+    sim.crash('a');
+    const peek = () => sim.run('a', (store) => store.peek('n'));
+
+    await t.throwsAsync(peek, { message: /cut this client off/ });
+    cut.release();
+    t.is(await peek(), 1);
+
+    const context = new AsyncLocalStorage();
+    sim.pause('a', { forMs: 10 });
+    t.is(await context.run('outer', () => sim.run('a', () => context.getStore())), 'outer');
+  });
+});
+
+test('faults hit a store that is used after its run', async (t) => {
+  const { faults } = await simulate({ seeds: 10, faults: ['lost-reply'] }, async (sim) => {
+    await countOnce(await sim.run('a', (store) => store));
+  });
+
+  t.true(Number(faults['lost-reply']) > 0);
+});
+
+test('drawn faults leave a node alone that the test has crashed or paused', async (t) => {
+  for (const [kind, state] of [
+    ['crash', 'down'],
+    ['pause', 'paused'],
+  ] as const) {
+    await simulate(
+      { seeds: 12, faults: ['crash', 'restart', 'pause'] },
+      async ({ run, cluster }) => {
+        await cluster[kind]('n1', { restart: false });
+        await run('a', countOnce);
+        await sleep(2_000);
+
+        t.is(cluster.status().nodes[0].state, state);
+      },
+    );
+  }
 });
 
 test('clients crash by a seed when that is asked for', async (t) => {

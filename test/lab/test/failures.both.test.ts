@@ -3,10 +3,11 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as immediate, setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
+import type { Client } from '../../../src/index.js';
 import type { Sim } from '../../../src/lab/test/index.js';
 import { directoryOf } from '../../directory.js';
 import { soak } from '../../soak.js';
-import { byHand, countBlindly, countOnce, failureOf, persist, twoCount } from './programs.js';
+import { byHand, countBlindly, countOnce, failureOf, twoCount } from './programs.js';
 
 const doubled = twoCount(countBlindly);
 
@@ -41,15 +42,14 @@ soak('shrinking leaves the one fault that matters, and the last run is that fail
 });
 
 test('a mistake that needs no fault is told without any', async (t) => {
-  const lostUpdate = twoCount(async (store) => {
-    const count = await persist(() => store.get<number>('n'));
-    await persist(() => store.set('n', (count ?? 0) + 1));
-  });
+  const wrong = (sim: Sim) => twoCount(countOnce)(sim).then(() => Promise.reject('always'));
+  let drawn = 0;
+  for (const seed of [1, 2, 3, 4, 5]) {
+    drawn += (await failureOf({ seed, shrink: false }, wrong)).faults.length;
 
-  const error = await failureOf({ seed: 2 }, lostUpdate);
-
-  t.deepEqual(error.faults, []);
-  t.like(error.cause, { actual: 1 });
+    t.deepEqual((await failureOf({ seed }, wrong)).faults, []);
+  }
+  t.true(drawn > 0);
 });
 
 test('a failure that depends on an earlier run says so', async (t) => {
@@ -150,6 +150,32 @@ for (const [what, [message, run]] of Object.entries(stuck)) {
   });
 }
 
+soak('a loop that lets no time pass is ended', async (t) => {
+  const retry = async (store: Client) => {
+    for (;;) await store.set('k', undefined).catch(() => undefined);
+  };
+  const look = async (store: Client) => {
+    while (store.peek('k') === undefined) await null;
+  };
+
+  const retried = await failureOf({ faults: 'none' }, (sim) => sim.run('a', retry));
+  const looked = await failureOf({ faults: 'none' }, (sim) => sim.run('a', look));
+
+  t.regex(retried.cause.message, /^a repeats set 'k' for ever, and it rejects at once: /);
+  t.regex(looked.cause.message, /^a calls peek in a loop/);
+});
+
+test('a failure tells of a file that was not waited for, and of a nested simulation', async (t) => {
+  const raced = await failureOf({}, async () => {
+    await Promise.race([readFile(new URL(import.meta.url)), sleep(5_000)]);
+    throw new Error('late');
+  });
+  const nested = await failureOf({}, () => byHand(() => t.fail()));
+
+  t.regex(raced.message, /not waited for what is outside: a file/);
+  t.is(nested.cause.code, 'RAFT_INVALID_OPTION');
+});
+
 test('a long wait that will end is no hang', async (t) => {
   await byHand(
     async (sim) => {
@@ -162,6 +188,9 @@ test('a long wait that will end is no hang', async (t) => {
       sim.crash('a');
       await sim.cluster.lock('x');
       await sim.run('b', countOnce);
+      sim.cutOff('b');
+      const many = sim.run('b', (store) => store.setMany([['k', 1]], { timeoutMs: 60_000 }));
+      await t.throwsAsync(many, { code: 'RAFT_TIMEOUT' });
     },
     { seeds: 1 },
   );

@@ -133,8 +133,8 @@ sized('custom machines work through crashes of nodes', async (t) => {
 
 test('a machine that differs from node to node fails the seed', async (t) => {
   const error = await failureOf({ stateMachine }, async (sim) => {
+    for (let count = 0; count < 17; count += 1) await sim.cluster.set('k', count);
     await sim.cluster.submit('own');
-    await sleep(1_000);
   });
 
   t.is(error.cause.code, 'RAFT_BROKEN_INVARIANT');

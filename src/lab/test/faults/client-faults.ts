@@ -36,7 +36,7 @@ export class ClientFaults {
   cutOff(thread: SimThread, forMs: number): Heal {
     const { wiring, members } = this.#bed.world;
     const cut = wiring.network.partition(isolate(members.ids, [thread.id]), { mode: 'drop' });
-    const speak = thread.silence();
+    const speak = thread.silenceName();
     return this.#log.begin(`${thread.id} is cut off`, forMs, () => {
       cut.release();
       speak();

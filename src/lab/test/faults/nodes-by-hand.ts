@@ -68,11 +68,17 @@ export class NodesByHand {
     const ids = this.#resolve(who);
     for (const node of world.nodes.filter(({ id }) => ids.includes(id))) {
       const { id } = node;
-      this.#heals.pause.get(id)?.();
-      if (kind === 'crash') this.#heals.crash.get(id)?.();
+      if (kind === 'pause' && this.#bed.held.has(id)) continue;
+      for (const heals of Object.values(this.#heals)) heals.get(id)?.();
       node[kind]();
       const text = faultSentence({ kind, nodes: id }, { nodes: [id], links: [] });
-      const undo = (): void => (kind === 'crash' ? node.start() : node.resume());
+      const undo = (): void => {
+        this.#bed.held.delete(id);
+        node.resume();
+        // A drawn fault may have crashed it before, and has left it alone since.
+        node.start();
+      };
+      this.#bed.held.add(id);
       this.#heals[kind].set(id, this.#log.begin(text, forMs, undo, { nodes: [id] }));
     }
     return ids;

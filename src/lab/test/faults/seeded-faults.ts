@@ -1,7 +1,7 @@
 /** Carries out the faults of a seed, each at its moment. */
 import { assertNever } from '../../../errors.js';
 import type { FaultSpec } from '../../faults/fault.js';
-import { Nemesis } from '../../faults/nemesis.js';
+import { type FaultTarget, Nemesis } from '../../faults/nemesis.js';
 import { faultSentence } from '../../faults/sentence.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
@@ -40,9 +40,11 @@ export class SeededFaults {
     }
   }
 
-  /** The test counts only until it has named a client. So one without any has faults, too. */
+  /** A client that has finished gets no fault. Its work may outlive `sim.run`. */
   #isAtWork(thread: SimThread): boolean {
-    return thread === this.#bed.test ? this.#bed.named.size === 0 : thread.runs.size > 0;
+    // The test counts only until it has named a client. So one without any has faults, too.
+    if (thread === this.#bed.test) return this.#bed.named.size === 0;
+    return !thread.hasCrashed && thread.runs.size + thread.calls.size + thread.timers.size > 0;
   }
 
   #begin(fault: DrawnFault, thread: SimThread): void {
@@ -76,10 +78,27 @@ export class SeededFaults {
     }
   }
 
+  /** The cluster, without the nodes that the test has crashed or paused. */
+  get #target(): FaultTarget {
+    const { world, held } = this.#bed;
+    const free = (ids: readonly string[]): string[] => ids.filter((id) => !held.has(id));
+    return {
+      status: () => world.status(),
+      partition: (shape, options) => world.partition(shape, options),
+      link: (options) => world.link(options),
+      transferLeadership: (to) => world.transferLeadership(to),
+      disk: (ids, faults) => world.disk(ids, faults),
+      pause: (ids) => world.pause(free(ids)),
+      resume: (ids) => world.resume(free(ids)),
+      crash: (ids) => world.crash(free(ids)),
+      restart: (ids) => world.restart(free(ids)),
+    };
+  }
+
   #hurtNodes(fault: FaultSpec, forMs: number, label: string): void {
     const { world } = this.#bed;
     const nemesis: Nemesis = new Nemesis({
-      target: world,
+      target: this.#target,
       clock: world.time,
       plan: [{ at: 0, until: forMs, fault }],
       prng: world.prng.fork(label),
