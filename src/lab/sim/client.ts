@@ -3,7 +3,7 @@
 import type { ActorId } from '../../actor/space.js';
 import { EmbeddedClient } from '../../client/embedded-client.js';
 import type { ClientOptions } from '../../client/options.js';
-import type { Clock } from '../../clock.js';
+import type { Clock, Timer } from '../../clock.js';
 import type { MemberTable } from '../../member-table.js';
 import type { Prng } from '../../prng.js';
 import type { SimEnvironment } from './environment.js';
@@ -56,14 +56,14 @@ export class SimClient {
 
   constructor(world: ClientWorld, self: End, options: SimClientOptions) {
     this.#options = options;
-    const { time, host } = world;
+    const { host } = world;
     this.id = self.id;
     this.actor = self.actor;
     this.#world = world;
     this.#prng = world.prng.fork(self.id);
     this.clock = {
       nowMs: () => host.clockMs,
-      setTimer: (delayMs, callback) => time.setTimer(delayMs, () => this.do(callback)),
+      setTimer: (delayMs, callback) => this.#setTimer(delayMs, callback),
     };
     this.store = this.#connect();
   }
@@ -90,6 +90,20 @@ export class SimClient {
     for (const node of this.#world.nodes) {
       node.tell(({ replica }) => replica.attachClient(this.actor, incarnation));
     }
+  }
+
+  /** A timer that is due may still be disposed while it waits for the end of a stall. */
+  #setTimer(delayMs: number, callback: () => void): Timer {
+    let isDisposed = false;
+    const timer = this.#world.time.setTimer(delayMs, () => {
+      this.do(() => isDisposed || callback());
+    });
+    return {
+      [Symbol.dispose]: () => {
+        isDisposed = true;
+        timer[Symbol.dispose]();
+      },
+    };
   }
 
   #connect(): EmbeddedClient {

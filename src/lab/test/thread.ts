@@ -97,8 +97,7 @@ export class SimThread extends SimClient implements Surroundings {
     const entry = { isRef };
     this.timers.add(entry);
     const timer = this.clock.setTimer(delayMs || immediateMs, () => {
-      // It may have been cleared while it waited for the end of a pause.
-      if (!this.timers.delete(entry)) return;
+      this.timers.delete(entry);
       if (isRef()) this.#host.activeAtMs = this.nowMs();
       callback();
     });

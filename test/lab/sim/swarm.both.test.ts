@@ -132,6 +132,13 @@ test.serial('seed 3079452597200: a lost question for holds is asked again', asyn
   t.is((await runScenario(drawScenario(3_079_452_597_200))).violation, undefined);
 });
 
+test.serial(
+  'seed 3510115642015: a timer that is disposed during a stall does not ring',
+  async (t) => {
+    t.is((await runScenario(drawScenario(3_510_115_642_015))).violation, undefined);
+  },
+);
+
 test.serial('seed 802248: answers that wait to be settled fit into a snapshot', async (t) => {
   t.is((await runScenario(drawScenario(802_248))).violation, undefined);
 });
