@@ -1,6 +1,6 @@
 /**
- * The leader is whoever has a key that expires. A leader that cannot reach the store hears of no
- * successor, and goes on beside it.
+ * A process leads while it owns a key that expires. A leader that cannot reach the store does not
+ * hear of its successor, so both lead.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';

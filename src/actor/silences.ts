@@ -1,8 +1,8 @@
 /**
  * Which clients a fault has made silent, and whose leases it has ended.
  *
- * A client renews no lease, so a cut link alone would cost it nothing. Whoever makes the fault
- * notes it here. The holder and the leader then measure the same silence on the same clock, and
+ * A client renews no lease, so a cut link alone would cost it nothing. So the code that makes
+ * a fault notes it here. Holder and leader measure the same silence on the same clock, and
  * each ends its own side (`client/leases/lapses.ts`, `replica/leases/silent-leases.ts`).
  *
  * Invariant: a holder learns of a silence at least as long as any that a leader has seen. The

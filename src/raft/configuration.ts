@@ -24,7 +24,7 @@ export interface Configuration {
 
 /** A configuration, and its place in the log. It is plain data that JSON keeps. */
 export interface RaftMembership {
-  /** The index of the entry that has it; 0 for the one that the cluster began with. */
+  /** The index of the log entry with this configuration. The first configuration has 0. */
   readonly index: number;
   /** The members from that entry on. */
   readonly configuration: Configuration;

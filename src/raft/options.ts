@@ -30,7 +30,7 @@ export interface RecoveredLog {
    */
   readonly baseTerm?: number;
   /**
-   * What was stored with the snapshot: `configurationAt(snapshotIndex)`, or the `membership` of its
+   * The members at the snapshot. Use `configurationAt(snapshotIndex)`, or the `membership` of its
    * parts. It may be left out only if the members had never changed by then.
    */
   readonly membership?: RaftMembership;

@@ -80,7 +80,7 @@ export class StoreReader {
   readonly #client: { readonly isSilent: boolean } | undefined;
 
   /**
-   * `memories` are those of the members, by slot, and `clock` is the one that they share. Nothing
+   * `memories` has the memory of each member, by slot. The members share `clock`. Nothing
    * can be read while `client` is silent.
    */
   constructor(

@@ -28,8 +28,8 @@ export function learnReplicatedByAll(state: RaftState, index: number): void {
 }
 
 /**
- * A voter may campaign. So may a node that has lost its vote by an entry that it does not know to
- * be committed: it may be the only one that has the entry, and then no other node can win
+ * A voter may campaign. A former voter may too, until it knows that it has lost its vote for good.
+ * Perhaps no other node has the entry that took its vote. Then no other node can win
  * (dissertation 4.2.2). Its own vote does not count.
  */
 export function mayCampaign({ id, log, membership, commitIndex }: RaftState): boolean {

@@ -1,7 +1,7 @@
 /**
  * Moves the timers of Node.js to virtual time, at the moment when they are made.
  *
- * Every way to wait ends in a `Timeout` or an `Immediate`, whoever kept which function. The program
+ * Each timer function makes a `Timeout` or an `Immediate`, even one saved earlier. The program
  * gets that very object, so Node.js checks the arguments, and its own functions clear it. This
  * relies on fields with an underscore, which Node.js 20 and 24 both have.
  */
