@@ -25,10 +25,11 @@ sized(
       await Promise.all([cluster.crash('all'), ...writes]);
     }
 
+    // Nodes that have just started can agree on an old state. A read waits for the present one.
+    t.deepEqual(await cluster.getMany([...expected.keys()]), [...expected.values()]);
     await cluster.waitForConverged();
     const { nodes } = await cluster.status();
     t.true(nodes.every(({ firstLogIndex }) => firstLogIndex > 1));
     t.is((await cluster.inspect('n1')).keys, expected.size);
-    t.deepEqual(await cluster.getMany([...expected.keys()]), [...expected.values()]);
   },
 );
