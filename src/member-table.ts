@@ -23,8 +23,10 @@ export interface Member {
 }
 
 export interface MemberRow extends Member {
-  /** From 0. It never changes, so it is the number of the node's row in other shared memory. */
+  /** From 0: the node's row in other shared memory. A later node may get it after a removal. */
   readonly slot: number;
+  /** How many incarnations the actor had before it became this node. Default 0. */
+  readonly incarnationsBefore?: number;
 }
 
 /** One version of the table. */
@@ -44,7 +46,7 @@ const versionWord = 0;
 const lengthsWord = 1;
 const headerBytes = 12;
 /** How much longer than the first version a later one may be. */
-const spareBytes = 2 ** 12;
+const spareBytes = 2 ** 13;
 
 /** A new table in which all of these nodes vote. Their slots are their positions. */
 export function createMemberTable(nodes: readonly Member[]): MemberTable {

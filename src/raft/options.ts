@@ -4,6 +4,7 @@
  * All times are in ticks; how long a tick is, only the caller knows.
  */
 import {
+  type Configuration,
   type ConfigurationOptions,
   createConfiguration,
   membershipOfSnapshot,
@@ -62,6 +63,11 @@ export interface RaftOptions {
    * must not share one sequence, or they collide for ever (§5.2).
    */
   readonly drawElectionTicks: (min: number, max: number) => number;
+  /**
+   * Makes the payload of a configuration entry, for a caller that stores and sends only payloads.
+   * Default: the payload is empty.
+   */
+  readonly encodeConfiguration?: (configuration: Configuration) => Uint8Array;
   /** Ask before campaigning (dissertation 9.6); default true. */
   readonly preVote?: boolean;
   /**
@@ -120,6 +126,7 @@ export function resolveOptions(options: RaftOptions): ResolvedRaftOptions {
     hardState: options.hardState ?? { currentTerm: 0 },
     log,
     applied: options.applied ?? log.snapshotIndex,
+    encodeConfiguration: options.encodeConfiguration ?? (() => new Uint8Array(0)),
     preVote: options.preVote ?? true,
     checkQuorum: options.checkQuorum ?? true,
     inflightEntriesMax: options.inflightEntriesMax ?? 1024,

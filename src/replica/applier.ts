@@ -70,11 +70,22 @@ export class Applier {
       if (lost) this.#replies.refuseAll(lost, 'not-leader');
       const payload = storage.log.payload(index);
       this.#entryBytes = payload.end - payload.start;
+      if (this.#takeConfiguration(index)) continue;
       const answered = waiting && this.#replies.forBatches(waiting, limits.entryBytesMax);
       this.#note(this.#entryBytes > 0 ? machine.apply(payload, { index, term }, answered) : 0);
       if (machine.isBusy || machine.budget.left <= 0) return;
       bytesLeft -= this.#entryBytes;
     }
+  }
+
+  /** Whether the entry is a configuration. It goes into the state, and so into every snapshot. */
+  #takeConfiguration(index: number): boolean {
+    const { raft, machine } = this.#parts;
+    const membership = index <= raft.membership.index ? raft.configurationAt(index) : undefined;
+    if (membership?.index !== index) return false;
+    machine.membership = membership;
+    this.#note(0);
+    return true;
   }
 
   /** Counts the entry at hand as applied, unless it has paused. */
@@ -92,7 +103,7 @@ export class Applier {
    * that is busy for longer than an election timeout would be missed.
    */
   install({ snapshotIndex: index, snapshotTerm: term, offset, bytes, isLast }: SnapshotPart): void {
-    const { raft, storage } = this.#parts;
+    const { raft, storage, machine } = this.#parts;
     if (offset === 0) {
       this.#coming = {
         sink: storage.beginSnapshot({ index, term }),
@@ -114,7 +125,7 @@ export class Applier {
     coming.reader.finish();
     this.#lastApplied = index;
     this.#checkpoint.forget();
-    raft.installed(index, term);
+    raft.installed(index, term, machine.membership);
   }
 
   #refuseInstall(): void {

@@ -6,7 +6,8 @@
 import type { ActorId } from '../actor/space.js';
 import type { Member, MemberTable } from '../member-table.js';
 import { Prng } from '../prng.js';
-import { Raft, type RaftOptions } from '../raft/index.js';
+import { decodeConfiguration, encodeConfiguration } from '../protocol/configuration-entry.js';
+import { type NodeId, Raft, type RaftMembership, type RaftOptions } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
 import { StateMachine, type StoreOptions, type StoreParts } from '../store/state-machine.js';
 import type { Exchange } from './channel.js';
@@ -18,6 +19,11 @@ import type { UsageOptions } from './usage-warning.js';
 /** What stays the same in all incarnations of a node. Structured-cloneable. */
 export interface ReplicaRecord {
   readonly self: Member;
+  /**
+   * The voters that the cluster began with, also for a node that joins later. Default: those in the
+   * table of members, which must never change then.
+   */
+  readonly founders?: readonly NodeId[];
   readonly seed: number | string;
   readonly raft: Omit<RaftOptions, 'id' | 'configuration' | 'drawElectionTicks'>;
   readonly store: StoreOptions;
@@ -40,7 +46,8 @@ export interface ReplicaRecord {
 }
 
 /** What belongs to one incarnation. */
-export interface Incarnation extends Pick<ReplicaOptions, 'onLeadership' | 'onDurable'> {
+export interface Incarnation
+  extends Pick<ReplicaOptions, 'onLeadership' | 'onDurable' | 'onMembership'> {
   readonly onWarning?: UsageOptions['onWarning'];
   /** From 1. */
   readonly incarnation: number;
@@ -75,7 +82,7 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
   const machine = new StateMachine(record.store, { memory, ...(machines && { machines }) });
   if (storage.log.snapshotIndex > 0) restoreSnapshot(storage, machine);
   machine.promisedTerm = storage.log.hardState.currentTerm;
-  const raft = createCore(record, own);
+  const raft = createCore(record, own, machine.membership);
   const startedAtMs = own.nowMs?.() ?? record.startedAtMs;
   const replica = new Replica({
     self,
@@ -90,6 +97,7 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
     usage: { shortages: record.shortages, onWarning: own.onWarning },
     onLeadership,
     onDurable,
+    onMembership: own.onMembership,
   });
   for (const [actor, incarnation] of own.clients) {
     replica.attachClient(actor, incarnation);
@@ -101,24 +109,30 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
 }
 
 function createCore(
-  { self, raft, seed, isOneProcess = false }: ReplicaRecord,
+  { self, founders, raft, seed, isOneProcess = false }: ReplicaRecord,
   { members, storage, incarnation }: Incarnation,
+  membership: RaftMembership | undefined,
 ): Raft {
   // Every incarnation draws anew, or a node that restarts would repeat its timeouts (§5.2).
   const prng = new Prng(seed).fork(`election ${self.id} ${incarnation}`);
   const { log } = storage;
-  const entries = log.headers();
+  const entries = log.headers().map((header) => {
+    if (header.kind !== 'configuration') return header;
+    return { ...header, configuration: decodeConfiguration(log.payload(header.index)) };
+  });
   const baseTerm = log.termAt(log.firstIndex - 1);
   return new Raft({
     ...raft,
     id: self.id,
-    configuration: members.configuration,
+    configuration: founders ? { voters: founders } : members.configuration,
+    encodeConfiguration,
     hardState: log.hardState,
     log: {
       snapshotIndex: log.snapshotIndex,
       snapshotTerm: log.snapshotTerm,
       entries,
       ...(baseTerm === undefined ? {} : { baseTerm }),
+      ...(membership && { membership }),
     },
     incarnation,
     // Before its first incarnation here the node may have promised a leader something. That one is

@@ -1,5 +1,10 @@
 /** The end of a log, for people: what each entry does, in a few words. */
 import { BatchReader, op, opName } from '../protocol/command.js';
+import {
+  configurationText,
+  decodeConfiguration,
+  isConfiguration,
+} from '../protocol/configuration-entry.js';
 import type { StoredLog, StoredPayload } from '../storage/storage.js';
 
 /** The last entries of a log. Structured-cloneable. */
@@ -10,7 +15,7 @@ export interface LogTail {
   readonly entries: readonly {
     /** The term of the leader that created it. */
     readonly term: number;
-    /** `set seats/12`, `3 commands`. */
+    /** `set seats/12`, `3 commands`, `voters n1 n2 n3`. */
     readonly text: string;
   }[];
 }
@@ -34,6 +39,7 @@ export function tailOf(log: StoredLog, entriesMax: number): LogTail {
 function entryText(payload: StoredPayload, reader: BatchReader): string {
   // §8: a new leader begins its term with an entry that does nothing.
   if (payload.start === payload.end) return 'new term';
+  if (isConfiguration(payload)) return configurationText(decodeConfiguration(payload));
   let commands = 0;
   let only = '';
   reader.reset(payload);

@@ -1,7 +1,7 @@
 /** What a replica is made of, and its limits. */
 import type { ActorId } from '../actor/space.js';
 import type { Member, MemberTable } from '../member-table.js';
-import type { Raft, Ready } from '../raft/index.js';
+import type { Raft, RaftMembership, Ready } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
 import type { StateMachine } from '../store/state-machine.js';
 import type { Exchange } from './channel.js';
@@ -49,6 +49,8 @@ export interface ReplicaOptions extends ReplicaParts {
   readonly clock: Omit<LeaseExpiryOptions, 'machine' | 'peers'>;
   /** Called when role, leader or term changed. */
   readonly onLeadership: (leadership: NonNullable<Ready['leadership']>) => void;
+  /** Called when this leader has made a change of members, or taken it a step further. */
+  readonly onMembership?: ((membership: RaftMembership) => void) | undefined;
   /** Called when durability came later than the call that asked for it: flush again. */
   readonly onDurable: () => void;
 }

@@ -17,7 +17,7 @@ import type { ClientSilence } from '../actor/silences.js';
 import type { ActorId } from '../actor/space.js';
 import { RaftError } from '../errors.js';
 import type { MemberTable } from '../member-table.js';
-import { clientFrame, gatewayFrame, leaderHintBytes, noActor } from '../protocol/frames.js';
+import { clientFrame, gatewayFrame } from '../protocol/frames.js';
 import type { NodeId, OutboundMessage, Raft, Ready, TickOptions } from '../raft/index.js';
 import { isResponse } from '../raft/message.js';
 import type { Storage } from '../storage/storage.js';
@@ -27,9 +27,11 @@ import { Applier } from './applier.js';
 import { DuplicateFilter } from './duplicate-filter.js';
 import { Forwards } from './forwards.js';
 import type { Gauges } from './gauges.js';
+import { sendLeaderHint } from './leader-hint.js';
 import { LeaseExpiry } from './leases/lease-expiry.js';
 import { LockNotifier } from './leases/lock-notifier.js';
 import { PeerOwners } from './leases/peer-owners.js';
+import { LeaderChanges } from './membership/leader-changes.js';
 import type { ReplicaOptions } from './parts.js';
 import { Proposals } from './proposals.js';
 import { Proposer } from './proposer.js';
@@ -58,6 +60,7 @@ export class Replica {
   readonly #replies: Replies;
   readonly #reads: Reads;
   readonly watches: Watches;
+  readonly changes: LeaderChanges;
   readonly #wakes: Wakes;
   readonly #checkpoint: Checkpoint;
   readonly #usage: UsageMonitor;
@@ -86,11 +89,7 @@ export class Replica {
   #hasCaughtUp = false;
   /** Whether other threads may read the store of this leader. */
   #isReadable = false;
-  readonly #counts = {
-    campaigns: 0,
-    electionsWon: 0,
-    messagesRefused: 0,
-  };
+  readonly #counts = { campaigns: 0, electionsWon: 0, messagesRefused: 0 };
 
   constructor(options: ReplicaOptions) {
     const { members, raft, storage, exchange, limits, machine, gateway } = options;
@@ -110,6 +109,7 @@ export class Replica {
     this.watches = new Watches(options, this.#replies);
     this.#wakes = new Wakes(options);
     this.#checkpoint = new Checkpoint(options);
+    this.changes = new LeaderChanges(options, this.#checkpoint);
     this.#usage = new UsageMonitor(options, this.#checkpoint);
     this.#applier = new Applier(options, this.#checkpoint, this.#proposals, this.#replies);
     this.#peers = gateway === undefined ? undefined : new PeerOwners(this.#replies, gateway);
@@ -319,7 +319,7 @@ export class Replica {
     if (!this.#hasCaughtUp || (this.#leases.isBehind && !this.#proposer.wasRefused)) return;
     if (this.#raft.ticks < this.#patientUntil && this.#leases.hasDoubtfulPeers) return;
     this.#isReadable = true;
-    this.#options.machine.configuration = this.#members.bySlots(this.#raft.configuration);
+    this.changes.publish();
     this.#options.machine.readableTerm = currentTerm;
   }
 
@@ -406,6 +406,10 @@ export class Replica {
   #pump(): void {
     while (this.#raft.hasReady()) {
       const ready = this.#raft.ready();
+      if (ready.membership) {
+        this.changes.publish();
+        this.#wakes.forgetQuick();
+      }
       this.#persist(ready);
       for (const part of ready.snapshotParts) this.#applier.install(part);
       this.#send(ready.messages);
@@ -484,11 +488,8 @@ export class Replica {
   }
 
   #hint(client: ActorId): void {
-    const body = Buffer.alloc(leaderHintBytes);
-    body.writeUInt32LE(this.#leaderActor ?? noActor, 0);
-    body.writeDoubleLE(this.#raft.currentTerm, 8);
-    const origin = { actor: client, incarnation: 0, requestId: 0 };
-    this.#replies.send(origin, 'control', clientFrame.leaderHint, body);
+    const { currentTerm: term } = this.#raft;
+    sendLeaderHint(this.#replies, client, { leader: this.#leaderActor, term });
   }
 
   get #leaderActor(): ActorId | undefined {

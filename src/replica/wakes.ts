@@ -52,6 +52,11 @@ export class Wakes {
     return true;
   }
 
+  /** The members have changed, so other followers may make a majority. */
+  forgetQuick(): void {
+    this.#setQuick([]);
+  }
+
   /** A tick has passed. `isLate`: a majority has not answered yet, so others may be quicker. */
   wakeAll(isLate: boolean): void {
     if (isLate) this.#setQuick([]);

@@ -6,6 +6,8 @@
  *                       (padded to 8)
  *     install-snapshot  f64 isLast, f64 byteLength, then the bytes
  *
+ * The members travel in the payload of a configuration entry, and in the bytes of a snapshot.
+ *
  * All is little endian. Who sent it and to whom stands in the envelope, and is not repeated here.
  *
  * Appends and their acknowledgements are written and read by hand. They are most of the traffic of
@@ -15,6 +17,7 @@
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import { asInteger } from '../integer.js';
 import { bytesIn, copyBytes, viewOf } from '../protocol/bytes.js';
+import { decodeConfiguration } from '../protocol/configuration-entry.js';
 import { clientFrame } from '../protocol/frames.js';
 import {
   type Entry,
@@ -256,7 +259,10 @@ function decodeEntries(bytes: Buffer, view: DataView, start: number, firstIndex:
     const byteLength = view.getUint32(at + f64 + 4, true);
     at += entryHeaderBytes;
     const payload = bytesIn({ bytes, start: at, end: at + byteLength });
-    entries.push({ index, term, kind, byteLength, payload });
+    if (kind === 'configuration') {
+      const configuration = decodeConfiguration({ bytes, start: at, end: at + byteLength });
+      entries.push({ index, term, kind, byteLength, payload, configuration });
+    } else entries.push({ index, term, kind, byteLength, payload });
     at += align8(byteLength);
   }
   return entries;

@@ -16,6 +16,7 @@ import type { ByteRange } from '../protocol/bytes.js';
 import type { SnapshotReader, StateSnapshot } from '../protocol/snapshot-format.js';
 import { readUtf8 } from '../protocol/text.js';
 import { decodeValue, type Value } from '../protocol/value.js';
+import type { RaftMembership } from '../raft/index.js';
 import { leaseBytes } from './commands/quota.js';
 import { Contents } from './contents.js';
 import { digestState } from './digest/state-digest.js';
@@ -185,6 +186,15 @@ export class StateMachine {
 
   get time(): StoreTime {
     return this.#state.time;
+  }
+
+  /** See `State.membership`. Snapshots have it, but the digest does not. */
+  get membership(): RaftMembership | undefined {
+    return this.#state.membership;
+  }
+
+  set membership(membership: RaftMembership | undefined) {
+    this.#state.membership = membership;
   }
 
   /** See `State.lastRun`. */

@@ -1,4 +1,5 @@
 /** What the parts of the state machine work on. A snapshot replaces all that is not readonly. */
+import type { RaftMembership } from '../raft/index.js';
 import type { Contents } from './contents.js';
 import type { Machines } from './machine-host.js';
 import type { SessionTable } from './sessions/session.js';
@@ -18,6 +19,8 @@ export interface State {
   /** The term of the newest batch that was applied. */
   term: number;
   contents: Contents;
+  /** The newest configuration that was applied. Undefined: the members have never changed. */
+  membership?: RaftMembership | undefined;
   readonly machines: Machines;
   /** What is left of this turn. It is not replicated. */
   readonly budget: Budget;

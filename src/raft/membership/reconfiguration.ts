@@ -101,8 +101,9 @@ function appendConfiguration(
 ): void {
   const { log, currentTerm: term, timers } = state;
   const index = lastIndex(log) + 1;
-  const header = { index, term, kind: 'configuration', byteLength: 0, configuration } as const;
-  append(log, header, new Uint8Array(0));
+  const payload = state.options.encodeConfiguration(configuration);
+  const { byteLength } = payload;
+  append(log, { index, term, kind: 'configuration', byteLength, configuration }, payload);
   adoptConfiguration(state);
   leadership.isChanging = true;
   for (const id of membersOf(configuration)) {

@@ -10,8 +10,10 @@
  * All others have their own name in camel case, such as `requestVote`. Answers have the same names
  * and `Response` behind them. `record-frame.ts` is the way back.
  */
+
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { BatchReader, commandFlag, op, opName } from '../../protocol/command.js';
+import { configurationText } from '../../protocol/configuration-entry.js';
 import { clientFrame, refusalReason } from '../../protocol/frames.js';
 import { decodeValue } from '../../protocol/value.js';
 import type { Entry, Message, MessageKind } from '../../raft/message.js';
@@ -96,7 +98,8 @@ function recordOfMessage(message: Message): MessageRecord {
   return { type: recordType(kind), fields };
 }
 
-function entryRecord({ index, term, kind, payload }: Entry): RecordFields {
+function entryRecord({ index, term, kind, payload, configuration }: Entry): RecordFields {
+  if (configuration) return { index, term, kind, members: configurationText(configuration) };
   if (kind !== 'command') return { index, term, kind };
   const { buffer, byteOffset, length } = payload;
   const bytes = Buffer.from(buffer, byteOffset, length);

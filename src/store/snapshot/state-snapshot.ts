@@ -12,6 +12,7 @@ import {
   type StateSnapshot,
   valuePieces,
 } from '../../protocol/snapshot-format.js';
+import type { RaftMembership } from '../../raft/index.js';
 import type { ShardSnapshot } from '../sessions/evicted-names.js';
 import type { SessionRow } from '../sessions/session.js';
 import type { State } from '../state.js';
@@ -31,6 +32,8 @@ interface Header extends TimeRow {
   readonly shards?: number;
   readonly lastClientId: number;
   readonly term: number;
+  /** Absent: the members have never changed. */
+  readonly membership?: RaftMembership;
 }
 
 /** See `StateMachine.snapshot`. */
@@ -40,7 +43,9 @@ export function snapshotOf(state: State, bytesMax: number, entries?: EntriesWrit
   const time = { ...state.time.row, term: state.term };
   const { snapshot: shards } = state.sessions.evicted;
   const counts = { sessions: rows.rowCount, shards: shards.length };
-  const header: Header = { version, ...counts, lastClientId, ...time };
+  const { membership } = state;
+  const members = membership && { membership };
+  const header: Header = { version, ...counts, lastClientId, ...time, ...members };
   const before = valuePieces([header], rows, shards);
   return {
     next: () => before.next().value ?? contents.next(),
@@ -89,7 +94,8 @@ export function snapshotReaderOf(
         throw corruptSnapshot(`it ends ${cursor.left} bytes into a part`);
       }
       contents.finish();
-      done({ sessions, time: new StoreTime(header), term: header.term, contents: empty.contents });
+      const { term, membership } = header;
+      done({ sessions, time: new StoreTime(header), term, membership, contents: empty.contents });
     },
   };
 }
