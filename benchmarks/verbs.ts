@@ -203,7 +203,7 @@ async function memoryOf(cluster: Cluster): Promise<number> {
   let stores: readonly SharedArrayBuffer[] = [];
   // Each guest of a cluster is given the memories of the nodes.
   const guest = await openGuest((await cluster.port()).guest, ({ data }) => {
-    stores = data as SharedArrayBuffer[];
+    stores = (data as { memories: SharedArrayBuffer[] }).memories;
     return { turn: () => false };
   });
   await guest.close();

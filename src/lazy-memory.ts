@@ -50,3 +50,20 @@ export function growMemory(memory: SharedArrayBuffer, end: number): void {
   if (end <= byteLength || byteLength === maxByteLength) return;
   memory.grow(Math.min(maxByteLength, Math.max(end, 2 * byteLength)));
 }
+
+/** Less than this may wait until the program needs a garbage collection anyway. */
+const collectFromBytes = 2 ** 26;
+
+/**
+ * Call this after letting go of so much shared memory. V8 does not count that, so it would leave it
+ * to a program that allocates little. It does count this buffer, which takes no real memory while
+ * nobody touches it.
+ */
+export function promptCollection(freedBytes: number): void {
+  if (freedBytes < collectFromBytes) return;
+  try {
+    for (let count = 0; count < 3; count += 1) Buffer.allocUnsafeSlow(collectFromBytes);
+  } catch {
+    // The process is short of address space. Then V8 has just collected what it could.
+  }
+}

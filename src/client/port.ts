@@ -7,16 +7,19 @@ import { MemberTable } from '../member-table.js';
 import type { Option } from '../options.js';
 import { EmbeddedClient } from './embedded-client.js';
 import type { ClientOptions } from './options.js';
+import { type FeedRecord, MemoryFeed } from './reads/memory-feed.js';
 import { FailureBoard } from './routing/failure-board.js';
 import type { ClientSetup } from './setup.js';
 
 /** Plain data: any thread of the process may open clients with it, as many as it likes. */
-export interface ClientPort extends Pick<ClientSetup, 'stores' | 'machines' | 'run' | 'tickMs'> {
+export interface ClientPort extends Pick<ClientSetup, 'machines' | 'run' | 'tickMs'> {
   readonly guest: GuestPort;
   /** The memory of the `MemberTable`. */
   readonly members: SharedArrayBuffer;
   /** Which nodes are down for good, as `FailureBoard` reads it. Default: none. */
   readonly failures?: SharedArrayBuffer;
+  /** For a supervisor that gives its guests no `FeedRecord`: where its nodes keep their keys. */
+  readonly stores?: readonly SharedArrayBuffer[] | undefined;
   /** Default: see `ClientOptions`. */
   readonly options?: ClientOptions;
 }
@@ -42,7 +45,8 @@ async function openOnce(clientPort: ClientPort, id: string | undefined): Promise
   const members = new MemberTable(clientPort.members);
   let client: EmbeddedClient | undefined;
   const guest = await openGuest({ ...port, guestName: id }, (context) => {
-    const stores = (context.data ?? clientPort.stores?.slice()) as SharedArrayBuffer[] | undefined;
+    const feed = context.data ? new MemoryFeed(context.data as FeedRecord) : undefined;
+    const fixed = clientPort.stores?.slice();
     const opened = new EmbeddedClient({
       actor: context,
       id,
@@ -50,7 +54,7 @@ async function openOnce(clientPort: ClientPort, id: string | undefined): Promise
       members,
       ...(failures ? { failures: new FailureBoard(failures, members) } : {}),
       options: options ?? {},
-      stores,
+      stores: feed ?? fixed,
       machines,
       run,
       tickMs,
@@ -68,8 +72,9 @@ async function openOnce(clientPort: ClientPort, id: string | undefined): Promise
       // The other side may end the guest: calls settle all the same.
       close: () => {
         opened.stop();
-        // The program may keep the client, and the client keeps this list.
-        stores?.splice(0);
+        // The program may keep the client, and the client keeps these lists.
+        feed?.close();
+        fixed?.splice(0);
       },
     };
   });

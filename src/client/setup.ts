@@ -1,7 +1,7 @@
 /** What the host of a client provides: a thread of a live cluster, the simulator, or a test. */
 import type { Clock } from '../clock.js';
 import type { MemberTable } from '../member-table.js';
-import type { StoreReader } from '../store/reader.js';
+import type { Memories, StoreReader } from '../store/reader.js';
 import type { ClientActor } from './batches/sender.js';
 import type { ClientOptions } from './options.js';
 import type { FailureBoard } from './routing/failure-board.js';
@@ -29,7 +29,7 @@ export interface ClientSetup {
   /** Which nodes are down for good. Default: none. */
   readonly failures?: FailureBoard;
   /** Where the nodes keep their keys. Default: out of reach, so all reads need a message. */
-  readonly stores?: readonly SharedArrayBuffer[] | undefined;
+  readonly stores?: Memories | undefined;
   /** Without `stores`: where a watch begins. Default: the newest revision that it has seen. */
   readonly newestRevision?: () => number;
   /** For a client that goes on when the cluster moves to another process. */

@@ -106,13 +106,14 @@ export class Assembly implements AsyncDisposable {
       onHealed: (name) => this.emit({ kind: 'fault-healed', name, at: systemClock.nowMs() }),
     });
     // Not in the port: a program may keep that after the close.
-    this.supervisor.guestData = this.members.storeMemories;
+    this.supervisor.guestDataOf = (actor) => this.members.stores.subscribe(actor);
     this.supervisor.checkGuestName = (name) => this.members.checkClientName(name);
     this.supervisor.onGuest = (actor, name) => {
       this.networkFaults.addClient(actor, name);
       const watch = this.supervisor.monitor(actor, () => {
         watch[Symbol.dispose]();
         this.networkFaults.removeClient(actor);
+        this.members.stores.unsubscribe(actor);
       });
     };
     this.supervisor.subscribe((event) => this.#onSupervisor(event));

@@ -6,6 +6,7 @@
 import { clientName, isGeneratedName } from '../client/client-name.js';
 import { allocateFailures } from '../client/routing/failure-board.js';
 import { RaftError } from '../errors.js';
+import { promptCollection } from '../lazy-memory.js';
 import { createMemberTable, type MemberRow, type MemberTable } from '../member-table.js';
 import { isRole } from '../network/selector.js';
 import { describe, invalidValue, unknownNode } from '../options.js';
@@ -16,6 +17,7 @@ import { reserveStoreMemory } from '../store/memory/memory.js';
 import { slotsMax } from '../store/memory/published.js';
 import type { ResolvedOptions } from './options.js';
 import { reservationOf } from './reservation.js';
+import { StoreMemories } from './store-memories.js';
 
 /** One node: its name, its actor, and the shared memory that all its incarnations use. */
 export interface MemberNode extends MemberRow {
@@ -34,6 +36,8 @@ const groups: readonly string[] = ['nodes', 'clients', 'everyone'];
 /** The names of actors: nodes have their own names, clients have theirs, or `c` and a number. */
 export class ClusterMembers {
   readonly table: MemberTable;
+  /** The memory of the store of each slot, for readers in all threads. */
+  readonly stores: StoreMemories;
   /** Where each node tells the others that it is short of space: a word for each slot. */
   readonly shortages: SharedArrayBuffer = new SharedArrayBuffer(4 * slotsMax);
   /** Which nodes are down for good, as `FailureBoard` reads it: a row for each slot. */
@@ -45,6 +49,7 @@ export class ClusterMembers {
   constructor(options: ResolvedOptions, allocateActor: () => number) {
     this.table = createMemberTable(options.nodes.map((id) => ({ id, actor: allocateActor() })));
     this.#bySlot = this.table.all.map((member) => createNode(member, this.table, options));
+    this.stores = new StoreMemories(this.#bySlot.map(({ storeMemory }) => storeMemory));
   }
 
   /** Voters and learners, in the order of the table. */
@@ -53,8 +58,8 @@ export class ClusterMembers {
   }
 
   /** The memory of the store of each slot, for `StoreReader`. */
-  get storeMemories(): SharedArrayBuffer[] {
-    return this.#bySlot.map(({ storeMemory }) => storeMemory);
+  get storeMemories(): readonly SharedArrayBuffer[] {
+    return this.stores.memories;
   }
 
   /** Throws `RAFT_UNKNOWN_NODE`. */
@@ -74,7 +79,8 @@ export class ClusterMembers {
       node.memory = undefined;
       node.storeMemory = new SharedArrayBuffer(0);
     }
-    if (usedBytes >= collectFromBytes) promptCollection();
+    this.stores.release();
+    promptCollection(usedBytes);
   }
 
   /** The actor of each client, by its name. */
@@ -123,21 +129,6 @@ export class ClusterMembers {
 
   isNode(actor: number): boolean {
     return this.table.withActor(actor) !== undefined;
-  }
-}
-
-/** Less than this may wait until the program needs a garbage collection anyway. */
-const collectFromBytes = 2 ** 26;
-
-/**
- * V8 does not count shared memory, so it would leave it to a program that allocates little. It does
- * count this buffer, which takes no real memory while nobody touches it.
- */
-function promptCollection(): void {
-  try {
-    for (let count = 0; count < 3; count += 1) Buffer.allocUnsafeSlow(collectFromBytes);
-  } catch {
-    // The process is short of address space. Then V8 has just collected what it could.
   }
 }
 

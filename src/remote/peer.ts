@@ -7,6 +7,7 @@ import type { CodecName } from '../api/codec.js';
 import { stopped } from '../api/refusal.js';
 import { lostHost } from '../client/failure.js';
 import type { ClientOptions } from '../client/options.js';
+import { type FeedRecord, MemoryFeed } from '../client/reads/memory-feed.js';
 import {
   allocateFailures,
   FailureBoard,
@@ -203,13 +204,15 @@ export class Peer {
     const port = await hosted.port();
     this.#guest = await openGuest(port.guest, (context) => {
       this.#actor.moveIn(context, new MemberTable(port.members).all);
-      this.#reader.open(context.data as SharedArrayBuffer[]);
+      const feed = new MemoryFeed(context.data as FeedRecord);
+      this.#reader.open(feed);
       return {
         turn: () => {
           this.#turn();
           return false;
         },
         peerDown: () => this.store.peerDown(),
+        close: () => feed.close(),
       };
     });
   }

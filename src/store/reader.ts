@@ -10,6 +10,9 @@
  *   This is a majority of the configuration that the leader publishes beside its term. The nodes
  *   that a reader began with may be a minority of it.
  *
+ * Both checks need the memory of every node that existed when the read began. So `begin` first asks
+ * its source whether nodes have come or gone. A node that comes later did nothing before the read.
+ *
  * A version never changes. So `copy` takes the one that a key had at that revision, whatever has
  * been written since. Then it checks that the memory was not used again: the history still reaches
  * back to the revision, no key was moved in this part of the table, and the node has not started
@@ -58,6 +61,19 @@ export const isUnreadable = -2;
 /** Only from `copy`: the revision is no longer in this memory. Another `begin` may help. */
 export const isOutdated = -3;
 
+/** The memories of nodes that come and go. It serves one reader. */
+export interface MemorySource {
+  /** It changes with `memories`, before a new node starts. Every read looks at it. */
+  readonly version: number;
+  /** One for each slot that was ever used. At least as new as a `version` that was read before. */
+  readonly memories: readonly SharedArrayBuffer[];
+  /** The reader sets this. A source may call it after a change, so that old memory is let go. */
+  onChange?: (() => void) | undefined;
+}
+
+/** A list stands for nodes that never change. */
+export type Memories = MemorySource | readonly SharedArrayBuffer[];
+
 export class StoreReader {
   /** The last value that was read, from the beginning. */
   bytes: Buffer = Buffer.allocUnsafeSlow(2 ** 10);
@@ -72,7 +88,10 @@ export class StoreReader {
   revision = 0;
   /** The revision that `begin` has proven to be the present. */
   present = 0;
-  #nodes: readonly MemoryView[];
+  #source: MemorySource | undefined;
+  /** The version of the source that `#nodes` has. */
+  #version = 0;
+  #nodes: readonly MemoryView[] = [];
   readonly #fence = new Int32Array(new SharedArrayBuffer(4));
   #leader: MemoryView | undefined;
   #term = 0;
@@ -84,13 +103,13 @@ export class StoreReader {
    * can be read while `client` is silent.
    */
   constructor(
-    memories: readonly SharedArrayBuffer[],
+    memories: Memories,
     clock?: { nowMs(): number },
     client?: { readonly isSilent: boolean },
   ) {
     this.#client = client;
     this.#clock = clock;
-    this.#nodes = memories.map((memory) => new MemoryView(memory));
+    this.open(memories);
   }
 
   /**
@@ -98,6 +117,7 @@ export class StoreReader {
    * Nodes that are behind say less, so the highest one counts.
    */
   get newestRevision(): number {
+    this.#follow();
     let newest = 0;
     for (const node of this.#nodes) newest = Math.max(newest, newestRevision(node));
     return newest;
@@ -114,15 +134,18 @@ export class StoreReader {
   }
 
   /** Reads these memories from now on: the cluster has come into this process. */
-  open(memories: readonly SharedArrayBuffer[]): void {
-    this.#nodes = memories.map((memory) => new MemoryView(memory));
-    this.#leader = undefined;
+  open(memories: Memories): void {
+    if (this.#source !== undefined) this.#source.onChange = undefined;
+    this.#source = 'version' in memories ? memories : undefined;
+    if ('version' in memories) {
+      memories.onChange = () => this.#takeFrom(memories);
+      this.#takeFrom(memories);
+    } else this.#view(memories);
   }
 
   /** Lets go of the memory of the nodes. Nothing can be read afterwards. */
   close(): void {
-    this.#nodes = [];
-    this.#leader = undefined;
+    this.open([]);
     this.bytes = Buffer.alloc(0);
   }
 
@@ -147,6 +170,7 @@ export class StoreReader {
    */
   begin(past = 0): boolean {
     if (this.isCutOff) return false;
+    this.#follow();
     for (let tries = 0; tries < triesMax; tries += 1) {
       const leader = this.#leader ?? this.#findLeader();
       if (leader === undefined) return false;
@@ -189,6 +213,22 @@ export class StoreReader {
       return version === isTooDeep || this.#hasEnded(leader, length) ? isUnreadable : length;
     }
     return isUnreadable;
+  }
+
+  #follow(): void {
+    const source = this.#source;
+    if (source !== undefined && source.version !== this.#version) this.#takeFrom(source);
+  }
+
+  #takeFrom(source: MemorySource): void {
+    // In this order: a change in between only makes the next read look again.
+    this.#version = source.version;
+    this.#view(source.memories);
+  }
+
+  #view(memories: readonly SharedArrayBuffer[]): void {
+    this.#nodes = memories.map((memory) => new MemoryView(memory));
+    this.#leader = undefined;
   }
 
   #take(leader: MemoryView, version: number): number {

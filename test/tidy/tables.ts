@@ -428,6 +428,8 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   'node:worker_threads': [
+    'src/client/reads/memory-feed.ts',
+    'src/cluster/store-memories.ts',
     'src/storage/directory/directory-lock.ts',
     'src/etcd/transport/',
     'src/actor/',

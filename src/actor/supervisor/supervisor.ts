@@ -60,6 +60,8 @@ export class Supervisor implements AsyncDisposable {
   checkGuestName: ((name: string) => void) | undefined;
   /** What every guest finds as `context.data`. */
   guestData: unknown;
+  /** @internal Makes the data of each guest instead. Its `port` is transferred. */
+  guestDataOf: ((actor: ActorId) => { readonly port: MessagePort }) | undefined;
 
   readonly #clock: Clock;
   /** The supervisor as an actor. */
@@ -369,7 +371,8 @@ export class Supervisor implements AsyncDisposable {
       for (const peer of peers) if (this.#isAllocated(peer)) void this.connect(actor, peer);
       const record = this.#recordOf(actor);
       this.onGuest?.(actor, name);
-      control.postMessage({ ...record, data: this.guestData });
+      const own = this.guestDataOf?.(actor);
+      control.postMessage({ ...record, data: own ?? this.guestData }, own ? [own.port] : []);
       this.#guests.set(actor, new ControlClient(control, `actor ${actor}`, this.#clock));
       this.#watchGuest(control, record);
     } catch (error) {

@@ -38,6 +38,9 @@ const shiftFloat = 8;
 const compactedFloat = 9;
 const deadlineFloat = 10;
 
+/** A memory of this size has everything that is published, and no keys. */
+export const publishedBytes: number = 8 * (deadlineFloat + 1);
+
 /**
  * The slots that a leader can publish. Both lists of voters are one word, so they change at once.
  */
@@ -132,6 +135,12 @@ export function publishPromise({ words }: MemoryView, term: number): void {
   const before = Atomics.load(words, promiseWord);
   const word = wordOfTerm(term);
   if (before === 0 || ((word - before) | 0) > 0) Atomics.exchange(words, promiseWord, word);
+}
+
+/** Gives a new memory the promised term and the newest revision of one that nobody writes. */
+export function inheritPromises(heir: MemoryView, former: MemoryView): void {
+  heir.floats[revisionFloat] = newestRevision(former);
+  Atomics.exchange(heir.words, promiseWord, promiseWordOf(former));
 }
 
 /** A term as a word that is never 0. The next term always has another one. */

@@ -1,0 +1,112 @@
+/** Reads of shared memory while nodes come and go. No test but the last lets its thread turn. */
+import test, { type ExecutionContext } from 'ava';
+import { MemoryFeed } from '../../../src/client/reads/memory-feed.js';
+import { StoreMemories } from '../../../src/cluster/store-memories.js';
+import { viewOf } from '../../../src/protocol/bytes.js';
+import { decodeValue } from '../../../src/protocol/value.js';
+import { reserveStoreMemory } from '../../../src/store/memory/memory.js';
+import { isUnreadable, StoreReader } from '../../../src/store/reader.js';
+import { StateMachine } from '../../../src/store/state-machine.js';
+import { apply, set } from '../../protocol/batches.js';
+import { until } from '../../until.js';
+
+/** Three nodes that have `k: 'old'`. The first one leads term 1. */
+function threeNodes(t: ExecutionContext) {
+  const stores = new StoreMemories([]);
+  const join = (slot: number): StateMachine => {
+    const memory = reserveStoreMemory();
+    stores.occupy(slot, memory);
+    const machine = new StateMachine({}, { memory });
+    machine.promisedTerm = 1;
+    apply(machine, 1, { commands: [set('k', 'old')] });
+    return machine;
+  };
+  const nodes = [join(0), join(1), join(2)] as const;
+  nodes[0].configuration = { voters: [0, 1, 2] };
+  nodes[0].readableTerm = 1;
+  const feed = new MemoryFeed(stores.subscribe(1));
+  t.teardown(() => feed.close());
+  const reader = new StoreReader(feed);
+  const read = (): unknown => {
+    const bytes = Buffer.from('k');
+    const length = reader.read({ bytes, view: viewOf(bytes) }, 0, 1);
+    return length === isUnreadable ? 'unreadable' : decodeValue(reader.bytes, 0, length);
+  };
+  t.is(read(), 'old');
+  return { stores, join, nodes, feed, reader, read };
+}
+
+const writeNew = (machine: StateMachine): unknown =>
+  apply(machine, 2, { commands: [set('k', 'new')] });
+
+test('after three nodes became five, a deposed leader and one follower are no majority', (t) => {
+  const { join, nodes, read } = threeNodes(t);
+  const [deposed, , third] = nodes;
+  const [fourth, fifth] = [join(3), join(4)];
+  deposed.configuration = { voters: [0, 1, 2, 3, 4] };
+  t.is(read(), 'old');
+
+  for (const node of [third, fourth, fifth]) node.promisedTerm = 2;
+  t.is(read(), 'unreadable');
+
+  writeNew(fifth);
+  fifth.configuration = { voters: [0, 1, 2, 3, 4] };
+  fifth.readableTerm = 2;
+  t.is(read(), 'new');
+});
+
+test('a slot that is used again keeps the promise of the node that had it', (t) => {
+  const { stores, join, nodes, read } = threeNodes(t);
+  nodes[1].promisedTerm = 2;
+  nodes[2].promisedTerm = 2;
+
+  stores.vacate(2);
+  t.is(read(), 'unreadable');
+  // The new node first hears of the deposed leader, which still counts its slot.
+  join(2);
+  t.is(read(), 'unreadable');
+});
+
+test('a removed node that was ahead of the leader still holds reads back', (t) => {
+  const { stores, join, nodes, reader, read } = threeNodes(t);
+  writeNew(nodes[2]);
+
+  stores.vacate(2);
+  t.is(read(), 'unreadable');
+  join(2);
+  t.is(read(), 'unreadable');
+  t.is(reader.newestRevision, nodes[2].revision);
+
+  writeNew(nodes[0]);
+  t.is(read(), 'new');
+});
+
+test('a removed leader is not read, although it never withdrew its term', (t) => {
+  const { stores, read } = threeNodes(t);
+
+  stores.vacate(0);
+
+  t.is(read(), 'unreadable');
+});
+
+test('the newest revision counts a node that has come since the last read', (t) => {
+  const { join, reader } = threeNodes(t);
+  const fourth = join(3);
+
+  writeNew(fourth);
+
+  t.is(reader.newestRevision, fourth.revision);
+});
+
+test('a client that reads nothing hears of a removed node, and keeps none of its keys', async (t) => {
+  const { stores, feed } = threeNodes(t);
+  let hasHeard = false;
+  feed.onChange = () => {
+    hasHeard = true;
+  };
+
+  stores.vacate(1);
+  await until(() => hasHeard);
+
+  t.true((feed.memories[1]?.byteLength ?? 1_000) < 1_000);
+});
