@@ -4,13 +4,15 @@ import type { Inheritance } from '../actor/supervisor/preloads.js';
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { builtFile } from '../built-file.js';
 import { isRaftError } from '../errors.js';
-import type { Access, GatewayRecord } from '../gateway/record.js';
+import type { Access, GatewayNode, GatewayNodes, GatewayRecord } from '../gateway/record.js';
 import type { MemberRow } from '../member-table.js';
+import type { NodeId } from '../raft/index.js';
 import type { NodeRecord } from '../replica/node/node.js';
-import { allocateTimeline } from '../replica/node/revision-timeline.js';
+import { allocateTimeline, RevisionTimeline } from '../replica/node/revision-timeline.js';
 import type { Settings } from '../socket/notices.js';
 import { hostName, SocketFolder, socketFolderOf } from '../socket/socket-folder.js';
-import type { ClusterMembers } from './members.js';
+import type { EndedRun } from '../store/state.js';
+import type { ClusterMembers, MemberNode } from './members.js';
 import type { ResolvedOptions } from './options.js';
 import { threadLimits } from './reservation.js';
 
@@ -26,18 +28,18 @@ export interface GatewayParts {
 
 export class GatewayThread {
   readonly actor: number;
-  /** The memory of the `RevisionTimeline` of each slot. */
-  readonly #timelines: readonly SharedArrayBuffer[];
+  readonly #nodes = new Map<NodeId, GatewayNode>();
   readonly #parts: GatewayParts;
   readonly #folder: SocketFolder;
   #isStarted = false;
+  #lastRun: EndedRun | undefined;
 
   constructor(parts: GatewayParts) {
     const { supervisor, members, options } = parts;
     this.#parts = parts;
     this.#folder = new SocketFolder(socketFolderOf(options.dataDir ?? {}));
     this.actor = supervisor.allocateActor();
-    this.#timelines = members.nodes.map(allocateTimeline);
+    for (const node of members.nodes) this.#note(node);
     // Nobody runs yet, so the links are there at once.
     for (const { actor } of members.nodes) void supervisor.connect(this.actor, actor);
   }
@@ -48,27 +50,79 @@ export class GatewayThread {
   }
 
   /** What a node knows of it. */
-  describeTo({ slot }: MemberRow): Required<Pick<NodeRecord, 'gateway' | 'timeline'>> {
-    const gateway = { actor: this.actor, hasPeers: this.#folder.signs.length > 0 };
-    return { gateway, timeline: this.#timelines[slot] as SharedArrayBuffer };
+  describeTo({ id }: MemberRow): Required<Pick<NodeRecord, 'gateway' | 'timeline'>> {
+    // A node that joins asks which history the watches of other processes need.
+    const hasPeers = this.#isStarted || this.#folder.signs.length > 0;
+    const { timeline } = this.#nodes.get(id) as GatewayNode;
+    return { gateway: { actor: this.actor, hasPeers }, timeline };
+  }
+
+  /**
+   * Call it after the node has its row and occupies its slot. It may start when this has resolved.
+   * The gateway then has its memory and its links, or gets them when it starts.
+   */
+  async addNode(node: MemberNode): Promise<void> {
+    this.#note(node);
+    await this.#parts.supervisor.connect(this.actor, node.actor);
+    await this.#sendNodes();
+  }
+
+  /** Call it after the row is gone and the slot is vacated, before the actor is used again. */
+  async removeNode({ id, actor }: MemberRow): Promise<void> {
+    const node = this.#nodes.get(id);
+    if (node === undefined) return;
+    this.#lastRun ??= new RevisionTimeline(node.timeline).lastRun;
+    this.#nodes.delete(id);
+    await this.#parts.supervisor.disconnect(this.actor, actor);
+    await this.#sendNodes();
+  }
+
+  #note({ id, actor, slot, gaugeMemory: gauges }: MemberNode): void {
+    this.#nodes.set(id, { id, actor, slot, gauges, timeline: allocateTimeline() });
+  }
+
+  get #present(): GatewayNodes {
+    const stores = this.#parts.members.stores.memories;
+    return { all: [...this.#nodes.values()], stores, lastRun: this.#lastRun };
+  }
+
+  /** A thread that is down, or dies now, finds the nodes in the record of its next start. */
+  async #sendNodes(): Promise<void> {
+    const child = this.#parts.supervisor.children.find(({ actor }) => actor === this.actor);
+    if (child?.state === 'starting') await this.#untilStarted();
+    if (child?.state !== 'ready') return;
+    try {
+      await child.call('setNodes', [this.#present]);
+    } catch (error) {
+      if (!isRaftError(error, 'RAFT_NODE_DOWN') && !isRaftError(error, 'RAFT_STOPPED')) throw error;
+    }
+  }
+
+  /** Resolves when the thread is ready or has ended. Its start has a time limit. */
+  #untilStarted(): Promise<void> {
+    return new Promise((resolve) => {
+      const listener = this.#parts.supervisor.subscribe((event) => {
+        if ((event.kind !== 'ready' && event.kind !== 'down') || event.actor !== this.actor) return;
+        listener[Symbol.dispose]();
+        resolve();
+      });
+    });
   }
 
   /** Resolves when it listens. The directories must be locked. */
   async start(clusterId: string, inheritance: Inheritance): Promise<void> {
     const { supervisor, members, options, access } = this.#parts;
-    const data: GatewayRecord = {
+    const data = (): GatewayRecord => ({
       folder: this.#folder.path,
       access,
       clusterId,
       settings: settingsOf(options),
       members: members.table.memory,
       failures: members.failures,
-      gauges: members.nodes.map(({ gaugeMemory }) => gaugeMemory),
-      stores: members.storeMemories,
-      timelines: this.#timelines,
-    };
-    let id = 'gateway';
-    while (options.nodes.includes(id)) id += '+';
+      nodes: this.#present,
+    });
+    // No node may have this name, also none that is added later.
+    const id = `the gateway of run ${options.newClusterId}`;
     this.#isStarted = true;
     this.#folder.removeWithDrafts(hostName);
     try {

@@ -8,7 +8,9 @@
 import type { Socket } from 'node:net';
 import { runActor } from '../actor/actor.js';
 import type { ActorContext, Behavior } from '../actor/behavior.js';
+import type { ControlMethods } from '../actor/control.js';
 import type { Frame } from '../actor/mailbox/mailbox.js';
+import type { ActorId } from '../actor/space.js';
 import { FailureBoard } from '../client/routing/failure-board.js';
 import { Routing } from '../client/routing/routing.js';
 import { systemClock } from '../clock.js';
@@ -33,14 +35,14 @@ import {
 } from '../socket/notices.js';
 import { hostName, SocketFolder } from '../socket/socket-folder.js';
 import { storageFailure } from '../storage/storage-error.js';
-import { StoreReader } from '../store/reader.js';
 import { ClientConnection, type ConnectionOwner } from './connection.js';
 import { GatewayHolds } from './holds.js';
 import { MemoryAnswers } from './memory-answers.js';
 import { NodeLinks } from './node-links.js';
+import { NodeMemories } from './node-memories.js';
 import { Owners } from './owners.js';
 import { clientsMax, GatewayReception } from './reception.js';
-import type { GatewayRecord } from './record.js';
+import type { GatewayNodes, GatewayRecord } from './record.js';
 import { headOf, Relay } from './relay.js';
 
 /** A connection that has not said hello is closed after this time. */
@@ -81,6 +83,7 @@ class Gateway implements Behavior, ConnectionOwner {
   readonly #relay: Relay;
   readonly #holds: GatewayHolds;
   readonly #owners: Owners;
+  readonly #memories: NodeMemories;
   readonly #memory: MemoryAnswers;
   readonly #reception: GatewayReception;
   /** By their numbers. */
@@ -92,6 +95,10 @@ class Gateway implements Behavior, ConnectionOwner {
   readonly #blocked = new Set<ClientConnection>();
   /** What the clients know of the nodes. */
   #state: NodesNotice;
+  /** The version of the table of members in `#state`. */
+  #membersVersion = 0;
+  /** The actors of all nodes that clients were told of. A client may not know of a removal yet. */
+  readonly #toldActors = new Set<ActorId>();
   #lastNumber = 0;
   #sinceSum = 0;
   /** Until when the nodes are told that somebody waits. 0: they are not. */
@@ -106,8 +113,9 @@ class Gateway implements Behavior, ConnectionOwner {
     this.#links = new NodeLinks(context, this.#members);
     this.#relay = new Relay(context);
     this.#holds = new GatewayHolds(this.#links, incarnation);
-    this.#memory = new MemoryAnswers(new StoreReader(data.stores, space.clock));
-    this.#reception = new GatewayReception(context, () => context.wake());
+    this.#memories = new NodeMemories(data.nodes, space.clock);
+    this.#memory = new MemoryAnswers(this.#memories.reader);
+    this.#reception = new GatewayReception(context, this.#memories, () => context.wake());
     const onEnd = (owner: string): void => this.#holds.forget(owner);
     this.#owners = new Owners({ folder, links: this.#links, onEnd });
     this.#state = this.#stateOfNodes();
@@ -115,6 +123,18 @@ class Gateway implements Behavior, ConnectionOwner {
     const { signs } = folder;
     this.#holds.expect(signs);
     for (const owner of signs) this.#owners.probe(owner);
+  }
+
+  readonly control: ControlMethods = {
+    setNodes: (nodes: GatewayNodes) => {
+      this.#memories.replace(nodes);
+      this.#context.wake();
+    },
+  };
+
+  linkDetached(actor: ActorId): void {
+    this.#links.forget(actor);
+    this.#relay.forgetHint(actor);
   }
 
   accept(socket: Socket): void {
@@ -191,7 +211,7 @@ class Gateway implements Behavior, ConnectionOwner {
     const { kind, actor, incarnation, correlationId } = frame;
     const { owner } = connection;
     if (owner === undefined) throw notUnderstood('no hello');
-    if (this.#members.withActor(actor) === undefined) throw notUnderstood('a frame for no node');
+    if (!this.#toldActors.has(actor)) throw notUnderstood('a frame for no node');
     if (kind === clientFrame.hold) {
       this.#holds.receive(owner, frame);
       return true;
@@ -305,13 +325,13 @@ class Gateway implements Behavior, ConnectionOwner {
     for (const client of this.#clients.values()) client.send(headOf(frame, 0), bytesIn(frame));
   }
 
-  /** Tells all clients if a node has started, died or failed. */
+  /** Tells all clients if a node has started, died or failed, or if the members have changed. */
   #tellChanges(): void {
     const { space } = this.#context;
     const { nodes, failures } = this.#state;
-    const isSame = nodes.every(
-      ({ actor, incarnation }) => space.incarnation(actor) === incarnation,
-    );
+    const isSame =
+      this.#members.version === this.#membersVersion &&
+      nodes.every(({ actor, incarnation }) => space.incarnation(actor) === incarnation);
     if (isSame && failures.length === (this.#failures.lostMajority()?.length ?? 0)) return;
     this.#state = this.#stateOfNodes();
     for (const client of this.#clients.values()) client.tell(this.#state);
@@ -319,7 +339,9 @@ class Gateway implements Behavior, ConnectionOwner {
 
   #stateOfNodes(): NodesNotice {
     const { space } = this.#context;
+    this.#membersVersion = this.#members.version;
     const nodes = this.#members.all.map(({ id, actor }) => {
+      this.#toldActors.add(actor);
       return { id, actor, incarnation: space.incarnation(actor) };
     });
     return { kind: 'nodes', nodes, failures: this.#failures.lostMajority() ?? [] };

@@ -35,6 +35,11 @@ export class NodeLinks {
     else if (!this.#send(actor, frame)) this.#waiting.set(actor, new Map([[subject, frame]]));
   }
 
+  /** The node was removed. Its actor may come back as another one. */
+  forget(actor: ActorId): void {
+    this.#waiting.delete(actor);
+  }
+
   /** Sends what has room by now. */
   flush(): void {
     for (const [actor, waiting] of this.#waiting) {

@@ -19,6 +19,7 @@ import { MemberTable } from '../member-table.js';
 import { checkOption, invalidValue, unknownNode, whole } from '../options.js';
 import { GaugeBoard } from '../replica/gauges.js';
 import type { NodeHandlers } from '../replica/node/node-questions.js';
+import type { NodeMemories } from './node-memories.js';
 import type { GatewayRecord } from './record.js';
 
 export interface CallSignals {
@@ -62,10 +63,12 @@ export class OperatorCalls {
   readonly #context: ActorContext<GatewayRecord>;
   readonly #members: MemberTable;
   readonly #failures: FailureBoard;
+  readonly #memories: NodeMemories;
   readonly #callers = new WeakMap<AbortSignal, Caller>();
   #callersCount = 0;
 
-  constructor(context: ActorContext<GatewayRecord>) {
+  constructor(context: ActorContext<GatewayRecord>, memories: NodeMemories) {
+    this.#memories = memories;
     this.#context = context;
     this.#members = new MemberTable(context.data.members);
     this.#failures = new FailureBoard(context.data.failures, this.#members);
@@ -111,11 +114,13 @@ export class OperatorCalls {
   };
 
   #nodes(): NodeStatus[] {
-    const { space, data } = this.#context;
-    return this.#members.all.map(({ id, actor, slot }) => {
+    const { space } = this.#context;
+    return this.#members.all.flatMap(({ id, actor }) => {
+      const memory = this.#memories.of(id);
+      if (memory === undefined) return [];
       const incarnation = space.incarnation(actor);
       const failure = this.#failures.failureOf(id);
-      const board = new GaugeBoard(data.gauges[slot] as SharedArrayBuffer, this.#members);
+      const board = new GaugeBoard(memory.gauges, this.#members);
       const gauges = board.read();
       if (gauges === undefined) throw new RaftError('RAFT_OVERLOADED', `${id} cannot be seen now`);
       return {

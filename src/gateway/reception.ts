@@ -10,6 +10,7 @@ import {
   protocolVersion,
 } from '../socket/notices.js';
 import type { ClientConnection } from './connection.js';
+import type { NodeMemories } from './node-memories.js';
 import { OperatorCalls } from './operator-calls.js';
 import type { GatewayRecord } from './record.js';
 import { RevisionFinder } from './revision-finder.js';
@@ -26,10 +27,10 @@ export class GatewayReception {
   readonly #onResult: () => void;
 
   /** `onResult` is called when a connection has got the result of a call. */
-  constructor(context: ActorContext<GatewayRecord>, onResult: () => void) {
+  constructor(context: ActorContext<GatewayRecord>, nodes: NodeMemories, onResult: () => void) {
     this.#record = context.data;
-    this.#finder = new RevisionFinder(context.data);
-    this.#operators = new OperatorCalls(context);
+    this.#finder = new RevisionFinder(nodes, context.data.settings.tickMs);
+    this.#operators = new OperatorCalls(context, nodes);
     this.#onResult = onResult;
   }
 

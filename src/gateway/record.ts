@@ -1,5 +1,7 @@
 /** What the gateway of a cluster is started with. Structured-cloneable. */
+import type { MemberRow } from '../member-table.js';
 import type { Settings } from '../socket/notices.js';
+import type { EndedRun } from '../store/state.js';
 
 /**
  * Who may connect. Operators always may, and programs only if the store is `shared`. A `command`
@@ -17,8 +19,20 @@ export interface GatewayRecord {
   readonly members: SharedArrayBuffer;
   /** The memory of the `FailureBoard`. */
   readonly failures: SharedArrayBuffer;
-  /** By slot: the memory of each node's `GaugeBoard`, store and `RevisionTimeline`. */
-  readonly gauges: readonly SharedArrayBuffer[];
+  readonly nodes: GatewayNodes;
+}
+
+/** The gateway gets this again whenever a node is added or removed. */
+export interface GatewayNodes {
+  readonly all: readonly GatewayNode[];
+  /** The memory of the store of each slot, also of a free one (`cluster/store-memories.ts`). */
   readonly stores: readonly SharedArrayBuffer[];
-  readonly timelines: readonly SharedArrayBuffer[];
+  /** What a removed node knew of the run before this one. A snapshot does not pass that on. */
+  readonly lastRun: EndedRun | undefined;
+}
+
+/** A node, and the memory of its `GaugeBoard` and its `RevisionTimeline`. */
+export interface GatewayNode extends MemberRow {
+  readonly gauges: SharedArrayBuffer;
+  readonly timeline: SharedArrayBuffer;
 }

@@ -111,6 +111,10 @@ export class Relay {
     this.#hints.set(frame.source, { incarnation: frame.sourceIncarnation, body });
   }
 
+  forgetHint(actor: ActorId): void {
+    this.#hints.delete(actor);
+  }
+
   /** Tells a client what the living nodes have said of the leader. */
   hint(connection: ClientConnection): void {
     for (const [actor, { incarnation, body }] of this.#hints) {

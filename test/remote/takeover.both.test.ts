@@ -220,7 +220,7 @@ soak('a gateway that dies is replaced, and its clients lose nothing', async (t) 
   const changes = guest.watch('n');
   const counting = Promise.all(Array.from({ length: 1_000 }, () => guest.increment('n')));
 
-  await assembly.supervisor.crash('gateway');
+  await assembly.supervisor.crash(`the gateway of run ${assembly.options.newClusterId}`);
   await counting;
   await dying.kill();
 
