@@ -63,9 +63,9 @@ test('the routing and the failures of a client follow the table', (t) => {
 
   publishMembership(table.memory, changed);
 
-  routing.suspect(n1.slot, 0);
-  t.is(routing.pick(0), n3.slot, 'the slot of n2 is free');
-  t.is(routing.slotOf(n4.actor), n4.slot);
+  routing.suspect(n1.id, 0);
+  t.is(routing.pick(0), n3.id, 'the slot of n2 is free');
+  t.is(routing.idOf(n4.actor), n4.id);
   failures.set({ nodeId: 'n4', ...failure });
   t.is(failures.lostMajority(), undefined, 'a learner does not count');
   failures.set({ nodeId: 'n3', ...failure });

@@ -6,6 +6,7 @@
 import { type ErrorCode, isRaftError, RaftError, unpackError } from '../errors.js';
 import type { Batch, LastWord } from './batches/batch.js';
 import type { NodeFailure } from './routing/failure-board.js';
+import type { Routing } from './routing/routing.js';
 
 type NoSpace = 'disk-full' | 'memory-full';
 
@@ -78,9 +79,10 @@ export function majorityLost(batch: Batch, failures: readonly NodeFailure[]): Ra
   });
 }
 
-/** The only node that may have the batch is down, or died with it. */
-export function nodeDown(batch: Batch, nodeId: string): RaftError {
-  const what = batch.delivery.attempts === 0 ? 'is down' : 'died before it answered';
+/** The only node that may have the batch is down, died with it, or was removed. */
+export function nodeDown(batch: Batch, nodeId: string, nodes: Pick<Routing, 'has'>): RaftError {
+  const fate = batch.delivery.attempts === 0 ? 'is down' : 'died before it answered';
+  const what = nodes.has(nodeId) ? fate : 'was removed from the cluster';
   return new RaftError('RAFT_NODE_DOWN', `${nodeId} ${what}; the call was for this node only`, {
     details: { outcome: batch.failedOutcome, nodeId },
   });

@@ -99,11 +99,13 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
     onDurable,
     onMembership: own.onMembership,
   });
+  // Clients may have begun to read before this node restarted or joined.
+  const isLate = own.incarnation > 1 || record.founders?.includes(self.id) === false;
   for (const [actor, incarnation] of own.clients) {
     replica.attachClient(actor, incarnation);
     const isClient = members.withActor(actor) === undefined;
     const mayRead = actor === gateway?.actor && gateway.hasPeers;
-    if (isClient && (mayRead || own.incarnation > 1)) replica.watches.askForHolds(actor);
+    if (isClient && (mayRead || isLate)) replica.watches.askForHolds(actor);
   }
   return { raft, machine, replica, startedAtMs };
 }

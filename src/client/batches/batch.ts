@@ -138,7 +138,6 @@ export class BatchDelivery {
   isSent = false;
   /** The current attempt: its request id, and which incarnation of which node has it. */
   requestId = 0;
-  slot = -1;
   nodeId: NodeId = '';
   incarnation = 0;
   sentAtMs = 0;
@@ -186,13 +185,13 @@ export class Fragments {
  */
 export class ClientRoute {
   /** The node that the calls were made for; `undefined` for the leader. */
-  readonly pin: number | undefined;
+  readonly pin: NodeId | undefined;
   readonly writes: WaitingBatches = new WaitingBatches();
   readonly reads: WaitingBatches = new WaitingBatches();
   session: ClientSession;
   readonly #serialWindowMax: number;
 
-  constructor(pin: number | undefined, serialWindowMax: number, sessionName = '') {
+  constructor(pin: NodeId | undefined, serialWindowMax: number, sessionName = '') {
     this.pin = pin;
     this.#serialWindowMax = serialWindowMax;
     this.session = new ClientSession(serialWindowMax, sessionName);

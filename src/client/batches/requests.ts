@@ -26,6 +26,7 @@ import {
   refusalBytes,
   refusalReason,
 } from '../../protocol/frames.js';
+import type { NodeId } from '../../raft/index.js';
 import type { ClientCounters } from '../client.js';
 import {
   majorityLost,
@@ -51,9 +52,11 @@ export interface Background {
   /** Watches, scans and transactions that have not ended. */
   readonly size: number;
   /** Handles a `watch` or a `hold`. */
-  receive(slot: number, frame: Frame): void;
+  receive(nodeId: NodeId, frame: Frame): void;
   /** A node may have died or come back, or another one may lead. */
   review(): void;
+  /** A node has joined, or was removed. */
+  nodesChanged(): void;
   /** No call is pending. True if the program still waits for changes that have happened. */
   pursue(nowMs: number): boolean;
   close(): void;
@@ -68,6 +71,8 @@ export class Requests {
   readonly clock: Clock;
   readonly pool: BatchPool = new BatchPool();
   readonly routing: Routing;
+  /** The route of calls without `node` and `once`. */
+  readonly usualRoute: ClientRoute;
   /** The newest revision that an answer has named. */
   newestRevision = 0;
   /** Gets the body of each `lock-news` frame. The bytes are valid only during the call. */
@@ -101,7 +106,10 @@ export class Requests {
     this.#failures = failures;
     const prng = new Prng(this.limits.seed).fork(actor.id);
     this.#sender = new Sender({ actor, routing: this.routing, clock, prng });
+    this.usualRoute = this.addRoute(undefined);
     this.#claims = {
+      routeOf: ({ options: { route } }) =>
+        route.pin === undefined || this.routing.has(route.pin) ? route : this.usualRoute,
       timeoutMs: this.limits.requestTimeoutMs,
       nowMs: () => clock.nowMs(),
       dropAnswer: (batch) => this.#sender.dropAnswer(batch),
@@ -130,7 +138,7 @@ export class Requests {
   }
 
   /** Adds a route to one node, or to the leader. */
-  addRoute(pin: number | undefined, sessionName?: string): ClientRoute {
+  addRoute(pin: NodeId | undefined, sessionName?: string): ClientRoute {
     const route = new ClientRoute(pin, this.limits.serialWindowMax, sessionName);
     this.#sender.addRoute(route);
     return route;
@@ -157,6 +165,7 @@ export class Requests {
   /** Reads the frames that have arrived, and sends what may go now; true if a frame had arrived. */
   turn(): boolean {
     const { mailbox } = this.#actor;
+    if (this.routing.noticeChanges()) this.#nodesChanged();
     const frames = mailbox.drain(this.#receive);
     mailbox.release();
     this.#actOn(this.#sender.pumpAll());
@@ -192,10 +201,10 @@ export class Requests {
   }
 
   readonly #receive = (frame: Frame): void => {
-    const slot = this.routing.slotOf(frame.source);
-    if (slot < 0) return;
+    const nodeId = this.routing.idOf(frame.source);
+    if (nodeId === undefined) return;
     if (frame.kind === clientFrame.leaderHint) {
-      this.#hinted(slot, frame);
+      this.#hinted(nodeId, frame);
       return;
     }
     if (frame.kind === clientFrame.lockNews) {
@@ -203,16 +212,16 @@ export class Requests {
       return;
     }
     if (frame.kind === clientFrame.watch || frame.kind === clientFrame.hold) {
-      this.background?.receive(slot, frame);
+      this.background?.receive(nodeId, frame);
       return;
     }
     const batch = this.#sender.batchOf(frame.correlationId);
     if (batch === undefined) return;
-    this.routing.heard(slot);
+    this.routing.heard(nodeId);
     try {
       if (frame.kind === clientFrame.writeReply) this.#answered(batch, frame);
       else if (frame.kind === clientFrame.partOfReply) this.#answeredInPart(batch, frame);
-      else if (frame.kind === clientFrame.refusal) this.#refused(batch, slot, frame);
+      else if (frame.kind === clientFrame.refusal) this.#refused(batch, nodeId, frame);
     } catch (error) {
       // A malformed answer fails its batch, not the client.
       this.#fail(batch, refusedForGood(batch, 'malformed', error));
@@ -275,7 +284,7 @@ export class Requests {
     );
   }
 
-  #refused(batch: Batch, slot: number, { bytes, start, end, correlationId }: Frame): void {
+  #refused(batch: Batch, nodeId: NodeId, { bytes, start, end, correlationId }: Frame): void {
     if (end - start < refusalBytes) return;
     const reason = refusalReason(bytes.readUInt32LE(start));
     const isCurrent = correlationId === batch.delivery.requestId && batch.delivery.isSent;
@@ -285,8 +294,8 @@ export class Requests {
       this.#fail(batch, refusedForGood(batch, reason));
       return;
     }
-    if (reason === 'stopping') this.routing.suspect(slot, this.clock.nowMs());
-    const hasOther = this.routing.refused(slot, bytes.readUInt32LE(start + 4));
+    if (reason === 'stopping') this.routing.suspect(nodeId, this.clock.nowMs());
+    const hasOther = this.routing.refused(nodeId, bytes.readUInt32LE(start + 4));
     // A refusal of an earlier attempt says nothing about the current one.
     if (!isCurrent) return;
     if (reason === 'disk-full' || reason === 'memory-full') {
@@ -297,11 +306,11 @@ export class Requests {
     this.#repeat(batch, reason);
   }
 
-  #hinted(slot: number, { bytes, start, end }: Frame): void {
+  #hinted(nodeId: NodeId, { bytes, start, end }: Frame): void {
     if (end - start < leaderHintBytes) return;
     const leader = bytes.readUInt32LE(start);
     const { hasHadLeader } = this.routing;
-    if (this.routing.hint(slot, leader, bytes.readDoubleLE(start + 8))) {
+    if (this.routing.hint(nodeId, leader, bytes.readDoubleLE(start + 8))) {
       this.#sender.endBackOffs();
       if (hasHadLeader) this.#followLeader();
       this.onLeaderChange?.();
@@ -359,7 +368,7 @@ export class Requests {
       this.#lost(batch);
     } else if (this.#isSilent(batch, nowMs)) {
       this.#counts.silences += 1;
-      this.routing.suspect(batch.delivery.slot, nowMs);
+      this.routing.suspect(batch.delivery.nodeId, nowMs);
       this.#repeat(batch, 'silent');
     }
   }
@@ -369,19 +378,24 @@ export class Requests {
     return isSent && nowMs - sentAtMs >= Math.min(attemptMs, options.timeoutMs / 3);
   }
 
+  #nodesChanged(): void {
+    this.#findDeaths();
+    this.background?.nodesChanged();
+  }
+
   #findDeaths(): void {
     for (const batch of this.#unsettled) if (this.#hasDied(batch)) this.#lost(batch);
     this.background?.review();
   }
 
   #hasDied({ delivery }: Batch): boolean {
-    return delivery.isSent && this.routing.incarnation(delivery.slot) !== delivery.incarnation;
+    return delivery.isSent && this.routing.incarnation(delivery.nodeId) !== delivery.incarnation;
   }
 
   #lost(batch: Batch): void {
-    this.routing.died(batch.delivery.slot);
+    this.routing.died(batch.delivery.nodeId);
     if (batch.options.route.pin === undefined) this.#repeat(batch, 'died');
-    else this.#fail(batch, nodeDown(batch, batch.delivery.nodeId));
+    else this.#fail(batch, nodeDown(batch, batch.delivery.nodeId, this.routing));
   }
 
   #repeat(batch: Batch, reason: LastWord['reason']): void {

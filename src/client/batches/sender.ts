@@ -8,6 +8,7 @@
  * The sender owns the outboxes, the sessions and the `BatchDelivery` of each batch. It settles no
  * call, and never calls `Requests`. Instead, `send` and `pumpAll` return reports.
  */
+
 import type { Lane, Refusal } from '../../actor/mailbox/link.js';
 import type { Mailbox } from '../../actor/mailbox/mailbox.js';
 import type { Silences } from '../../actor/silences.js';
@@ -17,6 +18,7 @@ import type { Prng } from '../../prng.js';
 import { bytesIn, viewOf } from '../../protocol/bytes.js';
 import { op, stampBatch } from '../../protocol/command.js';
 import { clientFrame, type RefusalReason, readHeaderBytes } from '../../protocol/frames.js';
+import type { NodeId } from '../../raft/index.js';
 import { nodeDown, tooLarge } from '../failure.js';
 import type { Routing } from '../routing/routing.js';
 import {
@@ -115,8 +117,11 @@ export class Sender {
   /** Sends what may go, on all routes. */
   pumpAll(): readonly SenderReport[] {
     for (const route of this.#routes) {
+      // The pumps give up all batches for a node that was removed before them.
+      const isRemoved = route.pin !== undefined && !this.#parts.routing.has(route.pin);
       this.#pump(route, route.writes);
       this.#pump(route, route.reads);
+      if (isRemoved) this.#routes.delete(route);
       if (route.session.name !== '' && this.#hasNoWork(route)) this.#routes.delete(route);
     }
     for (const route of this.#unregistered) {
@@ -257,8 +262,9 @@ export class Sender {
   #pump(route: ClientRoute, outbox: WaitingBatches): void {
     if (outbox.repeats.peek() === undefined && outbox.fresh.peek() === undefined) return;
     const { routing, clock } = this.#parts;
-    if (route.pin !== undefined && !routing.isAlive(route.pin)) {
-      this.#giveUp(outbox, routing.node(route.pin).id);
+    // The link to a new node may still be on its way.
+    if (route.pin !== undefined && routing.incarnation(route.pin) === 0) {
+      this.#giveUp(outbox, route.pin);
       return;
     }
     const nowMs = clock.nowMs();
@@ -320,19 +326,19 @@ export class Sender {
   /** False if the batch has to wait, because no node can accept it now. */
   #attempt(batch: Batch, nowMs: number): boolean {
     const { actor, routing } = this.#parts;
-    const slot = batch.options.route.pin ?? routing.pick(nowMs);
-    const link = slot < 0 ? undefined : actor.link(routing.node(slot).actor);
+    const nodeId = batch.options.route.pin ?? routing.pick(nowMs);
+    if (nodeId === undefined) return false;
+    const link = actor.link(routing.actorOf(nodeId));
     if (link === undefined) return false;
     const requestId = this.#nextId();
-    if (!this.#write(batch, link, requestId)) return this.#refusedBy(link, batch, slot);
+    if (!this.#write(batch, link, requestId)) return this.#refusedBy(link, batch, nodeId);
     const delivery = deliveryOf(batch);
     if (delivery.attempts > 0) {
       delivery.earlierIds ??= [];
       delivery.earlierIds.push(delivery.requestId);
     }
     delivery.requestId = requestId;
-    delivery.slot = slot;
-    delivery.nodeId = routing.node(slot).id;
+    delivery.nodeId = nodeId;
     delivery.incarnation = link.destinationIncarnation;
     if (link.isDetoured) delivery.isDetoured = true;
     delivery.sentAtMs = nowMs;
@@ -358,14 +364,13 @@ export class Sender {
   }
 
   /** The ring did not accept the batch. True if it never will. */
-  #refusedBy(link: ClientLink, batch: Batch, slot: number): boolean {
+  #refusedBy(link: ClientLink, batch: Batch, nodeId: NodeId): boolean {
     if (link.refusal === 'too-large') {
       this.#reports.push({ kind: 'undeliverable', batch, reason: tooLarge(batch.byteLength - 1) });
       return true;
     }
     if (link.refusal === 'full') {
       this.#counts.blocked += 1;
-      const nodeId = this.#parts.routing.node(slot).id;
       batch.outbox.lastWord = { nodeId, reason: 'full' };
     }
     return false;
@@ -374,7 +379,8 @@ export class Sender {
   /** The only node that these batches may go to is down. */
   #giveUp({ repeats, fresh }: WaitingBatches, nodeId: string): void {
     for (const batch of [...repeats.takeAll(), ...fresh.takeAll()]) {
-      this.#reports.push({ kind: 'undeliverable', batch, reason: nodeDown(batch, nodeId) });
+      const reason = nodeDown(batch, nodeId, this.#parts.routing);
+      this.#reports.push({ kind: 'undeliverable', batch, reason });
     }
   }
 

@@ -11,13 +11,15 @@ import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { sessionExpired } from '../failure.js';
 import type { CommandAnswer } from './answers.js';
-import { type Batch, batchOfOne } from './batch.js';
+import { type Batch, batchOfOne, type ClientRoute } from './batch.js';
 
 /** What a claim needs of its client. */
 export interface ClaimSender {
   /** The time limit of a claim. */
   readonly timeoutMs: number;
   readonly nowMs: () => number;
+  /** The route of the batch. If its only node was removed, any other one can answer. */
+  readonly routeOf: (batch: Batch) => ClientRoute;
   /** Sends a claim under the serial numbers of the batch that it asks about. */
   readonly submit: (claim: Batch, batch: Batch) => void;
   /** The nodes may forget the answer of this batch. */
@@ -58,10 +60,10 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
 }
 
 function sendClaim(
-  { timeoutMs, nowMs, submit }: ClaimSender,
+  { timeoutMs, nowMs, routeOf, submit }: ClaimSender,
   batch: Batch,
 ): Promise<readonly CommandAnswer[]> {
-  const options = { ...batch.options, timeoutMs, signal: undefined };
+  const options = { ...batch.options, route: routeOf(batch), timeoutMs, signal: undefined };
   const claim = batchOfOne(options, nowMs() + timeoutMs, { code: op.claim });
   claim.codes.push(op.claim);
   return new Promise((resolve, reject) => {

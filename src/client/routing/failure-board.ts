@@ -43,6 +43,7 @@ export class FailureBoard {
 
   set({ nodeId, code, message }: NodeFailure): void {
     const row = this.#members.slotOf(nodeId);
+    if (row < 0) return;
     const text = row * rowBytes + textAt;
     this.clear(nodeId);
     const written = this.#bytes.write(`${code}\n${message}`, text, rowBytes - textAt);
@@ -51,9 +52,10 @@ export class FailureBoard {
     Atomics.store(this.#words, row * wordsOfRow, this.#generation);
   }
 
-  /** The node is being started. */
+  /** The node is being started, or is about to lose its row in the table. */
   clear(nodeId: NodeId): void {
-    Atomics.store(this.#words, this.#members.slotOf(nodeId) * wordsOfRow, 0);
+    const row = this.#members.slotOf(nodeId);
+    if (row >= 0) Atomics.store(this.#words, row * wordsOfRow, 0);
   }
 
   /** Why a node stays down, if it does. */
@@ -70,7 +72,7 @@ export class FailureBoard {
   }
 
   #hasFailed(slot: number): boolean {
-    return Atomics.load(this.#words, slot * wordsOfRow) !== 0;
+    return slot >= 0 && Atomics.load(this.#words, slot * wordsOfRow) !== 0;
   }
 
   #failuresIfLost(): readonly NodeFailure[] | undefined {
@@ -83,7 +85,7 @@ export class FailureBoard {
 
   #read(nodeId: NodeId, row: number): NodeFailure | undefined {
     const text = row * rowBytes + textAt;
-    for (let tries = 0; tries < triesMax; tries += 1) {
+    for (let tries = 0; row >= 0 && tries < triesMax; tries += 1) {
       const generation = Atomics.load(this.#words, row * wordsOfRow);
       if (generation === 0) return undefined;
       const length = this.#words[row * wordsOfRow + 1] ?? 0;

@@ -19,18 +19,18 @@ export class Routes {
 
   constructor(requests: Requests) {
     this.#requests = requests;
-    this.usual = requests.addRoute(undefined);
+    this.usual = requests.usualRoute;
   }
 
   /** Throws `RAFT_UNKNOWN_NODE`. */
   to(node: string | undefined, session = ''): ClientRoute {
     if (node === undefined && session === '') return this.usual;
     const { routing } = this.#requests;
-    const slot = node === undefined ? undefined : routing.slotOfId(node);
-    if (slot === -1) throw unknownNode(`${node}`, routing.ids);
+    if (node !== undefined && !routing.has(node)) throw unknownNode(node, routing.ids);
     const routes = session === '' ? this.#pinned : this.#named;
-    const name = `${slot} ${session}`;
-    const route = routes.get(name) ?? this.#requests.addRoute(slot, session);
+    const name = `${node?.length} ${node}${session}`;
+    if (session === '' && !routes.has(name)) this.#forgetRemoved();
+    const route = routes.get(name) ?? this.#requests.addRoute(node, session);
     routes.delete(name);
     routes.set(name, route);
     if (this.#named.size > namedMax) {
@@ -39,5 +39,11 @@ export class Routes {
       this.#named.delete(oldest);
     }
     return route;
+  }
+
+  #forgetRemoved(): void {
+    for (const [name, { pin = '' }] of this.#pinned) {
+      if (!this.#requests.routing.has(pin)) this.#pinned.delete(name);
+    }
   }
 }

@@ -5,27 +5,37 @@
  * Any node accepts any request, so a wrong guess costs a hop and never an answer. This file
  * prevents that a client is sent in circles, or waits again and again for a node that cannot be
  * reached.
+ *
+ * A client knows nodes by their names, because slots and actor ids are used again. Another thread
+ * may remove a node between any two look-ups. So a name that the table lacks is a dead node here.
  */
 
 import type { ActorId, Space } from '../../actor/space.js';
-import type { Member, MemberTable } from '../../member-table.js';
+import type { MemberTable } from '../../member-table.js';
 import { noActor } from '../../protocol/frames.js';
-import { majorityOf } from '../../raft/quorum.js';
+import type { NodeId } from '../../raft/index.js';
+import { hasQuorumOfBits } from '../../raft/quorum.js';
 
 /** A node that did not answer gets no requests for this long. Then one batch tries it again. */
 const suspectMs = 1_000;
 
-/** Nodes are named by their slots in the table of members; -1 is nobody. */
 export class Routing {
   readonly #space: Pick<Space, 'incarnation'>;
   readonly #isLinked: (actor: ActorId) => boolean;
   readonly #members: MemberTable;
-  /** For the slot of each node that has not answered: when one batch may try it again. */
-  readonly #probeAtMs: (number | undefined)[] = [];
-  #leader = -1;
+  /** For each node that has not answered: when one batch may try it again. */
+  readonly #probeAtMs = new Map<NodeId, number>();
+  #leader: NodeId | undefined;
   #leaderTerm = 0;
-  /** The node that is asked while no leader is known: the same one, until it fails. */
+  /** The slot that is asked while no leader is known: the same one, until it fails. */
   #other = 0;
+  /** The version of the table that `noticeChanges` has seen, and its nodes. */
+  #version: number;
+  #known: readonly NodeId[];
+  /** New nodes that have not started yet, or whose link has not arrived. */
+  #newcomers: readonly NodeId[] = [];
+  /** The slots of the voters in one version of the table, a bit for each. */
+  #votes = { version: 0, voters: 0, outgoing: 0 };
 
   constructor(
     members: MemberTable,
@@ -35,24 +45,17 @@ export class Routing {
     this.#space = space;
     this.#isLinked = isLinked;
     this.#members = members;
+    this.#version = members.version;
+    this.#known = members.ids;
   }
 
-  get ids(): readonly string[] {
+  get ids(): readonly NodeId[] {
     return this.#members.ids;
   }
 
-  get slots(): readonly number[] {
-    return this.#members.all.map(({ slot }) => slot);
-  }
-
   /** The probable leader, for the next request. */
-  get leaderId(): string | undefined {
-    return this.#members.atSlot(this.#leader)?.id;
-  }
-
-  /** The slot of the probable leader. */
-  get leaderSlot(): number {
-    return this.#leader;
+  get leaderId(): NodeId | undefined {
+    return this.#leader !== undefined && this.has(this.#leader) ? this.#leader : undefined;
   }
 
   /** Whether a leader was ever known. */
@@ -60,78 +63,110 @@ export class Routing {
     return this.#leaderTerm > 0;
   }
 
-  /** Whether the threads of most nodes run. They may be paused or cut off. */
+  /** Whether the threads of most voters run. They may be paused or cut off. */
   get hasLivingMajority(): boolean {
-    const { all } = this.#members;
-    let needed = majorityOf(all.length);
-    for (const { actor } of all) {
-      if (this.#space.incarnation(actor) !== 0) needed -= 1;
-      if (needed === 0) return true;
+    const { voters, outgoing } = this.#presentVotes();
+    let living = 0;
+    for (const { actor, slot } of this.#members.all) {
+      if (this.#space.incarnation(actor) === 0) continue;
+      living |= 1 << slot;
+      if (hasQuorumOfBits(voters, outgoing, living)) return true;
     }
     return false;
   }
 
-  node(slot: number): Member {
-    const member = this.#members.atSlot(slot);
-    if (member === undefined) throw new RangeError(`no node has slot ${slot}`);
-    return member;
-  }
-
-  slotOf(actor: ActorId): number {
-    return this.#members.withActor(actor)?.slot ?? -1;
-  }
-
-  slotOfId(id: string): number {
-    return this.#members.slotOf(id);
-  }
-
-  incarnation(slot: number): number {
-    return this.#space.incarnation(this.node(slot).actor);
-  }
-
-  isAlive(slot: number): boolean {
-    const { actor } = this.node(slot);
-    return this.#space.incarnation(actor) !== 0 && this.#isLinked(actor);
-  }
-
-  /** The node for the next attempt: the leader, else one that answers, else one that lives. */
-  pick(nowMs: number): number {
-    if (this.#leader >= 0 && this.isAlive(this.#leader) && this.#mayTry(this.#leader, nowMs)) {
-      return this.#leader;
+  /** True once after the table has changed, and once when a new node can be reached. */
+  noticeChanges(): boolean {
+    const { version } = this.#members;
+    const hasChanged = version !== this.#version;
+    if (hasChanged) {
+      const { ids } = this;
+      this.#newcomers = [...this.#newcomers, ...ids.filter((id) => !this.#known.includes(id))];
+      this.#version = version;
+      this.#known = ids;
+      for (const id of this.#probeAtMs.keys()) if (!this.has(id)) this.#probeAtMs.delete(id);
     }
-    const slot = this.#otherWhere((other) => this.#probeAtMs[other] === undefined);
-    return slot >= 0 ? slot : this.#otherWhere(() => true);
+    const { length } = this.#newcomers;
+    if (length > 0) {
+      this.#newcomers = this.#newcomers.filter((id) => this.has(id) && !this.isAlive(id));
+    }
+    return hasChanged || this.#newcomers.length < length;
+  }
+
+  /** False for a node that was removed, or that never existed. */
+  has(id: NodeId): boolean {
+    return this.#members.withId(id) !== undefined;
+  }
+
+  /** `noActor` for a node that was removed. Nobody has a link to that. */
+  actorOf(id: NodeId): ActorId {
+    return this.#members.withId(id)?.actor ?? noActor;
+  }
+
+  idOf(actor: ActorId): NodeId | undefined {
+    return this.#members.withActor(actor)?.id;
+  }
+
+  /** 0 while the node is down, and after its removal. */
+  incarnation(id: NodeId): number {
+    const member = this.#members.withId(id);
+    return member === undefined ? 0 : this.#space.incarnation(member.actor);
+  }
+
+  /** Whether the node runs, and this client has a link to it. */
+  isAlive(id: NodeId): boolean {
+    const member = this.#members.withId(id);
+    if (member === undefined) return false;
+    return this.#space.incarnation(member.actor) !== 0 && this.#isLinked(member.actor);
+  }
+
+  /**
+   * The node for the next attempt: the leader, else one that answers, else one that lives. Voters
+   * come first, because a node that has just joined may have no keys yet.
+   */
+  pick(nowMs: number): NodeId | undefined {
+    const leader = this.#leader;
+    if (leader !== undefined && this.isAlive(leader) && this.#mayTry(leader, nowMs)) return leader;
+    const { voters, outgoing = [], learners } = this.#members.configuration;
+    const votes = (id: NodeId): boolean => voters.includes(id) || outgoing.includes(id);
+    const answers = (id: NodeId): boolean => !this.#probeAtMs.has(id);
+    return (
+      this.#otherWhere((id) => votes(id) && answers(id)) ??
+      this.#otherWhere((id) => learners.includes(id) && answers(id)) ??
+      this.#otherWhere(votes) ??
+      this.#otherWhere(() => true)
+    );
   }
 
   /** The node has answered. */
-  heard(slot: number): void {
-    if (this.#probeAtMs[slot] !== undefined) this.#probeAtMs[slot] = undefined;
+  heard(id: NodeId): void {
+    if (this.#probeAtMs.size > 0) this.#probeAtMs.delete(id);
   }
 
   /** The node did not answer in time, or said that it will not. */
-  suspect(slot: number, nowMs: number): void {
-    if (this.#members.atSlot(slot) === undefined) return;
-    this.#probeAtMs[slot] = nowMs + suspectMs;
-    this.#leave(slot);
+  suspect(id: NodeId, nowMs: number): void {
+    if (!this.has(id)) return;
+    this.#probeAtMs.set(id, nowMs + suspectMs);
+    this.#leave(id);
   }
 
   /** The node died, and no longer leads. */
-  died(slot: number): void {
-    if (this.#leader === slot) this.#leader = -1;
-    this.#leave(slot);
+  died(id: NodeId): void {
+    if (this.#leader === id) this.#leader = undefined;
+    this.#leave(id);
   }
 
   /**
    * A node says who leads in its term. Only the leader itself can say that nobody leads: a node
    * that is cut off raises its term and knows nothing. True if there is a new leader.
    */
-  hint(from: number, leader: ActorId, term: number): boolean {
+  hint(from: NodeId, leader: ActorId, term: number): boolean {
     if (term < this.#leaderTerm) return false;
-    const slot = leader === noActor ? -1 : this.slotOf(leader);
-    if (slot < 0 && this.#leader >= 0 && this.#leader !== from) return false;
-    const isNew = slot >= 0 && (slot !== this.#leader || term > this.#leaderTerm);
+    const [id, known] = [this.idOf(leader), this.leaderId];
+    if (id === undefined && known !== undefined && known !== from) return false;
+    const isNew = id !== undefined && (id !== known || term > this.#leaderTerm);
     this.#leaderTerm = term;
-    this.#leader = slot;
+    this.#leader = id;
     return isNew;
   }
 
@@ -139,35 +174,51 @@ export class Routing {
    * A node that refused says who leads, without a term. The client believes it if it had asked this
    * node as the leader, or if it knows no other leader. True if there is another node to ask now.
    */
-  refused(from: number, leader: ActorId): boolean {
+  refused(from: NodeId, leader: ActorId): boolean {
     this.#leave(from);
-    if (this.#leader >= 0 && this.#leader !== from) return this.isAlive(this.#leader);
-    this.#leader = leader === noActor ? -1 : this.slotOf(leader);
-    return this.#leader >= 0 && this.#leader !== from && this.isAlive(this.#leader);
+    const known = this.leaderId;
+    if (known !== undefined && known !== from) return this.isAlive(known);
+    this.#leader = this.idOf(leader);
+    return this.#leader !== undefined && this.#leader !== from && this.isAlive(this.#leader);
+  }
+
+  #presentVotes(): { readonly voters: number; readonly outgoing: number } {
+    const members = this.#members;
+    const { version } = members;
+    if (version === this.#votes.version) return this.#votes;
+    const { voters, outgoing = [] } = members.bySlots(members.configuration);
+    this.#votes = { version, voters: bitsOf(voters), outgoing: bitsOf(outgoing) };
+    return this.#votes;
   }
 
   /** Half open: one batch finds out whether a suspect answers again. The others go elsewhere. */
-  #mayTry(slot: number, nowMs: number): boolean {
-    const probeAtMs = this.#probeAtMs[slot];
+  #mayTry(id: NodeId, nowMs: number): boolean {
+    const probeAtMs = this.#probeAtMs.get(id);
     if (probeAtMs === undefined) return true;
     if (nowMs < probeAtMs) return false;
-    this.#probeAtMs[slot] = nowMs + suspectMs;
+    this.#probeAtMs.set(id, nowMs + suspectMs);
     return true;
   }
 
-  #otherWhere(isWanted: (slot: number) => boolean): number {
+  #otherWhere(isWanted: (id: NodeId) => boolean): NodeId | undefined {
     const count = this.#members.slotCount;
     for (let step = 0; step < count; step += 1) {
       const slot = (this.#other + step) % count;
-      if (this.#members.atSlot(slot) === undefined || !isWanted(slot) || !this.isAlive(slot))
-        continue;
+      const id = this.#members.atSlot(slot)?.id;
+      if (id === undefined || !isWanted(id) || !this.isAlive(id)) continue;
       this.#other = slot;
-      return slot;
+      return id;
     }
-    return -1;
+    return undefined;
   }
 
-  #leave(slot: number): void {
-    if (this.#other === slot) this.#other = (slot + 1) % this.#members.slotCount;
+  #leave(id: NodeId): void {
+    const members = this.#members;
+    if (this.#other === members.slotOf(id)) this.#other = (this.#other + 1) % members.slotCount;
   }
+}
+
+/** A voter without a row has slot -1. That is the highest bit, which no living node has. */
+function bitsOf(slots: readonly number[]): number {
+  return slots.reduce((bits, slot) => bits | (1 << slot), 0);
 }

@@ -10,6 +10,7 @@ import { onAbort } from '../../api/call-deadline.js';
 import type { Hold } from '../../api/pages.js';
 import type { Clock, Timer } from '../../clock.js';
 import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
+import type { NodeId } from '../../raft/index.js';
 import type { ClientActor } from '../batches/sender.js';
 import type { Routing } from '../routing/routing.js';
 
@@ -61,7 +62,7 @@ export class Holds {
   #keptFrom = none;
   #serial = 0;
   /** The incarnation of each node that surely has `#body`. */
-  readonly #told: number[] = [];
+  readonly #told = new Map<NodeId, number>();
   #timer: { readonly timer: Timer; readonly delayMs: number } | undefined;
   #isClosed = false;
 
@@ -94,10 +95,16 @@ export class Holds {
     this.#updateIn(releaseMs);
   }
 
-  /** A node has restarted, and keeps all its history until it gets an answer. */
-  answer(slot: number): void {
-    this.#told[slot] = 0;
+  /** A node has joined or restarted, and keeps all its history until it gets an answer. */
+  answer(nodeId: NodeId): void {
+    this.#told.delete(nodeId);
     this.#tell();
+  }
+
+  /** Tells the nodes that have joined, and forgets those that were removed. */
+  nodesChanged(): void {
+    for (const id of this.#told.keys()) if (!this.#parts.routing.has(id)) this.#told.delete(id);
+    if (this.#serial > 0) this.#tell();
   }
 
   close(): void {
@@ -140,7 +147,7 @@ export class Holds {
   #send(body: Buffer): void {
     if (!body.subarray(8).equals(this.#body.subarray(8))) {
       this.#body = body;
-      this.#told.fill(0);
+      this.#told.clear();
     }
     this.#tell();
   }
@@ -150,11 +157,11 @@ export class Holds {
     if (this.#isClosed) return;
     this.#serial += 1;
     this.#body.writeDoubleLE(this.#serial, 0);
-    for (const slot of routing.slots) {
-      if (!routing.isAlive(slot) || this.#told[slot] === routing.incarnation(slot)) continue;
-      const link = actor.link(routing.node(slot).actor);
+    for (const id of routing.ids) {
+      if (!routing.isAlive(id) || this.#told.get(id) === routing.incarnation(id)) continue;
+      const link = actor.link(routing.actorOf(id));
       const isSent = link?.send('control', clientFrame.hold, this.#body, 0);
-      if (isSent && link?.isDetoured === false) this.#told[slot] = link.destinationIncarnation;
+      if (isSent && link?.isDetoured === false) this.#told.set(id, link.destinationIncarnation);
       else this.#updateIn(repeatMs);
     }
   }

@@ -2,11 +2,13 @@
  * Tells one incarnation of a node which watches a table has, and finds out whether it answers.
  * `watch-table.ts` decides at which node they resume.
  */
+
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { Clock } from '../../clock.js';
 import { clientFrame } from '../../protocol/frames.js';
 import { OrderedChannel } from '../../protocol/ordered-channel.js';
 import { encodeRequest, rowBytes, type WatchRow } from '../../protocol/watch-message.js';
+import type { NodeId } from '../../raft/index.js';
 import type { ClientActor } from '../batches/sender.js';
 import type { Routing } from '../routing/routing.js';
 import type { ClientWatch } from './watch.js';
@@ -36,7 +38,7 @@ export const calmMs = 5_000;
 
 export class WatchLink {
   readonly id: number;
-  readonly slot: number;
+  readonly nodeId: NodeId;
   /** The node sends the changes. The other nodes only know the watches. */
   isServing = false;
   /** The last watch that the node was told of before it began to serve. */
@@ -57,12 +59,12 @@ export class WatchLink {
   /** When the node was last asked or heard. */
   #activeAtMs: number;
 
-  constructor(parts: LinkParts, owner: LinkOwner, { id, slot }: { id: number; slot: number }) {
+  constructor(parts: LinkParts, owner: LinkOwner, { id, nodeId }: { id: number; nodeId: NodeId }) {
     this.id = id;
-    this.slot = slot;
+    this.nodeId = nodeId;
     this.#parts = parts;
     this.#owner = owner;
-    this.#incarnation = parts.routing.incarnation(slot);
+    this.#incarnation = parts.routing.incarnation(nodeId);
     this.#activeAtMs = parts.clock.nowMs();
     const { partBytesMax } = parts;
     this.#channel = new OrderedChannel({ send: this.#send, partBytesMax, topic: owner.topic });
@@ -71,7 +73,7 @@ export class WatchLink {
   /** Whether the incarnation of the node that it was made for goes on. */
   get isAlive(): boolean {
     const { routing } = this.#parts;
-    return routing.isAlive(this.slot) && routing.incarnation(this.slot) === this.#incarnation;
+    return routing.isAlive(this.nodeId) && routing.incarnation(this.nodeId) === this.#incarnation;
   }
 
   get isSilent(): boolean {
@@ -169,7 +171,7 @@ export class WatchLink {
 
   readonly #send = (frame: Buffer): boolean => {
     const { actor, routing } = this.#parts;
-    const link = this.isAlive ? actor.link(routing.node(this.slot).actor) : undefined;
+    const link = this.isAlive ? actor.link(routing.actorOf(this.nodeId)) : undefined;
     if (!link?.send('bulk', clientFrame.watch, frame, this.id)) return false;
     this.#isDetoured = link.isDetoured;
     return true;

@@ -8,10 +8,12 @@
  * A report says up to which revision all watches are served. So a change costs nothing here for the
  * watches that it does not concern.
  */
+
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { compacted } from '../../api/refusal.js';
 import type { Timer } from '../../clock.js';
 import { type ReportHead, readRecords, readReportHead } from '../../protocol/watch-message.js';
+import type { NodeId } from '../../raft/index.js';
 import type { ReportedChange, SharedReport } from './backlog.js';
 import type { Holds } from './history-holds.js';
 import type { ClientWatch, WatchOwner } from './watch.js';
@@ -28,7 +30,7 @@ export interface TableParts extends LinkParts {
   readonly onReport: (head: ReportHead, hasChanges: boolean) => void;
   readonly onForget: (watch: ClientWatch) => void;
   /** Why no node on the way will ever answer; `undefined` if one may. */
-  readonly failureOf: (pin: number | undefined) => unknown;
+  readonly failureOf: (pin: NodeId | undefined) => unknown;
 }
 
 /** Nodes that stand by hear of a watch after this time. Many watches have ended by then. */
@@ -39,10 +41,9 @@ const none = Number.POSITIVE_INFINITY;
 export class WatchTable implements WatchOwner, LinkOwner {
   readonly topic: number;
   readonly #parts: TableParts;
-  readonly #pin: number | undefined;
+  readonly #pin: NodeId | undefined;
   readonly #watches = new Map<number, ClientWatch>();
-  /** By the slot of their node. */
-  readonly #links = new Map<number, WatchLink>();
+  readonly #links = new Map<NodeId, WatchLink>();
   #serving: WatchLink | undefined;
   /** All watches but the new ones have got their changes up to this revision. */
   #covered = 0;
@@ -59,7 +60,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
   #isFlushDue = false;
   #timer: { readonly timer: Timer; readonly delayMs: number } | undefined;
 
-  constructor(parts: TableParts, pin: number | undefined) {
+  constructor(parts: TableParts, pin: NodeId | undefined) {
     this.#parts = parts;
     this.#pin = pin;
     this.topic = pin === undefined ? 0 : 1;
@@ -119,8 +120,8 @@ export class WatchTable implements WatchOwner, LinkOwner {
     this.#setTimer();
   }
 
-  receive(slot: number, frame: Frame): void {
-    const link = this.#links.get(slot);
+  receive(nodeId: NodeId, frame: Frame): void {
+    const link = this.#links.get(nodeId);
     if (link?.id !== frame.correlationId) return;
     const bytes = link.receive(frame);
     if (link !== this.#serving) link.flush();
@@ -142,10 +143,13 @@ export class WatchTable implements WatchOwner, LinkOwner {
       if (this.#pin !== undefined) this.#failAll();
     }
     if (this.#watches.size === 0) return;
-    const slots = this.#pin === undefined ? routing.slots : [this.#pin];
-    for (const slot of slots) if (!this.#links.has(slot) && routing.isAlive(slot)) this.#open(slot);
+    const ids = this.#pin === undefined ? routing.ids : [this.#pin];
+    for (const nodeId of ids)
+      if (!this.#links.has(nodeId) && routing.isAlive(nodeId)) this.#open(nodeId);
     this.#resumeAtBestNode();
-    if (this.#serving === undefined) this.#failAll();
+    // The link to a new node may still be on its way.
+    const mayCome = this.#pin !== undefined && routing.incarnation(this.#pin) !== 0;
+    if (this.#serving === undefined && !mayCome) this.#failAll();
     this.#setTimer();
   }
 
@@ -219,7 +223,8 @@ export class WatchTable implements WatchOwner, LinkOwner {
    */
   #resumeAtBestNode(): void {
     const old = this.#serving;
-    const leader = this.#links.get(this.#parts.routing.leaderSlot);
+    const { leaderId } = this.#parts.routing;
+    const leader = leaderId === undefined ? undefined : this.#links.get(leaderId);
     const all = [leader, old, ...this.#links.values()].filter((one) => one !== undefined);
     const answering = all.filter(({ isSilent }) => !isSilent);
     const hasOld = this.#watches.size > this.#new.size;
@@ -228,32 +233,32 @@ export class WatchTable implements WatchOwner, LinkOwner {
     if (link === old || link === undefined) return;
     if (old !== undefined) {
       this.#drop(old);
-      this.#open(old.slot).askedAtMs = old.askedAtMs;
+      this.#open(old.nodeId).askedAtMs = old.askedAtMs;
     }
     this.#serving = link;
     link.isServing = true;
     link.flush();
   }
 
-  #open(slot: number): WatchLink {
+  #open(nodeId: NodeId): WatchLink {
     this.#lastLinkId = this.#parts.nextLinkId();
-    const link = new WatchLink(this.#parts, this, { id: this.#lastLinkId, slot });
+    const link = new WatchLink(this.#parts, this, { id: this.#lastLinkId, nodeId });
     for (const watch of this.#watches.values()) link.open(watch);
     // The node must hear of it even if the watches end first, or it would keep the link before it.
     link.tellFloor();
-    this.#links.set(slot, link);
+    this.#links.set(nodeId, link);
     return link;
   }
 
   #replace(link: WatchLink): void {
     this.#drop(link);
-    this.#open(link.slot);
+    this.#open(link.nodeId);
     this.review();
     this.#setTimer();
   }
 
   #drop(link: WatchLink): void {
-    this.#links.delete(link.slot);
+    this.#links.delete(link.nodeId);
     if (link !== this.#serving) return;
     this.#serving = undefined;
     for (const watch of this.#unfinished) watch.backlog.dropPart();

@@ -1,4 +1,5 @@
 /** The watches of a client, and the history that its readers hold at the nodes. */
+
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { codecs } from '../../api/codec.js';
 import { compacted, stopped } from '../../api/refusal.js';
@@ -9,6 +10,7 @@ import { EntryReader } from '../../protocol/entry.js';
 import { clientFrame } from '../../protocol/frames.js';
 import { topicOf } from '../../protocol/ordered-channel.js';
 import type { ReportHead } from '../../protocol/watch-message.js';
+import type { NodeId } from '../../raft/index.js';
 import type { StoreReader } from '../../store/reader.js';
 import { Batch, type BatchOptions } from '../batches/batch.js';
 import { traceReport } from '../batches/batcher.js';
@@ -25,7 +27,7 @@ export interface WatchTarget {
   /** Default: changes that begin after this call. */
   readonly since: number | undefined;
   /** The only node to ask. */
-  readonly pin: number | undefined;
+  readonly pin: NodeId | undefined;
   /** They end the watch with their reason. */
   readonly signals: readonly AbortSignal[];
 }
@@ -48,7 +50,7 @@ export class ClientWatches implements Background {
   readonly #parts: WatchesParts;
   readonly #tableParts: TableParts;
   /** By the only node that they ask; `undefined` stands for the leader. */
-  readonly #tables = new Map<number | undefined, WatchTable>();
+  readonly #tables = new Map<NodeId | undefined, WatchTable>();
   /** Those that are in a table, and those that have ended with changes left to read. */
   readonly #watches = new Set<ClientWatch>();
   readonly #memory: BacklogMemory = { byteLength: 0, reader: new EntryReader() };
@@ -137,13 +139,24 @@ export class ClientWatches implements Background {
     });
   }
 
-  receive(slot: number, frame: Frame): void {
-    if (frame.kind === clientFrame.hold) this.holds.answer(slot);
-    else this.#tables.get(topicOf(frame) === 0 ? undefined : slot)?.receive(slot, frame);
+  receive(nodeId: NodeId, frame: Frame): void {
+    if (frame.kind === clientFrame.hold) this.holds.answer(nodeId);
+    else this.#tables.get(topicOf(frame) === 0 ? undefined : nodeId)?.receive(nodeId, frame);
   }
 
   review(): void {
     for (const table of this.#tables.values()) table.review();
+  }
+
+  nodesChanged(): void {
+    this.holds.nodesChanged();
+    for (const [pin, table] of this.#tables) {
+      if (pin === undefined || this.#parts.requests.routing.has(pin)) continue;
+      // This ends its watches.
+      table.review();
+      table.close();
+      this.#tables.delete(pin);
+    }
   }
 
   pursue(nowMs: number): boolean {
@@ -199,11 +212,11 @@ export class ClientWatches implements Background {
     }
   }
 
-  #failureOf(pin: number | undefined): unknown {
+  #failureOf(pin: NodeId | undefined): unknown {
     const { setup, requests, readOptions } = this.#parts;
     const { routing } = requests;
     const read = new Batch(readOptions, Buffer.alloc(0), 0);
-    if (pin !== undefined) return nodeDown(read, routing.node(pin).id);
+    if (pin !== undefined) return nodeDown(read, pin, routing);
     const lost = setup.failures?.lostMajority();
     return lost?.length === routing.ids.length ? majorityLost(read, lost) : undefined;
   }
