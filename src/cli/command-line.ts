@@ -9,6 +9,7 @@ import { checkCommand } from './commands/check.js';
 import { compileCommand } from './commands/compile.js';
 import { dashboardCommand } from './commands/dashboard.js';
 import { logCommand } from './commands/log/log.js';
+import { memberCommand } from './commands/member/member.js';
 import { migrateCommand } from './commands/migrate/migrate.js';
 import { snapshotCommand } from './commands/snapshot.js';
 import { startCommand } from './commands/start/start.js';
@@ -75,6 +76,7 @@ const makers: readonly CommandMaker[] = [
   watchCommand,
   lockCommand,
   statusCommand,
+  memberCommand,
   logCommand,
   snapshotCommand,
   migrateCommand,
@@ -118,6 +120,7 @@ Examples:
   balsa get user/7 --data-dir data
   balsa lock backup --data-dir data -- ./backup.sh
   balsa status --data-dir data
+  balsa member list --data-dir data
   balsa log verify data
   balsa snapshot export backup.balsa --data-dir data
   balsa migrate --from data --to etcd://10.0.0.1:2379,10.0.0.2:2379

@@ -1,9 +1,9 @@
 /** Reaches the cluster that another process runs in a directory. It never opens the directory. */
-import type { NodeStatus } from '../cluster/status.js';
+import type { MembersView } from '../cluster/operators/operator-messages.js';
 import { isRaftError } from '../errors.js';
 import { AttachedCluster } from '../lab/live/attached-cluster.js';
 import { flag, invalidOption } from '../options.js';
-import { majorityOf } from '../raft/quorum.js';
+import { hasQuorum } from '../raft/quorum.js';
 import { type Operator, openAsOperator } from '../remote/operator.js';
 import { type Setting, setting } from '../setting.js';
 
@@ -39,9 +39,10 @@ export function unlessUnknown(error: unknown): undefined {
   if (!isRaftError(error, 'RAFT_INVALID_OPTION')) throw error;
 }
 
-/** Whether so many nodes run that they can serve. */
-export function hasMajority(nodes: readonly NodeStatus[]): boolean {
-  return nodes.filter(({ state }) => state === 'running').length >= majorityOf(nodes.length);
+/** Whether so many voters run that they can serve. */
+export function hasMajority({ nodes, configuration }: MembersView): boolean {
+  const running = nodes.filter(({ state }) => state === 'running').map(({ id }) => id);
+  return hasQuorum(configuration, (id) => running.includes(id));
 }
 
 /**

@@ -55,8 +55,8 @@ export async function exportRunning(
 
 /** `undefined` if so many nodes are down that there is no majority. */
 async function confirmedIndex(operator: Operator, limit: Limit): Promise<number | undefined> {
-  const nodes = await callGateway(operator, ['nodes'], limit);
-  return hasMajority(nodes) ? await operator.store.readIndex(limit) : undefined;
+  const members = await callGateway(operator, ['members'], limit);
+  return hasMajority(members) ? await operator.store.readIndex(limit) : undefined;
 }
 
 /** A follower that has all that is needed spares the leader. Otherwise the node that has most. */

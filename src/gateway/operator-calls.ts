@@ -8,8 +8,10 @@ import { supervisorId } from '../actor/space.js';
 import { FailureBoard } from '../client/routing/failure-board.js';
 import { sleep, systemClock } from '../clock.js';
 import type {
+  ChangeOrder,
   ClusterNews,
   FaultOrder,
+  MembersView,
   OperatorHandlers,
   OperatorMethods,
 } from '../cluster/operators/operator-messages.js';
@@ -84,6 +86,7 @@ export class OperatorCalls {
 
   readonly #methods: Methods = {
     nodes: () => this.#nodes(),
+    members: () => this.#view(),
     ping: async ([node, timeoutMs], { signal }) => {
       const limit = { timeoutMs: checkOption(duration, 'timeoutMs', timeoutMs), signal };
       await this.#context.ask(this.#node(node), { kind: 'ping' }, limit);
@@ -111,7 +114,23 @@ export class OperatorCalls {
       const limit = { timeoutMs: askMsMax, signal };
       return this.#context.ask(supervisor, { kind: 'operator-order', ...message }, limit);
     },
+    change: ([order, given], { signal }) => {
+      const timeoutMs = checkOption(duration, 'timeoutMs', given);
+      const untilMs = systemClock.nowMs() + timeoutMs;
+      const message = { order: order as ChangeOrder, timeoutMs, untilMs };
+      const limit = { timeoutMs: timeoutMs + askMsMax, signal };
+      return this.#context.ask(supervisor, { kind: 'operator-change', ...message }, limit);
+    },
   };
+
+  /** Both parts are of one version of the table. */
+  #view(): MembersView {
+    for (;;) {
+      const { version, configuration } = this.#members;
+      const nodes = this.#nodes();
+      if (this.#members.version === version) return { nodes, configuration };
+    }
+  }
 
   #nodes(): NodeStatus[] {
     const { space } = this.#context;
@@ -168,7 +187,7 @@ export class OperatorCalls {
     }
     const { news } = caller;
     caller.news = undefined;
-    return { nowMs: systemClock.nowMs(), nodes: this.#nodes(), ...(news && { news }) };
+    return { nowMs: systemClock.nowMs(), ...this.#view(), ...(news && { news }) };
   }
 
   /** Without news, the operator still sees the nodes. */

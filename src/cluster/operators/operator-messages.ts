@@ -3,13 +3,14 @@
  *
  *     operator ── socket ──> gateway ──> shared memory   the state of the nodes
  *                                    ──> a node          its log, an export
- *                                    ──> the supervisor  the network, faults
+ *                                    ──> the supervisor  the network, faults, changes of members
  *
  * Only the last of these needs the thread of the program.
  */
 import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
-import type { NodeId } from '../../raft/index.js';
+import type { Selector } from '../../network/selector.js';
+import type { Configuration, NodeId } from '../../raft/index.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { SnapshotName } from '../../storage/storage.js';
@@ -17,10 +18,12 @@ import type { ClusterEvent } from '../event.js';
 import type { Fault, SeenMessage } from '../faults/network-faults.js';
 import type { LogTail, NodeStatus } from '../status.js';
 
-/** The calls on the socket. What a connection has begun ends with it. */
+/** The calls on the socket. What a connection has begun ends with it, except for a `change`. */
 export interface OperatorMethods {
   /** Each node, as shared memory shows it. */
   nodes(): readonly NodeStatus[];
+  /** The same with the configuration. */
+  members(): MembersView;
   /** Rejects with the reason if the node cannot serve. */
   ping(node: NodeId, timeoutMs: number): void;
   log(node: NodeId, timeoutMs: number): LogTail;
@@ -28,9 +31,37 @@ export interface OperatorMethods {
   /** A connection has one export at a time. */
   readExport(): { name: SnapshotName; base64: string; isLast: boolean };
   /** `news` is absent while the thread of the program is busy. */
-  look(): { nowMs: number; nodes: readonly NodeStatus[]; news?: ClusterNews };
+  look(): MembersView & { nowMs: number; news?: ClusterNews };
   /** Its fault is taken back when the connection ends. */
   order(order: FaultOrder): OrderOutcome;
+  /** Rejects as the method of `Cluster` does. Use `changeMembers`, which waits long enough. */
+  change(order: ChangeOrder, timeoutMs: number): ChangeOutcome;
+}
+
+/** The nodes that exist, and the newest configuration that a leader has reported. */
+export interface MembersView {
+  readonly nodes: readonly NodeStatus[];
+  readonly configuration: Configuration;
+}
+
+/** What is said of a new node. Its `dataDir` is an absolute path. */
+interface NewNode {
+  readonly name?: NodeId | undefined;
+  readonly dataDir?: string | undefined;
+}
+
+/** `addNode`, `promoteNode`, `removeNode` or `replaceNode` of `Cluster`. */
+export type ChangeOrder =
+  | ({ readonly kind: 'add'; readonly learner?: boolean } & NewNode)
+  | { readonly kind: 'promote'; readonly node: NodeId }
+  | { readonly kind: 'remove'; readonly node: Selector }
+  | ({ readonly kind: 'replace'; readonly node: Selector } & NewNode);
+
+export interface ChangeOutcome {
+  readonly added: readonly NodeId[];
+  readonly removed: readonly NodeId[];
+  /** The one that the change has led to. */
+  readonly configuration: Configuration;
 }
 
 /** Each of them is a method of `Cluster`. */
@@ -82,6 +113,12 @@ export type OperatorHandlers = {
     readonly order: FaultOrder;
     readonly untilMs: number;
   }) => OrderOutcome;
+  /** `untilMs` is the end of the time limit, counted from when the gateway has heard the order. */
+  readonly 'operator-change': (message: {
+    readonly order: ChangeOrder;
+    readonly timeoutMs: number;
+    readonly untilMs: number;
+  }) => ChangeOutcome;
   readonly 'operator-leave': (message: { readonly id: string }) => void;
 };
 
@@ -101,4 +138,18 @@ export async function callGateway<Method extends keyof OperatorMethods>(
   options: Parameters<OperatorLine['call']>[2],
 ): Promise<ReturnType<OperatorMethods[Method]>> {
   return (await line.call(method, args, options)) as ReturnType<OperatorMethods[Method]>;
+}
+
+/** The program gets so long beyond the time limit of a change, to say how it has ended. */
+const reportMsMax = 5_000;
+
+/** Orders a change. A `signal` ends the wait, but not the change. */
+export function changeMembers(
+  line: OperatorLine,
+  order: ChangeOrder,
+  limit: { readonly timeoutMs: number; readonly signal?: AbortSignal },
+): Promise<ChangeOutcome> {
+  const { timeoutMs } = limit;
+  const wait = { ...limit, timeoutMs: timeoutMs + reportMsMax };
+  return callGateway(line, ['change', order, timeoutMs], wait);
 }

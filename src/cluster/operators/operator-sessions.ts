@@ -3,6 +3,7 @@ import type { MessageTo } from '../../actor/messages/message.js';
 import type { Delivered } from '../../actor/messages/messenger.js';
 import { systemClock, type Timer } from '../../clock.js';
 import { RaftError } from '../../errors.js';
+import { invalidValue } from '../../options.js';
 import type { Assembly } from '../assembly.js';
 import type { Fault } from '../faults/network-faults.js';
 import type { ClusterObserver } from '../observer.js';
@@ -42,6 +43,7 @@ export class OperatorSessions {
 
   async #answer(message: MessageTo<OperatorHandlers>): Promise<unknown> {
     if (message.kind === 'operator-leave') return this.#end(message.id);
+    if (message.kind === 'operator-change') throw invalidValue('order', message.order, 'a fault');
     const { news, faults } = this.#session(message.id);
     if (message.kind === 'operator-look') {
       const traffic = this.#observer.traffic().map(({ source, destination, messages }) => {

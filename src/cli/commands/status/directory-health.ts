@@ -5,6 +5,7 @@ import { isRaftError } from '../../../errors.js';
 import { percent } from '../../../format/figures.js';
 import type { Operator } from '../../../remote/operator.js';
 import { hasMajority, joinRunning, type Limit } from '../../running-cluster.js';
+import { standingOf } from '../member/standing.js';
 import {
   type Health,
   healthOf,
@@ -40,19 +41,27 @@ async function runningNodes(
   dataDir: string,
   limit: Limit,
 ): Promise<NodeHealth[]> {
-  const before = await callGateway(operator, ['nodes'], limit);
+  const before = await callGateway(operator, ['members'], limit);
   const problems = await Promise.all(
-    before.map(async (node) => {
+    before.nodes.map(async (node) => {
+      if (standingOf(before.configuration, node.id) === 'outside') return undefined;
       const problem = node.failure ?? lossOf(dataDir, node.id) ?? absenceOf(node);
       if (problem !== undefined) return problem;
       // Without a majority no read is served, and nobody needs to wait to learn that.
       if (hasMajority(before)) return await probe(operator, node.id, limit);
-      return { code: 'RAFT_NO_QUORUM', message: `${node.id} runs, but most nodes do not` };
+      return { code: 'RAFT_NO_QUORUM', message: `${node.id} runs, but most voters do not` };
     }),
   );
   // The reads have waited for an election, if there was one.
-  const after = await callGateway(operator, ['nodes'], limit);
-  return after.map((node, at) => rowOf(node, problems[at] ?? absenceOf(node) ?? fullnessOf(node)));
+  const { nodes, configuration } = await callGateway(operator, ['members'], limit);
+  return nodes.flatMap((node) => {
+    const standing = standingOf(configuration, node.id);
+    const at = before.nodes.findIndex(({ id }) => id === node.id);
+    // A node that comes or goes at this moment says nothing of the health of the cluster.
+    if (standing === 'outside' || at === -1) return [];
+    const row = rowOf(node, problems[at] ?? absenceOf(node) ?? fullnessOf(node));
+    return standing === 'learner' ? { ...row, role: 'learner' } : row;
+  });
 }
 
 /** A node that serves a linearizable read reaches a majority, and has applied what is committed. */

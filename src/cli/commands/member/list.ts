@@ -1,0 +1,78 @@
+/** `balsa member list`: the nodes of a cluster, and which of them vote. */
+import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
+import { callGateway, type MembersView } from '../../../cluster/operators/operator-messages.js';
+import { resolveOptions } from '../../../cluster/options.js';
+import { count } from '../../../format/figures.js';
+import { alignedLines, withoutEmpty } from '../../../format/table.js';
+import type { Configuration, NodeId } from '../../../raft/index.js';
+import type { CommandMaker } from '../../command.js';
+import { define } from '../../define-command.js';
+import { joinRunning } from '../../running-cluster.js';
+import { printable } from '../../terminal/printable.js';
+import { targetFlags } from '../store/target.js';
+import { directoryOf, memberFlags } from './member-target.js';
+import { type Standing, standingOf } from './standing.js';
+
+/** `null`: it is not known. */
+interface ListedNode {
+  readonly id: NodeId;
+  readonly membership: Standing;
+  readonly state: string;
+  readonly role: string | null;
+  readonly lastApplied: number | null;
+}
+
+/** `--json` prints it as it is. */
+export interface MemberList {
+  readonly state: 'running' | 'closed';
+  readonly configuration: Configuration;
+  readonly nodes: readonly ListedNode[];
+}
+
+export const listCommand: CommandMaker = define({
+  name: 'list',
+  summary: 'list the nodes, and say which of them vote',
+  description:
+    'Lists the voters and learners of a cluster. Of a closed cluster it shows what the ' +
+    'directory has recorded. It writes nothing, and starts no node.',
+  options: { ...memberFlags, timeoutMs: targetFlags.timeoutMs },
+  run: async (flags, { stdout, signal }) => {
+    const dataDir = directoryOf(flags);
+    const limit = { timeoutMs: flags.timeoutMs, signal };
+    await using operator = await joinRunning(dataDir, limit);
+    const list =
+      operator === undefined
+        ? closedList(dataDir)
+        : runningList(await callGateway(operator, ['members'], limit));
+    const lines = flags.json ? [printable(JSON.stringify(list))] : linesOf(list);
+    stdout.write(`${lines.join('\n')}\n`);
+  },
+});
+
+function runningList({ nodes, configuration }: MembersView): MemberList {
+  const listed = nodes.map(({ id, state, role, lastApplied }) => {
+    // The gauges of a dead node still show its last moment.
+    const figures = state === 'down' ? { role: null, lastApplied: null } : { role, lastApplied };
+    return { id, membership: standingOf(configuration, id), state, ...figures };
+  });
+  return { state: 'running', configuration, nodes: listed };
+}
+
+function closedList(dataDir: string): MemberList {
+  const { nodes } = resolveOptions(storedClusterIn(dataDir).options);
+  const configuration = { voters: nodes, learners: [] };
+  const listed = nodes.map((id) => {
+    const membership = standingOf(configuration, id);
+    return { id, membership, state: 'closed', role: null, lastApplied: null };
+  });
+  return { state: 'closed', configuration, nodes: listed };
+}
+
+function linesOf({ nodes }: MemberList): string[] {
+  const rows = nodes.map(({ id, membership, state, role, lastApplied }) => {
+    const applied = lastApplied === null ? '' : count(lastApplied);
+    return [printable(id), membership, state, role ?? '', applied];
+  });
+  const head = ['node', 'membership', 'state', 'role', 'applied'];
+  return alignedLines(withoutEmpty({ head, rows }));
+}
