@@ -18,7 +18,13 @@ import type { ClientActor } from '../../src/client/batches/sender.js';
 import { EmbeddedClient } from '../../src/client/embedded-client.js';
 import type { ClientOptions } from '../../src/client/options.js';
 import { allocateFailures, FailureBoard } from '../../src/client/routing/failure-board.js';
-import { createMemberTable, type Member } from '../../src/member-table.js';
+import {
+  createMemberTable,
+  type Member,
+  type MemberRow,
+  type MemberTable,
+  publishMembership,
+} from '../../src/member-table.js';
 import { viewOf } from '../../src/protocol/bytes.js';
 import { batchField } from '../../src/protocol/command.js';
 import {
@@ -73,7 +79,7 @@ export class FakeCluster implements AsyncDisposable {
   readonly clock: ManualClock = new ManualClock();
   readonly machine: StateMachine;
   readonly client: EmbeddedClient;
-  readonly nodes: readonly FakeNode[];
+  readonly nodes: FakeNode[] = [];
   /** Every request that arrived, in order. */
   readonly requests: Request[] = [];
   /** Asked for every request. */
@@ -85,6 +91,10 @@ export class FakeCluster implements AsyncDisposable {
 
   readonly #space = new Space(allocateSpace(32));
   readonly #supervisor: Mailbox;
+  readonly #members: MemberTable;
+  readonly #writers: Map<ActorId, LinkWriter>;
+  /** Starts a node. The function that it returns gives the client its links. */
+  readonly #build: (member: Member) => () => void;
 
   constructor(options: FakeClusterOptions = {}) {
     const { nodes: ids = ['n1', 'n2', 'n3'], link = {}, isRouted = false } = options;
@@ -97,16 +107,19 @@ export class FakeCluster implements AsyncDisposable {
     const writers = new Map<ActorId, LinkWriter>();
     const supervisor = new Mailbox(this.#space, supervisorId);
     supervisor.attach(detourBuffers);
-    this.nodes = ids.map((id, at) => {
-      const actor = at + 1;
+    this.#build = ({ id, actor }) => {
       const to = allocateLink(clientActor, actor, link);
       const from = allocateLink(actor, clientActor, link);
-      mailbox.attach(from);
       const writer = new LinkWriter(this.#space, to, detour);
       writer.memory.setRouted(isRouted);
-      writers.set(actor, writer);
-      return new FakeNode({ id, actor }, { space: this.#space, to, from, cluster: this });
-    });
+      this.nodes.push(new FakeNode({ id, actor }, { space: this.#space, to, from, cluster: this }));
+      return () => {
+        mailbox.attach(from);
+        writers.set(actor, writer);
+      };
+    };
+    this.#writers = writers;
+    for (const [at, id] of ids.entries()) this.#build({ id, actor: at + 1 })();
     this.#supervisor = supervisor;
     const actor: ClientActor = {
       id: clientActor,
@@ -115,7 +128,8 @@ export class FakeCluster implements AsyncDisposable {
       link: (peer) => writers.get(peer),
     };
     const members = createMemberTable(this.nodes);
-    this.failures = new FailureBoard(allocateFailures(ids.length), members);
+    this.failures = new FailureBoard(allocateFailures(16), members);
+    this.#members = members;
     this.fragmentBytesMax = options.fragmentBytesMax ?? 2 ** 15;
     this.client = new EmbeddedClient({
       actor,
@@ -139,6 +153,33 @@ export class FakeCluster implements AsyncDisposable {
     const node = this.nodes.find((candidate) => candidate.id === id);
     if (node === undefined) throw new Error(`no node ${id}`);
     return node;
+  }
+
+  /** Starts a learner. The client gets its links when the function is called that this returns. */
+  add(row: MemberRow): () => void {
+    const { all, configuration, memory } = this.#members;
+    const learners = [...configuration.learners, row.id];
+    const members = [...all, row];
+    publishMembership(memory, { members, configuration: { ...configuration, learners } });
+    return this.#build(row);
+  }
+
+  /** Ends a node, and frees its slot and its actor. */
+  remove(id: string): MemberRow {
+    const { all, configuration, memory } = this.#members;
+    const row = this.#members.withId(id) as MemberRow;
+    this.node(id).die();
+    this.nodes.splice(this.nodes.indexOf(this.node(id)), 1);
+    this.#writers.delete(row.actor);
+    const others = (ids: readonly string[]): string[] => ids.filter((other) => other !== id);
+    publishMembership(memory, {
+      members: all.filter((other) => other !== row),
+      configuration: {
+        voters: others(configuration.voters),
+        learners: others(configuration.learners),
+      },
+    });
+    return row;
   }
 
   /** Lets the calls of this tick leave, and everybody work until nothing moves any more. */
@@ -204,6 +245,7 @@ export class FakeNode {
   readonly actor: ActorId;
   /** Does not read its mailbox: a paused thread. */
   isPaused = false;
+  holdFrames = 0;
   readonly #around: NodeSurroundings;
   #mailbox: Mailbox | undefined;
   #writer: LinkWriter | undefined;
@@ -269,7 +311,10 @@ export class FakeNode {
   }
 
   arrive(frame: Frame): void {
-    if (frame.kind === clientFrame.hold) return;
+    if (frame.kind === clientFrame.hold) {
+      this.holdFrames += 1;
+      return;
+    }
     const { cluster } = this.#around;
     const request = this.#requestOf(frame);
     cluster.requests.push(request);

@@ -2,6 +2,7 @@
 import '../client/client.test.js';
 import '../client/codec.test.js';
 import '../client/failure.test.js';
+import '../client/members.test.js';
 import '../client/reads/holds.test.js';
 import '../client/reads/long-reads.both.test.js';
 import '../client/reads/reads.test.js';

@@ -37,9 +37,17 @@ export class HistoryHolds {
     return Array.from(this.#clients).flatMap(([actor, { serial }]) => (serial === 0 ? actor : []));
   }
 
-  /** The client may have readers that an earlier incarnation of this node knew. */
+  /** The client may have readers that began before this node joined or restarted. */
   expect(actor: ActorId, history: History): void {
     this.#clients.set(actor, { serial: 0, lowerBound: none, revisions: [history.available] });
+    this.#update(history);
+  }
+
+  /** A snapshot has replaced the history. Unheard clients may need all that it has brought. */
+  renew(history: History): void {
+    for (const holds of this.#clients.values()) {
+      if (holds.serial === 0 && holds.revisions.length > 0) holds.revisions = [history.available];
+    }
     this.#update(history);
   }
 

@@ -104,7 +104,7 @@ export class Watches {
     this.#pin(history);
   }
 
-  /** This node has restarted. It keeps its history until the client has said what it needs. */
+  /** This node has joined or restarted. It keeps its history until the client has answered. */
   askForHolds(actor: ActorId): void {
     this.#holds.expect(actor, this.#presentHistory());
     this.#asksLeft = asksMax;
@@ -221,6 +221,7 @@ export class Watches {
     const { history } = this.#parts.machine.records;
     if (history === this.#history) return history;
     this.#history = history;
+    this.#holds.renew(history);
     for (const connection of this.#connections.values()) {
       if (!connection.isReset) connection.feed.reset(history);
       connection.isReset = true;

@@ -1,0 +1,130 @@
+/** A client while nodes come and go. A new node may get the slot and the actor of a removed one. */
+import test from 'ava';
+import { Routing } from '../../src/client/routing/routing.js';
+import type { RaftError } from '../../src/errors.js';
+import { createMemberTable, publishMembership } from '../../src/member-table.js';
+import { reactions, ready, writes } from './conversation.js';
+import type { FakeCluster } from './fake-cluster.js';
+import { messageOf, watch } from './watch.js';
+
+const fourth = { id: 'n4', actor: 4, slot: 3 };
+
+/** n4 takes all that the node had, even the number of its incarnation. */
+function replace(cluster: FakeCluster, id: string): void {
+  cluster.add({ ...cluster.remove(id), id: 'n4' })();
+}
+
+test('a write that a removed node has done goes on elsewhere at once, and counts once', async (t) => {
+  await using cluster = await ready();
+  reactions(cluster, 'lose-answer');
+  const call = watch(cluster.client.increment('count'));
+  await cluster.settle();
+
+  replace(cluster, 'n1');
+  cluster.client.turn();
+  await cluster.settle();
+
+  t.is(call.value, 1);
+  t.deepEqual(writes(cluster), ['n1 2+1', 'n2 2+1']);
+});
+
+test('a call for a removed node never reaches the node that has its slot now', async (t) => {
+  await using cluster = await ready();
+  reactions(cluster, 'lose-answer');
+  const sent = watch(cluster.client.set('k', 1, { node: 'n2' }));
+  await cluster.settle();
+  const unsent = watch(cluster.client.set('k', 2, { node: 'n2' }));
+
+  replace(cluster, 'n2');
+  const late = watch(cluster.client.set('k', 3, { node: 'n2' }));
+  await cluster.settle();
+
+  t.deepEqual(
+    [sent.summary, unsent.summary, late.summary],
+    ['RAFT_NODE_DOWN unknown', 'RAFT_NODE_DOWN rejected', 'RAFT_UNKNOWN_NODE rejected'],
+  );
+  t.is(messageOf(sent), 'n2 was removed from the cluster; the call was for this node only');
+  t.deepEqual(writes(cluster), ['n2 1+1']);
+});
+
+test('settle() asks another node about a write for one that was removed', async (t) => {
+  await using cluster = await ready();
+  reactions(cluster, 'lose-answer');
+  const call = watch(cluster.client.set('k', 1, { node: 'n2' }));
+  await cluster.settle();
+  cluster.remove('n2');
+  await cluster.settle();
+
+  const settled = watch((call.error as RaftError).settle());
+  await cluster.settle();
+
+  t.is(settled.value?.done, true);
+});
+
+test('a call and a watch for a new node wait for the link to it', async (t) => {
+  await using cluster = await ready();
+  cluster.reaction = () => 'lose';
+  const link = cluster.add(fourth);
+  const changes = watch(cluster.client.watch('k', { node: 'n4' }).next());
+  const call = watch(cluster.client.get('first', { node: 'n4' }));
+  await cluster.advance(20);
+  t.deepEqual([call.summary, changes.summary, cluster.requests], ['pending', 'pending', []]);
+
+  link();
+  await cluster.advance(20);
+  const kinds = new Set(cluster.requests.map(({ node }) => node));
+  t.deepEqual([...kinds], ['n4']);
+  t.true(cluster.requests.length >= 2);
+
+  cluster.remove('n4');
+  await cluster.settle();
+  t.deepEqual([call.summary, changes.summary], new Array(2).fill('RAFT_NODE_DOWN rejected'));
+  t.is(cluster.client.counters.readers, 0);
+});
+
+test('a new node is told of the history that is held, when its link arrives', async (t) => {
+  await using cluster = await ready();
+  using _hold = cluster.client.hold(0);
+  await cluster.advance(100);
+  const link = cluster.add(fourth);
+  await cluster.settle();
+
+  link();
+  cluster.client.turn();
+  await cluster.settle();
+
+  t.is(cluster.node('n4').holdFrames, 1);
+});
+
+test('without a leader a client asks voters: a new node may be empty (etcd #10537)', async (t) => {
+  await using cluster = await ready();
+  replace(cluster, 'n1');
+
+  const call = watch(cluster.client.get('first', { consistency: 'stale' }));
+  await cluster.settle();
+
+  t.is(call.value, 0);
+  t.like(cluster.requests, [{ node: 'n2' }]);
+});
+
+test('a living majority is one of both lists of voters, and no learner counts', (t) => {
+  const table = createMemberTable([...'abcde'].map((id, actor) => ({ id, actor })));
+  let living = '';
+  const incarnation = (actor: number): number => Number(living.includes('abcde'.charAt(actor)));
+  const routing = new Routing(table, { incarnation }, () => true);
+  const cases = [
+    ['abc', '', 'ab', true],
+    ['abc', '', 'ade', false],
+    ['ade', 'abc', 'abc', false],
+    ['ade', 'abc', 'ade', false],
+    ['ade', 'abc', 'abd', true],
+  ] as const;
+
+  for (const [voters, outgoing, running, expected] of cases) {
+    const configuration = { voters: [...voters], outgoing: [...outgoing], learners: [] };
+    publishMembership(table.memory, { members: table.all, configuration });
+    living = running;
+
+    t.is(routing.hasLivingMajority, expected, `${voters} ${outgoing} ${running}`);
+  }
+});
