@@ -1,7 +1,8 @@
 /** Opens a cluster on disk for a command that does not know the program behind it. */
 import { Cluster } from '../cluster/cluster.js';
 import { recordedLimits } from '../cluster/directories/stored-limits.js';
-import { type ClusterOptions, resolveOptions } from '../cluster/options.js';
+import { onCopy, resolveStored } from '../cluster/directories/stored-nodes.js';
+import type { ClusterOptions, ResolvedOptions } from '../cluster/options.js';
 import { copyDirectories } from '../storage/directory/directory-copy.js';
 
 /**
@@ -10,12 +11,12 @@ import { copyDirectories } from '../storage/directory/directory-copy.js';
  * directories record.
  */
 export function openRaw(options: ClusterOptions): Promise<Cluster> {
-  const limits = recordedLimits(Object.values(resolveOptions(options).dataDir ?? {}));
-  return Cluster.open({
-    ...resolveOptions({ ...limits, ...options }),
-    codec: 'bytes',
-    isRaw: true,
-  });
+  return Cluster.open(rawOptionsOf(options));
+}
+
+function rawOptionsOf(options: ClusterOptions): ResolvedOptions {
+  const limits = recordedLimits(Object.values(resolveStored(options).dataDir ?? {}));
+  return { ...resolveStored({ ...limits, ...options }), codec: 'bytes', isRaw: true };
 }
 
 /** Disposing it closes the cluster. */
@@ -25,9 +26,10 @@ export interface OpenedCluster extends AsyncDisposable {
 
 /** The same on a temporary copy, so the directories stay as they are, in their data format. */
 export async function openCopy(options: ClusterOptions): Promise<OpenedCluster> {
-  const copy = await copyDirectories(resolveOptions(options).dataDir ?? {});
+  const resolved = rawOptionsOf(options);
+  const copy = await copyDirectories(resolved.dataDir ?? {});
   try {
-    const cluster = await openRaw({ ...options, dataDir: copy.directories });
+    const cluster = await Cluster.open(onCopy(resolved, copy.directories));
     const dispose = (): Promise<void> => cluster.close().finally(copy[Symbol.asyncDispose]);
     return { cluster, [Symbol.asyncDispose]: dispose };
   } catch (error) {

@@ -37,7 +37,7 @@ export class GatewayThread {
   constructor(parts: GatewayParts) {
     const { supervisor, members, options } = parts;
     this.#parts = parts;
-    this.#folder = new SocketFolder(socketFolderOf(options.dataDir ?? {}));
+    this.#folder = new SocketFolder(socketFolderOf(options.layout?.founders ?? {}));
     this.actor = supervisor.allocateActor();
     for (const node of members.nodes) this.#note(node);
     // Nobody runs yet, so the links are there at once.
@@ -151,7 +151,9 @@ export class GatewayThread {
 }
 
 export function settingsOf(options: ResolvedOptions): Settings {
-  const { nodes, entryBytesMax, valueBytesMax, outstandingMax, syncPolicy, tickMs } = options;
+  const { entryBytesMax, valueBytesMax, outstandingMax, syncPolicy, tickMs } = options;
+  // Processes that start at different times agree on the founders.
+  const nodes = options.layout?.stored?.founders ?? options.nodes;
   const limits = { entryBytesMax, valueBytesMax, outstandingMax, syncPolicy, tickMs };
   const codec = options.statedCodec ?? (options.isRaw ? 'balsa' : options.codec);
   return { nodes, codec, machines: Object.keys(options.machines), ...limits };

@@ -174,13 +174,13 @@ function storageOf(
       entryBytesMax,
       // Whatever a store holds can be saved. Its limit is kept where writes come in.
       snapshotBytesMax: Number.MAX_SAFE_INTEGER,
-      nodesOnDisk: nodesOnDisk(id, options),
+      nodesOnDisk: nodesOnDisk(id, data?.directories ?? {}),
     },
   };
 }
 
 /** How many nodes have their directories on the same disk as this one. */
-function nodesOnDisk(id: string, { dataDir = {} }: ResolvedOptions): number {
+function nodesOnDisk(id: string, dataDir: Readonly<Record<string, string>>): number {
   const own = deviceOf(dataDir[id] ?? '');
   return Math.max(1, Object.values(dataDir).filter((path) => deviceOf(path) === own).length);
 }

@@ -11,11 +11,11 @@ import { readOnlyFileSystem } from '../storage/file-system/file-system.js';
 import { dataFormat } from '../storage/format.js';
 import { Assembly } from './assembly.js';
 import { orNothing } from './directories/stored-codec.js';
-import { withStoredNodes } from './directories/stored-nodes.js';
+import { onCopy, resolveStored } from './directories/stored-nodes.js';
 import { publishEvent } from './event.js';
 import { ClusterObserver } from './observer.js';
 import { OperatorSessions } from './operators/operator-sessions.js';
-import { type ClusterOptions, type ResolvedOptions, resolveOptions } from './options.js';
+import type { ClusterOptions, ResolvedOptions } from './options.js';
 
 /** What a running cluster is made of. */
 export interface ClusterParts {
@@ -35,11 +35,20 @@ export async function openWith<T extends Pick<ClusterObserver, 'status'>>(
   given: ClusterOptions,
   open: (options: ResolvedOptions) => Promise<T>,
 ): Promise<T> {
-  const options = resolveOptions(withStoredNodes(given));
+  const options = resolveStored(given);
   if (needsTrial(options)) await tryOnCopy(options);
-  const cluster = await open(options);
+  let cluster: T;
+  try {
+    cluster = await open(options);
+  } catch (error) {
+    // Another process may have changed the members before this one had the locks.
+    const versionOf = ({ layout }: ResolvedOptions): number => layout?.stored?.version ?? 0;
+    const isLocked = isRaftError(error, 'RAFT_STORAGE_LOCKED');
+    if (!isLocked || versionOf(resolveStored(given)) === versionOf(options)) throw error;
+    return await openWith(given, open);
+  }
   for (const { id, failure } of options.dataDir ? cluster.status().nodes : []) {
-    if (failure === undefined) continue;
+    if (failure === undefined || options.layout?.stored?.tentative.includes(id)) continue;
     const message = `balsa runs without ${id}: ${failure.message}`;
     process.emitWarning(message, { code: failure.code });
   }
@@ -95,7 +104,7 @@ async function tryOnCopy(options: ResolvedOptions): Promise<void> {
   // Without room for a copy, the data must still open.
   await using copy = await copyDirectories(dataDir).catch(unlessOfDisk);
   if (copy === undefined) return;
-  await using trial = new Assembly({ ...options, dataDir: copy.directories }, () => undefined);
+  await using trial = new Assembly(onCopy(options, copy.directories), () => undefined);
   await trial.start().catch((error: unknown) => unlessOfDisk(copy.aboutOriginals(error)));
 }
 

@@ -19,6 +19,7 @@ import {
 import type { SyncPolicy } from '../storage/index.js';
 import { storeBytesDefault } from '../store/capacity.js';
 import { defaultHistoryLimits as history } from '../store/keys/history.js';
+import type { Layout } from './directories/layout.js';
 import { withinAddressSpace } from './reservation.js';
 
 export type { SyncPolicy };
@@ -222,7 +223,7 @@ type CheckedOptions = Required<
 
 /** The options of a running cluster, with every default filled in. */
 export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMachine'> {
-  /** The names of the nodes. */
+  /** The names of the nodes at the start. */
   readonly nodes: readonly string[];
   /** The name of a cluster that is founded now. It is random, whatever the seed. */
   readonly newClusterId: string;
@@ -232,6 +233,8 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   readonly statedLogBytesMax: number | undefined;
   /** Whether clients get values as their stored bytes, whatever codec these have. */
   readonly isRaw: boolean;
+  /** @internal Absent: the data is in memory. */
+  readonly layout: Layout | undefined;
   /** @deprecated Read `dataDir`, `syncPolicy` and `syncIntervalMs`. */
   readonly durability: ResolvedDurability | undefined;
   /** @deprecated Read `machines['']`. */
@@ -346,6 +349,10 @@ export function resolveOptions(options: ClusterOptions = {}): ResolvedOptions {
     statedCodec: options.codec === undefined ? undefined : checked.codec,
     statedLogBytesMax: options.logBytesMax,
     isRaw: false,
+    layout: directories && {
+      founders: directories,
+      isPerNode: typeof options.dataDir !== 'string',
+    },
     durability: directories && { directories, syncPolicy, syncIntervalMs },
     stateMachine,
   };
@@ -418,9 +425,7 @@ function directories(nodes: readonly string[]): Option<Readonly<Record<string, s
     expected: `a path, or a path of its own for each of ${nodes.join(', ')}`,
     accept: (dataDir) => {
       const isOne = typeof dataDir === 'string' && dataDir !== '';
-      // The name of a node becomes the name of a directory.
-      const odd = isOne && nodes.find((node) => !/^\w[\w.-]{0,63}$/.test(node));
-      if (odd) throw invalidValue('nodes', odd, 'letters, digits, _, - and . beside one dataDir');
+      for (const node of isOne ? nodes : []) checkFolderName('nodes', node);
       const own = (dataDir ?? {}) as Readonly<Record<string, unknown>>;
       const paths = nodes.map((node) => (isOne ? join(dataDir, node) : own[node]));
       if (!paths.every((path) => typeof path === 'string' && path !== '')) return undefined;
@@ -429,6 +434,12 @@ function directories(nodes: readonly string[]): Option<Readonly<Record<string, s
       return isApart ? Object.fromEntries(entries) : undefined;
     },
   };
+}
+
+/** Throws `RAFT_INVALID_OPTION` unless the name of a node can be the name of a directory. */
+export function checkFolderName(option: string, name: string): void {
+  if (/^\w[\w.-]{0,63}$/.test(name)) return;
+  throw invalidValue(option, name, 'letters, digits, _, - and . beside one dataDir');
 }
 
 /** Only the seed of a run comes from outside; all other random values follow from it. */

@@ -18,7 +18,7 @@ export function refuseShared(options: unknown): void {
 
 /** A command of balsa gives a directory up to a program. Any other process keeps it. */
 export async function openAfterCommands<T>(
-  { dataDir, startTimeoutMs }: ResolvedOptions,
+  { layout, startTimeoutMs }: ResolvedOptions,
   open: () => Promise<T>,
 ): Promise<T> {
   const endMs = limitClock.nowMs() + startTimeoutMs;
@@ -26,8 +26,8 @@ export async function openAfterCommands<T>(
     try {
       return await open();
     } catch (error) {
-      if (dataDir === undefined || !isRaftError(error, 'RAFT_STORAGE_LOCKED')) throw error;
-      const folder = new SocketFolder(socketFolderOf(dataDir));
+      if (layout === undefined || !isRaftError(error, 'RAFT_STORAGE_LOCKED')) throw error;
+      const folder = new SocketFolder(socketFolderOf(layout.founders));
       const { file } = error.details;
       const isGone = (): boolean => typeof file === 'string' && !existsSync(file);
       let mayOpen = false;

@@ -6,7 +6,8 @@ import type { CodecName } from '../api/codec.js';
 import type { EmbeddedClient } from '../client/embedded-client.js';
 import { Cluster } from '../cluster/cluster.js';
 import { type StoredCluster, storedClusterIn } from '../cluster/directories/stored-cluster.js';
-import { type ClusterOptions, resolveOptions } from '../cluster/options.js';
+import { resolveStored } from '../cluster/directories/stored-nodes.js';
+import type { ClusterOptions } from '../cluster/options.js';
 import { isRaftError, RaftError } from '../errors.js';
 import { invalidOption } from '../options.js';
 import { scriptPath } from '../replica/node/node-script.js';
@@ -85,8 +86,8 @@ async function open(
 ): Promise<Operator> {
   const { timeoutMs, isRaw = false, mayHost = true, signal } = options;
   const limit = timeoutMs === undefined ? {} : { requestTimeoutMs: timeoutMs };
-  const resolved = resolveOptions({ ...stored.options, ...limit });
-  const { dataDir: directories = {}, requestTimeoutMs, startTimeoutMs } = resolved;
+  const resolved = resolveStored({ ...stored.options, ...limit });
+  const { layout, requestTimeoutMs, startTimeoutMs } = resolved;
   let peer: Peer | undefined;
   const host = async (): Promise<Hosted> => {
     // A program may have run meanwhile, with other limits or more machines.
@@ -95,7 +96,7 @@ async function open(
     return await hostUntilAsked({ ...present.options, ...limit }, () => peer?.yield());
   };
   const plan = {
-    directories,
+    directories: layout?.founders ?? {},
     host: mayHost ? host : undefined,
     isOperator: true,
     settings: {},
@@ -141,8 +142,8 @@ function checkUpgrade(
 
 /** `onAsked` is called whenever a program wants the directory. */
 async function hostUntilAsked(given: ClusterOptions, onAsked: () => void): Promise<Hosted> {
-  const options = resolveOptions(given);
-  const folder = new SocketFolder(socketFolderOf(options.dataDir ?? {}));
+  const options = resolveStored(given);
+  const folder = new SocketFolder(socketFolderOf(options.layout?.founders ?? {}));
   // It listens for as long as it has a lock, so that no program is refused in between.
   const listener = await folder.listen(yieldName, (socket) => {
     socket.destroy();

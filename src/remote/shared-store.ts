@@ -1,30 +1,32 @@
 /** Opens a store that the processes of a machine share: `openStore({ shared: true })`. */
 import { resolve } from 'node:path';
 import { Cluster } from '../cluster/cluster.js';
-import { withStoredNodes } from '../cluster/directories/stored-nodes.js';
+import { resolveStored } from '../cluster/directories/stored-nodes.js';
 import { settingsOf } from '../cluster/gateway-thread.js';
 import { openWith } from '../cluster/opening.js';
-import { type ClusterOptions, type ResolvedOptions, resolveOptions } from '../cluster/options.js';
+import type { ClusterOptions, ResolvedOptions } from '../cluster/options.js';
 import { invalidOption } from '../options.js';
 import { Peer } from './peer.js';
 import type { SharedStore } from './shared-client.js';
 
 export async function openShared(given: ClusterOptions): Promise<SharedStore> {
-  const options = resolveOptions(withStoredNodes(given));
-  const { dataDir, statedCodec, requestTimeoutMs, startTimeoutMs, seed } = options;
-  if (dataDir === undefined) {
+  const options = resolveStored(given);
+  const { dataDir, layout, statedCodec, requestTimeoutMs, startTimeoutMs, seed } = options;
+  if (layout === undefined) {
     throw invalidOption('shared', 'is given without dataDir', 'the directory that all share');
   }
   checkFitsAll(options);
-  // The working directory may have changed when this process takes over.
+  // The working directory and the members may have changed when this process takes over.
+  const paths = { ...layout.founders, ...dataDir };
   const own = {
     ...given,
-    dataDir: typeof given.dataDir === 'string' ? resolve(given.dataDir) : dataDir,
+    dataDir: typeof given.dataDir === 'string' ? resolve(given.dataDir) : paths,
+    ...(layout.stored && { size: layout.stored.founders.length, nodes: layout.stored.founders }),
   };
   const { nodes, codec: _, ...settings } = settingsOf(options);
   const hasNodes = given.size != null || given.nodes != null;
   const peer = await Peer.open({
-    directories: dataDir,
+    directories: layout.founders,
     host: () => openWith(own, (resolved) => Cluster.open(resolved, 'shared')),
     isOperator: false,
     settings: {

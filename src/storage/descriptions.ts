@@ -6,7 +6,7 @@ export interface Identity {
   readonly format: number;
   readonly clusterId: string;
   readonly nodeId: string;
-  /** All nodes of the cluster, in their order. */
+  /** The nodes that founded the cluster, in their order. `roster-file.ts` has later changes. */
   readonly nodes: readonly string[];
   readonly state: 'founding' | 'restoring' | 'replacing' | 'founded';
   /** The custom state machines beside the store. Absent until the node has run. */
@@ -17,6 +17,8 @@ export interface Identity {
   readonly limits?: StoredLimits | undefined;
   /** The id that the cluster had before its files were replaced. */
   readonly formerClusterId?: string;
+  /** Earlier ids of the cluster. Directories that still have one of them never count again. */
+  readonly supersedes?: readonly string[];
   /** Present while the log has commands of data format 1. No node may run on it. */
   readonly format1Log?: Format1Log;
 }

@@ -2,7 +2,6 @@
 import { isRaftError, RaftError } from '../../errors.js';
 import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
 import { invalidOption } from '../../options.js';
-import { corruptSnapshot, PieceCursor } from '../../protocol/snapshot-format.js';
 import type { Identity } from '../../storage/descriptions.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { checkCodec, checkMachines, leadingNodes } from '../../storage/directory/identity.js';
@@ -22,14 +21,11 @@ import { dataFormat } from '../../storage/format.js';
 import { type MemoryStorageBuffers, openMemoryStorage } from '../../storage/index.js';
 import { BackupReader, type BackupState } from '../../storage/snapshot/backup-file.js';
 import { snapshotBytesFor } from '../../store/capacity.js';
-import { readHeader } from '../../store/snapshot/state-snapshot.js';
+import { withoutMembership } from '../../store/snapshot/snapshot-header.js';
 import { type Candidate, isKnown, look, resume } from '../directories/given-directory.js';
 import { inSteps } from '../directories/in-steps.js';
 import { replaceNodes } from '../directories/upgrade.js';
 import type { ResolvedOptions } from '../options.js';
-
-/** The header of a snapshot is not longer than this. */
-const headerBytesMax = 1024;
 
 /**
  * Puts the state of `restoreFrom` where the nodes will find it: into their directories, or into
@@ -113,33 +109,21 @@ export async function openBackup(
   const close = (): void => reader[Symbol.dispose]();
   try {
     const snapshot = readableSnapshot(reader);
+    // The state goes to another cluster, which has its own members.
+    const parts = (): Iterable<Uint8Array> => withoutMembership(snapshot.parts());
     let byteLength = 0;
     await inSteps(function* () {
-      for (const bytes of snapshot.parts()) {
-        if (byteLength === 0) checkBeginning(bytes);
+      for (const bytes of parts()) {
         byteLength += bytes.length;
         yield;
       }
     });
-    if (byteLength === 0) throw corruptSnapshot('it has no beginning');
     const { name, description } = reader;
-    return {
-      name,
-      description,
-      byteLength,
-      parts: () => snapshot.parts(),
-      [Symbol.dispose]: close,
-    };
+    return { name, description, byteLength, parts, [Symbol.dispose]: close };
   } catch (error) {
     close();
     throw error;
   }
-}
-
-function checkBeginning(bytes: Uint8Array): void {
-  const cursor = new PieceCursor();
-  cursor.add(bytes.subarray(0, headerBytesMax));
-  if (!readHeader(cursor)) throw corruptSnapshot('it has no beginning');
 }
 
 function openFile(file: string, option: string): BackupReader {

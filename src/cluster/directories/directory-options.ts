@@ -14,6 +14,7 @@ export function directoryOptionsOf(
   const hasDefault = !isRaw && restoreFrom === undefined;
   return {
     directories,
+    layout: options.layout,
     newClusterId,
     codec: statedCodec ?? (hasDefault ? options.codec : undefined),
     isDefaultCodec: statedCodec === undefined,

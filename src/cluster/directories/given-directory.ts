@@ -76,3 +76,18 @@ export function objectionTo(
 export function listOf(nodes: readonly NodeId[]): string {
   return [...nodes].sort().join(', ');
 }
+
+/** The options name other nodes than the cluster in `where` has. */
+export function otherNodes(
+  named: readonly NodeId[],
+  where: string,
+  present: readonly NodeId[],
+): RaftError {
+  return new RaftError(
+    'RAFT_INVALID_OPTION',
+    `nodes is ${named.join(', ')}; the cluster in ${where} has ${listOf(present)}. ` +
+      'Leave `size` and `nodes` out to open it. ' +
+      `Then \`cluster.resize(${named.length})\` changes its size, and \`replaceNode\` a node`,
+    { details: { option: 'nodes' } },
+  );
+}

@@ -6,7 +6,7 @@
 
 import { isRaftError, RaftError } from '../../errors.js';
 import type { NodeId } from '../../raft/index.js';
-import { minorityOf } from '../../raft/quorum.js';
+import { hasQuorum } from '../../raft/quorum.js';
 import type { Identity, StoredCodec } from '../../storage/descriptions.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { Footprint } from '../../storage/directory/footprint.js';
@@ -19,14 +19,28 @@ import {
   writeIdentity,
 } from '../../storage/directory/identity.js';
 import { refuseNewerFiles } from '../../storage/directory/newer-files.js';
+import { removeIfEmpty } from '../../storage/directory/real-directories.js';
 import { discardStaged } from '../../storage/directory/replacement.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { dataFormat } from '../../storage/format.js';
 import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import { storageFailure } from '../../storage/storage-error.js';
-import { type Candidate, isKnown, listOf, look, objectionTo, resume } from './given-directory.js';
+import type { Roster } from '../membership/roster.js';
+import { allLost, assertUnchanged } from './changed-cluster.js';
+import {
+  type Candidate,
+  isKnown,
+  listOf,
+  look,
+  objectionTo,
+  otherNodes,
+  resume,
+} from './given-directory.js';
 import { inSteps } from './in-steps.js';
+import { type Directories, type Layout, pathIn } from './layout.js';
+import { assertUnused, newDirectoryOf } from './member-files.js';
+import { RosterKeeper } from './roster-keeper.js';
 import { isCodecOf, orNothing, recordedCodec } from './stored-codec.js';
 import {
   catchUp,
@@ -47,6 +61,8 @@ export interface NodeDirectory {
 export interface NodeDirectoryOptions {
   /** Where each node keeps its files. */
   readonly directories: Readonly<Record<NodeId, string>>;
+  /** Default: the nodes are the founders, and each has a path of its own. */
+  readonly layout?: Layout | undefined;
   /** The name of a cluster that is founded now, drawn at random. */
   readonly newClusterId: string;
   /** The options for new logs. */
@@ -66,25 +82,38 @@ export interface NodeDirectoryOptions {
 /** All directories of one cluster, held by this process until `close`. */
 export class NodeDirectories {
   readonly #options: NodeDirectoryOptions;
-  readonly #names: readonly NodeId[];
+  readonly #layout: Layout;
+  readonly #keeper: RosterKeeper;
   readonly #nodes = new Map<NodeId, NodeDirectory>();
   readonly #locks = new Map<NodeId, Disposable>();
   readonly #taking = new Map<NodeId, Promise<void>>();
   /** Why a directory could not be locked, or not be brought up to date. */
   readonly #failures = new Map<NodeId, unknown>();
-  #clusterId = '';
+  /** The last change of members. They take turns, and it never rejects. */
+  #changing: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
   #codec: StoredCodec | undefined;
   #footprint: Footprint | undefined;
   #isRefused = false;
 
   constructor(options: NodeDirectoryOptions) {
     this.#options = options;
-    this.#names = Object.keys(options.directories);
+    this.#layout = options.layout ?? { founders: options.directories, isPerNode: true };
+    this.#keeper = new RosterKeeper(this.#layout, options.directories, options.storage);
+  }
+
+  /** Where each node keeps its files now. */
+  get directories(): Directories {
+    return this.#keeper.directories;
+  }
+
+  get #names(): readonly NodeId[] {
+    return Object.keys(this.directories);
   }
 
   /** The name of the cluster in the directories, once they are open. */
   get clusterId(): string {
-    return this.#clusterId;
+    return this.#keeper.clusterId;
   }
 
   /** The codec that the directories record. */
@@ -113,13 +142,11 @@ export class NodeDirectories {
    */
   async open(): Promise<void> {
     // A lock is a change, too.
-    refuseNewerFiles(readOnlyFileSystem, Object.values(this.#options.directories));
-    const found = Object.entries(this.#options.directories).map(
-      ([nodeId, directory]): Candidate => {
-        const identity = orNothing(() => readIdentity(readOnlyFileSystem, directory));
-        return { nodeId, directory, identity, refusal: undefined };
-      },
-    );
+    refuseNewerFiles(readOnlyFileSystem, Object.values(this.directories));
+    const found = Object.entries(this.directories).map(([nodeId, directory]): Candidate => {
+      const identity = orNothing(() => readIdentity(readOnlyFileSystem, directory));
+      return { nodeId, directory, identity, refusal: undefined };
+    });
     const known = found.filter(isKnown);
     this.#checkNodes(leadingNodes(known));
     // A missing directory is made only when nobody else has the others.
@@ -128,12 +155,14 @@ export class NodeDirectories {
       const failure = this.#failures.get(nodeId);
       if (isRaftError(failure, 'RAFT_STORAGE_LOCKED')) throw failure;
     }
+    assertUnchanged(readOnlyFileSystem, this.#layout, this.directories);
     await inSteps((fs) => this.admitAll(fs));
+    for (const directory of Object.values(this.#layout.leaving ?? {})) removeIfEmpty(directory);
   }
 
   /** Checks the directory of a node that is down again: somebody may have repaired it. */
   async retry(nodeId: NodeId): Promise<void> {
-    refuseNewerFiles(readOnlyFileSystem, [this.#options.directories[nodeId] ?? '']);
+    refuseNewerFiles(readOnlyFileSystem, [this.directories[nodeId] ?? '']);
     const admit = (): Promise<void> => inSteps((fs) => this.#admitAgain(fs, nodeId));
     // Two attempts at once would lock each other out.
     const taking = this.#taking.get(nodeId) ?? this.#take(nodeId).then(admit);
@@ -141,12 +170,67 @@ export class NodeDirectories {
     await taking.finally(() => this.#taking.delete(nodeId));
   }
 
+  /** Throws `RAFT_INVALID_OPTION` unless a new node can have this directory. It only looks. */
+  checkNew(nodeId: NodeId, dataDir: string | undefined): void {
+    newDirectoryOf({ nodeId, dataDir }, this.#layout, this.directories);
+  }
+
+  /**
+   * Records the roster, which has the new node, and founds the directory of that node. Rejects as
+   * `checkNew` and `record` do, and with `RAFT_STORAGE_LOCKED`. Then the node has no directory.
+   */
+  add(nodeId: NodeId, dataDir: string | undefined, roster: Roster): Promise<void> {
+    return this.#inTurn(async () => {
+      const directory = newDirectoryOf({ nodeId, dataDir }, this.#layout, this.directories);
+      try {
+        this.#locks.set(nodeId, await lockDirectories([directory]));
+        assertUnused(directory);
+        await inSteps((fs) => this.#keeper.add(fs, { nodeId, directory }, roster));
+      } catch (error) {
+        this.#forget(nodeId, directory);
+        throw error;
+      }
+      const directoryId = directoryIdOf(this.clusterId, nodeId);
+      this.#nodes.set(nodeId, { directory, directoryId, refusal: undefined });
+    });
+  }
+
+  /** Rejects with `RAFT_STORAGE_FAILED` unless a majority of the voters has stored the roster. */
+  record(roster: Roster): Promise<void> {
+    return this.#inTurn(() => inSteps((fs) => this.#keeper.record(fs, roster)));
+  }
+
+  /** Records the roster, and deletes the files of a node that has ended. Rejects as `record`. */
+  remove(nodeId: NodeId, roster: Roster): Promise<void> {
+    return this.#inTurn(async () => {
+      await Promise.allSettled([this.#taking.get(nodeId)]);
+      const directory = pathIn(this.directories, nodeId);
+      await inSteps((fs) => this.#keeper.remove(fs, nodeId, roster)).finally(() => {
+        if (directory !== undefined) this.#forget(nodeId, directory);
+      });
+    });
+  }
+
+  #forget(nodeId: NodeId, directory: string): void {
+    this.#locks.get(nodeId)?.[Symbol.dispose]();
+    for (const known of [this.#locks, this.#nodes, this.#failures]) known.delete(nodeId);
+    removeIfEmpty(directory);
+  }
+
+  #inTurn(change: () => Promise<void>): Promise<void> {
+    if (this.#isClosed) return Promise.reject(closed());
+    const done = this.#changing.then(change);
+    this.#changing = done.catch(() => undefined);
+    return done;
+  }
+
   of(nodeId: NodeId): NodeDirectory | undefined {
     return this.#nodes.get(nodeId);
   }
 
   async close(): Promise<void> {
-    await Promise.allSettled(this.#taking.values());
+    this.#isClosed = true;
+    await Promise.allSettled([this.#changing, ...this.#taking.values()]);
     const footprint = this.#isRefused ? this.#footprint : undefined;
     if (this.#locks.size === this.#names.length) {
       footprint?.removeFiles(this.#options.isRestored ? 'restoring' : 'founding');
@@ -162,7 +246,7 @@ export class NodeDirectories {
    * cover.
    */
   async #take(nodeId: NodeId): Promise<void> {
-    const directory = this.#options.directories[nodeId] ?? '';
+    const directory = this.directories[nodeId] ?? '';
     this.#locks.get(nodeId)?.[Symbol.dispose]();
     this.#locks.delete(nodeId);
     this.#failures.delete(nodeId);
@@ -175,9 +259,11 @@ export class NodeDirectories {
 
   /** Does what `open` does, but locks nothing. */
   *admitAll(fs: FileSystem): Generator<unknown> {
-    refuseNewerFiles(fs, Object.values(this.#options.directories));
+    refuseNewerFiles(fs, Object.values(this.directories));
     for (const nodeId of this.#names) yield* this.#resume(fs, nodeId);
     let nodes = leadingNodes(this.#lookAtAll(fs).filter(isKnown));
+    const { stored } = this.#layout;
+    if (nodes.length === 0 && stored !== undefined) throw allLost(this.#layout, this.directories);
     if (nodes.length === 0) {
       yield* this.#found(fs, this.#lookAtAll(fs));
       return;
@@ -190,16 +276,19 @@ export class NodeDirectories {
       yield* upgradeNodes(fs, own, { ...upgrade, ...sizes });
       nodes = leadingNodes(this.#lookAtAll(fs).filter(isKnown));
     }
-    this.#clusterId = nodes[0]?.identity.clusterId ?? '';
+    this.#keeper.clusterId = nodes[0]?.identity.clusterId ?? '';
     this.#codec = recordedCodec(nodes) ?? this.#provenCodec(fs, nodes);
     for (const nodeId of this.#names) yield* this.#catchUp(fs, nodeId);
     const candidates = this.#lookAtAll(fs).map((candidate) => this.#judge(candidate));
     const refusals = candidates.flatMap(({ refusal }) => refusal ?? []);
-    if (refusals.length > minorityOf(this.#names.length)) {
+    const serves = (id: NodeId): boolean =>
+      candidates.some(({ nodeId, refusal }) => nodeId === id && refusal === undefined);
+    if (!hasQuorum(stored?.configuration ?? { voters: this.#names, learners: [] }, serves)) {
       // The nodes of format 1 are refused only because of the others.
       throw refusals.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? refusals[0];
     }
     for (const candidate of candidates) yield* this.#admit(fs, candidate);
+    yield* this.#keeper.refresh(fs);
   }
 
   *#admitAgain(fs: FileSystem, nodeId: NodeId): Generator<void> {
@@ -209,7 +298,7 @@ export class NodeDirectories {
   }
 
   #look(fs: FileSystem, nodeId: NodeId): Candidate {
-    const directory = this.#options.directories[nodeId] ?? '';
+    const directory = this.directories[nodeId] ?? '';
     return look(fs, { nodeId, directory }, this.#failures.get(nodeId));
   }
 
@@ -231,8 +320,9 @@ export class NodeDirectories {
   }
 
   #checkNodes([known]: readonly KnownDirectory[]): void {
-    if (known === undefined || listOf(known.identity.nodes) === listOf(this.#names)) return;
-    throw otherNodes(this.#names, known);
+    if (known === undefined || listOf(known.identity.nodes) === listOf(this.#keeper.founders))
+      return;
+    throw otherNodes(this.#names, known.directory, known.identity.nodes);
   }
 
   #provenCodec(fs: FileSystem, nodes: readonly KnownDirectory[]): StoredCodec | undefined {
@@ -254,7 +344,7 @@ export class NodeDirectories {
     if (!isKnown(node) || node.identity.nodeId !== nodeId) return;
     const upgraded = this.#lookAtAll(fs)
       .filter(isKnown)
-      .filter(({ identity }) => identity.clusterId === this.#clusterId)
+      .filter(({ identity }) => identity.clusterId === this.clusterId)
       .filter(({ identity }) => hasMissedUpgrade(node.identity, identity));
     if (upgraded.length === 0) return;
     const failure = yield* failureOf(catchUp(fs, node, upgraded, this.#options.storage ?? {}));
@@ -270,7 +360,7 @@ export class NodeDirectories {
     const known = candidates.find(isKnown)?.identity;
     const clusterId = known?.clusterId ?? this.#options.newClusterId;
     const { codec } = this.#options;
-    this.#clusterId = clusterId;
+    this.#keeper.clusterId = clusterId;
     this.#codec = codec;
     const identityOf = (nodeId: NodeId, state: Identity['state']): Identity => {
       return { format: dataFormat, clusterId, nodeId, nodes: this.#names, state, codec };
@@ -292,7 +382,7 @@ export class NodeDirectories {
   #judge(candidate: Candidate): Candidate {
     const refusal =
       candidate.refusal ??
-      objectionTo(candidate, this.#clusterId, this.#names) ??
+      objectionTo(candidate, this.clusterId, this.#keeper.founders) ??
       (candidate.identity?.format1Log && notUpgraded(candidate.directory));
     return { ...candidate, refusal };
   }
@@ -308,7 +398,7 @@ export class NodeDirectories {
         yield* untilDurable(directory);
       }
     }
-    const directoryId = directoryIdOf(this.#clusterId, nodeId);
+    const directoryId = directoryIdOf(this.clusterId, nodeId);
     this.#nodes.set(nodeId, { directory, directoryId, refusal });
   }
 }
@@ -321,16 +411,8 @@ function* untilDurable(directory: string, steps: Iterable<void> = [undefined]): 
   }
 }
 
-function otherNodes(nodes: readonly NodeId[], known: KnownDirectory): RaftError {
-  const founded = `${known.directory} has ${listOf(known.identity.nodes)}`;
-  return new RaftError(
-    'RAFT_INVALID_OPTION',
-    `nodes is ${nodes.join(', ')}; the cluster in ${founded}. ` +
-      'Leave `size` and `nodes` out to open it. ' +
-      'To change its size, run `balsa snapshot export`, and then `balsa snapshot import ' +
-      `--nodes ${nodes.length}\` with a new directory`,
-    { details: { option: 'nodes' } },
-  );
+function closed(): RaftError {
+  return new RaftError('RAFT_STOPPED', 'the cluster is closed; create another one');
 }
 
 function interruptedRestore(directory: string): RaftError {

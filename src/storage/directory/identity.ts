@@ -19,6 +19,7 @@ import type { FileSystem } from '../file-system/file-system.js';
 import { dataFormat, mayBeFlipped, refuseNewer } from '../format.js';
 import { attempt } from '../storage-error.js';
 import { corrupt } from '../wal/wal-segment.js';
+import { checksumOf, readMembers, writeChecked } from './checked-json.js';
 
 /** The 32 bits that mark all files of one node of one cluster. */
 export function directoryIdOf(clusterId: string, nodeId: string): number {
@@ -39,12 +40,7 @@ export function identityPath(directory: string): string {
 export function readIdentity(fs: FileSystem, directory: string): Identity | undefined {
   const path = identityPath(directory);
   if (!fs.exists(path)) return undefined;
-  const text = attempt('reading its identity', directory, () => {
-    using file = fs.open(path, 'existing');
-    const bytes = Buffer.alloc(Math.min(bytesMax, file.size()));
-    return bytes.toString('utf8', 0, file.read(bytes, 0));
-  });
-  const members = parse(text);
+  const members = attempt('reading its identity', directory, () => readMembers(fs, path, bytesMax));
   const { checksum, ...identity } = members;
   const isSoundAs = (format: number): boolean => checksum === checksumOf({ ...identity, format });
   const { format } = identity;
@@ -60,18 +56,8 @@ export function readIdentity(fs: FileSystem, directory: string): Identity | unde
 /** Replaces the identity, completely or not at all; durable on return. */
 export function writeIdentity(fs: FileSystem, directory: string, identity: Identity): void {
   const path = identityPath(directory);
-  const draft = `${path}.new`;
   const members = { ...identity, format: dataFormat };
-  const text = JSON.stringify({ ...members, checksum: checksumOf(members) }, undefined, 2);
-  attempt('writing its identity', directory, () => {
-    {
-      using file = fs.open(draft, 'create');
-      file.write(Buffer.from(`${text}\n`), 0);
-      file.sync();
-    }
-    fs.rename(draft, path);
-    fs.syncDirectory(directory);
-  });
+  attempt('writing its identity', directory, () => writeChecked(fs, path, members));
 }
 
 /**
@@ -135,30 +121,18 @@ export function isFounded({ state }: Identity): boolean {
 
 /**
  * The nodes of the founded cluster that has most of these directories. Nodes that have missed an
- * upgrade do not count against those that have it.
+ * upgrade do not count against those that have it, nor do lost nodes against a recovered cluster.
  */
 export function leadingNodes<T extends { readonly identity: Identity }>(nodes: readonly T[]): T[] {
   const formerIds = nodes.map(({ identity }) => identity.formerClusterId);
+  const superseded = nodes.flatMap(({ identity }) => identity.supersedes ?? []);
   const ids = nodes
     .map(({ identity }) => identity)
     .filter((identity) => isFounded(identity))
     .filter(({ clusterId, format1Log }) => !(format1Log && formerIds.includes(clusterId)))
-    .map(({ clusterId }) => clusterId);
+    .map(({ clusterId }) => clusterId)
+    .filter((clusterId) => !superseded.includes(clusterId));
   const count = (id: string): number => ids.filter((other) => other === id).length;
   const [leading] = ids.toSorted((a, b) => count(b) - count(a));
   return nodes.filter(({ identity }) => identity.clusterId === leading);
-}
-
-/** An empty object for a text that is not an object. */
-function parse(text: string): Record<string, unknown> {
-  try {
-    return Object(JSON.parse(text));
-  } catch {
-    return {};
-  }
-}
-
-/** The checksum of the members in their order, whatever the white space in the file. */
-function checksumOf(identity: object): string {
-  return crc32(JSON.stringify(identity)).toString(16);
 }

@@ -133,7 +133,11 @@ export function* fillStorages(backup: BackupState, storages: readonly Storage[])
 export function assertNew(fs: FileSystem, directory: string): void {
   if (filesIn(fs, directory).length === 0) return;
   if (readIdentity(fs, directory)?.state === 'restoring') return;
-  throw new RaftError(
+  throw hasData(directory);
+}
+
+export function hasData(directory: string): RaftError {
+  return new RaftError(
     'RAFT_INVALID_OPTION',
     `${directory} has data; expected a new directory: a backup is restored into a new cluster. ` +
       '`balsa snapshot import --replace` replaces the state of a closed one',

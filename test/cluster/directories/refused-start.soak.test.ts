@@ -49,7 +49,7 @@ test.serial('another size or codec is refused, with the way to another size', as
   const message = await isRefused(t, folder, { size: 5 }, 'RAFT_INVALID_OPTION');
   await isRefused(t, folder, { codec: 'json' }, 'RAFT_INVALID_OPTION');
 
-  t.regex(message, /balsa snapshot export.*balsa snapshot import --nodes 5/);
+  t.regex(message, /cluster\.resize\(5\)/);
 });
 
 test.serial('a directory knows its nodes', async (t) => {

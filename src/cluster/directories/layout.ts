@@ -1,0 +1,85 @@
+/**
+ * Where the files of a cluster are, apart from the directories of its present nodes.
+ *
+ * The options of a program name the directories of the founders for ever. So the folder of sockets
+ * follows from those. If no node is left where the options point, a copy of the roster there leads
+ * to the others: a signpost.
+ */
+import { dirname, join, relative, sep } from 'node:path';
+import type { NodeId } from '../../raft/index.js';
+import { socketFolderOf } from '../../socket/socket-folder.js';
+import { type RosterRecord, rosterPath } from '../../storage/directory/roster-file.js';
+
+/** The absolute path of a directory, by the name of its node. */
+export type Directories = Readonly<Record<NodeId, string>>;
+
+export interface Layout {
+  /** The directories of the founders, also of those that are gone. */
+  readonly founders: Directories;
+  /** Whether the option `dataDir` has a path for each node. */
+  readonly isPerNode: boolean;
+  /** Absent: the members have never changed. */
+  readonly stored?: RosterRecord | undefined;
+  /** The directories of the nodes in `stored.leaving`. */
+  readonly leaving?: Directories;
+  /** Whether the directories are a temporary copy. Their rosters lead to the originals. */
+  readonly isTemporary?: boolean;
+}
+
+/** The `dataDir` of these founders. With a path for each, the directory of the first. */
+export function homeOf(founders: Directories): string {
+  return dirname(socketFolderOf(founders));
+}
+
+/** The directory in which each of these has the name of its node, if there is one. */
+export function commonParentOf(directories: Directories): string | undefined {
+  const entries = Object.entries(directories);
+  const parent = dirname(entries[0]?.[1] ?? '');
+  const isOne = entries.every(([id, path]) => path === join(parent, id));
+  return isOne && entries.length > 0 ? parent : undefined;
+}
+
+/** A node may have a name that every object inherits. */
+export function pathIn(directories: Directories, id: NodeId): string | undefined {
+  return Object.hasOwn(directories, id) ? directories[id] : undefined;
+}
+
+/** What a roster records of these nodes. Paths inside one `dataDir` move with it. */
+export function recordedPlaces(
+  founders: Directories,
+  nodes: Directories,
+): Pick<RosterRecord, 'home' | 'paths'> {
+  const home = homeOf(founders);
+  const isOne = commonParentOf(founders) !== undefined;
+  const paths = Object.entries({ ...founders, ...nodes })
+    .filter(([id, path]) => path !== join(home, id))
+    .map(([id, path]) => {
+      const inside = relative(home, path);
+      return [id, isOne && inside.split(sep)[0] !== '..' ? inside : path];
+    });
+  return { home, paths: Object.fromEntries(paths) };
+}
+
+/** The signpost in a `dataDir`. Clusters whose nodes have different names can share that. */
+export function signpostIn(home: string, founders: readonly NodeId[]): string {
+  const [first] = founders.toSorted();
+  return first === 'n1' ? rosterPath(home) : join(home, `members-${first}.json`);
+}
+
+export function isSignpostName(name: string): boolean {
+  return /^members(?:-.+)?\.json$/.test(name);
+}
+
+/** The files that lead from the options of the founding to the nodes, and which are needed now. */
+export function signpostsOf(
+  founders: Directories,
+  { nodes, paths, home }: RosterRecord,
+): { readonly path: string; readonly isNeeded: boolean }[] {
+  const ids = Object.keys(founders);
+  if (commonParentOf(founders) !== undefined) {
+    return [{ path: signpostIn(home, ids), isNeeded: Object.keys(paths).length > 0 }];
+  }
+  return Object.entries(founders)
+    .filter(([id]) => !nodes.includes(id))
+    .map(([, directory]) => ({ path: rosterPath(directory), isNeeded: true }));
+}

@@ -1,0 +1,209 @@
+/**
+ * Keeps the roster of an open cluster on disk, and the directories in step with it.
+ *
+ *     a node joins    roster with it ──> its files
+ *     a node leaves   roster in which it is leaving ──> its files go ──> roster without it
+ *
+ * So after a crash the roster names every directory that has files. A roster counts as written when
+ * a majority of the voters has it. Every start finds a majority, and so it finds that roster.
+ *
+ * The caller holds the locks, and `in-steps.ts` runs the generators of this file.
+ */
+import { dirname } from 'node:path';
+import { RaftError } from '../../errors.js';
+import type { NodeId } from '../../raft/index.js';
+import { hasQuorum } from '../../raft/quorum.js';
+import type { Identity } from '../../storage/descriptions.js';
+import { readIdentity } from '../../storage/directory/identity.js';
+import {
+  type RosterRecord,
+  readRoster,
+  rosterPath,
+  writeRoster,
+} from '../../storage/directory/roster-file.js';
+import type { FileSystem } from '../../storage/file-system/file-system.js';
+import type { FileStorageOptions } from '../../storage/index.js';
+import { storageFailure } from '../../storage/storage-error.js';
+import type { Roster } from '../membership/roster.js';
+import { type Directories, type Layout, recordedPlaces, signpostsOf } from './layout.js';
+import { deleteNode, foundNode } from './member-files.js';
+import { orNothing } from './stored-codec.js';
+import { rosterOf } from './stored-roster.js';
+import { failureOf } from './upgrade.js';
+
+export class RosterKeeper {
+  clusterId = '';
+  readonly founders: readonly NodeId[];
+  readonly #layout: Layout;
+  readonly #storage: Partial<FileStorageOptions> | undefined;
+  readonly #nodes: Map<NodeId, string>;
+  readonly #leaving: Map<NodeId, string>;
+  /** The last record that a majority has. */
+  #record: RosterRecord | undefined;
+  /** The highest version that may be in a directory. */
+  #version: number;
+
+  constructor(layout: Layout, nodes: Directories, storage?: Partial<FileStorageOptions>) {
+    this.founders = layout.stored?.founders ?? Object.keys(nodes);
+    this.#layout = layout;
+    this.#storage = storage;
+    this.#nodes = new Map(Object.entries(nodes));
+    this.#leaving = new Map(Object.entries(layout.leaving ?? {}));
+    this.#record = layout.stored;
+    this.#version = layout.stored?.version ?? 0;
+  }
+
+  get directories(): Directories {
+    return Object.fromEntries(this.#nodes);
+  }
+
+  /**
+   * At a start: ends a removal that was cut off, records a move of the directories, and gives the
+   * roster to those that have missed it. A disk that fails here is left to its node.
+   */
+  *refresh(fs: FileSystem): Generator<void> {
+    if (this.#record === undefined || this.#layout.isTemporary) return;
+    yield* failureOf(this.record(fs, this.#record));
+  }
+
+  /** Throws `RAFT_STORAGE_FAILED` unless a majority of the voters has it afterwards. */
+  *record(fs: FileSystem, roster: Roster): Generator<void> {
+    yield* this.#write(fs, roster);
+    // Files may go only when no start can find a roster that has their node.
+    if (this.#leaving.size === 0) return;
+    for (const [nodeId, directory] of this.#leaving) {
+      yield* failureOf(deleteNode(fs, directory, { clusterId: this.clusterId, nodeId }));
+    }
+    this.#leaving.clear();
+    yield* failureOf(this.#write(fs, roster));
+  }
+
+  *#write(fs: FileSystem, roster: Roster): Generator<void> {
+    const record = this.#recordOf(roster);
+    this.#version = record.version;
+    const failures = new Map<NodeId, unknown>();
+    for (const [nodeId, directory] of this.#nodes) {
+      const failure = yield* failureOf(this.#writeTo(fs, { nodeId, directory }, record));
+      if (failure !== undefined) failures.set(nodeId, storageFailure(failure, writing, directory));
+    }
+    for (const signpost of signpostsOf(this.#layout.founders, record)) {
+      const failure = yield* failureOf(putSignpost(fs, signpost, record));
+      const { path, isNeeded } = signpost;
+      // Without it, the options would found an empty cluster once the nodes at home are gone.
+      const isOnly = isNeeded && dirname(path) === record.home && !this.#layout.isPerNode;
+      if (failure !== undefined && isOnly) throw storageFailure(failure, writing, record.home);
+    }
+    if (!hasQuorum(roster.configuration, (id) => this.#nodes.has(id) && !failures.has(id))) {
+      throw withoutMajority([...failures.values()]);
+    }
+    this.#record = record;
+  }
+
+  /** Throws `RAFT_STORAGE_FAILED`. Then the node is taken out again, as far as the disks allow. */
+  *add(fs: FileSystem, { nodeId, directory }: Place, roster: Roster): Generator<void> {
+    const identities = [...this.#nodes].flatMap(([id, path]) => {
+      return this.#identityAt(fs, { nodeId: id, directory: path }) ?? [];
+    });
+    const model = identities.find(({ machines }) => machines !== undefined) ?? identities[0];
+    if (model === undefined) throw withoutMajority([]);
+    this.#nodes.set(nodeId, directory);
+    this.#leaving.delete(nodeId);
+    try {
+      yield* this.record(fs, roster);
+      const node = { directory, identity: { ...model, nodeId } };
+      yield* foundNode(fs, node, this.#record as RosterRecord, this.#storage);
+    } catch (error) {
+      const others = (ids: readonly NodeId[]): NodeId[] => ids.filter((id) => id !== nodeId);
+      const before = {
+        ...roster,
+        nodes: others(roster.nodes),
+        tentative: others(roster.tentative),
+      };
+      yield* failureOf(this.remove(fs, nodeId, before));
+      throw storageFailure(error, 'founding its node', directory);
+    }
+  }
+
+  /** Throws as `record` does. Files that cannot be deleted stay, and disturb nothing. */
+  *remove(fs: FileSystem, nodeId: NodeId, roster: Roster): Generator<void> {
+    const directory = this.#nodes.get(nodeId);
+    if (directory !== undefined) this.#leaving.set(nodeId, directory);
+    this.#nodes.delete(nodeId);
+    yield* this.record(fs, roster);
+  }
+
+  /** The version stays if nothing has changed, so that a start writes nothing. */
+  #recordOf(roster: Roster): RosterRecord {
+    const nodes = Object.fromEntries([...this.#leaving, ...this.#nodes]);
+    const record = {
+      clusterId: this.clusterId,
+      version: this.#version,
+      ...recordedPlaces(this.#layout.founders, nodes),
+      leaving: [...this.#leaving.keys()],
+      ...rosterOf(roster),
+    };
+    return isEqual(record, this.#record) ? record : { ...record, version: this.#version + 1 };
+  }
+
+  *#writeTo(fs: FileSystem, node: Place, record: RosterRecord): Generator<void> {
+    if (this.#identityAt(fs, node) === undefined) {
+      throw new Error(`it does not have the identity of ${node.nodeId}`);
+    }
+    yield* update(fs, rosterPath(node.directory), record);
+  }
+
+  /** `undefined` unless the directory is that of this node. */
+  #identityAt(fs: FileSystem, { nodeId, directory }: Place): Identity | undefined {
+    const identity = orNothing(() => readIdentity(fs, directory));
+    const isOwn = identity?.clusterId === this.clusterId && identity.nodeId === nodeId;
+    return isOwn ? identity : undefined;
+  }
+}
+
+interface Place {
+  readonly nodeId: NodeId;
+  readonly directory: string;
+}
+
+const writing = 'recording the members';
+
+/** Makes the directory if it is gone: the folder of sockets may be there. */
+export function* putSignpost(
+  fs: FileSystem,
+  { path, isNeeded }: { readonly path: string; readonly isNeeded: boolean },
+  record: RosterRecord,
+): Generator<void> {
+  const directory = dirname(path);
+  const identity = orNothing(() => readIdentity(fs, directory));
+  if (identity !== undefined && identity.clusterId !== record.clusterId) return;
+  if (isNeeded) {
+    if (directory === record.home) fs.makeDirectory(directory);
+    if (fs.exists(directory)) yield* update(fs, path, record);
+  } else if (orNothing(() => readRoster(fs, path)) !== undefined) {
+    fs.remove(path);
+    fs.syncDirectory(directory);
+    yield;
+  }
+}
+
+function* update(fs: FileSystem, path: string, record: RosterRecord): Generator<void> {
+  if (
+    isEqual(
+      orNothing(() => readRoster(fs, path)),
+      record,
+    )
+  )
+    return;
+  writeRoster(fs, path, record);
+  yield;
+}
+
+function isEqual(one: RosterRecord | undefined, other: RosterRecord | undefined): boolean {
+  return JSON.stringify(one) === JSON.stringify(other);
+}
+
+function withoutMajority(failures: readonly unknown[]): RaftError {
+  const reasons = failures.map((failure) => `: ${(failure as Error).message}`);
+  const message = `no majority of the nodes could record the members${reasons[0] ?? ''}`;
+  return new RaftError('RAFT_STORAGE_FAILED', message, { cause: failures[0] });
+}

@@ -1,0 +1,30 @@
+/** What only the disks of this machine can say or do about a directory. Nothing here throws. */
+import { type BigIntStats, rmdirSync, statSync } from 'node:fs';
+
+/** A link or a mount may give a directory a second path. */
+export function isSameDirectory(one: string, other: string): boolean {
+  if (one === other) return true;
+  const [a, b] = [statsOf(one), statsOf(other)];
+  return a !== undefined && a.ino === b?.ino && a.dev === b.dev;
+}
+
+/** Whether something has this path, and is no directory. */
+export function isOtherFile(path: string): boolean {
+  return statsOf(path)?.isDirectory() === false;
+}
+
+export function removeIfEmpty(directory: string): void {
+  try {
+    rmdirSync(directory);
+  } catch {
+    // It has files of somebody else, or is a mount point, or is gone.
+  }
+}
+
+function statsOf(path: string): BigIntStats | undefined {
+  try {
+    return statSync(path, { bigint: true, throwIfNoEntry: false });
+  } catch {
+    return undefined;
+  }
+}
