@@ -28,7 +28,7 @@ const ownChance = [
 /** The one count, a checker that must not share its bugs, and partitions that cut nodes in half. */
 const ownMajority = [
   'src/raft/quorum.ts',
-  'src/lab/sim/checks/invariants.ts',
+  'src/lab/sim/checks/configurations.ts',
   'src/network/partition.ts',
 ];
 

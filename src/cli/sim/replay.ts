@@ -4,14 +4,21 @@ import { type RecordedRun, recordScenario } from '../../lab/sim/recording/record
 import { type RunResult, runScenario } from '../../lab/sim/simulation.js';
 import { drawScenario } from '../../lab/sim/swarm/swarm.js';
 import { flag, type Option, whole } from '../../options.js';
-import { setting, type ValuesOf } from '../../setting.js';
+import { type Setting, setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define, readWord } from '../define-command.js';
 import { tryFile } from '../output-file.js';
 import { pageSetting, writeRecording } from '../pages/recording-page.js';
 import type { Terminal } from '../terminal/terminal.js';
 
+/** A seed stands for another scenario with this flag. */
+export const changesSetting: Setting<boolean> = setting(
+  'use short scenarios in which the members change all the time',
+  flag(false),
+);
+
 const options = {
+  changes: changesSetting,
   trace: setting(
     'print a line for every frame that arrives, every fault and every call',
     flag(false),
@@ -50,7 +57,7 @@ async function run(
   const seed = readWord(seedOption, 'seed', word);
   const { html } = flags;
   if (html !== undefined) await tryFile('--html', html);
-  const scenario = drawScenario(seed);
+  const scenario = drawScenario(seed, flags);
   if (flags.scenario) stdout.write(`${JSON.stringify(scenario, undefined, 2)}\n`);
   const write = (line: string): void => stdout.write(`${line}\n`);
   const watch = flags.trace ? { trace: write } : {};

@@ -4,6 +4,7 @@ import { Piscina } from 'piscina';
 import { builtFile, poolOptions } from '../../built-file.js';
 import { systemClock } from '../../clock.js';
 import type { SeedReport, SeedsTask } from '../../lab/sim/simulation.js';
+import type { SwarmKind } from '../../lab/sim/swarm/swarm.js';
 import { decimal, flag, type Option, optional, whole } from '../../options.js';
 import { setting, type ValuesOf } from '../../setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
@@ -11,7 +12,7 @@ import { define } from '../define-command.js';
 import { createProgress } from '../terminal/progress.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { playbackCommand } from './playback.js';
-import { replayCommand, seedMax } from './replay.js';
+import { changesSetting, replayCommand, seedMax } from './replay.js';
 import { shrinkCommand } from './shrink.js';
 import { type Swarm, swarmJson, swarmText } from './summary.js';
 
@@ -37,6 +38,7 @@ const seedRange: Option<SeedRange> = {
 
 const options = {
   seeds: setting(`the seeds to run, by default ${freshSeeds} new ones`, optional(seedRange)),
+  changes: changesSetting,
   parallel: setting(
     'threads',
     whole({
@@ -53,7 +55,7 @@ const options = {
 type Flags = ValuesOf<typeof options>;
 
 /** How a swarm runs. */
-export interface SwarmLimits {
+export interface SwarmLimits extends SwarmKind {
   /** Threads. */
   readonly parallel: number;
   /** No seed begins after this time. */
@@ -73,6 +75,7 @@ export const simCommand: CommandMaker = define({
 Examples:
   balsa sim
   balsa sim --seeds 1..10000 --minutes 5
+  balsa sim --changes
   balsa sim replay 4711 --trace
   balsa sim shrink 4711
 
@@ -107,6 +110,7 @@ export async function runSwarm(
   flags: SwarmLimits,
   { stderr, signal }: Pick<Terminal, 'stderr' | 'signal'>,
 ): Promise<Swarm> {
+  const { changes } = flags;
   const startedMs = systemClock.nowMs();
   const deadlineMs = startedMs + (flags.minutes ?? Number.POSITIVE_INFINITY) * 60_000;
   const sums: Record<string, number> = {};
@@ -121,7 +125,7 @@ export async function runSwarm(
     // After a violation no further seed is begun; what runs may still find an earlier one.
     while (failure === undefined && !isOver()) {
       const count = Math.min(seedsPerTask, range.last - next + 1);
-      const task: SeedsTask = { firstSeed: next, count };
+      const task: SeedsTask = { firstSeed: next, count, changes };
       next += count;
       const reports: SeedReport[] = await pool.run(task, { signal });
       for (const report of reports) {
@@ -138,7 +142,7 @@ export async function runSwarm(
   };
   await Promise.all(Array.from({ length: flags.parallel }, work));
   const seconds = (systemClock.nowMs() - startedMs) / 1_000;
-  return { seeds, sums, reached, undecided, seconds, failure };
+  return { seeds, sums, reached, undecided, seconds, failure, changes };
 }
 
 /** Adds each number to the one of the same name. */

@@ -1,9 +1,10 @@
 /** What `balsa sim` says about a swarm, to people and to programs. */
 import type { SeedReport } from '../../lab/sim/simulation.js';
+import type { SwarmKind } from '../../lab/sim/swarm/swarm.js';
 import type { Output } from '../terminal/terminal.js';
 
 /** What came of the seeds of a range. */
-export interface Swarm {
+export interface Swarm extends SwarmKind {
   /** Seeds that were run. */
   readonly seeds: number;
   /** The counts of all seeds, added up. */
@@ -43,7 +44,7 @@ export function swarmText(swarm: Swarm, colours: Output['colours']): string {
     lines.push(
       colours.red(`seed ${failure.seed} broke '${invariant}' at ${atMs.toFixed(3)} ms`),
       `  ${text}`,
-      `  ${replayOf(failure)}`,
+      `  ${replayOf(failure, swarm)}`,
     );
   }
   return `${lines.join('\n')}\n`;
@@ -61,13 +62,13 @@ export function swarmJson(swarm: Swarm, range: object): string {
     seedsPerSecond: Math.round((10 * seeds) / seconds) / 10,
     speed: Math.round((10 * simulatedSeconds) / seconds) / 10,
     eventsPerSecond: Math.round(events / seconds),
-    failure: failure === undefined ? null : { ...failure, replay: replayOf(failure) },
+    failure: failure === undefined ? null : { ...failure, replay: replayOf(failure, swarm) },
   };
   return `${JSON.stringify(report)}\n`;
 }
 
-function replayOf({ seed }: SeedReport): string {
-  return `balsa sim replay ${seed} --trace`;
+function replayOf({ seed }: SeedReport, { changes }: SwarmKind): string {
+  return `balsa sim replay ${seed}${changes ? ' --changes' : ''} --trace`;
 }
 
 /** Faults by kind, and what they and the load led to. */

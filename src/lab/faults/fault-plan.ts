@@ -110,7 +110,7 @@ function isPossible(fault: FaultSpec, size: number): boolean {
   const context = { nodes: nodesOf(size), leaderId: 'n1', prng: new Prng(0) };
   try {
     if (fault.kind === 'partition') cutLinks(fault.shape, context);
-    else if ('nodes' in fault) resolve(fault.nodes, context);
+    else if ('nodes' in fault) resolve(fault.nodes ?? [], context);
     return true;
   } catch {
     return false;

@@ -7,6 +7,7 @@ import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
 import type { Selector } from '../../network/selector.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
+import { type ChangeFault, isLiveChange } from './change.js';
 
 /** A fault from `at` until `until`, in ms since the run began. */
 export interface PlannedFault {
@@ -26,6 +27,7 @@ export type FaultSpec =
   | { readonly kind: 'disk'; readonly nodes: Selector; readonly faults: DiskFaults }
   /** The leader is asked to hand over. */
   | { readonly kind: 'transfer'; readonly to: Selector }
+  | ChangeFault
   | SimulatedFault;
 
 /** What can be done to a simulated cluster only. */
@@ -50,6 +52,6 @@ export type SimulatedFault =
 
 const liveKinds: readonly string[] = ['partition', 'link', 'pause', 'crash', 'disk', 'transfer'];
 
-export function isSimulated(fault: FaultSpec): fault is SimulatedFault {
-  return !liveKinds.includes(fault.kind);
+export function isSimulated(fault: FaultSpec): boolean {
+  return fault.kind === 'change' ? !isLiveChange(fault) : !liveKinds.includes(fault.kind);
 }

@@ -8,6 +8,7 @@ import type { LinkOptions } from '../../network/rule.js';
 import { resolve, type SelectorContext } from '../../network/selector.js';
 import type { Prng } from '../../prng.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
+import type { ChangeFault } from './change.js';
 import { isSimulated, type PlannedFault, type SimulatedFault } from './fault.js';
 import { faultSentence, linksOf, type Victims } from './sentence.js';
 
@@ -52,6 +53,8 @@ export interface FaultTarget extends ClusterMethods {
   transferLeadership(to: string): unknown;
   /** `{}` also starts the nodes that stopped because of their disks. */
   disk(ids: readonly string[], faults: DiskFaults): unknown;
+  /** Begins a change of members, and returns what gives it up. `ids` are the fault's nodes. */
+  change?(fault: ChangeFault, ids: readonly string[]): Undo;
   /** Returns what takes the fault back. Absent on threads: there these faults are refused. */
   simulate?(fault: SimulatedFault, ids: readonly string[], prng: Prng): Undo;
 }
@@ -151,7 +154,10 @@ export class Nemesis {
 
   #steps(): { readonly atMs: number; readonly act: () => Promise<void> }[] {
     const { plan, target } = this.#options;
-    const refused = plan.find(({ fault }) => isSimulated(fault) && target.simulate === undefined);
+    const refused = plan.find(({ fault }) => {
+      if (fault.kind === 'change' && target.change === undefined) return true;
+      return isSimulated(fault) && target.simulate === undefined;
+    });
     if (refused !== undefined) {
       const text = `'${refused.fault.kind}' can only be done to a simulated cluster`;
       throw new RaftError('RAFT_INVALID_OPTION', text);
@@ -221,7 +227,7 @@ export class Nemesis {
       const victims = { nodes: to === undefined ? [] : [to], links: [] };
       return { victims, done: to && target.transferLeadership(to) };
     }
-    const whom = 'nodes' in fault ? resolve(fault.nodes, context) : [];
+    const whom = 'nodes' in fault ? resolve(fault.nodes ?? [], context) : [];
     const victims = { nodes: whom, links: [], leaderId };
     const meant = nodes.filter(({ id }) => whom.includes(id));
     switch (fault.kind) {
@@ -238,6 +244,8 @@ export class Nemesis {
         const done = target.disk(whom, fault.faults);
         return { victims, done, undo: () => target.disk(whom, {}) };
       }
+      case 'change':
+        return { victims, undo: target.change?.(fault, whom) };
       default:
         return { victims, undo: target.simulate?.(fault, whom, context.prng) };
     }

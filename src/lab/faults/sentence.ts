@@ -6,6 +6,7 @@ import { assertNever } from '../../errors.js';
 import type { Link } from '../../network/link.js';
 import { checkLink, type LinkOptions } from '../../network/rule.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
+import { stepTexts } from './change.js';
 import type { FaultSpec } from './fault.js';
 
 /** Whom a fault has met, now that its roles and shapes are resolved. */
@@ -45,6 +46,8 @@ export function faultSentence(fault: FaultSpec, { nodes, links, leaderId }: Vict
       return `the ${disk} of ${who} ${diskText(fault.faults, either)}`;
     case 'transfer':
       return `the leader is asked to hand over to ${who}`;
+    case 'change':
+      return `an operator tries to ${list(stepTexts(fault, who))}`;
     case 'stall':
       return `thread ${fault.client + 1} of the clients stands still`;
     case 'clock-jump':

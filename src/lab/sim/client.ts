@@ -6,6 +6,7 @@ import type { ClientOptions } from '../../client/options.js';
 import type { Clock, Timer } from '../../clock.js';
 import type { MemberTable } from '../../member-table.js';
 import type { Prng } from '../../prng.js';
+import type { MemorySource } from '../../store/reader.js';
 import type { SimEnvironment } from './environment.js';
 import { Inbox, type SimFrame } from './inbox.js';
 import type { SimNode } from './node.js';
@@ -19,6 +20,7 @@ const unawareMs = { min: 20, max: 200 } as const;
 export interface ClientWorld extends SimEnvironment {
   readonly members: MemberTable;
   readonly nodes: readonly SimNode[];
+  readonly slots: { createSource(): MemorySource };
   stir(): void;
 }
 
@@ -125,7 +127,7 @@ export class SimClient {
       },
       id: isNamed ? this.id : undefined,
       members: world.members,
-      stores: readsMemory ? world.nodes.map(({ memory }) => memory) : undefined,
+      stores: readsMemory ? world.slots.createSource() : undefined,
       ...(newestRevision && { newestRevision }),
       machines: [...(setup.machines?.keys() ?? [])],
       run: world.host.run,
@@ -165,6 +167,11 @@ export class SimClient {
   /** A node has died, and the supervisor has told so. */
   peerDown(): void {
     this.do(() => this.store.peerDown());
+  }
+
+  /** A node is gone for good. */
+  forget(node: ActorId): void {
+    this.#inbox.forget(node);
   }
 
   /** Stops the thread of the client, as a long garbage collection does. */

@@ -11,6 +11,7 @@ import type { LinkOptions } from '../../network/rule.js';
 import type { Prng } from '../../prng.js';
 import { type MessageRecord, recordOf } from '../../replica/records/message-record.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
+import type { ChangeFault } from '../faults/change.js';
 import type { SimulatedFault } from '../faults/fault.js';
 import type { FaultTarget, NodeReport, Undo } from '../faults/nemesis.js';
 import { leaderOf } from './checks/agreement.js';
@@ -94,6 +95,11 @@ export class SimulatedCluster extends World implements FaultTarget {
       diskOf(node)?.fail(isSound ? faults : { ...faults, seed: (faults.seed ?? 0) + position });
       if (isSound && node.isRefused) node.start();
     }
+  }
+
+  change(fault: ChangeFault, ids: readonly string[]): Undo {
+    const attempt = this.operators.beginFault(fault, ids);
+    return () => this.operators.end(attempt);
   }
 
   simulate(fault: SimulatedFault, ids: readonly string[], prng: Prng): Undo {

@@ -8,6 +8,8 @@ import type { End, Wiring } from './wire.js';
 
 export interface SimEnvironment {
   readonly setup: Pick<Scenario, 'options' | 'seed'> & {
+    /** The voters that the cluster begins with. */
+    readonly nodes: readonly string[];
     /** What makes each custom machine, by its name. Default: none. */
     readonly machines?: ReadonlyMap<string, () => Machine>;
   };
@@ -15,5 +17,5 @@ export interface SimEnvironment {
   readonly host: ProcessHost;
   readonly wiring: Wiring;
   readonly prng: Prng;
-  readonly ends: { readonly nodes: readonly End[]; readonly clients: readonly End[] };
+  readonly ends: { readonly clients: readonly End[] };
 }

@@ -58,6 +58,15 @@ export class Inbox {
     this.#held.clear();
   }
 
+  /** Drops the frames of a node that is gone: its actor may become another node. */
+  forget(source: ActorId): void {
+    const isKept = (frame: SimFrame): boolean => frame.source !== source;
+    for (const frame of [...this.#control, ...this.#bulk]) if (!isKept(frame)) frame.settle();
+    this.#control = this.#control.filter(isKept);
+    this.#bulk = this.#bulk.filter(isKept);
+    this.#held.delete(source);
+  }
+
   #read(frame: SimFrame, handler: (frame: Frame) => void): void {
     this.#frames += 1;
     frame.settle();

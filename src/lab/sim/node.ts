@@ -5,8 +5,9 @@
 
 import type { ActorId, Space } from '../../actor/space.js';
 import type { Timer } from '../../clock.js';
-import type { MemberTable } from '../../member-table.js';
+import type { MemberRow, MemberTable } from '../../member-table.js';
 import type { Prng } from '../../prng.js';
+import type { RaftMembership } from '../../raft/index.js';
 import { type BootedReplica, bootReplica, type ReplicaRecord } from '../../replica/boot.js';
 import { isStorageFailure } from '../../replica/node/node-storage.js';
 import { Timekeeper } from '../../replica/node/timekeeper.js';
@@ -18,7 +19,6 @@ import type { SimEnvironment } from './environment.js';
 import { Inbox, type SimFrame } from './inbox.js';
 import { recordOf } from './scenario.js';
 import { LocalClock } from './virtual-time.js';
-import type { End } from './wire.js';
 
 /** Runs are short, and there are many of them. */
 const memoryBytesMax = 2 ** 28;
@@ -31,7 +31,10 @@ const spare: SharedArrayBuffer[] = [];
 /** What a node tells the world in which it runs. */
 export interface NodeWorld extends SimEnvironment {
   readonly members: MemberTable;
-  readonly shortages: SharedArrayBuffer;
+  readonly slots: {
+    readonly shortages: SharedArrayBuffer;
+    report(membership: RaftMembership): void;
+  };
   turned(node: SimNode): void;
   refused(node: SimNode, error: unknown): void;
   failed(node: SimNode, error: unknown): void;
@@ -42,12 +45,13 @@ export interface NodeWorld extends SimEnvironment {
 export class SimNode {
   readonly id: string;
   readonly actor: ActorId;
+  readonly row: MemberRow;
   readonly disk: Disk;
   readonly clock: LocalClock;
   /** The keys of its store, which clients read. */
   readonly memory: SharedArrayBuffer = spare.pop() ?? reserveStoreMemory(memoryBytesMax);
-  /** How often it was started. */
-  incarnation = 0;
+  /** How often its actor was started, also as an earlier node. */
+  incarnation: number;
   /** Whether the node is down because of its storage. */
   isRefused = false;
   readonly #firstBytes = this.memory.byteLength;
@@ -61,14 +65,18 @@ export class SimNode {
   #time: Timekeeper | undefined;
   #timer: Timer | undefined;
   #isWoken = false;
+  #isLost = false;
   #isDiscarded = false;
   /** The node waits for its disk until then. */
   #stalledUntilMs = 0;
 
   /** `clockRate` says how fast its clock runs, 1 being right. */
-  constructor(world: NodeWorld, self: End, disk: Disk, clockRate: number) {
+  constructor(world: NodeWorld, self: MemberRow, disk: Disk, clockRate: number) {
     this.#world = world;
-    this.#record = { ...recordOf(self, world.setup), shortages: world.shortages };
+    const { setup, slots } = world;
+    this.#record = { ...recordOf(self, setup), founders: setup.nodes, shortages: slots.shortages };
+    this.row = self;
+    this.incarnation = self.incarnationsBefore ?? 0;
     this.#prng = world.prng.fork(self.id).fork('wake');
     this.id = self.id;
     this.actor = self.actor;
@@ -104,8 +112,8 @@ export class SimNode {
   }
 
   start(): void {
-    const { wiring, ends, host, members, setup } = this.#world;
-    if (this.#booted !== undefined || !host.isRunning || this.#isDiscarded) return;
+    const { wiring, ends, host, members, setup, slots } = this.#world;
+    if (this.#booted !== undefined || !host.isRunning || this.#isLost || this.#isDiscarded) return;
     this.isRefused = false;
     this.incarnation += 1;
     const { incarnation } = this;
@@ -134,6 +142,7 @@ export class SimNode {
           .map(({ actor }) => [actor, wiring.space.incarnation(actor)] as const)
           .filter(([, known]) => known > 0),
         onLeadership: () => {},
+        onMembership: (membership) => slots.report(membership),
         onDurable: () => this.wake(),
       });
       this.#booted = booted;
@@ -162,6 +171,18 @@ export class SimNode {
 
   crash(): void {
     if (this.#booted !== undefined) this.#die();
+  }
+
+  /** The node dies, and its disk is gone. It never runs again. */
+  lose(): void {
+    this.crash();
+    this.#isLost = true;
+    this.isRefused = true;
+  }
+
+  /** Another node is gone for good. */
+  forget(node: ActorId): void {
+    this.#inbox.forget(node);
   }
 
   #die(): void {

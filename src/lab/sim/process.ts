@@ -130,7 +130,8 @@ export class Process {
     }
     const writer = this.#writer;
     const { op, key } = request;
-    const { node, consistency, earlyEnd } = operation;
+    const { consistency, earlyEnd } = operation;
+    const node = this.#nodeOf(operation);
     const { requestTimeoutMs } = writer.world.setup.options;
     // Both would wait for ever if nobody else does anything.
     const timeoutMs = op === 'watch' || op === 'lock' ? requestTimeoutMs : undefined;
@@ -162,6 +163,12 @@ export class Process {
       },
       (error: unknown) => end({ type: 'info', error: String(error) }),
     );
+  }
+
+  /** If the node of the plan does not exist now, the youngest one is asked. */
+  #nodeOf({ node }: PlannedOperation): string | undefined {
+    const { slots, nodes } = this.#writer.world;
+    return node === undefined ? undefined : (slots.withId(node) ?? nodes.at(-1))?.id;
   }
 
   #named(request: Request | undefined, { writeName }: PlannedOperation): Request | undefined {

@@ -30,8 +30,8 @@ export function testSource(seed: number, scenario: Scenario, violation: Violatio
 const tailMax = 60;
 
 /**
- * What led to the violation: every fault, call, vote and change of the leader, the last lines of
- * everything else, and the state of each node at the end.
+ * What led to the violation: every fault, call, vote, leader and change of members, the last lines
+ * of everything else, and the state of each node at the end.
  */
 export async function timelineOf(seed: number, scenario: Scenario): Promise<string> {
   const lines: string[] = [];
@@ -54,7 +54,7 @@ export async function timelineOf(seed: number, scenario: Scenario): Promise<stri
 }
 
 function isLandmark(line: string): boolean {
-  const told = /^\s*[\d.]+ {2}(?:fault|\{"process"|n\d+ (?:leads|stops)|n\d+ > n\d+ {2}(\S+))/;
+  const told = /^\s*[\d.]+ {2}(?:fault|\{"process"|n\d+ [a-z]|n\d+ > n\d+ {2}(\S+))/;
   const found = told.exec(line);
   if (found === null) return false;
   return found[1] === undefined || /^(?:request-vote|timeout-now)/.test(found[1]);

@@ -17,6 +17,7 @@ import type { End } from './wire.js';
 export interface Scenario {
   /** Fixes all draws of the run that this scenario does not fix. */
   readonly seed: number;
+  /** The voters that the cluster begins with. Faults of the kind `change` bring others. */
   readonly nodes: number;
   readonly clients: number;
   readonly options: ScenarioOptions;
@@ -108,7 +109,7 @@ export interface PlannedOperation {
   readonly isReadOnly?: boolean;
   /** Of a read in an observed run: it names the revision that the process has seen last. */
   readonly isPast?: boolean;
-  /** The node that is asked; default: the leader. */
+  /** The node that is asked, or the youngest if it does not exist then. Default: the leader. */
   readonly node?: string;
   readonly consistency?: Consistency;
   /** Of a write: its session. A later operation with the same name repeats the request. */

@@ -201,6 +201,7 @@ function without(
 }
 
 function weightOf(fault: FaultSpec): number {
+  if (fault.kind === 'change') return 1 + Object.keys(fault).length + (fault.add ?? 0);
   return fault.kind === 'link' ? 1 + Object.keys(fault.options).length : 2;
 }
 
@@ -229,7 +230,7 @@ function withNodes(scenario: Scenario, nodes: number): Scenario {
   };
 }
 
-/** Simpler forms of a fault: with one effect only, without clients, half as long. */
+/** Simpler forms of a fault: with one effect only, without clients or a step, half as long. */
 function* simplerFaults(planned: PlannedFault | undefined): Generator<PlannedFault> {
   if (planned === undefined) return;
   const { at, until, fault } = planned;
@@ -240,6 +241,12 @@ function* simplerFaults(planned: PlannedFault | undefined): Generator<PlannedFau
       yield { at, until, fault: { kind: 'link', options: { ...where, [name]: value } } };
     }
     yield { at, until, fault: { kind: 'link', options: effects } };
+  }
+  if (fault.kind === 'change') {
+    for (const part of ['add', 'addLearners', 'promotes', 'nodes', 'isLost', 'isHasty'] as const) {
+      const { [part]: left, ...rest } = fault;
+      if (left !== undefined) yield { at, until, fault: rest };
+    }
   }
   if (until - at > 2) yield { at, until: at + Math.ceil((until - at) / 2), fault };
 }

@@ -6,6 +6,7 @@
  *     liveness   everything heals and nobody calls any more: the cluster has to agree, answer
  *                everybody and come to rest, within a bound and without a new write; at first,
  *                now and then, without a minority that stays down
+ *     restoring  if members were to change, the cluster has to get its first size back
  *     settling   `settle()` is asked about every outcome that is still unknown
  *     reading    every key is read once, and every lock that nobody holds is taken
  *     finishing  programs do their last checks; then no table may have a row for any of their calls
@@ -13,7 +14,6 @@
  *
  * One seed fixes everything.
  */
-import { majorityOf } from '../../raft/quorum.js';
 import type { HistoryEvent } from '../check/event.js';
 import { groupBy } from '../check/groups.js';
 import { Nemesis } from '../faults/nemesis.js';
@@ -25,12 +25,11 @@ import { KeyObserver } from './checks/observer.js';
 import type { OpenCall } from './checks/unsettled-calls.js';
 import { type HistoryVerdict, verdictOf } from './checks/verdict.js';
 import { SimulatedCluster } from './cluster.js';
-import type { SimNode } from './node.js';
 import { HistoryWriter, Process } from './process.js';
 import { Programs } from './programs/programs.js';
 import type { Probe } from './recording/probe.js';
 import type { PlannedOperation, Scenario } from './scenario.js';
-import { drawScenario } from './swarm/swarm.js';
+import { drawScenario, type SwarmKind } from './swarm/swarm.js';
 import type { Violation } from './world.js';
 
 /** What came of a run. */
@@ -93,7 +92,7 @@ export async function runScenario(
 }
 
 /** A stretch of seeds: what one thread of the swarm does at once. Structured-cloneable. */
-export interface SeedsTask {
+export interface SeedsTask extends SwarmKind {
   readonly firstSeed: number;
   readonly count: number;
 }
@@ -102,10 +101,10 @@ export interface SeedsTask {
 export type SeedReport = Omit<RunResult, 'history'>;
 
 /** Runs the seeds up to the first violation. */
-export async function runSeeds({ firstSeed, count }: SeedsTask): Promise<SeedReport[]> {
+export async function runSeeds({ firstSeed, count, ...kind }: SeedsTask): Promise<SeedReport[]> {
   const reports: SeedReport[] = [];
   for (let seed = firstSeed; seed < firstSeed + count; seed += 1) {
-    const { history: _history, ...report } = await runScenario(drawScenario(seed));
+    const { history: _history, ...report } = await runScenario(drawScenario(seed, kind));
     reports.push(report);
     if (report.violation !== undefined) break;
   }
@@ -157,7 +156,7 @@ class Simulation {
   }
 
   async run(): Promise<RunResult> {
-    const { operations, programs = [], safetyMs, absent } = this.#scenario;
+    const { operations, programs = [], safetyMs, absent, faults } = this.#scenario;
     for (const node of this.#world.nodes) node.start();
     this.#nemesis.schedule();
     const processes = this.#createProcesses(operations);
@@ -167,10 +166,10 @@ class Simulation {
     await this.#world.runUntil(safetyMs);
     this.#nemesis.stop();
     this.#world.heal(absent);
-    const { nodes } = this.#world;
-    await this.#agree(nodes.filter(({ id }) => !absent.includes(id)));
-    for (const node of nodes) if (!node.isUp) node.start();
-    await this.#agree(nodes);
+    await this.#agree(absent);
+    for (const node of this.#world.nodes) if (!node.isUp) node.start();
+    await this.#agree([]);
+    if (faults.some(({ fault }) => fault.kind === 'change')) await this.#restoreSize();
     await this.#settleAll(processes);
     await this.#takeLocks(processes);
     await this.#readAll();
@@ -205,12 +204,12 @@ class Simulation {
     };
   }
 
-  /** Waits for these nodes, which are all that run, to come to rest. */
-  async #agree(nodes: readonly SimNode[]): Promise<void> {
+  /** Waits for the nodes to come to rest. The absent ones are down. */
+  async #agree(absent: readonly string[]): Promise<void> {
     const world = this.#world;
-    if (!this.#isServing(nodes)) return;
     const healedMs = world.time.nowMs();
-    while (world.violation === undefined) {
+    while (world.violation === undefined && world.operators.hasDisks(absent)) {
+      const nodes = world.nodes.filter(({ id }) => !absent.includes(id));
       const missing = disagreement(nodes, world.clients);
       const passedMs = world.time.nowMs() - healedMs;
       this.#agreedAfterMs = Math.max(this.#agreedAfterMs, passedMs);
@@ -224,9 +223,29 @@ class Simulation {
     }
   }
 
-  /** Whether a majority of all nodes still has its directory. */
-  #isServing(nodes: readonly SimNode[]): boolean {
-    return nodes.filter(({ isRefused }) => !isRefused).length >= majorityOf(this.#scenario.nodes);
+  /** Removes learners and nodes without a disk, and adds or removes voters. */
+  async #restoreSize(): Promise<void> {
+    const world = this.#world;
+    if (!this.#isServing) world.reach('majority lost for good');
+    if (!this.#isServing || world.violation !== undefined) return;
+    const { operators, invariants, nodes } = world;
+    const { voters } = invariants.configurations.committed.configuration;
+    const gone = nodes.flatMap(({ id, isRefused }) =>
+      isRefused || !voters.includes(id) ? id : [],
+    );
+    // These go first, so that there is room for new nodes.
+    for (const size of [voters.filter((id) => !gone.includes(id)).length, this.#scenario.nodes]) {
+      if (world.violation !== undefined) return;
+      const attempt = operators.resize(size, gone);
+      await this.#waitWhile(() => !attempt.isDone);
+      if (!attempt.isDone) world.report('the size can be restored', JSON.stringify(attempt.goal));
+      await this.#agree([]);
+    }
+  }
+
+  /** Whether a majority of the voters still has its directory. */
+  get #isServing(): boolean {
+    return this.#world.operators.hasDisks();
   }
 
   /** Lets time pass, but no more than the cluster may take to come to rest. */
@@ -244,7 +263,7 @@ class Simulation {
   async #settleAll(processes: readonly Process[]): Promise<void> {
     const world = this.#world;
     const { unsettled } = this.#writer;
-    if (world.violation !== undefined || !this.#isServing(world.nodes)) return;
+    if (world.violation !== undefined || !this.#isServing) return;
     // Who waits for a lock or a change has no request at the nodes, and may still be waiting.
     const isBusy = (): boolean => processes.some((process) => process.isBusy);
     await this.#waitWhile(() => unsettled.isAsking || isBusy());
@@ -283,7 +302,7 @@ class Simulation {
   async #takeLocks(processes: readonly Process[]): Promise<void> {
     const world = this.#world;
     const [client] = world.clients;
-    if (client === undefined || !this.#isServing(world.nodes)) return;
+    if (client === undefined || !this.#isServing) return;
     const { operations, livenessMs } = this.#scenario;
     const held = new Set(processes.map(({ heldLock }) => heldLock));
     const earlyEnd = { kind: 'timeout', timeoutMs: livenessMs / 4 } as const;
@@ -305,7 +324,7 @@ class Simulation {
     const world = this.#world;
     const [client] = world.clients;
     if (world.violation !== undefined || client === undefined) return;
-    if (!this.#isServing(world.nodes)) return;
+    if (!this.#isServing) return;
     const { operations } = this.#scenario;
     const keys = [...new Set(operations.map(({ key }) => key))].sort();
     const reader = new Process(this.#writer, client);
@@ -332,7 +351,7 @@ class Simulation {
 
   async #finishPrograms(): Promise<void> {
     const world = this.#world;
-    if (world.violation !== undefined || !this.#isServing(world.nodes)) return;
+    if (world.violation !== undefined || !this.#isServing) return;
     const { running } = this.#programs;
     this.#programs.finish();
     await this.#waitWhile(() => running.size > 0);

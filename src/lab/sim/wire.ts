@@ -26,7 +26,7 @@ export interface WiringOptions {
   readonly time: VirtualTime;
   readonly nodes: readonly End[];
   readonly clients: readonly End[];
-  /** All actor ids are below it, also those of later clients. Default: no client comes later. */
+  /** All actor ids are below it, also those of later actors. Default: no actor comes later. */
   readonly actorsMax?: number | undefined;
   readonly seed: number | string;
   /** Draws how long a frame is under way when nothing is wrong, in ms. */
@@ -67,6 +67,7 @@ export class Wiring {
   readonly options: WiringOptions;
   readonly space: Space;
   readonly #names = new Map<ActorId, string>();
+  readonly #nodes = new Set<ActorId>();
   readonly #wires = new Map<number, Wire>();
   #slab: Buffer = Buffer.alloc(firstSlabBytes);
   #used = 0;
@@ -90,6 +91,7 @@ export class Wiring {
       },
     });
     for (const { id, actor } of [...nodes, ...clients]) this.#names.set(actor, id);
+    for (const { actor } of nodes) this.#nodes.add(actor);
     for (const { actor } of clients) this.space.setIncarnation(actor, 1);
   }
 
@@ -98,6 +100,19 @@ export class Wiring {
     if (![...this.#names.values()].includes(id)) this.network.addEnd(id, 'clients');
     this.#names.set(actor, id);
     this.space.setIncarnation(actor, 1);
+  }
+
+  /** Its actor may have been another node before. */
+  addNode({ id, actor }: End): void {
+    this.network.addEnd(id, 'nodes');
+    this.#names.set(actor, id);
+    this.#nodes.add(actor);
+    for (const wire of this.#wires.values()) wire.readNames();
+  }
+
+  /** Whether an actor is a node, or was one. */
+  isNode(actor: ActorId): boolean {
+    return this.#nodes.has(actor);
   }
 
   nameOf(actor: ActorId): string {
@@ -178,7 +193,7 @@ export class Wire implements Channel, ClientLink {
   readonly #wiring: Wiring;
   readonly #source: ActorId;
   readonly #destination: ActorId;
-  readonly #link: { readonly source: string; readonly destination: string };
+  #link = { source: '', destination: '' };
   readonly #underWay = { control: 0, bulk: 0 };
   readonly #capacity: { readonly control: number; readonly bulk: number };
   #lane: Lane = 'bulk';
@@ -189,13 +204,19 @@ export class Wire implements Channel, ClientLink {
     this.#wiring = wiring;
     this.#source = source;
     this.#destination = destination;
-    const { capacity, nodes } = wiring.options;
-    const isAnswer = !nodes.some(({ actor }) => actor === destination);
+    const { capacity } = wiring.options;
+    const isAnswer = !wiring.isNode(destination);
     this.#capacity = {
       control: isAnswer ? capacity.answerBytes : capacity.controlBytes,
       bulk: capacity.bulkBytes,
     };
-    this.#link = { source: wiring.nameOf(source), destination: wiring.nameOf(destination) };
+    this.readNames();
+  }
+
+  /** Looks up what the network calls its ends. */
+  readNames(): void {
+    const source = this.#wiring.nameOf(this.#source);
+    this.#link = { source, destination: this.#wiring.nameOf(this.#destination) };
   }
 
   begin(

@@ -6,7 +6,7 @@
  * other work of the thread can come in between.
  */
 import { nextTick } from '../../clock.js';
-import { createMemberTable, type MemberTable } from '../../member-table.js';
+import type { MemberRow, MemberTable } from '../../member-table.js';
 import { Prng } from '../../prng.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { failoverCandidate } from '../../replica/failover.js';
@@ -17,6 +17,8 @@ import { type Disk, MemoryDisk } from './disk/disk.js';
 import { FileDisk } from './disk/file-disk.js';
 import type { StorageWatch } from './disk/storage-incarnation.js';
 import type { SimFrame } from './inbox.js';
+import { Operators } from './members/operators.js';
+import { NodeSlots } from './members/slots.js';
 import { type NodeWorld, SimNode } from './node.js';
 import { ProcessHost } from './process-host.js';
 import type { Probe } from './recording/probe.js';
@@ -37,6 +39,7 @@ export interface Violation {
 
 export interface WorldOptions {
   readonly seed: number;
+  /** The voters that the cluster begins with. */
   readonly nodes: readonly string[];
   readonly clients: number;
   /** How many there may be with those of `addClient`. Default: no more. */
@@ -44,7 +47,7 @@ export interface WorldOptions {
   /** What makes each custom machine, by its name. Default: none. */
   readonly machines?: ReadonlyMap<string, () => Machine>;
   readonly options: ScenarioOptions;
-  /** How fast the clock of each node runs; default: right. */
+  /** How fast the clock of the node in each slot runs; default: right. */
   readonly clockRates?: readonly number[];
   /** Whether the first client watches the calendar. Its timer never ends. Default false. */
   readonly hasCalendar?: boolean;
@@ -64,8 +67,10 @@ export class World implements NodeWorld, ClientWorld {
   readonly host: ProcessHost;
   readonly trace: Trace;
   readonly wiring: Wiring;
-  /** None of them runs before it is started. */
+  /** The nodes that exist now. The founders do not run before they are started. */
   readonly nodes: readonly SimNode[];
+  readonly slots: NodeSlots;
+  readonly operators: Operators;
   readonly clients: SimClient[];
   readonly invariants: Invariants;
   /** Draws everything that is random during the run. */
@@ -75,10 +80,8 @@ export class World implements NodeWorld, ClientWorld {
   /** How often each rare event happened that some runs should have. */
   readonly reached: Map<string, number> = new Map();
   readonly setup: WorldOptions;
-  /** Here each node tells the others which space it lacks. */
-  readonly shortages: SharedArrayBuffer;
   readonly members: MemberTable;
-  readonly ends: { readonly nodes: readonly End[]; readonly clients: End[] };
+  readonly ends: { readonly clients: End[] };
   /** Hears of each frame that a client sends, before the network judges it. */
   onClientFrame: ((frame: SimFrame) => void) | undefined;
   #deliveries = 0;
@@ -90,33 +93,32 @@ export class World implements NodeWorld, ClientWorld {
 
   constructor(options: WorldOptions) {
     this.setup = options;
-    this.shortages = new SharedArrayBuffer(4 * options.nodes.length);
     this.time = options.time ?? new VirtualTime();
     this.host = new ProcessHost(this.time, options.seed);
     this.prng = new Prng(options.seed).fork('run');
     this.#news = this.prng.fork('news');
     this.trace = new Trace(options.trace);
-    const nodes = options.nodes.map((id, position) => ({ id, actor: position + 1 }));
     const clients = Array.from({ length: options.clients }, (_, position) => ({
       id: `client ${position + 1}`,
       actor: firstClientActor + position,
     }));
-    this.ends = { nodes, clients };
-    this.members = createMemberTable(nodes);
+    this.ends = { clients };
+    this.slots = new NodeSlots(options.nodes);
+    this.members = this.slots.table;
+    this.nodes = this.slots.nodes;
     this.wiring = this.#connect();
-    this.nodes = nodes.map((self, position) => {
-      return new SimNode(
-        this,
-        self,
-        this.#createDisk(self.id),
-        options.clockRates?.[position] ?? 1,
-      );
-    });
+    for (const row of this.members.all) this.#createNode(row);
     this.clients = clients.map((self, position) => {
       return new SimClient(this, self, { isMain: position === 0 && options.hasCalendar === true });
     });
-    const report: Report = (invariant, text) => this.report(invariant, text);
-    this.invariants = new Invariants(this.nodes, report, options.options.applyStepsMax);
+    this.invariants = new Invariants({
+      founders: options.nodes,
+      nodes: this.nodes,
+      report: (invariant, text) => this.report(invariant, text),
+      reach: (what) => this.reach(what),
+      stepsMax: options.options.applyStepsMax,
+    });
+    this.operators = new Operators(this);
   }
 
   /** The first invariant that broke. Nothing is done any more once one has. */
@@ -138,6 +140,30 @@ export class World implements NodeWorld, ClientWorld {
     this.clients.push(client);
     for (const node of this.nodes) node.tell(({ replica }) => replica.attachClient(self.actor, 1));
     return client;
+  }
+
+  /** Starts a new node. It is no member until a leader adds it. */
+  addNode(name?: string): SimNode {
+    const row = this.slots.nextRow(name);
+    if (row.incarnationsBefore) this.reach('slot used again');
+    this.wiring.addNode(row);
+    const node = this.#createNode(row);
+    // The machine may have rebooted.
+    node.clock.jump(this.host.clockMs - this.time.nowMs());
+    this.note(`${row.id} is made in slot ${row.slot}`);
+    node.start();
+    return node;
+  }
+
+  /** Ends a node for good. No configuration that counts may have it. */
+  retireNode(node: SimNode): void {
+    node.lose();
+    this.wiring.space.resume(node.actor);
+    this.note(`${node.id} is retired`);
+    this.slots.vacate(node);
+    this.wiring.network.removeEnd(node.id);
+    for (const other of [...this.nodes, ...this.clients]) other.forget(node.actor);
+    this.tellDeath(undefined);
   }
 
   /** The first violation ends the run. */
@@ -228,7 +254,7 @@ export class World implements NodeWorld, ClientWorld {
 
   /** Gives the memory back. */
   discard(): void {
-    for (const node of this.nodes) node.discard();
+    for (const node of this.slots.ever) node.discard();
   }
 
   #do(untilMs: number): boolean {
@@ -255,6 +281,7 @@ export class World implements NodeWorld, ClientWorld {
     this.trace.turned(this.time.nowMs(), node.actor, commitIndex, currentTerm);
     if (this.setup.trace !== undefined) this.#remarkLeadership(node);
     this.invariants.turned(node);
+    this.operators.turned(node);
     for (const look of this.#afterTurns) look();
   }
 
@@ -280,8 +307,9 @@ export class World implements NodeWorld, ClientWorld {
     const prng = this.prng.fork('latency');
     const nameOf = (actor: number): string => this.wiring.nameOf(actor);
     return new Wiring({
-      ...this.ends,
-      actorsMax: clientsMax && firstClientActor + clientsMax,
+      nodes: this.members.all,
+      clients: this.ends.clients,
+      actorsMax: firstClientActor + (clientsMax ?? this.ends.clients.length),
       time: this.time,
       seed,
       drawLatencyMs: () => minMs + (maxMs - minMs) * prng.next(),
@@ -290,19 +318,19 @@ export class World implements NodeWorld, ClientWorld {
         this.#deliveries += 1;
         this.trace.arrived(this.time.nowMs(), frame, nameOf);
         this.setup.probe?.arrived(this.time.nowMs(), frame);
-        const node = this.nodes[frame.destination - 1];
+        const node = this.slots.withActor(frame.destination);
         if (node !== undefined) node.receive(frame);
         else this.clients[frame.destination - firstClientActor]?.receive(frame);
       },
       sent: (frame) => {
-        const node = this.nodes[frame.source - 1];
+        const node = this.slots.withActor(frame.source);
         if (node === undefined) return this.onClientFrame?.(frame);
         this.invariants.sent(node, frame, nameOf);
         if (frame.destination >= firstClientActor) return;
         const ends = [node.id, nameOf(frame.destination)] as const;
         this.setup.probe?.sent(this.time.nowMs(), frame, frame, ends);
       },
-      ring: (actor) => this.nodes[actor - 1]?.wake(),
+      ring: (actor) => this.slots.withActor(actor)?.wake(),
     });
   }
 
@@ -325,13 +353,20 @@ export class World implements NodeWorld, ClientWorld {
     this.trace.remark(this.time.nowMs(), text);
   }
 
+  #createNode(row: MemberRow): SimNode {
+    const clockRate = this.setup.clockRates?.[row.slot] ?? 1;
+    const node = new SimNode(this, row, this.#createDisk(row.id), clockRate);
+    this.slots.occupy(node);
+    return node;
+  }
+
   #createDisk(nodeId: string): Disk {
     const { options } = this.setup;
     const prng = this.prng.fork(nodeId).fork('disk');
     const { minMs, maxMs } = options.syncMs ?? { minMs: 0, maxMs: 0 };
     const sizes = diskSizesOf(options);
     const watch: StorageWatch = {
-      append: (entries, storage) => this.invariants.ledger.append(nodeId, entries, storage),
+      append: (entries, storage) => this.invariants.append(nodeId, entries, storage),
       recovered: (storage) => this.invariants.ledger.recovered(nodeId, storage),
       reached: (what) => this.reach(what),
     };

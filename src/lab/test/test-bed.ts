@@ -115,7 +115,7 @@ export class TestBed implements ThreadHost {
       options: { ...nodeOptions, requestTimeoutMs, latencyMs },
       probe,
     });
-    this.#reader = new StoreReader(this.world.nodes.map(({ memory }) => memory));
+    this.#reader = new StoreReader(this.world.slots.createSource());
     // Only a custom machine can make nodes differ. Its state may be large, so digests get rarer.
     this.world.invariants.ledger.isCompared = (index) =>
       machineMakers.size > 0 && (index <= 16 || Number.isInteger(Math.log2(index)));

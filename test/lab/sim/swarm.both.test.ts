@@ -55,6 +55,7 @@ test('the swarm draws every kind of fault, size and option', (t) => {
     [
       'calendar-jump',
       'campaign',
+      'change',
       'clock-jump',
       'crash',
       'disk',

@@ -1,4 +1,5 @@
 /** Whether a cluster that nobody disturbs has come to rest, and if not, why not. */
+import { isMember } from '../../../raft/configuration.js';
 import type { SimClient } from '../client.js';
 import type { SimNode } from '../node.js';
 
@@ -22,8 +23,10 @@ export function disagreement(
   const led = leader?.booted;
   if (leader === undefined || led === undefined) return 'nobody leads';
   if (led.machine.isBusy) return `${leader.id} applies an entry`;
+  if (led.raft.configuration.outgoing) return `${leader.id} is in a joint phase`;
   const digest = led.machine.digest();
   for (const node of nodes) {
+    if (!isMember(led.raft.configuration, node.id)) return `${node.id} runs, and is no member`;
     // Its directory has lost something: it stays away until somebody repairs it.
     if (node.isRefused) continue;
     const booted = node.booted;

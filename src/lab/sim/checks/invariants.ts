@@ -4,11 +4,13 @@
  *
  * Each check looks at what the turn has changed, so it costs little and runs always.
  */
-import type { Message } from '../../../raft/index.js';
+import type { Entry, Message } from '../../../raft/index.js';
 import { decodeMessage, messageCode } from '../../../replica/wire.js';
+import type { StoredLog } from '../../../storage/storage.js';
 import type { Records } from '../../../store/keys/records.js';
 import type { SimFrame } from '../inbox.js';
 import type { SimNode } from '../node.js';
+import { Configurations, type ConfigurationsOptions } from './configurations.js';
 import { Ledger, type Report } from './ledger.js';
 
 /** What a node was seen to be at its last turn. */
@@ -30,9 +32,15 @@ interface LastTurn {
   matches: Map<string, number>;
 }
 
+interface InvariantsOptions extends Omit<ConfigurationsOptions, 'ledger'> {
+  /** The keys that one turn may change. Default: any number. */
+  readonly stepsMax?: number | undefined;
+}
+
 /** Has to be told of every turn of a node and of every frame that it sends. */
 export class Invariants {
   readonly ledger: Ledger;
+  readonly configurations: Configurations;
   /** The newest revision at which the history of a snapshot began. Any node may serve a read. */
   restoredFrom = 0;
   readonly #nodes: readonly SimNode[];
@@ -40,12 +48,20 @@ export class Invariants {
   readonly #stepsMax: number;
   readonly #lastTurns = new Map<SimNode, LastTurn>();
 
-  /** `stepsMax`: the keys that one turn may change. */
-  constructor(nodes: readonly SimNode[], report: Report, stepsMax: number = Infinity) {
+  constructor(options: InvariantsOptions) {
+    const { nodes, report, stepsMax = Number.POSITIVE_INFINITY } = options;
     this.#stepsMax = stepsMax;
     this.#nodes = nodes;
     this.#report = report;
     this.ledger = new Ledger(report);
+    this.configurations = new Configurations({ ...options, ledger: this.ledger });
+  }
+
+  /** A node is about to append; `log` still holds what was there before. */
+  append(nodeId: string, entries: readonly Entry[], log: StoredLog): void {
+    this.ledger.append(nodeId, entries, log);
+    const node = this.#nodes.find(({ id }) => id === nodeId);
+    if (node !== undefined) this.configurations.append(node, entries);
   }
 
   /** A node has done a turn. */
@@ -66,6 +82,7 @@ export class Invariants {
     if (raft.role === 'leader') {
       this.ledger.lead(node.id, currentTerm, storage.log);
       this.#ownVoteIsStored(node, currentTerm);
+      if (last.ledTerm < currentTerm) this.configurations.elected(node, currentTerm);
       if (node.frames > last.frames) this.#matchesRise(node, last);
       last.frames = node.frames;
       const isCommit = last.ledTerm === currentTerm && commitIndex > last.commitIndex;
@@ -84,6 +101,7 @@ export class Invariants {
         this.ledger.apply(node.id, lastApplied, machine.digest());
       }
     }
+    this.configurations.turned(node);
     const { firstIndex, snapshotIndex } = storage.log;
     const order = [firstIndex - 1, snapshotIndex, lastApplied, commitIndex, raft.lastLogIndex];
     if (order.every((index, at) => at === 0 || index >= (order[at - 1] ?? 0))) return;
@@ -156,20 +174,7 @@ export class Invariants {
       const term = raft.termAt(index);
       if (term !== undefined) this.ledger.commit(node.id, { index, term }, raft.currentTerm);
     }
-    if (this.ledger.commitIndex > known) this.#isOnQuorum(node, raft.commitIndex);
-  }
-
-  /** Log Matching vouches for all entries before it. */
-  #isOnQuorum(node: SimNode, index: number): void {
-    const term = this.ledger.committedTerm(index);
-    const holders = this.#nodes.filter(({ disk: { durable } }) => {
-      return durable.termAt(index) === term || durable.snapshotIndex >= index;
-    });
-    // The checker counts for itself, so that it also finds a bug in `raft/quorum.ts`.
-    if (2 * holders.length > this.#nodes.length) return;
-    const held = holders.map(({ id }) => id).join(', ') || 'nobody';
-    const text = `${node.id} commits ${index}, which ${held} of ${this.#nodes.length} have stored`;
-    this.#report('committed is on a quorum', text);
+    if (this.ledger.commitIndex > known) this.configurations.commit(node, raft.commitIndex);
   }
 
   #matchesRise(node: SimNode, last: LastTurn): void {

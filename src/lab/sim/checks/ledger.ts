@@ -121,6 +121,11 @@ export class Ledger {
     }
   }
 
+  /** Whom a node has voted for in a term. */
+  voteOf(nodeId: string, term: number): string | undefined {
+    return this.#votes.get(`${term} ${nodeId}`);
+  }
+
   /** The state of a node after it has applied so far. */
   apply(nodeId: string, index: number, digest: string): void {
     const known = this.#states.get(index) ?? digest;

@@ -8,30 +8,39 @@
 
 import { Prng } from '../../../prng.js';
 import { minorityOf } from '../../../raft/quorum.js';
-import type { FaultSpec, PlannedFault } from '../../faults/fault.js';
-import { drawLink, drawPartition, faultKinds, oneWayShapes, shapes } from '../../faults/kinds.js';
-import type { PlannedOperation, Scenario, ScenarioOptions } from '../scenario.js';
+import type { PlannedFault } from '../../faults/fault.js';
+import type { PlannedOperation, Scenario } from '../scenario.js';
+import { drawChanges, drawChangingScenario } from './change-swarm.js';
 import { drawAbsences, drawDiskFaults, drawStorage, hasSmallLog } from './disk-swarm.js';
 import { drawOutcomes } from './outcome-swarm.js';
+import { type Draft, drawFamilyFaults, drawOptions, familiesOf } from './plain-swarm.js';
 import { drawPrograms } from './program-swarm.js';
 import { drawStoreOperations } from './store-swarm.js';
-
-/** What a family of faults may look like; changes of members will be one more. */
-type Family = (prng: Prng, draft: Draft) => FaultSpec;
-
-interface Draft {
-  readonly nodes: number;
-  readonly options: ScenarioOptions;
-  readonly readsByLease: boolean;
-}
 
 /** Multiples of this seed run programs instead of planned calls. */
 const programsEvery = 5;
 
 const sizes = [1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7];
 
+/** Seeds with this remainder also change the members. No seed that the museum records has it. */
+const changing = { every: 12, remainder: 9 };
+
+/** Which swarm a seed belongs to. */
+export interface SwarmKind {
+  /** That of `balsa sim --changes`. Default: the ordinary one. */
+  readonly changes?: boolean | undefined;
+}
+
 /** The scenario of a seed, a safe integer. */
-export function drawScenario(seed: number): Scenario {
+export function drawScenario(seed: number, { changes }: SwarmKind = {}): Scenario {
+  if (changes) return drawChangingScenario(seed);
+  const fixed = drawFixedScenario(seed);
+  if (seed % changing.every !== changing.remainder) return fixed;
+  return drawChanges(new Prng(seed).fork('changes'), fixed);
+}
+
+/** The same with members that never change. */
+function drawFixedScenario(seed: number): Scenario {
   const prng = new Prng(seed);
   const plain = drawPlainScenario(seed);
   if (seed % programsEvery === 0) return drawPrograms(prng.fork('programs'), plain);
@@ -92,42 +101,6 @@ function drawAbsent(prng: Prng, nodes: number): string[] {
   return prng.shuffle(all).slice(0, prng.int(0, minorityOf(nodes)));
 }
 
-function drawOptions(prng: Prng): ScenarioOptions {
-  const tickMs = prng.pick([2, 5, 10, 20]);
-  const heartbeatTicks = prng.int(2, 5);
-  const electionTicksMin = heartbeatTicks * prng.int(2, 4);
-  const entryBytesMax = 4096;
-  const logBytesMax = prng.pick([2 ** 17, 2 ** 19]);
-  const isDelayed = prng.chance(0.5);
-  // §5.6: broadcast time is far below the election timeout, or no leader lasts; faults may break
-  // that, a cluster at rest may not.
-  const electionMs = electionTicksMin * tickMs;
-  const latencyMaxMs = Math.min(prng.pick([0.1, 1, 5]), electionMs / 20);
-  const syncMaxMs = Math.min(prng.pick([1, 5, 30]), electionMs / 10);
-  return {
-    tickMs,
-    heartbeatTicks,
-    electionTicksMin,
-    electionTicksMax: Math.ceil(electionTicksMin * prng.pick([1.5, 2, 3])),
-    preVote: prng.chance(0.7),
-    checkQuorum: prng.chance(0.75),
-    leaseDriftTicks: prng.int(0, 2),
-    entryBytesMax,
-    logBytesMax,
-    checkpointBytes: prng.pick([512, 2048, 8192, logBytesMax / 4]),
-    inflightEntriesMax: prng.pick([1, 2, 8, 1024]),
-    sessionsMax: prng.pick([2, 4, 1000]),
-    serialWindowMax: prng.pick([4, 16, 256]),
-    forwardsMax: prng.pick([2, 1024]),
-    requestTimeoutMs: prng.pick([100, 400, 1500, 3000]),
-    controlBytes: prng.pick([256, 2 ** 10, 2 ** 16]),
-    bulkBytes: prng.pick([2 ** 14, 2 ** 16]),
-    answerBytes: prng.pick([64, 2 ** 16]),
-    latencyMs: { minMs: 0.02, maxMs: Math.max(0.05, latencyMaxMs) },
-    ...(isDelayed ? { syncMs: { minMs: 0, maxMs: syncMaxMs } } : { partialBytesMin: 100 }),
-  };
-}
-
 function drawClockRates(prng: Prng, { nodes, options, readsByLease }: Draft): number[] {
   const isSkewed = prng.chance(0.5);
   // Two clocks may differ by so much that an election timeout differs by the drift allowed.
@@ -139,44 +112,8 @@ function drawClockRates(prng: Prng, { nodes, options, readsByLease }: Draft): nu
   });
 }
 
-const { loss, delay, duplication, reordering, corruption, pause, crash } = faultKinds;
-
-const families: Readonly<Record<string, Family>> = {
-  partition: (prng) => drawPartition(prng, [...shapes, ...oneWayShapes]),
-  loss,
-  delay,
-  duplication,
-  reordering,
-  storm: (prng) =>
-    drawLink(prng, {
-      lossRate: 0.1,
-      duplicateRate: 0.2,
-      reorderRate: 0.3,
-      reorderWithinMs: prng.pick([5, 50, 400]),
-      delayMs: { kind: 'uniform', minMs: 0, maxMs: prng.pick([5, 40]) },
-    }),
-  corruption,
-  bandwidth: (prng) => drawLink(prng, { bytesPerSecond: prng.pick([5_000, 50_000]) }),
-  pause,
-  crash,
-  stall: (prng) => ({ kind: 'stall', client: prng.int(0, 2) }),
-  clock: (prng, { readsByLease }) => ({
-    kind: 'clock-jump',
-    nodes: prng.pick(['random', 'leader', 'all']),
-    // A clock that goes back would give a lease more time than there is: none does on threads.
-    byMs: prng.pick(readsByLease ? [50, 500, 60_000] : [-200, 50, 500, 60_000]),
-  }),
-  disk: (prng) => ({
-    kind: 'slow-disk',
-    nodes: prng.pick(['random', 'leader', 'minority', 'all']),
-    byMs: prng.pick([10, 60, 300]),
-  }),
-  transfer: (prng) => ({ kind: 'transfer', to: prng.pick(['random follower', 'random']) }),
-  campaign: (prng) => ({ kind: 'campaign', nodes: prng.pick(['random', 'followers']) }),
-};
-
 function drawFaults(prng: Prng, draft: Draft, safetyMs: number): PlannedFault[] {
-  const names = Object.keys(families).filter((name) => name !== 'disk' || draft.options.syncMs);
+  const names = familiesOf(draft);
   // Most runs have faults that change the leader. Without them logs hardly ever differ.
   const usual = names.filter((name) => ['partition', 'crash', 'pause'].includes(name));
   // One run in sixteen has no fault at all.
@@ -185,12 +122,7 @@ function drawFaults(prng: Prng, draft: Draft, safetyMs: number): PlannedFault[] 
   if (prng.chance(0.8)) chosen.push(prng.pick(usual), prng.pick(usual));
   const count = prng.int(2, 4 + Math.ceil(safetyMs / 150));
   const longestMs = prng.pick([200, 1_000, 3_000]);
-  const faults = Array.from({ length: count }, (_, position): PlannedFault => {
-    const stream = prng.fork(position);
-    const family = families[stream.pick(chosen)] as Family;
-    const at = stream.int(0, safetyMs);
-    return { at, until: at + stream.int(1, longestMs), fault: family(stream, draft) };
-  });
+  const faults = drawFamilyFaults(prng, draft, { chosen, count, safetyMs, longestMs });
   if (prng.chance(0.4)) faults.push(...drawSuccessions(prng.fork('successions'), safetyMs));
   return faults.sort((one, other) => one.at - other.at);
 }

@@ -1,0 +1,237 @@
+/**
+ * Every configuration that a leader has appended, what became of it, and the rules of a change
+ * (dissertation, chapter 4). It counts for itself, so it also finds a bug in `raft/quorum.ts`.
+ */
+import type { Configuration, Entry, RaftMembership } from '../../../raft/index.js';
+import type { SimNode } from '../node.js';
+import type { Ledger, Report } from './ledger.js';
+
+/** A configuration entry. The founders have index 0. */
+interface Known extends RaftMembership {
+  readonly term: number;
+  fate: 'pending' | 'committed' | 'taken back';
+  /** An operator has proposed it. The other entries end a joint phase. */
+  readonly isProposed: boolean;
+}
+
+export interface ConfigurationsOptions {
+  readonly founders: readonly string[];
+  /** The nodes that exist. The list may change. */
+  readonly nodes: readonly SimNode[];
+  readonly ledger: Ledger;
+  readonly report: Report;
+  readonly reach: (what: string) => void;
+}
+
+export class Configurations {
+  /** All nodes that a committed configuration has had. */
+  readonly everMembers: Set<string>;
+  /** How many entries were committed or taken back. */
+  decided = 0;
+  readonly #options: ConfigurationsOptions;
+  readonly #founding: Known;
+  /** The highest index first. */
+  readonly #entries: Known[] = [];
+  #pending: Known[] = [];
+  #committed: Known;
+
+  constructor(options: ConfigurationsOptions) {
+    const configuration = { voters: options.founders, learners: [] };
+    this.#options = options;
+    this.#founding = { index: 0, term: 0, configuration, fate: 'committed', isProposed: false };
+    this.#committed = this.#founding;
+    this.everMembers = new Set(options.founders);
+  }
+
+  /** The newest one that is committed. */
+  get committed(): RaftMembership {
+    return this.#committed;
+  }
+
+  /** That one, and those that may still be committed. */
+  get possible(): Configuration[] {
+    return [this.#committed, ...this.#pending].map(({ configuration }) => configuration);
+  }
+
+  mayBeMember(id: string): boolean {
+    return this.possible.some((configuration) => idsOf(configuration).includes(id));
+  }
+
+  /** A leader has just accepted a change. */
+  proposed(node: SimNode): void {
+    const raft = node.booted?.raft;
+    if (raft === undefined) return;
+    this.#options.reach('change begun');
+    this.#add(node, { ...raft.membership, term: raft.currentTerm, isProposed: true });
+  }
+
+  /** A node is about to store these entries. */
+  append(node: SimNode, entries: readonly Entry[]): void {
+    for (const { index, term, configuration } of entries) {
+      if (configuration === undefined) continue;
+      if (this.#entries.some((known) => known.index === index && known.term === term)) continue;
+      this.#add(node, { index, term, configuration, isProposed: false });
+    }
+  }
+
+  /** The node is the first to know of this commit. Log Matching vouches for the entries before. */
+  commit(node: SimNode, index: number): void {
+    const newest = this.#newestAt(node);
+    // A leader may have left the joint phase in the same turn. Others do not know what it counted.
+    const counted =
+      node.booted?.raft.role === 'leader'
+        ? [newest, ...this.#pending.filter((one) => one.configuration.outgoing && has(node, one))]
+        : [this.#committed, ...this.#pending];
+    this.#checkStored(node, index, counted);
+    for (const entry of this.#decide()) {
+      if (entry.configuration.outgoing) this.#checkStored(node, entry.index, [entry]);
+    }
+  }
+
+  /** A node has done a turn: its core follows its log, and its state what it has applied. */
+  turned(node: SimNode): void {
+    const { booted, id } = node;
+    if (this.#entries.length === 0 || booted === undefined) return;
+    const { raft, machine, replica } = booted;
+    const { report } = this.#options;
+    const newest = this.#newestAt(node);
+    if (!isSame(raft.membership, newest)) {
+      const text = `${id} counts with ${textOf(raft.membership)}, its log has ${textOf(newest)}`;
+      report('a node counts with the newest configuration in its log', text);
+    }
+    const applied = this.#newestAt(node, replica.lastApplied);
+    const saved = machine.membership ?? this.#founding;
+    if (!isSame(saved, applied)) {
+      const where = `after entry ${replica.lastApplied} ${id} has ${textOf(saved)}`;
+      report('a state has the members of its index', `${where}, not ${textOf(applied)}`);
+    }
+    if (raft.role === 'follower' || votes(newest, id)) return;
+    // It may be the only node that has the entry which took its vote (dissertation 4.2.2).
+    if (votes(this.#newestAt(node, newest.index - 1), id)) return;
+    report('only a voter campaigns', `${id} is ${raft.role} with ${textOf(newest)}`);
+  }
+
+  /** A node has won an election. */
+  elected(node: SimNode, term: number): void {
+    const { ledger, report } = this.#options;
+    const entry = this.#entries.find((one) => one.term < term && has(node, one));
+    if (entry === undefined) return;
+    const hasVoted = (id: string): boolean => id === node.id || ledger.voteOf(id, term) === node.id;
+    if (isQuorum(entry.configuration, hasVoted)) return;
+    const voters = idsOf(entry.configuration).filter(hasVoted).join(', ') || 'nobody';
+    const text = `${node.id} leads term ${term} by ${voters}, with ${textOf(entry)}`;
+    report('a leader has the votes of a quorum', text);
+  }
+
+  #add(node: SimNode, fields: Omit<Known, 'fate'>): void {
+    const entry: Known = { ...fields, fate: 'pending' };
+    this.#checkRules(node, entry, this.#newestAt(node, entry.index - 1));
+    this.#entries.push(entry);
+    this.#entries.sort((one, other) => other.index - one.index);
+    this.#pending = [...this.#pending, entry].sort((one, other) => one.index - other.index);
+    // A deposed leader appends in vain.
+    this.#decide();
+  }
+
+  #checkRules({ id, booted }: SimNode, entry: Known, before: Known): void {
+    const { report } = this.#options;
+    const commitIndex = booted?.raft.commitIndex ?? 0;
+    const text = `${id} appends ${textOf(entry)} after ${textOf(before)}`;
+    const { voters, outgoing } = before.configuration;
+    if (booted?.raft.termAt(commitIndex) !== entry.term) {
+      const why = `it has committed nothing in term ${entry.term}`;
+      report('a change follows a commit of the own term', `${text}; ${why}`);
+    }
+    if (commitIndex < before.index || entry.isProposed === (outgoing !== undefined)) {
+      report('one change at a time', `${text}; it has committed ${commitIndex}`);
+    }
+    const next = entry.configuration;
+    const kept = outgoing === undefined ? (next.outgoing ?? next.voters) : next.voters;
+    if (sorted(kept) !== sorted(voters)) report('voters change by joint consensus', text);
+  }
+
+  /** Notes what has become of pending entries. Returns those that are committed now. */
+  #decide(): Known[] {
+    if (this.#pending.length === 0) return [];
+    const { ledger, reach } = this.#options;
+    const newestTerm = ledger.committedTerm(ledger.commitIndex) ?? 0;
+    const decided = this.#pending.filter(({ index, term }) => {
+      return index <= ledger.commitIndex || term < newestTerm;
+    });
+    this.#pending = this.#pending.filter((entry) => !decided.includes(entry));
+    this.decided += decided.length;
+    for (const entry of decided) {
+      entry.fate = ledger.committedTerm(entry.index) === entry.term ? 'committed' : 'taken back';
+      if (entry.isProposed) reach(`change ${entry.fate}`);
+      if (entry.fate !== 'committed') continue;
+      this.#committed = entry;
+      for (const id of idsOf(entry.configuration)) this.everMembers.add(id);
+    }
+    return decided.filter(({ fate }) => fate === 'committed');
+  }
+
+  #checkStored(node: SimNode, index: number, counted: readonly Known[]): void {
+    const { nodes, ledger, report } = this.#options;
+    const term = ledger.committedTerm(index);
+    const holders = nodes.filter(({ disk: { durable } }) => {
+      return durable.termAt(index) === term || durable.snapshotIndex >= index;
+    });
+    const holds = (id: string): boolean => holders.some((holder) => holder.id === id);
+    if (counted.some(({ configuration }) => isQuorum(configuration, holds))) return;
+    const held = holders.map(({ id }) => id).join(', ') || 'nobody';
+    const among = counted.map(textOf).join(' or ');
+    const text = `${node.id} commits ${index}, which ${held} have stored, with ${among}`;
+    report('committed is on a quorum', text);
+  }
+
+  /** The newest configuration up to an index, in the log or the snapshot of a node. */
+  #newestAt(node: SimNode, through = Number.POSITIVE_INFINITY): Known {
+    const found = this.#entries.find((entry) => entry.index <= through && has(node, entry));
+    return found ?? this.#founding;
+  }
+}
+
+function has({ booted, storage }: SimNode, { index, term, fate }: Known): boolean {
+  const held = booted?.raft.termAt(index);
+  if (held !== undefined) return held === term;
+  return fate === 'committed' && index <= (storage?.log.snapshotIndex ?? 0);
+}
+
+function isQuorum({ voters, outgoing }: Configuration, counts: (id: string) => boolean): boolean {
+  const isMajority = (ids: readonly string[]): boolean => {
+    return 2 * ids.filter(counts).length > ids.length;
+  };
+  return isMajority(voters) && (outgoing === undefined || isMajority(outgoing));
+}
+
+function votes({ configuration: { voters, outgoing = [] } }: Known, id: string): boolean {
+  return voters.includes(id) || outgoing.includes(id);
+}
+
+function idsOf({ voters, outgoing = [], learners }: Configuration): string[] {
+  return [...new Set([...voters, ...outgoing, ...learners])];
+}
+
+function sorted(ids: readonly string[]): string {
+  return ids.toSorted().join(' ');
+}
+
+function isSame(one: RaftMembership, other: RaftMembership): boolean {
+  return one.index === other.index && textOf(one) === textOf(other);
+}
+
+/** Every turn compares two of them. */
+const texts = new WeakMap<RaftMembership, string>();
+
+/** `configuration 7 (voters n1 n2; outgoing n1; learners n3)`. */
+function textOf(membership: RaftMembership): string {
+  const known = texts.get(membership);
+  if (known !== undefined) return known;
+  const lists = (['voters', 'outgoing', 'learners', 'demoted'] as const).flatMap((name) => {
+    const ids = membership.configuration[name] ?? [];
+    return ids.length === 0 ? [] : `${name} ${sorted(ids)}`;
+  });
+  const text = `configuration ${membership.index} (${lists.join('; ')})`;
+  texts.set(membership, text);
+  return text;
+}

@@ -1,0 +1,183 @@
+/**
+ * The operators of a simulated cluster. They make new nodes, propose changes, and stop the nodes
+ * that no configuration needs any longer.
+ *
+ * They are ruder than the coordinator of a live cluster. Several work at once, and none waits for a
+ * leader to be ready: each asks after every turn of its leader, and stays with a deposed one.
+ */
+import { RaftError } from '../../../errors.js';
+import type { Prng } from '../../../prng.js';
+import { hasQuorum } from '../../../raft/quorum.js';
+import { slotsMax } from '../../../store/memory/published.js';
+import type { ChangeFault } from '../../faults/change.js';
+import { leaderOf } from '../checks/agreement.js';
+import type { Invariants } from '../checks/invariants.js';
+import type { SimEnvironment } from '../environment.js';
+import type { SimNode } from '../node.js';
+import { type Goal, stepsTo, votersAfter } from './goal.js';
+import type { NodeSlots } from './slots.js';
+
+const votersMax = 9;
+/** Nodes send heartbeats while this actor waits. No node and no client has it. */
+const operatorActor = slotsMax + 1;
+/** How long a node runs on that is no member any more. */
+const lingerMs = [0, 0, 5, 50, 400];
+
+/** What operators need of the world in which they work. */
+export interface OperatorWorld extends SimEnvironment {
+  readonly nodes: readonly SimNode[];
+  readonly slots: NodeSlots;
+  readonly invariants: Invariants;
+  addNode(): SimNode;
+  retireNode(node: SimNode): void;
+  note(text: string): void;
+}
+
+/** One operator at work. */
+export interface Attempt {
+  readonly goal: Goal;
+  /** Whether a committed configuration has reached the goal. */
+  isDone: boolean;
+  /** The node that it asks, for as long as that one believes that it leads. */
+  leader?: SimNode | undefined;
+}
+
+export class Operators {
+  readonly #world: OperatorWorld;
+  readonly #prng: Prng;
+  readonly #attempts = new Set<Attempt>();
+  readonly #leaving = new Set<SimNode>();
+  /** How many configurations were decided at the last look. */
+  #decided = 0;
+
+  constructor(world: OperatorWorld) {
+    this.#world = world;
+    this.#prng = world.prng.fork('operators');
+  }
+
+  /** Whether a majority has its disks in every configuration that counts or may come to count. */
+  hasDisks(without: readonly string[] = []): boolean {
+    return this.#world.invariants.configurations.possible.every((configuration) => {
+      return hasQuorum(configuration, (id) => this.#hasDisk(id) && !without.includes(id));
+    });
+  }
+
+  /** `ids` are the nodes of the fault. Throws `RAFT_INVALID_OPTION` if there is no room. */
+  beginFault(fault: ChangeFault, ids: readonly string[]): Attempt {
+    if (fault.size !== undefined) return this.resize(fault.size, []);
+    const { add = 0, addLearners = 0, promotes, demotes, isLost, isHasty = false } = fault;
+    const { learners } = this.#world.invariants.configurations.committed.configuration;
+    const made = this.#makeNodes(add + addLearners);
+    if (isLost && this.hasDisks(ids)) for (const id of ids) this.#world.slots.withId(id)?.lose();
+    const promoted = promotes ? learners.filter((id) => !ids.includes(id)) : [];
+    return this.begin({
+      voters: [...made.slice(0, add), ...promoted],
+      learners: [...made.slice(add), ...(demotes ? ids : [])],
+      gone: demotes ? [] : ids,
+      isHasty,
+    });
+  }
+
+  /** Removes `gone`, and adds or removes as many other voters as it takes. */
+  resize(size: number, gone: readonly string[]): Attempt {
+    const { voters } = this.#world.invariants.configurations.committed.configuration;
+    const staying = this.#prng.shuffle(voters.filter((id) => !gone.includes(id)));
+    return this.begin({
+      voters: this.#makeNodes(Math.max(0, size - staying.length)),
+      learners: [],
+      gone: [...gone, ...staying.slice(size)],
+      isHasty: false,
+    });
+  }
+
+  /** The nodes of the goal must exist. */
+  begin(goal: Goal): Attempt {
+    const attempt = { goal, isDone: false, leader: leaderOf(this.#world.nodes) };
+    this.#attempts.add(attempt);
+    this.#world.wiring.space.setWaiting(operatorActor, true);
+    attempt.leader?.wake();
+    return attempt;
+  }
+
+  /** The operator gives up. What it has proposed may still be committed. */
+  end(attempt: Attempt): void {
+    if (!this.#attempts.delete(attempt)) return;
+    if (this.#attempts.size === 0) this.#world.wiring.space.setWaiting(operatorActor, false);
+    this.#retireUnneeded();
+  }
+
+  /** A node has done a turn, and the invariants have seen it. */
+  turned(node: SimNode): void {
+    const { decided } = this.#world.invariants.configurations;
+    if (decided > this.#decided) this.#retireUnneeded();
+    this.#decided = decided;
+    if (this.#attempts.size === 0 || node.booted?.raft.role !== 'leader') return;
+    for (const attempt of this.#attempts) {
+      if (attempt.leader?.booted?.raft.role !== 'leader') attempt.leader = node;
+      if (this.#isReached(attempt.goal)) {
+        attempt.isDone = true;
+        this.end(attempt);
+      } else if (attempt.leader === node) {
+        this.#propose(node, attempt.goal);
+      }
+    }
+  }
+
+  #isReached(goal: Goal): boolean {
+    const { committed, everMembers } = this.#world.invariants.configurations;
+    const { configuration } = committed;
+    return !configuration.outgoing && stepsTo(goal, configuration, everMembers).length === 0;
+  }
+
+  #propose(node: SimNode, goal: Goal): void {
+    const { booted } = node;
+    if (booted === undefined) return;
+    const { raft, replica } = booted;
+    const { configurations } = this.#world.invariants;
+    const all = stepsTo(goal, raft.configuration, configurations.everMembers);
+    const additions = all.filter(({ kind }) => kind === 'add-learner');
+    const steps = goal.isHasty || additions.length === 0 ? all : additions;
+    const isEarly = steps.some(({ kind, id }) => kind === 'promote' && !raft.isCaughtUp(id));
+    if (steps.length === 0 || (isEarly && !goal.isHasty)) return;
+    const voters = votersAfter(raft.configuration, steps);
+    const isViable = hasQuorum({ voters, learners: [] }, (id) => this.#hasDisk(id));
+    if (!isViable || voters.length > votersMax) return;
+    const condition = { term: raft.currentTerm, expectedIndex: raft.membership.index };
+    if (!replica.changes.propose(steps, condition).accepted) return;
+    const text = steps.map(({ kind, id }) => `${kind} ${id}`).join(', ');
+    this.#world.note(`${node.id} begins change ${raft.membership.index}: ${text}`);
+    configurations.proposed(node);
+    node.wake();
+  }
+
+  #hasDisk(id: string): boolean {
+    return this.#world.slots.withId(id)?.isRefused === false;
+  }
+
+  #makeNodes(count: number): string[] {
+    if (count > this.#world.slots.free) {
+      throw new RaftError('RAFT_INVALID_OPTION', `a cluster has at most ${slotsMax} nodes`);
+    }
+    return Array.from({ length: count }, () => this.#world.addNode().id);
+  }
+
+  #retireUnneeded(): void {
+    const world = this.#world;
+    for (const node of world.nodes) {
+      if (this.#leaving.has(node) || this.#isNeeded(node.id)) continue;
+      this.#leaving.add(node);
+      world.time.setTimer(this.#prng.pick(lingerMs), () => {
+        this.#leaving.delete(node);
+        if (!this.#isNeeded(node.id)) world.retireNode(node);
+      });
+    }
+  }
+
+  #isNeeded(id: string): boolean {
+    const { configurations } = this.#world.invariants;
+    if (configurations.mayBeMember(id)) return true;
+    if (configurations.everMembers.has(id)) return false;
+    const goals = [...this.#attempts].map(({ goal }) => goal);
+    return goals.some(({ voters, learners }) => voters.includes(id) || learners.includes(id));
+  }
+}
