@@ -89,7 +89,10 @@ export class Waits {
     for (;;) {
       const timeoutMs = Math.max(1, deadlineMs - clock.nowMs());
       await this.until('all nodes to converge', { ...limit, timeoutMs }, () => {
-        return isLevel(running(this.#observer.status().nodes)) || undefined;
+        const { nodes } = this.#observer.status();
+        // A node that is starting may have the longest log, and runs when the caller looks.
+        if (nodes.some(({ state }) => state === 'starting')) return undefined;
+        return isLevel(running(nodes)) || undefined;
       });
       const ids = running(this.#observer.status().nodes).map(({ id }) => id);
       const seen = await Promise.all(ids.map((id) => this.#inspectIfUp(id, { timeoutMs })));
@@ -111,14 +114,13 @@ export class Waits {
     return waitUntil({ clock, what, look, closing, ...limit });
   }
 
-  /** `undefined` for a node that went down, or did not answer in time. */
+  /** `undefined` for a node that went down, was removed, or did not answer in time. */
   async #inspectIfUp(node: NodeId, options: WaitOptions): Promise<Inspection | undefined> {
     try {
       return await this.#observer.inspect(node, options);
     } catch (error) {
-      if (isRaftError(error, 'RAFT_NODE_DOWN') || isRaftError(error, 'RAFT_TIMEOUT')) {
-        return undefined;
-      }
+      const codes = ['RAFT_NODE_DOWN', 'RAFT_UNKNOWN_NODE', 'RAFT_TIMEOUT'] as const;
+      if (codes.some((code) => isRaftError(error, code))) return undefined;
       throw error;
     }
   }

@@ -59,3 +59,10 @@ test('a node that goes down while nodes are compared is waited for', async (t) =
   t.like(await waits.waitForConverged(), { lastApplied: 7, digest: 'same' });
   t.is(inspections, 4);
 });
+
+test('nodes have not converged while one of them is starting', async (t) => {
+  const starting = { id: 'n3', state: 'starting', lastApplied: 3, lastLogIndex: 9 };
+  const waits = waitsFor({ ...level, nodes: [...level.nodes, starting] });
+
+  await t.throwsAsync(waits.waitForConverged({ timeoutMs: 20 }), { code: 'RAFT_TIMEOUT' });
+});
