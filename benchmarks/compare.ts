@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { systemClock } from '../src/clock.js';
-import { createCluster } from '../src/cluster/cluster.js';
+import { createCluster } from '../src/cluster/create-cluster.js';
 import { micros, ms } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';

@@ -1,5 +1,6 @@
 /** How long writes stand still after each kind of fault. */
-import { type Cluster, createCluster } from '../src/cluster/cluster.js';
+import type { Cluster } from '../src/cluster/cluster.js';
+import { createCluster } from '../src/cluster/create-cluster.js';
 import { ms } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { leaderOf } from '../src/lab/load/end-leader.js';

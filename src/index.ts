@@ -46,7 +46,8 @@ export { type ConnectOptions, connect } from './client/open-clusters.js';
 export type { ClientPort } from './client/port.js';
 export type { BackupOptions, ExportedSnapshot } from './cluster/backups/backup.js';
 export type { ImportedSnapshot } from './cluster/backups/import.js';
-export { type Cluster, createCluster } from './cluster/cluster.js';
+export type { Cluster } from './cluster/cluster.js';
+export { createCluster } from './cluster/create-cluster.js';
 export type { ClusterEvent, DownReason } from './cluster/event.js';
 export type { OrClient, WithClients } from './cluster/faults/client-objects.js';
 export type { DiskFaults } from './cluster/faults/disk-faults.js';
@@ -58,6 +59,11 @@ export type {
   SeenMessage,
 } from './cluster/faults/network-faults.js';
 export type { SlowMotionOptions } from './cluster/faults/slow-motion.js';
+export type {
+  AddNodeOptions,
+  ChangeLimit,
+  ReplaceNodeOptions,
+} from './cluster/membership/change-options.js';
 export type {
   ClusterOptions,
   ResolvedOptions,

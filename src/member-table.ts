@@ -60,6 +60,11 @@ export function createMemberTable(nodes: readonly Member[]): MemberTable {
   return new MemberTable(memory);
 }
 
+/** How often a node was started, given the incarnation of its actor. 0 stays 0. */
+export function startsOf({ incarnationsBefore = 0 }: MemberRow, incarnation: number): number {
+  return Math.max(0, incarnation - incarnationsBefore);
+}
+
 /** Writes the next version. Only the owner of the table may call this. */
 export function publishMembership(memory: SharedArrayBuffer, membership: Membership): void {
   const words = headerOf(memory);

@@ -1,6 +1,6 @@
 /** One way to open a store, whatever keeps it. So a program can move without changes. */
 import type { Store } from './api/store.js';
-import { createCluster } from './cluster/cluster.js';
+import { createCluster } from './cluster/create-cluster.js';
 import type { ClusterOptions } from './cluster/options.js';
 import type { EtcdCredentials, EtcdOptions } from './etcd/options.js';
 import { openEtcdStore } from './etcd/store.js';

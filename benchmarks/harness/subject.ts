@@ -4,7 +4,8 @@
  * A minority whose disk fails does not stop a cluster, but figures of it would be about something
  * else: the measurement ends with what the disk said.
  */
-import { type Cluster, createCluster } from '../../src/cluster/cluster.js';
+import type { Cluster } from '../../src/cluster/cluster.js';
+import { createCluster } from '../../src/cluster/create-cluster.js';
 import type { ClusterOptions } from '../../src/cluster/options.js';
 import { RaftError } from '../../src/errors.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';

@@ -1,6 +1,7 @@
 /** The cluster of a job, and the keys in it: `key0`, `key1` and so on, with values of 100 bytes. */
 import type { Store } from '../../src/api/store.js';
-import type { Cluster, createCluster } from '../../src/cluster/cluster.js';
+import type { Cluster } from '../../src/cluster/cluster.js';
+import type { createCluster } from '../../src/cluster/create-cluster.js';
 import type { openStore } from '../../src/open-store.js';
 
 /** All that a job gets of a build of balsa: its public entry. */

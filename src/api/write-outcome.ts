@@ -40,14 +40,19 @@ export class Attempts {
  * same object, because programs compare it with that of their signal. It has no outcome, and so it
  * promises nothing. If it claims one all the same, it becomes the cause of `RAFT_STOPPED`.
  */
-export function failureOf(reason: unknown, outcome: FailedOutcome, settle?: Settle): unknown {
+export function failureOf(
+  reason: unknown,
+  outcome: FailedOutcome,
+  settle?: Settle,
+  what: 'write' | 'change' = 'write',
+): unknown {
   const said = outcomeSaidBy(reason);
   if (outcome === 'rejected' && said === 'rejected') return reason;
   const known = outcome === 'unknown' ? 'may have been done' : 'was not done';
   if (!isRaftError(reason)) {
     if (said === undefined) return reason;
     const options = { cause: reason, details: { outcome }, settle };
-    return new RaftError('RAFT_STOPPED', `the call was ended; this write ${known}`, options);
+    return new RaftError('RAFT_STOPPED', `the call was ended; this ${what} ${known}`, options);
   }
   const details = { ...reason.details, outcome };
   if (said === outcome) {
@@ -57,7 +62,7 @@ export function failureOf(reason: unknown, outcome: FailedOutcome, settle?: Sett
   const message =
     said === 'unknown'
       ? `this call ${known}, because another request failed: ${reason.message}`
-      : `${reason.message}; this write ${known}`;
+      : `${reason.message}; this ${what} ${known}`;
   return new RaftError(reason.code, message, { cause: reason, details, settle });
 }
 

@@ -5,6 +5,7 @@
 
 import type { Host } from '../actor/host.js';
 import type { Delivered } from '../actor/messages/messenger.js';
+import type { ChildSpec } from '../actor/supervisor/child-spec.js';
 import { Supervisor } from '../actor/supervisor/supervisor.js';
 import type { SupervisorEvent } from '../actor/supervisor/supervisor-event.js';
 import type { CodecName } from '../api/codec.js';
@@ -16,11 +17,11 @@ import { type ErrorRecord, RaftError, unpackError } from '../errors.js';
 import { EventHub } from '../events.js';
 import { atExit } from '../exit.js';
 import type { Access } from '../gateway/record.js';
+import { startsOf } from '../member-table.js';
 import type { NodeId } from '../raft/index.js';
 import { hasQuorum } from '../raft/quorum.js';
-import { failoverCandidate } from '../replica/failover.js';
 import { prepareInputLogs } from '../replica/input-log/input-log-file.js';
-import type { LeadershipNotice } from '../replica/node/node.js';
+import type { LeadershipNotice, MembershipNotice } from '../replica/node/node.js';
 import type { StorageNotice } from '../replica/node/refused-node.js';
 import { savingMsMax } from '../replica/node/saving-limit.js';
 import type { UsageNotice } from '../replica/usage-warning.js';
@@ -30,12 +31,24 @@ import { restoreCluster } from './backups/restore.js';
 import { directoryOptionsOf } from './directories/directory-options.js';
 import { NodeDirectories } from './directories/node-directories.js';
 import { withStoredCodec } from './directories/stored-codec.js';
+import { storedRoster } from './directories/stored-roster.js';
+import { Elections } from './elections.js';
 import { type ClusterEvent, eventKinds } from './event.js';
 import { NetworkFaults } from './faults/network-faults.js';
 import { GatewayThread } from './gateway-thread.js';
-import { ClusterMembers } from './members.js';
+import { ClusterMembers, type MemberNode, type ReportedMembership } from './members.js';
+import { MemberChanges } from './membership/member-changes.js';
 import { inheritanceOf } from './node-preloads.js';
-import { bulkBytesOf, hostsOf, isNew, serialWindowOf, specOf, threadOf } from './node-spec.js';
+import {
+  bulkBytesOf,
+  hostsOf,
+  isNew,
+  type SharedParts,
+  serialWindowOf,
+  specOf,
+  threadOf,
+} from './node-spec.js';
+import { ClusterObserver } from './observer.js';
 import type { ResolvedOptions } from './options.js';
 import { waitForReplay } from './replay-wait.js';
 
@@ -54,18 +67,20 @@ interface StorageFailure {
   readonly error: Error;
 }
 
+type NodeNotice = LeadershipNotice | MembershipNotice | StorageNotice | UsageNotice;
+
 export class Assembly implements AsyncDisposable {
   readonly options: ResolvedOptions;
   readonly supervisor: Supervisor;
   readonly members: ClusterMembers;
   readonly networkFaults: NetworkFaults;
+  readonly changes: MemberChanges;
   readonly events: EventHub<ClusterEvent> = new EventHub(eventKinds);
   readonly startedMs: number = systemClock.nowMs();
   /** Elections won and threads started again since the cluster began. */
   readonly counts: { elections: number; restarts: number } = { elections: 0, restarts: 0 };
   readonly #closing = new AbortController();
-  /** The nodes that have said that they lead, each in its own term. */
-  readonly #leading = new Set<NodeId>();
+  readonly #elections = new Elections(this);
   /** Nodes whose storage has failed, until they are started again. */
   readonly failures: Map<NodeId, StorageFailure> = new Map();
   /** How disks were told to fail. It ends when the node starts again. */
@@ -78,6 +93,7 @@ export class Assembly implements AsyncDisposable {
   readonly #access: Access | undefined;
   #gateway: GatewayThread | undefined;
   #hosts: readonly Host[] = [];
+  #shared: SharedParts | undefined;
   #exit: Disposable | undefined;
   #disposal: Promise<void> | undefined;
 
@@ -94,7 +110,9 @@ export class Assembly implements AsyncDisposable {
       linkOptions: { bulkBytes: bulkBytesOf(options) },
     });
     if (options.threads === 0) this.supervisor.space.clock.followFakeTime();
-    this.members = new ClusterMembers(options, () => this.supervisor.allocateActor());
+    const allocateActor = (): number => this.supervisor.allocateActor();
+    this.members = new ClusterMembers(options, allocateActor, storedRoster(options));
+    this.changes = new MemberChanges(this, new ClusterObserver(this));
     this.#board = new FailureBoard(this.members.failures, this.members.table);
     this.networkFaults = new NetworkFaults({
       supervisor: this.supervisor,
@@ -107,6 +125,7 @@ export class Assembly implements AsyncDisposable {
     });
     // Not in the port: a program may keep that after the close.
     this.supervisor.guestDataOf = (actor) => this.members.stores.subscribe(actor);
+    this.supervisor.peersOfGuests = () => this.members.table.actors;
     this.supervisor.checkGuestName = (name) => this.members.checkClientName(name);
     this.supervisor.onGuest = (actor, name) => {
       this.networkFaults.addClient(actor, name);
@@ -118,9 +137,12 @@ export class Assembly implements AsyncDisposable {
     };
     this.supervisor.subscribe((event) => this.#onSupervisor(event));
     this.supervisor.messenger.onReceive((delivered) => {
-      const notice = delivered.message as LeadershipNotice | StorageNotice | UsageNotice;
+      const notice = delivered.message as NodeNotice;
+      // A removed node may have spoken just before its end.
+      if ('nodeId' in notice && !this.members.table.withId(notice.nodeId)) return;
       if (notice.kind.startsWith('operator-')) this.onOperator?.(delivered);
-      else if (notice.kind === 'leadership') this.#onLeadership(notice);
+      else if (notice.kind === 'leadership') this.#elections.hear(notice);
+      else if (notice.kind === 'membership') this.noteConfiguration(notice);
       else if (notice.kind === 'storage') this.#onStorageFailure(notice);
       else if (notice.kind === 'store-nearly-full')
         this.emit({ ...notice, at: systemClock.nowMs() });
@@ -139,6 +161,15 @@ export class Assembly implements AsyncDisposable {
     return restoreFrom === undefined ? codec : statedCodec;
   }
 
+  /** Undefined without a `dataDir`. */
+  get data(): NodeDirectories | undefined {
+    return this.#data;
+  }
+
+  get gateway(): GatewayThread | undefined {
+    return this.#gateway;
+  }
+
   /** Aborted when the cluster closes: ends every wait. */
   get closing(): AbortSignal {
     return this.#closing.signal;
@@ -152,6 +183,25 @@ export class Assembly implements AsyncDisposable {
   emit(event: ClusterEvent): void {
     this.networkFaults.notice(event);
     this.events.emit(event);
+  }
+
+  /** A leader has said which configuration it counts with. */
+  noteConfiguration(reported: ReportedMembership): void {
+    if (!this.members.noteConfiguration(reported)) return;
+    const { configuration } = reported;
+    this.emit({ kind: 'configuration-changed', configuration, at: systemClock.nowMs() });
+  }
+
+  /** Call it after `start` has begun. */
+  specOf(node: MemberNode): ChildSpec {
+    return specOf(node, this.#shared as SharedParts, this.options);
+  }
+
+  /** The node is about to be removed. */
+  forgetFailures(nodeId: NodeId): void {
+    this.#board.clear(nodeId);
+    this.failures.delete(nodeId);
+    this.diskFaults.delete(nodeId);
   }
 
   /**
@@ -174,18 +224,19 @@ export class Assembly implements AsyncDisposable {
     const worker = threadOf(this.options);
     this.#hosts = hostsOf(this.options, worker, this.supervisor);
     const calendarOffsetMs = calendarOffset(calendarMs, this.supervisor.space.clock);
-    const shared = {
+    this.#shared = {
       members: this.members,
       data: this.#data,
       hosts: this.#hosts,
       worker,
       calendarOffsetMs,
       gateway: this.#gateway,
+      inheritance,
     };
     const connecting = nodes.flatMap((node, at) =>
       nodes.slice(at + 1).map((peer) => this.supervisor.connect(node.actor, peer.actor)),
     );
-    const specs = nodes.map((node) => ({ ...specOf(node, shared, this.options), inheritance }));
+    const specs = nodes.map((node) => this.specOf(node));
     // The threads start first, because they take longest.
     const { autostart } = this.options;
     const starting = specs.map((spec) => this.supervisor[autostart ? 'start' : 'prepare'](spec));
@@ -194,6 +245,7 @@ export class Assembly implements AsyncDisposable {
     const isNeeded = this.#gateway?.isNeededAtOnce;
     await Promise.all([...connecting, ...starting, isNeeded && listen()]);
     if (autostart) await this.#catchUp();
+    await this.changes.coordinator.resume();
     if (!isNeeded) listen()?.catch(() => undefined);
   }
 
@@ -204,7 +256,7 @@ export class Assembly implements AsyncDisposable {
     if (dataDir !== undefined || Object.keys(machines).length > 0) await this.#assertServed();
     if (isNew(this.options)) return;
     const terms = nodes.map((node) => node.gauges().currentTerm);
-    this.#callElection(Math.max(...terms));
+    this.#elections.call(Math.max(...terms));
     await waitForReplay(() => nodes.map((node) => node.gauges()), systemClock);
   }
 
@@ -246,8 +298,13 @@ export class Assembly implements AsyncDisposable {
       if (this.failures.has(id)) await this.#data?.retry(id);
     }
     const starts = await Promise.allSettled(ids.map((id) => this.supervisor.restart(id)));
-    for (const start of starts) if (start.status === 'rejected') throw start.reason;
-    const [refusal] = (await this.#refusalsOf(ids)).values();
+    // A change of members may have removed some of them meanwhile.
+    const { table, leaving } = this.members;
+    const staying = ids.filter((id) => table.withId(id) !== undefined && !leaving.has(id));
+    for (const [at, start] of starts.entries()) {
+      if (start.status === 'rejected' && staying.includes(ids[at] ?? '')) throw start.reason;
+    }
+    const [refusal] = (await this.#refusalsOf(staying)).values();
     if (refusal !== undefined) throw refusal;
   }
 
@@ -268,7 +325,7 @@ export class Assembly implements AsyncDisposable {
       ids.map(async (nodeId) => {
         const child = this.supervisor.child(nodeId);
         const error = (await child.call('refusal').catch(() => undefined)) as unknown;
-        if (error !== undefined) {
+        if (error !== undefined && this.members.table.withId(nodeId) !== undefined) {
           const { incarnation } = child;
           this.#onStorageFailure({ nodeId, incarnation, error: error as ErrorRecord });
         }
@@ -279,29 +336,6 @@ export class Assembly implements AsyncDisposable {
       }),
     );
     return new Map(refusals.flat());
-  }
-
-  /**
-   * The leader of this term has certainly ended: its thread no longer runs. So the node whose log
-   * is most up to date (§5.4.1) campaigns at once, without waiting for an election timeout. All
-   * rules for votes hold, and the timeouts keep running: if this campaign fails, another one
-   * follows.
-   */
-  #callElection(endedTerm: number): void {
-    const { supervisor, members, failures } = this;
-    const living = members.nodes.filter(({ id, actor }) => {
-      const isReady = supervisor.child(id).state === 'ready' && !failures.has(id);
-      return isReady && !supervisor.space.isPaused(actor);
-    });
-    const successor = failoverCandidate(living.map(({ id, gauges }) => ({ id, ...gauges() })));
-    for (const { id } of living) {
-      const news = [endedTerm, id === successor];
-      // A node that dies or does not answer does not need the news.
-      void supervisor
-        .child(id)
-        .call('leaderEnded', news)
-        .catch(() => undefined);
-    }
   }
 
   /** Resolves to whether the node has a disk. Rejects with `RAFT_NODE_DOWN`. */
@@ -381,6 +415,7 @@ export class Assembly implements AsyncDisposable {
   async #close(before: AsyncDisposable | undefined): Promise<void> {
     this.#closing.abort(stopped());
     await before?.[Symbol.asyncDispose]();
+    await this.changes.coordinator.ended();
     await this.#saveLargeStates();
     this.networkFaults[Symbol.dispose]();
     await this.supervisor[Symbol.asyncDispose]();
@@ -410,8 +445,9 @@ export class Assembly implements AsyncDisposable {
 
   #onSupervisor(event: SupervisorEvent): void {
     if (event.kind === 'connected' || event.kind === 'disconnected') return;
-    if (event.actor === this.#gateway?.actor) return;
     const { id: nodeId, at } = event;
+    const row = this.members.table.withId(nodeId);
+    if (row === undefined) return;
     if (event.kind === 'started') {
       this.#board.clear(nodeId);
       this.diskFaults.delete(nodeId);
@@ -419,33 +455,18 @@ export class Assembly implements AsyncDisposable {
       if (this.failures.get(nodeId)?.incarnation !== event.incarnation)
         this.failures.delete(nodeId);
       this.#endIfFailed(nodeId);
-      if (event.incarnation > 1) this.counts.restarts += 1;
-      this.emit({ kind: 'node-started', nodeId, incarnation: event.incarnation, at });
+      const incarnation = startsOf(row, event.incarnation);
+      if (incarnation > 1) this.counts.restarts += 1;
+      this.emit({ kind: 'node-started', nodeId, incarnation, at });
     } else if (event.kind === 'down') {
-      this.#leading.delete(nodeId);
-      const { role, currentTerm: term } = this.members.node(nodeId).gauges();
-      if (role === 'leader' && !this.closing.aborted) this.#callElection(term);
-      this.emit({ kind: 'node-down', nodeId, reason: event.reason, at });
+      this.#elections.nodeEnded(nodeId);
+      const isLeaving = this.members.leaving.has(nodeId);
+      if (!isLeaving) this.emit({ kind: 'node-down', nodeId, reason: event.reason, at });
     } else if (event.kind === 'gave-up') {
       const message = `${nodeId} died too often and is not started again`;
       this.#board.set({ nodeId, code: 'RAFT_NODE_DOWN', message });
       this.emit({ kind: 'node-given-up', nodeId, at });
     }
-  }
-
-  #onLeadership({ nodeId, role, currentTerm: term }: LeadershipNotice): void {
-    const at = systemClock.nowMs();
-    const wasLeader = this.#leading.has(nodeId);
-    if (role === 'leader') {
-      if (wasLeader) return;
-      this.#leading.add(nodeId);
-      this.counts.elections += 1;
-      this.emit({ kind: 'leader-elected', nodeId, term, at });
-      return;
-    }
-    this.#leading.delete(nodeId);
-    if (wasLeader) this.emit({ kind: 'leader-stepped-down', nodeId, term, at });
-    if (role === 'candidate') this.emit({ kind: 'campaign-started', nodeId, term, at });
   }
 }
 

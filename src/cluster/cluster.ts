@@ -14,7 +14,7 @@ import type { PartitionOptions, ReleaseOptions } from '../network/installed.js';
 import type { PartitionShape } from '../network/partition.js';
 import type { LinkOptions, Rule } from '../network/rule.js';
 import type { Selector } from '../network/selector.js';
-import { callback, checkOption, checkOptions } from '../options.js';
+import { callback, checkOption } from '../options.js';
 import type { NodeId } from '../raft/index.js';
 import type { ExportedSnapshot } from '../replica/snapshots/export-job.js';
 import type { WaitLimit, WaitOptions } from '../waiting.js';
@@ -27,12 +27,16 @@ import type { DiskFaults } from './faults/disk-faults.js';
 import { endLeases } from './faults/lease-revocation.js';
 import type { Fault, HeldMessage, InjectedMessage, SeenMessage } from './faults/network-faults.js';
 import { type CrashOptions, NodeFaults } from './faults/node-faults.js';
-import { type SlowMotionOptions, slowMotionOptions } from './faults/slow-motion.js';
+import type { SlowMotionOptions } from './faults/slow-motion.js';
 import { transferLeadership } from './leadership-transfer.js';
+import type {
+  AddNodeOptions,
+  ChangeLimit,
+  ReplaceNodeOptions,
+} from './membership/change-options.js';
 import type { ClusterObserver } from './observer.js';
-import { type ClusterParts, type Listing, openWith, startParts } from './opening.js';
-import type { ClusterOptions, ResolvedOptions } from './options.js';
-import { openAfterCommands, refuseShared, warnInClusterWorker } from './other-processes.js';
+import { type ClusterParts, type Listing, startParts } from './opening.js';
+import type { ResolvedOptions } from './options.js';
 import { prometheusText } from './prometheus.js';
 import type {
   ClusterMetrics,
@@ -44,26 +48,6 @@ import type {
 } from './status.js';
 import { type LeaderOptions, Waits } from './waits.js';
 
-/**
- * Starts a cluster and resolves when all of its nodes run; the first leader is elected soon after
- * (`waitForLeader`), and requests made before wait for it.
- *
- * Rejects with `RAFT_INVALID_OPTION` for a bad option, `RAFT_MACHINE_FAILED` for a state machine
- * that cannot be loaded and `RAFT_WORKER_FAILED` when a thread cannot start; then nothing is left
- * behind. It rejects with `RAFT_STORAGE_NEWER` for a `dataDir` of a later version, and changes
- * nothing in it. For a bad file in `restoreFrom` it rejects with `RAFT_SNAPSHOT_FOREIGN`,
- * `RAFT_SNAPSHOT_NEWER`, `RAFT_STORAGE_CORRUPT` or `RAFT_WRONG_MACHINE`, and makes no directory.
- *
- * @example
- * await using cluster = await createCluster({ size: 3 });
- * await cluster.set('answer', 42);
- */
-export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  refuseShared(options);
-  warnInClusterWorker();
-  return openWith(options, (own) => openAfterCommands(own, () => Cluster.open(own)));
-}
-
 /** A running cluster. Closing it settles every request, stops every thread and frees everything. */
 export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposable {
   readonly #assembly: Assembly;
@@ -71,8 +55,6 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
   readonly #observer: ClusterObserver;
   readonly #waits: Waits;
   readonly #nodeFaults: NodeFaults;
-  /** What the last call of `slowMotion` returned. */
-  #slowMotion: Disposable | undefined;
 
   private constructor({ assembly, client, observer }: ClusterParts) {
     this.#assembly = assembly;
@@ -247,6 +229,7 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
 
   /**
    * Resolves when all running nodes have applied the same log, to the state that they share.
+   * It waits for nodes that are starting.
    * Rejects with `RAFT_BROKEN_INVARIANT` when equally long logs led to different states, and as
    * `WaitOptions` say.
    */
@@ -291,6 +274,49 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
    */
   async importSnapshot(path: string, options: BackupOptions = {}): Promise<ImportedSnapshot> {
     return await importSnapshot({ client: this.#client, options: this.options }, path, options);
+  }
+
+  // ── members ──
+
+  /**
+   * Starts a new node, and resolves to its name when it has caught up and votes. A `learner` does
+   * not have to catch up. The default name is `n` and the next number.
+   *
+   * Every change of members that fails is `rejected` or `unknown`, as a write is. It rejects with
+   * `RAFT_CHANGE_IN_PROGRESS` beside another one, with `RAFT_NO_QUORUM` if the old or the new
+   * voters have no majority, with `RAFT_INVALID_OPTION`, and as `ChangeLimit` says.
+   */
+  addNode(name?: string, options?: AddNodeOptions): Promise<NodeId> {
+    return this.#assembly.changes.addNode(name, options);
+  }
+
+  /** Gives a learner the vote, once it has caught up. Rejects as `addNode` does. */
+  promoteNode(name: NodeId, options?: ChangeLimit): Promise<void> {
+    return this.#assembly.changes.promoteNode(name, options);
+  }
+
+  /**
+   * Removes these nodes for good, deletes their data, and resolves to their names. A leader hands
+   * over first. Rejects with `RAFT_UNKNOWN_NODE`, and as `addNode` does.
+   */
+  removeNode(who: Selector, options?: ChangeLimit): Promise<NodeId[]> {
+    return this.#assembly.changes.removeNode(who, options);
+  }
+
+  /**
+   * Puts a new node in the place of one node, which may be down or have lost its disk. Resolves to
+   * the new name. Rejects as `removeNode` does.
+   */
+  replaceNode(who: Selector, options?: ReplaceNodeOptions): Promise<NodeId> {
+    return this.#assembly.changes.replaceNode(who, options);
+  }
+
+  /**
+   * Adds or removes voters in one change until there are `size`, 1 to 9, and resolves to them.
+   * Nodes that are down go first, and the leader last. Rejects as `addNode` does.
+   */
+  resize(size: number, options?: ChangeLimit): Promise<NodeId[]> {
+    return this.#assembly.changes.resize(size, options);
   }
 
   // ── leadership and faults ──
@@ -379,15 +405,7 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
    */
   slowMotion(options: SlowMotionOptions): Disposable {
     this.#assembly.assertOpen();
-    const { hopMs } = checkOptions(slowMotionOptions, options);
-    const { networkFaults } = this.#assembly;
-    networkFaults.hopMs = hopMs;
-    const end = (): void => {
-      if (this.#slowMotion === handle && !this.#assembly.closing.aborted) networkFaults.hopMs = 0;
-    };
-    const handle = { [Symbol.dispose]: end };
-    this.#slowMotion = handle;
-    return handle;
+    return this.#assembly.networkFaults.slowMotion(options);
   }
 
   /** How long a message needs in slow motion. 0: the cluster runs in real time. */

@@ -2,7 +2,7 @@
 import { channel } from 'node:diagnostics_channel';
 import { debuglog } from 'node:util';
 import type { DownReason } from '../actor/down-notice.js';
-import type { NodeId } from '../raft/index.js';
+import type { Configuration, NodeId } from '../raft/index.js';
 import type { UsageWarning } from '../replica/usage-warning.js';
 
 /** Why a node's thread ended; see `actor/supervisor/supervisor-event.ts`. */
@@ -36,6 +36,14 @@ export type ClusterEvent = At &
       }
     /** A resource is 80 % full. It warns again only after it was below 70 %. */
     | ({ readonly kind: 'store-nearly-full'; readonly nodeId: NodeId } & UsageWarning)
+    /** A new node exists. It is a learner. */
+    | { readonly kind: 'node-added'; readonly nodeId: NodeId }
+    /** A learner has become a voter, and that is committed. */
+    | { readonly kind: 'node-promoted'; readonly nodeId: NodeId }
+    /** A node is gone for good: it was removed, or the change that added it has failed. */
+    | { readonly kind: 'node-removed'; readonly nodeId: NodeId }
+    /** A leader counts with another configuration. A later leader may take it back. */
+    | { readonly kind: 'configuration-changed'; readonly configuration: Configuration }
     /** A node won an election. */
     | { readonly kind: 'leader-elected'; readonly nodeId: NodeId; readonly term: number }
     /** A leader went back to being a follower. */
@@ -58,6 +66,10 @@ const kinds: { readonly [Kind in ClusterEvent['kind']]: true } = {
   'node-given-up': true,
   'storage-failed': true,
   'store-nearly-full': true,
+  'node-added': true,
+  'node-promoted': true,
+  'node-removed': true,
+  'configuration-changed': true,
   'leader-elected': true,
   'leader-stepped-down': true,
   'campaign-started': true,

@@ -1,8 +1,8 @@
 /** `Cluster.transferLeadership`: asks whoever leads to hand over, until the wanted node leads. */
 import { isRaftError } from '../errors.js';
-import { checkOptions } from '../options.js';
+import { checkOptions, invalidValue } from '../options.js';
 import type { NodeId, TransferResult } from '../raft/index.js';
-import { type WaitOptions, waitOptions } from '../waiting.js';
+import { timedOut, type WaitOptions, waitOptions } from '../waiting.js';
 import type { Assembly } from './assembly.js';
 import type { ClusterObserver } from './observer.js';
 import type { Waits } from './waits.js';
@@ -18,12 +18,15 @@ export async function transferLeadership(
   to: NodeId,
   options: WaitOptions,
 ): Promise<void> {
-  assembly.members.node(to);
+  checkSuccessor(assembly, to);
   const limit = checkOptions(waitOptions, options);
   const { signal } = limit;
   const { clock } = assembly;
   const deadlineMs = clock.nowMs() + limit.timeoutMs;
   while (observer.status().leaderId !== to) {
+    // A change of members may come in between.
+    checkSuccessor(assembly, to);
+    if (clock.nowMs() > deadlineMs) throw timedOut(`${to} to lead`, limit.timeoutMs);
     const timeoutMs = Math.max(1, deadlineMs - clock.nowMs());
     const left = { timeoutMs, ...(signal && { signal }) };
     const leader = await waits.waitForLeader(left);
@@ -43,6 +46,13 @@ export async function transferLeadership(
         throw error;
       });
     if (isDone) return;
+  }
+}
+
+function checkSuccessor({ members }: Assembly, to: NodeId): void {
+  members.node(to);
+  if (members.table.configuration.learners.includes(to)) {
+    throw invalidValue('to', to, 'a voter; promote this learner first');
   }
 }
 

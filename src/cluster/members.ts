@@ -3,18 +3,26 @@
  * clients. This is the owner of the table of members, which all threads read (`member-table.ts`).
  */
 
+import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { clientName, isGeneratedName } from '../client/client-name.js';
 import { allocateFailures } from '../client/routing/failure-board.js';
 import { RaftError } from '../errors.js';
 import { promptCollection } from '../lazy-memory.js';
-import { createMemberTable, type MemberRow, type MemberTable } from '../member-table.js';
+import {
+  createMemberTable,
+  type MemberRow,
+  type MemberTable,
+  publishMembership,
+} from '../member-table.js';
 import { isRole } from '../network/selector.js';
 import { describe, invalidValue, unknownNode } from '../options.js';
-import type { NodeId } from '../raft/index.js';
+import { isVoter } from '../raft/configuration.js';
+import type { NodeId, RaftMembership } from '../raft/index.js';
 import { allocateGauges, GaugeBoard, type Gauges } from '../replica/gauges.js';
 import { createMemory, type MemoryStorageBuffers } from '../storage/index.js';
 import { reserveStoreMemory } from '../store/memory/memory.js';
 import { slotsMax } from '../store/memory/published.js';
+import type { Roster } from './membership/roster.js';
 import type { ResolvedOptions } from './options.js';
 import { reservationOf } from './reservation.js';
 import { StoreMemories } from './store-memories.js';
@@ -30,6 +38,11 @@ export interface MemberNode extends MemberRow {
   gauges(): Gauges;
 }
 
+/** A configuration, with the term of the leader that counts with it. */
+export interface ReportedMembership extends RaftMembership {
+  readonly term: number;
+}
+
 /** What `between` calls many ends at once. */
 const groups: readonly string[] = ['nodes', 'clients', 'everyone'];
 
@@ -42,43 +55,146 @@ export class ClusterMembers {
   readonly shortages: SharedArrayBuffer = new SharedArrayBuffer(4 * slotsMax);
   /** Which nodes are down for good, as `FailureBoard` reads it: a row for each slot. */
   readonly failures: SharedArrayBuffer = allocateFailures(slotsMax);
-  readonly #bySlot: readonly MemberNode[];
+  /** See `Roster`. */
+  readonly founders: readonly NodeId[];
+  readonly tentative: Set<NodeId>;
+  isSettled: boolean;
+  /** Nodes whose threads are being ended, because they are no members any longer. */
+  readonly leaving: Set<NodeId> = new Set();
+  readonly #options: ResolvedOptions;
+  readonly #nodes = new Map<NodeId, MemberNode>();
+  readonly #former: Set<NodeId>;
   readonly #clients = new Map<number, string>();
   readonly #clientActors = new Map<string, number>();
+  /** The newest configuration that a leader has reported. */
+  #reported: ReportedMembership;
+  /** The voters after the last change that is known to be complete. */
+  #voters: readonly NodeId[];
 
-  constructor(options: ResolvedOptions, allocateActor: () => number) {
+  /** `roster` is what an earlier run has left. Without it, all nodes are founders. */
+  constructor(options: ResolvedOptions, allocateActor: () => number, roster?: Roster) {
+    this.#options = options;
     this.table = createMemberTable(options.nodes.map((id) => ({ id, actor: allocateActor() })));
-    this.#bySlot = this.table.all.map((member) => createNode(member, this.table, options));
-    this.stores = new StoreMemories(this.#bySlot.map(({ storeMemory }) => storeMemory));
+    for (const row of this.table.all) this.#nodes.set(row.id, createNode(row, this.table, options));
+    this.stores = new StoreMemories(this.nodes.map(({ storeMemory }) => storeMemory));
+    this.founders = roster?.founders ?? options.nodes;
+    this.tentative = new Set(roster?.tentative);
+    this.#former = new Set(roster?.former);
+    this.isSettled = roster?.isSettled ?? true;
+    const { configuration } = roster ?? this.table;
+    this.#reported = { term: 0, index: 0, configuration };
+    this.#voters = configuration.outgoing ?? configuration.voters;
+    if (roster !== undefined) this.#publish();
   }
 
-  /** Voters and learners, in the order of the table. */
+  /** Voters and learners, the oldest first. */
   get nodes(): readonly MemberNode[] {
-    return this.table.all.map(({ id }) => this.node(id));
+    return [...this.#nodes.values()];
   }
 
-  /** The memory of the store of each slot, for `StoreReader`. */
-  get storeMemories(): readonly SharedArrayBuffer[] {
-    return this.stores.memories;
+  get roster(): Roster {
+    const { founders, isSettled, table } = this;
+    const names = { nodes: table.ids, tentative: [...this.tentative], former: [...this.#former] };
+    return { founders, ...names, configuration: table.configuration, isSettled };
   }
 
   /** Throws `RAFT_UNKNOWN_NODE`. */
   node(id: NodeId): MemberNode {
-    const node = this.#bySlot[this.table.slotOf(id)];
+    const node = this.#nodes.get(id);
     if (node !== undefined) return node;
     throw unknownNode(id, this.table.ids);
+  }
+
+  /** `n` and a number above those of all nodes that are or were there, and of `others`. */
+  nextName(others: readonly NodeId[] = []): NodeId {
+    let last = 0;
+    for (const id of [...this.#former, ...this.#nodes.keys(), ...others]) {
+      last = Math.max(last, Number(/^n(\d{1,9})$/.exec(id)?.[1] ?? 0));
+    }
+    for (let number = last + 1; ; number += 1) {
+      const id = `n${number}`;
+      if (!others.includes(id) && this.#objectionTo(id) === undefined) return id;
+    }
+  }
+
+  /** Throws `RAFT_INVALID_OPTION` unless a new node may have this name. */
+  checkNodeName(id: NodeId): void {
+    const objection = this.#objectionTo(id);
+    if (objection !== undefined) throw invalidValue('name', id, `a name that is not ${objection}`);
+  }
+
+  #objectionTo(id: NodeId): string | undefined {
+    if (this.#nodes.has(id)) return 'that of a node';
+    if (this.#former.has(id)) return 'that of a removed node, whose old votes must not count again';
+    if (isRole(id) || groups.includes(id)) return 'that of a role or a group';
+    return this.#clientActors.has(id) || isGeneratedName(id) ? 'that of a client' : undefined;
+  }
+
+  /** Gives a tentative node the lowest free slot, its memory and its actor. */
+  add(id: NodeId, actors: Pick<Supervisor, 'allocateActor' | 'incarnationsOf'>): MemberNode {
+    this.checkNodeName(id);
+    let slot = 0;
+    while (this.table.atSlot(slot) !== undefined) slot += 1;
+    // The memory comes first, because the process may lack the address space for it.
+    const unborn = createNode({ id, slot, actor: -1 }, this.table, this.#options);
+    const actor = actors.allocateActor();
+    const node = { ...unborn, actor, incarnationsBefore: actors.incarnationsOf(actor) };
+    this.#nodes.set(id, node);
+    this.tentative.add(id);
+    this.stores.occupy(slot, node.storeMemory);
+    this.#publish();
+    return node;
+  }
+
+  /** Call it when the thread of the node has ended. */
+  remove(id: NodeId, { mayHaveVoted }: { readonly mayHaveVoted: boolean }): void {
+    const node = this.node(id);
+    for (const names of [this.#nodes, this.tentative, this.leaving]) names.delete(id);
+    if (mayHaveVoted) this.#former.add(id);
+    Atomics.store(new Int32Array(this.shortages), node.slot, 0);
+    this.#publish();
+    this.stores.vacate(node.slot);
+    promptCollection(releaseMemoryOf(node));
+  }
+
+  /** True if the table shows another configuration now. An older report is ignored. */
+  noteConfiguration({ term, index, configuration }: ReportedMembership): boolean {
+    const known = this.#reported;
+    if (term < known.term || (term === known.term && index <= known.index)) return false;
+    this.#reported = { term, index, configuration };
+    if (JSON.stringify(configuration) === JSON.stringify(known.configuration)) return false;
+    this.#publish();
+    return true;
+  }
+
+  /** These voters are committed. Returns those of them that are new. */
+  notePromotions(voters: readonly NodeId[]): NodeId[] {
+    const promoted = voters.filter((id) => !this.#voters.includes(id));
+    this.#voters = voters;
+    for (const id of voters) this.tentative.delete(id);
+    return promoted;
+  }
+
+  /** A new node is shown as a learner before the leader knows it, and none that has ended is. */
+  #publish(): void {
+    const { configuration } = this.#reported;
+    const members = this.nodes.map(({ id, actor, slot, incarnationsBefore }) => {
+      return { id, actor, slot, ...(incarnationsBefore && { incarnationsBefore }) };
+    });
+    const learners = [...this.#nodes.keys()].filter((id) => {
+      const isNew = this.tentative.has(id) && !isVoter(configuration, id);
+      return isNew || configuration.learners.includes(id);
+    });
+    publishMembership(this.table.memory, {
+      members,
+      configuration: { ...configuration, learners },
+    });
   }
 
   /** Lets go of logs, snapshots and keys, once no node runs. The gauges stay. */
   release(): void {
     let usedBytes = 0;
-    for (const node of this.#bySlot) {
-      const { log, snapshots = [] } = node.memory ?? {};
-      const memories = [node.storeMemory, log, ...snapshots];
-      for (const memory of memories) usedBytes += memory?.byteLength ?? 0;
-      node.memory = undefined;
-      node.storeMemory = new SharedArrayBuffer(0);
-    }
+    for (const node of this.#nodes.values()) usedBytes += releaseMemoryOf(node);
     this.stores.release();
     promptCollection(usedBytes);
   }
@@ -130,6 +246,15 @@ export class ClusterMembers {
   isNode(actor: number): boolean {
     return this.table.withActor(actor) !== undefined;
   }
+}
+
+/** Returns how many bytes the node had in use. */
+function releaseMemoryOf(node: MemberNode): number {
+  const { log, snapshots = [] } = node.memory ?? {};
+  const memories = [node.storeMemory, log, ...snapshots];
+  node.memory = undefined;
+  node.storeMemory = new SharedArrayBuffer(0);
+  return memories.reduce((sum, memory) => sum + (memory?.byteLength ?? 0), 0);
 }
 
 function createNode(member: MemberRow, table: MemberTable, options: ResolvedOptions): MemberNode {

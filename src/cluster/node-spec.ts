@@ -3,6 +3,7 @@ import { existsSync, statSync } from 'node:fs';
 import type { StartActor } from '../actor/behavior.js';
 import { type Host, HostThread, hostHere, importHere } from '../actor/host.js';
 import type { ChildSpec } from '../actor/supervisor/child-spec.js';
+import type { Inheritance } from '../actor/supervisor/preloads.js';
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { builtFile } from '../built-file.js';
 import { calendarMs } from '../clock.js';
@@ -78,7 +79,7 @@ export function serialWindowOf({ outstandingMax }: ResolvedOptions): number {
 }
 
 /** What all nodes share. */
-interface SharedParts {
+export interface SharedParts {
   readonly members: ClusterMembers;
   readonly data: NodeDirectories | undefined;
   readonly hosts: readonly Host[];
@@ -87,24 +88,26 @@ interface SharedParts {
   /** The calendar minus the clock of the nodes. */
   readonly calendarOffsetMs?: number;
   readonly gateway?: GatewayThread | undefined;
+  readonly inheritance?: Inheritance;
 }
 
 export function specOf(
   node: MemberNode,
-  { members, data, hosts, worker, calendarOffsetMs = 0, gateway }: SharedParts,
+  { members, data, hosts, worker, calendarOffsetMs = 0, gateway, inheritance }: SharedParts,
   options: ResolvedOptions,
 ): ChildSpec {
   const host = hosts[node.slot % hosts.length];
   const { recordTo, newClusterId } = options;
   const record: Omit<NodeRecord, 'storage' | 'startedAtMs'> = {
     self: { id: node.id, actor: node.actor },
+    founders: members.founders,
     members: members.table.memory,
     gauges: node.gaugeMemory,
     shortages: members.shortages,
     seed: options.seed,
     isOneProcess: true,
     isShared: host !== undefined,
-    isFirst: isNew(options) && node.slot === 0,
+    isFirst: isNew(options) && node.id === members.founders[0],
     machines: options.machines,
     memory: node.storeMemory,
     ...gateway?.describeTo(node),
@@ -136,6 +139,7 @@ export function specOf(
     id: node.id,
     actor: node.actor,
     worker,
+    ...(inheritance && { inheritance }),
     ...(host && { host }),
     restart: 'permanent',
     // Somebody may repair the directory of a node that is down before its next start.

@@ -5,8 +5,10 @@
 import type { ChildState } from '../actor/supervisor/child.js';
 import type { LeaseId } from '../api/store.js';
 import { nextTurn, systemClock } from '../clock.js';
+import { startsOf } from '../member-table.js';
 import { checkOption, checkOptions, type Option, whole } from '../options.js';
-import type { NodeId } from '../raft/index.js';
+import { votersOf } from '../raft/configuration.js';
+import type { Configuration, NodeId } from '../raft/index.js';
 import { type WaitOptions, waitOptions } from '../waiting.js';
 import type { Assembly } from './assembly.js';
 import type {
@@ -30,6 +32,7 @@ export class ClusterObserver {
   }
 
   status(): ClusterStatus {
+    const { configuration } = this.#assembly.members.table;
     const nodes = this.#assembly.members.nodes.map((node): NodeStatus => {
       const { incarnation, state } = this.#assembly.supervisor.child(node.id);
       const failure = this.#assembly.failures.get(node.id);
@@ -37,7 +40,8 @@ export class ClusterObserver {
       return {
         ...node.gauges(),
         id: node.id,
-        incarnation,
+        isLearner: configuration.learners.includes(node.id),
+        incarnation: startsOf(node, incarnation),
         ...(failure && { failure: { code: failure.code, message: failure.message } }),
         ...(diskFaults && { diskFaults }),
         state: stateOf(state, this.#assembly.supervisor.space.isPaused(node.actor)),
@@ -48,6 +52,7 @@ export class ClusterObserver {
     return {
       leaderId: newest?.id,
       currentTerm: Math.max(...nodes.map(({ currentTerm }) => currentTerm)),
+      configuration: copyOf(configuration),
       nodes,
     };
   }
@@ -72,14 +77,17 @@ export class ClusterObserver {
       const own = links.filter(({ source }) => source === node.actor);
       const refusedFull = own.reduce((sum, link) => sum + link.refusedFull, 0);
       const mailbox = counters === undefined ? {} : { mailbox: counters.mailbox };
-      const { incarnation } = child;
+      const incarnation = startsOf(node, child.incarnation);
       return [node.id, { ...node.gauges(), incarnation, refusedFull, ...mailbox }] as const;
     });
+    const { configuration } = this.#assembly.members.table;
     const { droppedBy, ...network } = this.#assembly.networkFaults.totals;
     return {
       uptimeMs: systemClock.nowMs() - this.#assembly.startedMs,
       elections: this.#assembly.counts.elections,
       restarts: this.#assembly.counts.restarts,
+      voters: votersOf(configuration).length,
+      learners: configuration.learners.length,
       nodes: Object.fromEntries(await Promise.all(nodes)),
       network: { ...network, ...prefixed('dropped', droppedBy) },
       rssBytes: process.memoryUsage.rss(),
@@ -96,7 +104,8 @@ export class ClusterObserver {
     const faults = assembly.networkFaults.all.map((fault) => fault.name);
     return [
       `Cluster${name}: ${leaderId ?? 'nobody'} leads in term ${currentTerm}`,
-      ...nodes.map(({ id, state, role, lastApplied, failure }) => {
+      ...nodes.map(({ id, state, isLearner, lastApplied, failure, ...node }) => {
+        const role = isLearner ? 'learner' : node.role;
         const what = state === 'running' ? `${role}, has applied index ${lastApplied}` : state;
         return `  ${id}: ${what}${failure === undefined ? '' : ` (${failure.code})`}`;
       }),
@@ -145,6 +154,15 @@ export class ClusterObserver {
     const limit = { timeoutMs, ...(signal && { signal }) };
     return await this.#assembly.supervisor.child(node).call(method, args, limit);
   }
+}
+
+/** The program may change what it gets. */
+function copyOf({ voters, outgoing, learners }: Configuration): Configuration {
+  return {
+    voters: [...voters],
+    ...(outgoing && { outgoing: [...outgoing] }),
+    learners: [...learners],
+  };
 }
 
 function stateOf(state: ChildState, isPaused: boolean): NodeState {

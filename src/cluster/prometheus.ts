@@ -1,7 +1,7 @@
 /** The metrics of a cluster in the text format of Prometheus. */
 import type { ClusterMetrics, ClusterStatus, NodeMetrics, NodeStatus } from './status.js';
 
-type Node = NodeMetrics & Pick<NodeStatus, 'state' | 'id'>;
+type Node = NodeMetrics & Pick<NodeStatus, 'state' | 'id' | 'isLearner'>;
 
 /** Name, help and value. A name that ends in `_total` is a counter, any other one a gauge. */
 type Figure<Subject> = readonly [
@@ -12,6 +12,7 @@ type Figure<Subject> = readonly [
 
 const nodeFigures: readonly Figure<Node>[] = [
   ['up', 'Whether the node runs: 1 or 0.', ({ state }) => Number(state === 'running')],
+  ['is_learner', 'Whether the node has no vote: 1 or 0.', (node) => Number(node.isLearner)],
   ['threads_started_total', 'How often the node was started.', (node) => node.incarnation],
   ['term', 'Newest term that the node knows.', (node) => node.currentTerm],
   ['commit_index', 'Last log index that is committed.', (node) => node.commitIndex],
@@ -30,9 +31,16 @@ const nodeFigures: readonly Figure<Node>[] = [
   ['frames_refused_total', 'Messages refused by a full mailbox.', (node) => node.refusedFull],
 ];
 
-const clusterFigures: readonly Figure<ClusterMetrics & Pick<ClusterStatus, 'leaderId'>>[] = [
+const clusterFigures: readonly Figure<ClusterMetrics & Omit<ClusterStatus, 'nodes'>>[] = [
   ['uptime_seconds', 'Time since the cluster was created.', ({ uptimeMs }) => uptimeMs / 1_000],
   ['has_leader', 'Whether a node leads: 1 or 0.', ({ leaderId }) => Number(leaderId !== undefined)],
+  ['voters', 'Nodes that vote.', ({ voters }) => voters],
+  ['learners', 'Nodes that get the log, and have no vote.', ({ learners }) => learners],
+  [
+    'is_joint',
+    'Whether old and new voters decide together: 1 or 0.',
+    ({ configuration }) => Number(configuration.outgoing !== undefined),
+  ],
   ['elections_total', 'Elections won.', ({ elections }) => elections],
   ['restarts_total', 'Nodes that were started again.', ({ restarts }) => restarts],
 ];
@@ -44,7 +52,7 @@ export function prometheusText(
   metrics: ClusterMetrics,
 ): string {
   const own = name === undefined ? [] : [`cluster=${quoted(name)}`];
-  const whole = { labels: own, subject: { ...metrics, leaderId: status.leaderId } };
+  const whole = { labels: own, subject: { ...status, ...metrics } };
   const nodes = status.nodes.flatMap((node) => {
     const counted = metrics.nodes[node.id];
     const labels = [...own, `node=${quoted(node.id)}`];

@@ -76,6 +76,12 @@ export function withinAddressSpace<Options extends Sizes>(
   return fitted;
 }
 
+/** Throws `RAFT_OVERLOADED` unless so many more nodes fit, each with its own thread. */
+export function assertSpaceForNodes(options: Sizes, count: number): void {
+  const bytes = bytesOf({ ...options, nodes: Array(count).fill(''), threads: count });
+  if (bytes > addressSpaceLeft() - threadBytes) throw noAddressSpace(bytes);
+}
+
 function loweredTo<Options extends Sizes>(
   bytes: number,
   options: Options,

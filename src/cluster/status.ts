@@ -1,7 +1,7 @@
 /** The state of a cluster at one moment. */
 import type { MailboxCounters } from '../actor/mailbox/mailbox.js';
 import type { Link } from '../network/link.js';
-import type { NodeId } from '../raft/index.js';
+import type { Configuration, NodeId } from '../raft/index.js';
 import type { Gauges } from '../replica/gauges.js';
 import type { DiskFaults } from '../storage/file-system/faulty.js';
 
@@ -17,6 +17,8 @@ export interface NodeStatus extends Gauges {
   readonly id: NodeId;
   /** Whether it runs. */
   readonly state: NodeState;
+  /** Whether it only gets the log, and has no vote. */
+  readonly isLearner: boolean;
   /** How often this node was started. */
   readonly incarnation: number;
   /** Why the node's storage keeps it down, if it does. */
@@ -31,6 +33,8 @@ export interface ClusterStatus {
   readonly leaderId: NodeId | undefined;
   /** The newest term that any node knows. */
   readonly currentTerm: number;
+  /** Who votes and who learns. In the joint phase of a change, `outgoing` has the old voters. */
+  readonly configuration: Configuration;
   /** Each node, whether it runs or not. */
   readonly nodes: readonly NodeStatus[];
 }
@@ -59,6 +63,10 @@ export interface ClusterMetrics {
   readonly elections: number;
   /** Starts of nodes after their first one. */
   readonly restarts: number;
+  /** Nodes that vote now, in a joint phase the old ones and the new ones. */
+  readonly voters: number;
+  /** Nodes that get the log now, and have no vote. */
+  readonly learners: number;
   /** The counters of each node, by its name. */
   readonly nodes: Readonly<Record<NodeId, NodeMetrics>>;
   /** What the network did to routed frames. */

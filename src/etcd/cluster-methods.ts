@@ -5,7 +5,7 @@ import { RaftError } from '../errors.js';
 export const clusterMethods: readonly string[] = [
   ...['port', 'exportSnapshot', 'transferLeadership', 'crash', 'restart', 'pause', 'resume'],
   ...['partition', 'isolate', 'link', 'rule', 'held', 'inject', 'heal', 'disk', 'slowMotion'],
-  'endLeases',
+  ...['endLeases', 'addNode', 'promoteNode', 'removeNode', 'replaceNode', 'resize'],
   ...['on', 'onAny', 'onMessage', 'once', 'status', 'metrics', 'prometheus', 'inspect', 'log'],
   ...['traffic', 'leases', 'turns', 'importSnapshot'],
   ...['waitForLeader', 'waitForApplied', 'waitForConverged', 'waitUntil'],

@@ -17,7 +17,7 @@ import type {
 } from '../cluster/operators/operator-messages.js';
 import type { NodeStatus } from '../cluster/status.js';
 import { isRaftError, RaftError } from '../errors.js';
-import { MemberTable } from '../member-table.js';
+import { MemberTable, startsOf } from '../member-table.js';
 import { checkOption, invalidValue, unknownNode, whole } from '../options.js';
 import { GaugeBoard } from '../replica/gauges.js';
 import type { NodeHandlers } from '../replica/node/node-questions.js';
@@ -134,7 +134,8 @@ export class OperatorCalls {
 
   #nodes(): NodeStatus[] {
     const { space } = this.#context;
-    return this.#members.all.flatMap(({ id, actor }) => {
+    return this.#members.all.flatMap((row) => {
+      const { id, actor } = row;
       const memory = this.#memories.of(id);
       if (memory === undefined) return [];
       const incarnation = space.incarnation(actor);
@@ -145,7 +146,8 @@ export class OperatorCalls {
       return {
         ...gauges,
         id,
-        incarnation,
+        isLearner: this.#members.configuration.learners.includes(id),
+        incarnation: startsOf(row, incarnation),
         state: incarnation === 0 ? 'down' : space.isPaused(actor) ? 'paused' : 'running',
         ...(failure && { failure: { code: failure.code, message: failure.message } }),
       };

@@ -1,8 +1,11 @@
 /** Which clients the faults of the network keep from every node that could answer them. */
-import { majorityOf } from '../raft/quorum.js';
+import type { Configuration } from '../raft/index.js';
+import { hasQuorum } from '../raft/quorum.js';
 
 export interface ReachContext {
   readonly nodes: readonly string[];
+  /** Who votes. Default: all nodes. */
+  readonly configuration?: Configuration;
   /** The nodes that are neither down nor paused. */
   readonly running: readonly string[];
   /** The node that was elected last. It may be down, or cut off. */
@@ -26,10 +29,15 @@ export function cutOffClients(clients: Iterable<string>, context: ReachContext):
 
 /** The nodes that hear the leader. If it has no majority, they hear a node that can get one. */
 function servingNodes(context: ReachContext): string[] {
-  const { nodes, running, leaderId } = context;
+  const { nodes, running, leaderId, configuration = { voters: nodes, learners: [] } } = context;
   const peersOf = (node: string): string[] =>
     running.filter((other) => other === node || areLinked(node, other, context));
-  const electable = running.filter((node) => peersOf(node).length >= majorityOf(nodes.length));
+  const electable = running.filter((node) => {
+    const peers = peersOf(node);
+    return (
+      !configuration.learners.includes(node) && hasQuorum(configuration, (id) => peers.includes(id))
+    );
+  });
   const leaders = leaderId !== undefined && electable.includes(leaderId) ? [leaderId] : electable;
   return leaders.flatMap(peersOf);
 }

@@ -14,7 +14,7 @@ import { majorityOf, minorityOf } from '../raft/quorum.js';
  *
  * A majority is the smallest possible one, a minority the largest possible one: 3 and 2 of 5 nodes,
  * 3 and 1 of 4. Their members are random. 'followers' are all nodes except the leader, or all nodes
- * while no leader is known.
+ * while no leader is known. A majority and a minority have only voters.
  */
 export type Selector = SelectorRole | (string & {}) | readonly (SelectorRole | (string & {}))[];
 
@@ -51,6 +51,8 @@ export const selectorOption: Option<Selector> = {
 export interface SelectorContext {
   /** All nodes, in their order. */
   readonly nodes: readonly string[];
+  /** Those of the nodes that have no vote. Default: none. */
+  readonly learners?: readonly string[];
   /** The clients that a partition may name. Default: none. */
   readonly clients?: readonly string[];
   /** The leader, if one is known. */
@@ -112,11 +114,12 @@ function resolveOne(one: string, context: SelectorContext): readonly string[] {
       return draw(followersOf(context), 1, one, prng);
     default: {
       const sizeOf = one.startsWith('majority') ? majorityOf : minorityOf;
-      const size = sizeOf(nodes.length);
-      if (one.endsWith('with the leader')) return drawWithLeader(size, one, context);
-      if (!one.endsWith('without the leader')) return draw(nodes, size, one, prng);
+      const voters = { ...context, nodes: nodes.filter((id) => !context.learners?.includes(id)) };
+      const size = sizeOf(voters.nodes.length);
+      if (one.endsWith('with the leader')) return drawWithLeader(size, one, voters);
+      if (!one.endsWith('without the leader')) return draw(voters.nodes, size, one, prng);
       leaderOf(context, one);
-      return draw(followersOf(context), size, one, prng);
+      return draw(followersOf(voters), size, one, prng);
     }
   }
 }

@@ -111,7 +111,8 @@ export class Admission {
     if (lacks.includes(shortage.memory)) return shortage.memory;
     const able = ids.filter((_, at) => lacks[at] === shortage.none);
     if (hasQuorum(raft.configuration, (id) => able.includes(id))) {
-      if (own === shortage.disk) this.#handOver(able);
+      if (own === shortage.disk)
+        this.#handOver(able.filter((id) => raft.configuration.voters.includes(id)));
       return own === shortage.none ? own : shortage.relief;
     }
     if (lacks.includes(shortage.relief)) return shortage.relief;

@@ -53,7 +53,7 @@ export class UsageMonitor {
 
   shortageOf(nodeId: NodeId): Shortage {
     const slot = this.#options.members.slotOf(nodeId);
-    return Atomics.load(this.#shortages, slot) as Shortage;
+    return slot < 0 ? shortage.none : (Atomics.load(this.#shortages, slot) as Shortage);
   }
 
   /** Whether its disk was short a moment ago. The other nodes may be about to make room, too. */

@@ -41,6 +41,17 @@ test.serial('an idle cluster makes no turns, and serves the next call', async (t
   t.is(cluster.status().currentTerm, currentTerm);
 });
 
+soak('a cluster whose members have changed makes no turns either', async (t) => {
+  await using cluster = await createCluster(quick);
+  await cluster.replaceNode('leader');
+  await cluster.addNode('reader', { learner: true });
+  await cluster.removeNode('random follower');
+
+  await quiescence(cluster);
+
+  t.is(await cluster.increment('k'), 1);
+});
+
 for (const [how, hurt] of [
   ['killed', (cluster: Cluster) => cluster.crash('leader', { restart: false })],
   ['paused', (cluster: Cluster) => cluster.pause('leader')],

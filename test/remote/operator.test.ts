@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { createCluster } from '../../src/cluster/cluster.js';
+import { createCluster } from '../../src/cluster/create-cluster.js';
 import { openStore } from '../../src/open-store.js';
 import { openAsOperator } from '../../src/remote/operator.js';
 import { directoryOf } from '../directory.js';

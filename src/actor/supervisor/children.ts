@@ -62,6 +62,12 @@ export class Children {
     return child;
   }
 
+  remove(child: ManagedChild): void {
+    this.#children.delete(child.id);
+    // The program may still hold the child, and that must not keep its memory.
+    child.spec = { ...child.spec, data: undefined };
+  }
+
   async start(spec: ValidChildSpec, actor: ActorId): Promise<ManagedChild> {
     const child = this.add(spec, actor);
     child.isWanted = true;
@@ -115,6 +121,7 @@ export class Children {
   async #begin(child: ManagedChild): Promise<void> {
     const { space, clock, recordOf } = this.#options;
     if (this.#isClosing) throw stopped('the supervisor');
+    if (this.#children.get(child.id) !== child) throw unknownNode(child.id, this.#children.keys());
     if (child.thread) {
       await child.thread.ready;
       return;

@@ -58,6 +58,8 @@ export class Supervisor implements AsyncDisposable {
   onGuest: ((actor: ActorId, name?: string) => void) | undefined;
   /** @internal Throws for a name that a guest may not have. */
   checkGuestName: ((name: string) => void) | undefined;
+  /** @internal Whom a new guest is connected to, instead of the peers that its port names. */
+  peersOfGuests: (() => readonly ActorId[]) | undefined;
   /** What every guest finds as `context.data`. */
   guestData: unknown;
   /** @internal Makes the data of each guest instead. Its `port` is transferred. */
@@ -210,6 +212,18 @@ export class Supervisor implements AsyncDisposable {
   /** Lets a child close within its shutdown time. It keeps its name, its id and its links. */
   async stop(id: string): Promise<void> {
     await this.#children.stop(this.#children.get(id));
+  }
+
+  /** @internal Forgets a child that is down. Its name is free at once, and its id a little later. */
+  remove(id: string): void {
+    const child = this.#children.get(id);
+    this.#children.remove(child);
+    void this.#releaseActor(child.actor);
+  }
+
+  /** @internal How many incarnations an id has had, under all of its owners. */
+  incarnationsOf(actor: ActorId): number {
+    return this.#incarnations[actor] ?? 0;
   }
 
   /** Calls `listener` at every death of an actor, until disposed. */
@@ -368,7 +382,9 @@ export class Supervisor implements AsyncDisposable {
       const actor = this.allocateActor();
       // Before its peers hear of it: they look at its incarnation at once.
       this.space.setIncarnation(actor, (this.#incarnations[actor] ?? 0) + 1);
-      for (const peer of peers) if (this.#isAllocated(peer)) void this.connect(actor, peer);
+      for (const peer of this.peersOfGuests?.() ?? peers) {
+        if (this.#isAllocated(peer)) void this.connect(actor, peer);
+      }
       const record = this.#recordOf(actor);
       this.onGuest?.(actor, name);
       const own = this.guestDataOf?.(actor);

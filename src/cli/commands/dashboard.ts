@@ -1,6 +1,7 @@
 /** `balsa dashboard`: a cluster to look at and to hurt, on a page in the browser. */
 
-import { type Cluster, createCluster } from '../../cluster/cluster.js';
+import type { Cluster } from '../../cluster/cluster.js';
+import { createCluster } from '../../cluster/create-cluster.js';
 import { clusterSeed, clusterSize } from '../../cluster/options.js';
 import { AttachedCluster } from '../../lab/live/attached-cluster.js';
 import { portOption } from '../../lab/live/dashboard.js';

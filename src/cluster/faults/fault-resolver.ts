@@ -14,6 +14,8 @@ import { checkCut, checkLinkScope, checkRuleScope, withPresentKinds } from './fa
 /** The cluster as it is at the moment of each question. */
 export interface FaultResolverParts {
   readonly nodes: () => readonly string[];
+  /** Those of the nodes that have no vote. Default: none. */
+  readonly learners?: () => readonly string[];
   readonly clients: () => readonly string[];
   readonly leaderId: () => string | undefined;
   /** The name that the leases of a client have; `undefined` if no open client has this id. */
@@ -56,8 +58,8 @@ export class FaultResolver {
   }
 
   get #context(): SelectorContext {
-    const { nodes, leaderId, prng } = this.#parts;
-    return { nodes: nodes(), leaderId: leaderId(), prng };
+    const { nodes, learners, leaderId, prng } = this.#parts;
+    return { nodes: nodes(), learners: learners?.() ?? [], leaderId: leaderId(), prng };
   }
 
   get #ends(): Participants {

@@ -3,7 +3,8 @@
  * also right after a write, so a program cannot know that there is a leader when it calls.
  */
 import { isRaftError, RaftError } from '../../errors.js';
-import type { NodeId } from '../../raft/index.js';
+import { isVoter } from '../../raft/configuration.js';
+import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { Assembly } from '../assembly.js';
 import type { ClusterObserver } from '../observer.js';
@@ -25,7 +26,7 @@ export async function nextLeader({ assembly, observer, waits }: LeaderWaitParts)
   try {
     return await waits.until('a leader', { timeoutMs, signal: undefined }, () => {
       const { leaderId, nodes } = observer.status();
-      if (leaderId !== undefined || canElect(assembly, nodes)) return leaderId;
+      if (leaderId !== undefined || electable(assembly, nodes).length > 0) return leaderId;
       throw noLeader('no majority of the nodes runs and is connected; resume, restart or heal');
     });
   } catch (error) {
@@ -34,8 +35,18 @@ export async function nextLeader({ assembly, observer, waits }: LeaderWaitParts)
   }
 }
 
-/** Whether a node can get the votes of a majority. What rules and bad links do is not foreseen. */
-function canElect({ members, networkFaults }: Assembly, nodes: readonly NodeStatus[]): boolean {
+/** Other voters than the present ones. The `coming` nodes do not exist yet, and reach everybody. */
+interface Prospect {
+  readonly configuration: Configuration;
+  readonly coming?: readonly NodeId[];
+}
+
+/** The voters that can get the votes of a majority. What rules and bad links do is not foreseen. */
+export function electable(
+  { members, networkFaults }: Assembly,
+  nodes: readonly NodeStatus[],
+  { configuration, coming = [] }: Prospect = members.table,
+): NodeId[] {
   const awake = nodes.filter(({ state }) => state === 'running' || state === 'starting');
   const ids = awake.map(({ id }) => id);
   const cut = networkFaults.all.flatMap(({ effect }) =>
@@ -43,12 +54,11 @@ function canElect({ members, networkFaults }: Assembly, nodes: readonly NodeStat
   );
   const reaches = (from: NodeId, to: NodeId): boolean =>
     !cut.some(({ source, destination }) => source === from && destination === to);
-  return ids.some((candidate) =>
-    hasQuorum(
-      members.table.configuration,
-      (id) => ids.includes(id) && reaches(candidate, id) && reaches(id, candidate),
-    ),
-  );
+  const votesFor = (candidate: NodeId, id: NodeId): boolean =>
+    coming.includes(id) || (ids.includes(id) && reaches(candidate, id) && reaches(id, candidate));
+  return ids
+    .filter((candidate) => isVoter(configuration, candidate))
+    .filter((candidate) => hasQuorum(configuration, (id) => votesFor(candidate, id)));
 }
 
 function noLeader(why: string): RaftError {

@@ -34,7 +34,7 @@ import type { ResolvedOptions } from '../options.js';
 import type { WithClients } from './client-objects.js';
 import { FaultResolver } from './fault-resolver.js';
 import { SilentClients } from './silent-clients.js';
-import { SlowMotion } from './slow-motion.js';
+import { SlowMotion, type SlowMotionOptions, slowMotionOptions } from './slow-motion.js';
 
 /**
  * A network fault that is in force. Disposing it heals it and delivers the messages that it held.
@@ -113,9 +113,13 @@ export class NetworkFaults implements Disposable {
   readonly #router: Router;
   readonly #resolver: FaultResolver;
   readonly #faults = new Set<Fault>();
+  /** For each partition: what cuts the links of the nodes that were added after it. */
+  readonly #additions = new WeakMap<Fault, Installed[]>();
   readonly #viewers = new Set<(message: SeenMessage) => void>();
   readonly #slowMotion: SlowMotion;
   readonly #silent: SilentClients;
+  /** What the last call of `slowMotion` returned, until the cluster closes. */
+  #slowMotionHandle: Disposable | undefined;
 
   constructor(options: NetworkFaultsOptions) {
     const { supervisor, members, clock } = options;
@@ -123,6 +127,7 @@ export class NetworkFaults implements Disposable {
     this.#options = options;
     this.#resolver = new FaultResolver({
       nodes: () => members.table.ids,
+      learners: () => members.table.configuration.learners,
       clients: () => [...members.clients.keys()],
       leaderId: options.leaderId,
       ownerOf: this.ownerOf,
@@ -163,7 +168,7 @@ export class NetworkFaults implements Disposable {
   /** Whether a client is cut off also depends on the state of the nodes that it reaches. */
   notice(event: ClusterEvent): void {
     if (event.kind === 'leader-elected') this.#silent.leaderId = event.nodeId;
-    if ('nodeId' in event) this.#silent.review(this.#router.network);
+    if ('nodeId' in event || 'configuration' in event) this.#silent.review(this.#router.network);
   }
 
   /** The name that the leases of a client have; `undefined` if no open client has this id. */
@@ -181,6 +186,29 @@ export class NetworkFaults implements Disposable {
   removeClient(actor: number): void {
     const name = this.#options.members.removeClient(actor);
     if (name !== undefined) this.#router.network.removeEnd(name);
+  }
+
+  /** Call it when the links of a new node exist. Each partition treats it as it treats `twin`. */
+  addNode(id: NodeId, twin: NodeId): void {
+    const { network } = this.#router;
+    network.addEnd(id, 'nodes');
+    const { members } = this.#options;
+    const exists = (end: string): boolean => end !== id && members.ends().has(end);
+    for (const fault of this.#faults) {
+      const { effect, name } = fault;
+      if (effect.kind !== 'partition') continue;
+      const links = effect.links.flatMap(({ source, destination }) => {
+        if (source === twin && exists(destination)) return [{ source: id, destination }];
+        return destination === twin && exists(source) ? [{ source, destination: id }] : [];
+      });
+      if (links.length === 0) continue;
+      this.#additions.get(fault)?.push(network.partition(links, { mode: effect.mode, name }));
+      Object.assign(effect, { links: [...effect.links, ...links] });
+    }
+  }
+
+  removeNode(id: NodeId): void {
+    this.#router.network.removeEnd(id);
   }
 
   /** The nodes that a selector means at this moment. `leaderId`: the caller has just seen it. */
@@ -231,6 +259,17 @@ export class NetworkFaults implements Disposable {
   set hopMs(hopMs: number) {
     this.#slowMotion.hopMs = hopMs;
     this.#keepWatch();
+  }
+
+  /** See `Cluster.slowMotion`. */
+  slowMotion(options: SlowMotionOptions): Disposable {
+    this.hopMs = checkOptions(slowMotionOptions, options).hopMs;
+    const end = (): void => {
+      if (this.#slowMotionHandle === handle) this.hopMs = 0;
+    };
+    const handle = { [Symbol.dispose]: end };
+    this.#slowMotionHandle = handle;
+    return handle;
   }
 
   onMessage(viewer: (message: SeenMessage) => void): Disposable {
@@ -309,14 +348,16 @@ export class NetworkFaults implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    this.#slowMotionHandle = undefined;
     this.#options.supervisor.onRouted = undefined;
     this.#router[Symbol.dispose]();
   }
 
   #install(name: string, installed: Installed, effect: FaultEffect): Fault {
+    const additions: Installed[] = [];
     const release = (options?: ReleaseOptions): void => {
       if (!installed.isInstalled) return;
-      installed.release(options);
+      for (const part of [installed, ...additions]) part.release(options);
       if (!this.#faults.delete(fault)) return;
       this.#keepWatch();
       this.#options.onHealed(name);
@@ -331,6 +372,7 @@ export class NetworkFaults implements Disposable {
       [Symbol.dispose]: () => release(),
     };
     this.#faults.add(fault);
+    this.#additions.set(fault, additions);
     this.#keepWatch();
     this.#options.onInstalled(name);
     return fault;

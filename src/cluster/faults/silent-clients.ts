@@ -27,6 +27,7 @@ export class SilentClients {
     });
     const cutOff = cutOffClients(clients.keys(), {
       nodes: table.ids,
+      configuration: table.configuration,
       running: running.map(({ id }) => id),
       leaderId: this.leaderId,
       isBlocked: (source, destination) => network.isBlocked(source, destination),

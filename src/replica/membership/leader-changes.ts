@@ -79,7 +79,10 @@ export class LeaderChanges {
   publish(): void {
     const { raft, machine, members, onMembership } = this.#options;
     if (raft.role !== 'leader') return;
-    machine.configuration = members.bySlots(raft.configuration);
+    const slots = members.bySlots(raft.configuration);
+    // The learner of a change that has failed is ended before it is removed.
+    const learners = slots.learners?.filter((slot) => slot >= 0) ?? [];
+    machine.configuration = { ...slots, learners };
     if (raft.membership.index > 0) onMembership?.(raft.membership);
   }
 }

@@ -13,7 +13,7 @@ import { nextTurn, systemClock } from '../../clock.js';
 import { type ErrorRecord, isRaftError, RaftError } from '../../errors.js';
 import { MemberTable } from '../../member-table.js';
 import type { Machine } from '../../protocol/custom-machine.js';
-import type { Raft, Ready } from '../../raft/index.js';
+import type { MemberChange, Raft, RaftMembership, Ready } from '../../raft/index.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import { nodeFileSystem } from '../../storage/file-system/file-system.js';
@@ -32,6 +32,7 @@ import {
   notRecordable,
 } from '../input-log/logged-boot.js';
 import { type LogTail, tailOf } from '../log-tail.js';
+import type { ChangeAnswer, ChangeCondition, LeaderView } from '../membership/leader-changes.js';
 import {
   type ExportedSnapshot,
   ExportJob,
@@ -75,9 +76,16 @@ export interface LeadershipNotice extends NonNullable<Ready['leadership']> {
   readonly nodeId: string;
 }
 
+/** What a leader tells its supervisor when it counts with another configuration. */
+export interface MembershipNotice extends RaftMembership {
+  readonly kind: 'membership';
+  readonly term: number;
+}
+
 /** What the supervisor's side understands. */
 export type ClusterHandlers = {
   readonly leadership: (notice: LeadershipNotice) => void;
+  readonly membership: (notice: MembershipNotice) => void;
   readonly storage: (notice: StorageNotice) => void;
   readonly 'store-nearly-full': (notice: UsageNotice) => void;
 };
@@ -92,6 +100,8 @@ export interface NodeControl {
   /** The last entries of the log, at most so many. */
   logTail(entriesMax: number): LogTail;
   transferLeadership(to: string): ReturnType<Raft['transferLeadership']>;
+  leaderView(): LeaderView | undefined;
+  proposeChange(steps: readonly MemberChange[], condition: ChangeCondition): ChangeAnswer;
   /** See `Raft.leaderEnded`. */
   leaderEnded(term: number, campaigns: boolean): void;
   /** What kept the node busy since the last call. The first call starts the measurement. */
@@ -285,6 +295,11 @@ class Node implements Behavior {
       this.#context.wake();
       return result;
     },
+    leaderView: () => (this.#refused ? undefined : this.#booted.replica.changes.view),
+    proposeChange: (steps: readonly MemberChange[], condition: ChangeCondition) => {
+      this.#context.wake();
+      return this.#booted.replica.changes.propose(steps, condition);
+    },
     leaderEnded: (term: number, campaigns: boolean) => {
       this.#booted.raft.leaderEnded(term, { campaigns });
       this.#booted.inputLog?.call({ kind: 'leader-ended', term, campaigns });
@@ -426,6 +441,7 @@ class Node implements Behavior {
       exchange,
       clients,
       onLeadership: (leadership) => this.#announce(leadership),
+      onMembership: (membership) => this.#report(membership),
       onWarning: (notice) => this.#context.tell(actorRef<ClusterHandlers>(supervisorId), notice),
       onDurable: () => this.#context.wake(),
       machines: new Map(Array.from(machines, ([at, machine]) => [at, new MachineHost(machine)])),
@@ -433,6 +449,12 @@ class Node implements Behavior {
     };
     const { recordTo } = data;
     return recordTo ? bootWithInputLog(data, own, recordTo) : bootReplica(data, own);
+  }
+
+  #report(membership: RaftMembership): void {
+    const { currentTerm: term } = this.#booted.raft;
+    const notice: MembershipNotice = { kind: 'membership', term, ...membership };
+    this.#context.tell(actorRef<ClusterHandlers>(supervisorId), notice);
   }
 
   #announce(leadership: NonNullable<Ready['leadership']>): void {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import type { WriteName } from '../../../src/api/store.js';
-import { createCluster } from '../../../src/cluster/cluster.js';
+import { createCluster } from '../../../src/cluster/create-cluster.js';
 
 const name = (serial: number): { once: WriteName } => ({ once: { session: 'import', serial } });
 

@@ -1,7 +1,7 @@
 /** Calls that only the embedded store accepts, and values that cannot be read. */
 import { join } from 'node:path';
 import test from 'ava';
-import { createCluster } from '../../../src/cluster/cluster.js';
+import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { EncodedValue } from '../../../src/protocol/value.js';
 import { directoryOf } from '../../directory.js';
 import { all } from '../../store/suite/stage.js';

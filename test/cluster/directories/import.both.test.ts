@@ -1,7 +1,8 @@
 /** `importSnapshot` replaces the state of a running cluster, whole or not at all. */
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { type Cluster, createCluster } from '../../../src/cluster/cluster.js';
+import type { Cluster } from '../../../src/cluster/cluster.js';
+import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { EncodedValue } from '../../../src/protocol/value.js';
 import { StateMachine } from '../../../src/store/state-machine.js';
 import { directoryOf } from '../../directory.js';

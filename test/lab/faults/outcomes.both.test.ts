@@ -3,7 +3,7 @@ import type { ExecutionContext } from 'ava';
 import type { Store } from '../../../src/api/store.js';
 import { openClient } from '../../../src/client/port.js';
 import { systemClock } from '../../../src/clock.js';
-import { createCluster } from '../../../src/cluster/cluster.js';
+import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { openEtcdStore } from '../../../src/etcd/store.js';
 import type { HistoryEvent } from '../../../src/lab/check/event.js';
 import { checkHistory } from '../../../src/lab/check/history-check.js';

@@ -4,7 +4,8 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { systemClock } from '../../../clock.js';
-import { type Cluster, createCluster } from '../../../cluster/cluster.js';
+import type { Cluster } from '../../../cluster/cluster.js';
+import { createCluster } from '../../../cluster/create-cluster.js';
 import { type FailedOutcome, isRaftError, RaftError } from '../../../errors.js';
 import { count, counted, micros, ms, seconds } from '../../../format/figures.js';
 import { clientHere } from '../../../lab/load/clients.js';

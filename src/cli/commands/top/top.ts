@@ -1,7 +1,8 @@
 /** `balsa top`: a cluster at work in the terminal, with a key for each fault. */
 
 import { sleep, systemClock } from '../../../clock.js';
-import { type Cluster, createCluster } from '../../../cluster/cluster.js';
+import type { Cluster } from '../../../cluster/cluster.js';
+import { createCluster } from '../../../cluster/create-cluster.js';
 import { clusterSeed, clusterSize } from '../../../cluster/options.js';
 import type { AttachedCluster } from '../../../lab/live/attached-cluster.js';
 import { Broadcaster } from '../../../lab/live/broadcaster.js';

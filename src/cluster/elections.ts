@@ -1,0 +1,65 @@
+/** What the supervisor has to do with elections: it reports them, and calls one after a death. */
+import { systemClock } from '../clock.js';
+import { isVoter } from '../raft/configuration.js';
+import type { NodeId } from '../raft/index.js';
+import { failoverCandidate } from '../replica/failover.js';
+import type { LeadershipNotice } from '../replica/node/node.js';
+import type { Assembly } from './assembly.js';
+
+export class Elections {
+  readonly #assembly: Assembly;
+  /** The nodes that have said that they lead, each in its own term. */
+  readonly #leading = new Set<NodeId>();
+
+  constructor(assembly: Assembly) {
+    this.#assembly = assembly;
+  }
+
+  hear({ nodeId, role, currentTerm: term }: LeadershipNotice): void {
+    const assembly = this.#assembly;
+    const at = systemClock.nowMs();
+    const wasLeader = this.#leading.has(nodeId);
+    if (role === 'leader') {
+      if (wasLeader) return;
+      this.#leading.add(nodeId);
+      assembly.counts.elections += 1;
+      assembly.emit({ kind: 'leader-elected', nodeId, term, at });
+      return;
+    }
+    this.#leading.delete(nodeId);
+    if (wasLeader) assembly.emit({ kind: 'leader-stepped-down', nodeId, term, at });
+    if (role === 'candidate') assembly.emit({ kind: 'campaign-started', nodeId, term, at });
+  }
+
+  /** The thread of a node has ended. */
+  nodeEnded(nodeId: NodeId): void {
+    const { members, closing } = this.#assembly;
+    this.#leading.delete(nodeId);
+    const { role, currentTerm } = members.node(nodeId).gauges();
+    if (role === 'leader' && !closing.aborted) this.call(currentTerm);
+  }
+
+  /**
+   * The leader of this term has certainly ended: its thread no longer runs. So the voter whose log
+   * is most up to date (§5.4.1) campaigns at once, without waiting for an election timeout. All
+   * rules for votes hold, and the timeouts keep running: if this campaign fails, another one
+   * follows.
+   */
+  call(endedTerm: number): void {
+    const { supervisor, members, failures } = this.#assembly;
+    const living = members.nodes.filter(({ id, actor }) => {
+      const isReady = supervisor.child(id).state === 'ready' && !failures.has(id);
+      return isReady && !supervisor.space.isPaused(actor);
+    });
+    const voters = living.filter(({ id }) => isVoter(members.table.configuration, id));
+    const successor = failoverCandidate(voters.map(({ id, gauges }) => ({ id, ...gauges() })));
+    for (const { id } of living) {
+      const news = [endedTerm, id === successor];
+      // A node that dies or does not answer does not need the news.
+      void supervisor
+        .child(id)
+        .call('leaderEnded', news)
+        .catch(() => undefined);
+    }
+  }
+}

@@ -1,0 +1,49 @@
+/** The options of the calls that change the members. */
+import { decimal, flag, type Option, type OptionTable, optional, text } from '../../options.js';
+import { type WaitLimit, waitOptions } from '../../waiting.js';
+
+/** How long a change of members may take. */
+export interface ChangeLimit {
+  /** Rejects with `RAFT_TIMEOUT` after this long. Ms > 0, default 60,000. */
+  readonly timeoutMs?: number;
+  /** Rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
+}
+
+/** The options of `addNode`. */
+export interface AddNodeOptions extends ChangeLimit {
+  /** Whether the node stays a learner until `promoteNode`. Default false. */
+  readonly learner?: boolean;
+  /**
+   * The directory of the new node, in a cluster with a `dataDir`. Default: one with its name below
+   * that `dataDir`.
+   */
+  readonly dataDir?: string;
+}
+
+/** The options of `replaceNode`. */
+export interface ReplaceNodeOptions extends Omit<AddNodeOptions, 'learner'> {
+  /** The name of the new node. Default: `n` and the next number. */
+  readonly name?: string;
+}
+
+/** Messages and terminals show a name, so it has no control characters. */
+export const newNodeName: Option<string | undefined> = optional({
+  expected: 'a name of 1 to 64 characters, none of them a control character',
+  accept: (name) => (typeof name === 'string' && /^\P{C}{1,64}$/u.test(name) ? name : undefined),
+});
+
+export const changeLimit: OptionTable<WaitLimit> = {
+  ...waitOptions,
+  timeoutMs: decimal({ min: Number.MIN_VALUE, default: 60_000 }),
+};
+
+const dataDir = optional(text('the path of a directory'));
+
+export const addNodeOptions: OptionTable<
+  WaitLimit & { readonly learner: boolean; readonly dataDir: string | undefined }
+> = { ...changeLimit, learner: flag(false), dataDir };
+
+export const replaceNodeOptions: OptionTable<
+  WaitLimit & { readonly name: string | undefined; readonly dataDir: string | undefined }
+> = { ...changeLimit, name: newNodeName, dataDir };

@@ -1,0 +1,180 @@
+/**
+ * One change of members, from its plan to its outcome.
+ *
+ *     new nodes start ─> learners ─> caught up ─> joint ─> final ─> removed nodes end
+ *     └────────── a failure is `rejected` ──────┘ └─ `unknown` ─┘
+ *
+ * A learner counts for nothing, so a new one may be ended at any time before it is proposed as a
+ * voter. That is why the first part can always be taken back, even without a leader.
+ */
+import { systemClock } from '../../clock.js';
+import { RaftError } from '../../errors.js';
+import { invalidOption } from '../../options.js';
+import { isMember } from '../../raft/configuration.js';
+import type { MemberChange, NodeId } from '../../raft/index.js';
+import { majorityOf } from '../../raft/quorum.js';
+import type { LeaderView } from '../../replica/membership/leader-changes.js';
+import type { Assembly } from '../assembly.js';
+import type { LeaderLine } from './leader-line.js';
+import { createNode, retireNode } from './node-lifecycle.js';
+import { isCarriedOut, type Plan, stepsOf, votersAfter } from './plan.js';
+
+/** The wait after a leader has refused a proposal for now. */
+const retryMs = 10;
+/** Refusals that end by themselves. */
+const passing: readonly string[] = [
+  ...['not-leader', 'transferring', 'no-commit-in-term', 'stale-configuration'],
+  ...['change-in-progress', 'log-full'],
+];
+
+export class Change {
+  /** Whether the cluster may still carry the plan out, or has done so. */
+  isInDoubt = false;
+  /** What it waits for, in the words of an error. */
+  awaited = 'a leader';
+  readonly #assembly: Assembly;
+  readonly #line: LeaderLine;
+  readonly #plan: Plan;
+  #wasProposed = false;
+
+  constructor(assembly: Assembly, line: LeaderLine, plan: Plan) {
+    this.#assembly = assembly;
+    this.#line = line;
+    this.#plan = plan;
+  }
+
+  /** Resolves when the final configuration is committed. Then `settle` must follow. */
+  async carryOut(signal: AbortSignal): Promise<void> {
+    const { members, data } = this.#assembly;
+    const { add } = this.#plan;
+    // A leader that was cut off a moment ago does not know it yet.
+    const { leaderId } = await this.#line.stableView(signal, (view) => this.#line.canLead(view));
+    members.isSettled = false;
+    if (add.length === 0) await data?.record(members.roster);
+    else await this.#addLearners(leaderId, signal);
+    if (stepsOf(this.#plan).length > 0) await this.#changeVoters(signal);
+    this.isInDoubt = true;
+    members.tentative.clear();
+  }
+
+  /** Ends the new nodes. Call it only while nothing is in doubt. Then `settle` must follow. */
+  async takeBack(): Promise<void> {
+    for (const id of [...this.#assembly.members.tentative]) {
+      await retireNode(this.#assembly, id, { mayHaveVoted: this.#wasProposed });
+    }
+  }
+
+  async #addLearners(leaderId: NodeId, signal: AbortSignal): Promise<void> {
+    const { add } = this.#plan;
+    const ids = add.map(({ id }) => id);
+    this.awaited = `${ids.join(', ')} to start`;
+    for (const node of add) {
+      signal.throwIfAborted();
+      await createNode(this.#assembly, node, leaderId);
+    }
+    await untilAborted(this.#assembly.restart(ids), signal);
+    this.awaited = `a leader to add ${ids.join(', ')}`;
+    const steps = ids.map((id) => ({ kind: 'add-learner', id }) as const);
+    for (;;) {
+      const view = await this.#line.stableView(signal);
+      if (ids.every((id) => isMember(view.configuration, id))) return;
+      await this.#propose(view, steps, signal);
+    }
+  }
+
+  async #changeVoters(signal: AbortSignal): Promise<void> {
+    const plan = this.#plan;
+    for (;;) {
+      const view = await this.#line.stableView(signal, (seen) => {
+        if (isCarriedOut(plan, seen.configuration)) return true;
+        // A new leader has not kept the proposal.
+        this.isInDoubt = false;
+        return this.#isReady(seen);
+      });
+      if (isCarriedOut(plan, view.configuration)) return;
+      signal.throwIfAborted();
+      this.isInDoubt = true;
+      this.#wasProposed = true;
+      this.awaited = 'the change to be committed';
+      await this.#propose(view, stepsOf(plan), signal);
+    }
+  }
+
+  /** Whether the new voters have caught up, and a majority of all next voters has, too. */
+  #isReady({ caughtUp, configuration }: LeaderView): boolean {
+    const { promote } = this.#plan;
+    for (const id of promote) {
+      const failure = this.#assembly.failures.get(id);
+      if (failure !== undefined) throw failure.error;
+    }
+    const voters = votersAfter(this.#plan, configuration);
+    const late = voters.filter((id) => !caughtUp.includes(id));
+    const lateLearners = late.filter((id) => promote.includes(id));
+    this.awaited = `${(lateLearners.length > 0 ? lateLearners : late).join(', ')} to catch up`;
+    return lateLearners.length === 0 && voters.length - late.length >= majorityOf(voters.length);
+  }
+
+  async #propose(
+    view: LeaderView,
+    steps: readonly MemberChange[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const answer = await this.#line.propose(view, steps, signal);
+    if (answer === undefined || answer.accepted) return;
+    this.isInDoubt = false;
+    if (answer.reason === 'too-long') {
+      throw invalidOption(
+        'name',
+        'makes the list of members longer than an entry',
+        'a shorter one',
+      );
+    }
+    if (!passing.includes(answer.reason)) {
+      const message = `${view.leaderId} has refused a change of members: ${answer.reason}`;
+      throw new RaftError('RAFT_BROKEN_INVARIANT', message);
+    }
+    await this.#line.pause(retryMs, signal);
+  }
+}
+
+/**
+ * Makes the nodes that exist and the committed configuration agree, whatever became of the last
+ * change. It needs a leader. `plan` is that of the last change, if its outcome is in doubt.
+ */
+export async function settle(
+  assembly: Assembly,
+  line: LeaderLine,
+  { signal, plan }: { readonly signal: AbortSignal; readonly plan?: Plan | undefined },
+): Promise<void> {
+  const { members } = assembly;
+  for (;;) {
+    const view = await line.stableView(signal);
+    const { voters, learners } = view.configuration;
+    if (plan && isCarriedOut(plan, view.configuration)) members.tentative.clear();
+    for (const nodeId of members.notePromotions(voters)) {
+      assembly.emit({ kind: 'node-promoted', nodeId, at: systemClock.nowMs() });
+    }
+    for (const id of members.table.ids) {
+      const stays = voters.includes(id) || (learners.includes(id) && !members.tentative.has(id));
+      if (!stays) await retireNode(assembly, id, { mayHaveVoted: true });
+    }
+    const gone = learners.filter((id) => members.table.withId(id) === undefined);
+    if (gone.length === 0) {
+      await assembly.data?.record({ ...members.roster, isSettled: true });
+      members.isSettled = true;
+      return;
+    }
+    const steps = gone.map((id) => ({ kind: 'remove', id }) as const);
+    if (!(await line.propose(view, steps, signal))?.accepted) await line.pause(retryMs, signal);
+  }
+}
+
+/** The work goes on after the signal, and nobody hears of its end. */
+export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason);
+    if (signal.aborted) abort();
+    signal.addEventListener('abort', abort);
+    work.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort));
+  });
+}

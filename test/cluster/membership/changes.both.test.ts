@@ -1,0 +1,186 @@
+/** Nodes come and go while the cluster serves. */
+import test from 'ava';
+import { type Cluster, type ClusterEvent, createCluster } from '../../../src/index.js';
+import { soak } from '../../soak.js';
+
+/** A stalled machine must not turn into a failed write. */
+const patient = { requestTimeoutMs: 60_000 };
+
+function membersOf(cluster: Cluster): string[] {
+  return cluster.status().nodes.map(({ id, isLearner }) => (isLearner ? `${id}?` : id));
+}
+
+/** Increments a key until the result is called, which resolves to how often. */
+function count(cluster: Cluster): () => Promise<number> {
+  let isOver = false;
+  const counting = (async () => {
+    let done = 0;
+    for (; !isOver; done += 1) {
+      await cluster.increment('count');
+      const read = await cluster.get('count');
+      if (read !== done + 1) throw new Error(`read ${read} after ${done + 1} increments`);
+    }
+    return done;
+  })();
+  return () => {
+    isOver = true;
+    return counting;
+  };
+}
+
+for (const [mode, threads, register] of [
+  ['a thread each', {}, test.serial],
+  ['one thread', { threads: 1 }, soak],
+  ['no thread', { threads: 0 }, test.serial],
+] as const) {
+  register(`with ${mode}, every node is replaced under load and no write is lost`, async (t) => {
+    await using cluster = await createCluster({ ...patient, ...threads });
+    const stop = count(cluster);
+
+    t.is(await cluster.addNode(), 'n4');
+    t.deepEqual(await cluster.removeNode('n1'), ['n1']);
+    t.is(await cluster.replaceNode('n2'), 'n5');
+    t.is(await cluster.replaceNode('n3', { name: 'last' }), 'last');
+
+    const done = await stop();
+    t.deepEqual(membersOf(cluster), ['n4', 'n5', 'last']);
+    t.deepEqual(cluster.status().configuration, { voters: ['n4', 'n5', 'last'], learners: [] });
+    for (const node of cluster.nodes) t.is(await cluster.get('count', { node }), done);
+    await cluster.waitForConverged();
+  });
+}
+
+test.serial('a learner gets the log, has no vote, and votes after its promotion', async (t) => {
+  await using cluster = await createCluster({ ...patient, size: 1, threads: 0 });
+  await cluster.set('k', 1);
+
+  await cluster.addNode('reader', { learner: true });
+
+  t.deepEqual(membersOf(cluster), ['n1', 'reader?']);
+  t.is(await cluster.get('k', { node: 'reader' }), 1);
+  t.like(await cluster.metrics(), { voters: 1, learners: 1 });
+  t.regex(await cluster.prometheus(), /^balsa_node_is_learner\{node="reader"\} 1$/m);
+  t.regex(`${cluster}`, /reader: learner/);
+  await t.throwsAsync(cluster.transferLeadership('reader'), { code: 'RAFT_INVALID_OPTION' });
+  await cluster.crash('reader', { restart: false });
+  await cluster.set('k', 2);
+  await t.throwsAsync(cluster.promoteNode('reader'), { code: 'RAFT_NODE_DOWN' });
+  await cluster.restart('reader');
+
+  await cluster.promoteNode('reader');
+
+  t.deepEqual(membersOf(cluster), ['n1', 'reader']);
+  await cluster.transferLeadership('reader');
+  t.is(await cluster.get('k'), 2);
+});
+
+test.serial('events tell each step of a replacement', async (t) => {
+  await using cluster = await createCluster({ size: 1, threads: 0 });
+  await cluster.waitForLeader();
+  const events: ClusterEvent[] = [];
+  cluster.onAny((event) => events.push(event));
+
+  await cluster.replaceNode('leader');
+
+  const told = events.flatMap((event) => {
+    if (event.kind === 'configuration-changed') return [event.configuration];
+    return event.kind.startsWith('node-') && 'nodeId' in event ? [[event.kind, event.nodeId]] : [];
+  });
+  t.deepEqual(told, [
+    ['node-added', 'n2'],
+    ['node-started', 'n2'],
+    { voters: ['n1'], learners: ['n2'] },
+    { voters: ['n2'], outgoing: ['n1'], learners: [] },
+    { voters: ['n2'], learners: [] },
+    ['node-promoted', 'n2'],
+    ['node-removed', 'n1'],
+  ]);
+});
+
+test.serial('resize grows in one change, and removes a node that is down first', async (t) => {
+  await using cluster = await createCluster({ ...patient, size: 1, threads: 0 });
+  await cluster.set('k', 1);
+
+  t.deepEqual(await cluster.resize(5), ['n1', 'n2', 'n3', 'n4', 'n5']);
+  t.deepEqual(await cluster.resize(5), ['n1', 'n2', 'n3', 'n4', 'n5']);
+  await cluster.crash('n2', { restart: false });
+
+  t.deepEqual(await cluster.resize(4), ['n1', 'n3', 'n4', 'n5']);
+  t.is((await cluster.resize(1)).length, 1);
+  t.is(await cluster.increment('k'), 2);
+});
+
+test.serial('the members survive two snapshots and a crash of all nodes (C50)', async (t) => {
+  const short = { entryBytesMax: 4_096, logBytesMax: 2 ** 17, checkpointBytes: 4_096 };
+  await using cluster = await createCluster({ ...patient, ...short, threads: 0 });
+  await cluster.replaceNode('n1');
+  await cluster.addNode('reader', { learner: true });
+  const changedAt = Math.max(...cluster.status().nodes.map(({ lastLogIndex }) => lastLogIndex));
+  const isTrimmed = () => cluster.status().nodes.every((node) => node.firstLogIndex > changedAt);
+  for (let at = 0; !isTrimmed(); at += 1) await cluster.set(`k${at % 200}`, 'x'.repeat(1_000));
+
+  await cluster.crash('all');
+  await cluster.waitForConverged({ timeoutMs: 60_000 });
+  await cluster.crash('n2', { restart: false });
+
+  // The founders n1 to n3 would have no majority now.
+  await cluster.set('k', 1);
+  t.is(await cluster.replaceNode('n2'), 'n5');
+  await cluster.waitForConverged({ timeoutMs: 60_000 });
+  t.deepEqual(membersOf(cluster), ['n3', 'n4', 'reader?', 'n5']);
+});
+
+test.serial('a new node counts its own starts, also with the actor of a client', async (t) => {
+  await using cluster = await createCluster({ threads: 0 });
+  await cluster.replaceNode('n1');
+  await cluster.replaceNode('n2');
+  await cluster.replaceNode('n3');
+
+  t.deepEqual(
+    cluster.status().nodes.map(({ incarnation }) => incarnation),
+    [1, 1, 1],
+  );
+  t.is((await cluster.metrics()).restarts, 0);
+});
+
+test.serial('a node that is isolated stays cut off from a new node', async (t) => {
+  await using cluster = await createCluster({ ...patient, threads: 0 });
+  const leader = await cluster.waitForLeader();
+  const fault = cluster.isolate(leader);
+
+  const added = await cluster.addNode();
+
+  const { effect } = fault;
+  const cut = effect.kind === 'partition' ? effect.links : [];
+  t.true(cut.some(({ source, destination }) => source === leader && destination === added));
+  t.is(cut.length, 6);
+  fault.release();
+  await cluster.waitForConverged({ timeoutMs: 60_000 });
+});
+
+soak('200 replacements of the leader leave three nodes, and every write', async (t) => {
+  await using cluster = await createCluster({ ...patient, threads: 0 });
+  const stop = count(cluster);
+
+  for (let round = 0; round < 200; round += 1) await cluster.replaceNode('leader');
+
+  const done = await stop();
+  t.is(await cluster.get('count'), done);
+  t.is(cluster.nodes.length, 3);
+  t.true(cluster.nodes.includes('n203'));
+});
+
+soak('a full store is changed, and its new node has all of it', async (t) => {
+  await using cluster = await createCluster({ ...patient, storeBytesMax: 2 ** 20 });
+  await t.throwsAsync(
+    async () => {
+      for (let at = 0; ; at += 1) await cluster.set(`k${at}`, 'x'.repeat(10_000));
+    },
+    { code: 'RAFT_OVERLOADED' },
+  );
+
+  const node = await cluster.replaceNode('leader');
+
+  await cluster.waitForConverged({ timeoutMs: 60_000 });
+  t.is((await cluster.inspect(node)).keys, await cluster.count());
+});

@@ -1,0 +1,185 @@
+/** A change that cannot be made says why, and what became of it. */
+import test from 'ava';
+import { type Cluster, connect, createCluster, RaftError } from '../../../src/index.js';
+
+const options = { threads: 0, requestTimeoutMs: 60_000 };
+
+type Call = (cluster: Cluster) => Promise<unknown>;
+
+const mistakes: Record<string, readonly [code: string, call: Call]> = {
+  'the name of a node': ['RAFT_INVALID_OPTION', (c) => c.addNode('n2')],
+  'the name of a removed node': ['RAFT_INVALID_OPTION', (c) => c.addNode('gone')],
+  'the name of a role': ['RAFT_INVALID_OPTION', (c) => c.addNode('leader')],
+  'the name of a client': ['RAFT_INVALID_OPTION', (c) => c.addNode('shop')],
+  'an empty name': ['RAFT_INVALID_OPTION', (c) => c.addNode('')],
+  'a long name': ['RAFT_INVALID_OPTION', (c) => c.addNode('x'.repeat(65))],
+  'a control character': ['RAFT_INVALID_OPTION', (c) => c.addNode('a\u001b[2J')],
+  'an unknown option': ['RAFT_INVALID_OPTION', (c) => c.addNode('a', { lerner: true })],
+  'a directory in memory': ['RAFT_INVALID_OPTION', (c) => c.addNode('a', { dataDir: 'a' })],
+  'a voter to promote': ['RAFT_INVALID_OPTION', (c) => c.promoteNode('n1')],
+  'a stranger to promote': ['RAFT_UNKNOWN_NODE', (c) => c.promoteNode('n9')],
+  'a stranger to remove': ['RAFT_UNKNOWN_NODE', (c) => c.removeNode(['n1', 'n9'])],
+  'a removed node to remove': ['RAFT_UNKNOWN_NODE', (c) => c.removeNode('gone')],
+  'nobody to remove': ['RAFT_INVALID_OPTION', (c) => c.removeNode([])],
+  'no selector': ['RAFT_INVALID_OPTION', (c) => c.removeNode()],
+  'all voters': ['RAFT_INVALID_OPTION', (c) => c.removeNode('all')],
+  'two nodes to replace': ['RAFT_INVALID_OPTION', (c) => c.replaceNode(['n1', 'n2'])],
+  'the old name again': ['RAFT_INVALID_OPTION', (c) => c.replaceNode('n1', { name: 'n1' })],
+  'size 0': ['RAFT_INVALID_OPTION', (c) => c.resize(0)],
+  'size 10': ['RAFT_INVALID_OPTION', (c) => c.resize(10)],
+  'a size as text': ['RAFT_INVALID_OPTION', (c) => c.resize('5')],
+};
+
+async function refusalOf(call: Promise<unknown>): Promise<[code: string, outcome: unknown]> {
+  const error = (await call.then(undefined, (reason) => reason)) as RaftError;
+  return [error.code, error.details?.outcome];
+}
+
+function shapeOf(cluster: Cluster): unknown {
+  const { configuration, nodes } = cluster.status();
+  return { configuration, nodes: nodes.map(({ id }) => id) };
+}
+
+test.serial('each mistake is rejected with its code, and changes nothing', async (t) => {
+  await using cluster = await createCluster({ ...options, nodes: ['n1', 'n2', 'n3', 'gone'] });
+  await using _ = await connect(await cluster.port(), { id: 'shop' });
+  await cluster.removeNode('gone');
+  const before = shapeOf(cluster);
+
+  for (const [what, [code, call]] of Object.entries(mistakes)) {
+    t.deepEqual(await refusalOf(call(cluster)), [code, 'rejected'], what);
+    t.deepEqual(shapeOf(cluster), before, what);
+  }
+});
+
+test.serial('of a burst of changes, the first is made and the others are refused', async (t) => {
+  await using cluster = await createCluster(options);
+
+  const first = cluster.addNode();
+  const others = Array.from({ length: 1_000 }, () => refusalOf(cluster.removeNode('n1')));
+
+  for (const refusal of await Promise.all(others)) {
+    t.deepEqual(refusal, ['RAFT_CHANGE_IN_PROGRESS', 'rejected']);
+  }
+  t.is(await first, 'n4');
+  t.deepEqual(cluster.nodes, ['n1', 'n2', 'n3', 'n4']);
+});
+
+for (const [how, hurt] of [
+  ['down', (cluster: Cluster) => cluster.crash('n3', { restart: false })],
+  ['paused', (cluster: Cluster) => cluster.pause('n3')],
+  ['cut off', (cluster: Cluster) => cluster.isolate('n3')],
+] as const) {
+  test.serial(`while a node is ${how}, it can be removed and no other one can`, async (t) => {
+    await using cluster = await createCluster(options);
+    await hurt(cluster);
+    const before = shapeOf(cluster);
+
+    t.deepEqual(await refusalOf(cluster.removeNode('n2')), ['RAFT_NO_QUORUM', 'rejected']);
+    t.deepEqual(shapeOf(cluster), before);
+
+    t.deepEqual(await cluster.removeNode('n3'), ['n3']);
+    t.is(await cluster.increment('k'), 1);
+  });
+}
+
+test.serial('without a majority, nothing is changed', async (t) => {
+  await using cluster = await createCluster(options);
+  await cluster.crash(['n2', 'n3'], { restart: false });
+
+  for (const call of [() => cluster.addNode(), () => cluster.resize(1)]) {
+    t.deepEqual(await refusalOf(call()), ['RAFT_NO_QUORUM', 'rejected']);
+  }
+});
+
+test.serial('a cluster has at most 9 voters and 16 nodes', async (t) => {
+  await using cluster = await createCluster({ ...options, size: 9 });
+
+  await t.throwsAsync(cluster.addNode(), { message: /at most 9 voters/ });
+  await cluster.replaceNode('n1');
+  while (cluster.nodes.length < 16) await cluster.addNode(undefined, { learner: true });
+
+  await t.throwsAsync(cluster.replaceNode('n2'), { message: /at most 16 nodes/ });
+  await cluster.set('k', 1);
+  t.is(await cluster.get('k'), 1);
+});
+
+test.serial('a new node that never catches up is taken back, and its name is free', async (t) => {
+  await using cluster = await createCluster(options);
+  const before = shapeOf(cluster);
+  using cutting = cluster.on('node-added', ({ nodeId }) => void cluster.isolate(nodeId));
+
+  const refusal = await refusalOf(cluster.addNode('late', { timeoutMs: 300 }));
+
+  t.deepEqual(refusal, ['RAFT_TIMEOUT', 'rejected']);
+  t.deepEqual(shapeOf(cluster), before);
+  t.is(await cluster.increment('k'), 1);
+  cutting[Symbol.dispose]();
+  cluster.heal();
+  t.is(await cluster.addNode('late'), 'late');
+});
+
+test.serial('a signal ends a change with its reason, and takes the new node back', async (t) => {
+  await using cluster = await createCluster(options);
+  const before = shapeOf(cluster);
+  const controller = new AbortController();
+  const reason = new Error('enough');
+  cluster.on('node-added', () => controller.abort(reason));
+
+  await t.throwsAsync(cluster.resize(5, { signal: controller.signal }), { is: reason });
+  await t.throwsAsync(cluster.removeNode('n1', { signal: controller.signal }), { is: reason });
+
+  t.deepEqual(shapeOf(cluster), before);
+});
+
+/** Ends the call in the joint phase, which cannot end while the network loses entries. */
+async function stuckRemoval(cluster: Cluster): Promise<RaftError> {
+  await cluster.set('k', 1);
+  await cluster.waitForConverged({ timeoutMs: 60_000 });
+  const isJoint = (message) => message.entries?.some((entry) => entry.configuration);
+  cluster.rule({ kinds: ['append-entries'], content: isJoint, effect: { kind: 'drop' } });
+  const controller = new AbortController();
+  const late = new RaftError('RAFT_TIMEOUT', 'the caller has no more time');
+  using _ = cluster.on('configuration-changed', () => controller.abort(late));
+  return await cluster.removeNode('n3', { signal: controller.signal }).catch((error) => error);
+}
+
+test.serial('a change that is ended in its joint phase is unknown, and settles', async (t) => {
+  await using cluster = await createCluster(options);
+
+  const error = await stuckRemoval(cluster);
+  t.is(error.details.outcome, 'unknown');
+  t.deepEqual(cluster.status().configuration.outgoing, ['n1', 'n2', 'n3']);
+  cluster.heal();
+
+  // An election in between may have taken the change back.
+  const { done } = await error.settle();
+  t.deepEqual(cluster.nodes, done ? ['n1', 'n2'] : ['n1', 'n2', 'n3']);
+  t.deepEqual(cluster.status().configuration, { voters: [...cluster.nodes], learners: [] });
+  t.deepEqual(await error.settle(), { done, revision: undefined });
+});
+
+test.serial('a change that its leader never passed on is taken back', async (t) => {
+  await using cluster = await createCluster({ ...options, size: 4 });
+  await cluster.crash('n3', { restart: false });
+  const error = await stuckRemoval(cluster);
+  const leaders = cluster.status().nodes.filter(({ state }) => state === 'running');
+  const longest = leaders.toSorted((a, b) => b.lastLogIndex - a.lastLogIndex)[0]?.id ?? '';
+
+  await cluster.crash(longest, { restart: false });
+  cluster.heal({ deliver: false });
+  await cluster.restart('n3');
+
+  t.like(await error.settle(), { done: false });
+  t.deepEqual(cluster.status().configuration, { voters: ['n1', 'n2', 'n3', 'n4'], learners: [] });
+});
+
+test.serial('closing the cluster ends a change at any step', async (t) => {
+  for (const kind of ['node-added', 'node-started', 'configuration-changed'] as const) {
+    await using cluster = await createCluster(options);
+    cluster.on(kind, () => void cluster.close());
+
+    await t.throwsAsync(cluster.addNode(), { code: 'RAFT_STOPPED' });
+    await t.throwsAsync(cluster.addNode(), { code: 'RAFT_STOPPED' });
+  }
+});
