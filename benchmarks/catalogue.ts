@@ -15,6 +15,7 @@ import { processes } from './processes.js';
 import { ratios } from './ratios.js';
 import { recovery } from './recovery.js';
 import { reelection } from './reelection.js';
+import { replace } from './replace.js';
 import { restart } from './restart.js';
 import { simulate } from './simulate.js';
 import { simulation } from './simulation.js';
@@ -47,6 +48,7 @@ export const benchmarks: readonly Benchmark[] = [
   restart,
   recovery,
   catchUp,
+  replace,
   pauses,
   snapshot,
   backup,

@@ -1,0 +1,83 @@
+/**
+ * What clients notice while a node of a large store is replaced.
+ *
+ *     keys are written │ steady load: before │ during │ after
+ *                                   replaceNode      resolved
+ */
+import { micros, ms, ratioText } from '../src/format/figures.js';
+import { writeKeys } from '../src/lab/load/load.js';
+import { SteadyLoad } from '../src/lab/load/steady-load.js';
+import { judge } from '../src/lab/load/verdict.js';
+import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
+import { type Benchmark, benchmark } from './harness/benchmark.js';
+import * as settings from './harness/settings.js';
+import { Subject } from './harness/subject.js';
+
+/** The load runs for this share of the measured time first, so that its code is compiled. */
+const warmUpShare = 0.5;
+
+export const replace: Benchmark = benchmark({
+  name: 'replace',
+  question: 'What do clients notice while a node is replaced?',
+  method:
+    'Fills a store, puts a steady load on it, and calls `replaceNode` for a follower. p99 is ' +
+    'that of the writes before the call and during it, each timed from when it was due. ' +
+    '`ratio` divides the second by the first. `failed` and `elections` count from the call on.',
+  options: {
+    nodes: settings.survivors,
+    keys: { ...settings.keys, default: 1_000_000 },
+    valueBytes: settings.valueBytes,
+    rate: { ...settings.rate, default: 5_000 },
+    seconds: { ...settings.seconds, help: 'time that is measured before the call', default: 5 },
+    ...settings.durability,
+  },
+  examples: { 'in memory': '', 'on disk': '--data-dir' },
+  tiny: '--keys 100 --rate 1000 --seconds 0.1',
+  readsBack: true,
+  run: async ({ nodes: size, seconds, rate, ...data }, context) => {
+    const { keys, valueBytes } = data;
+    using subject = new Subject(data, context);
+    await using cluster = await subject.open({ size });
+    const { signal } = subject;
+    const target = { store: cluster, keys, valueBytes, signal };
+    const written = await writeKeys({
+      ...target,
+      calls: keys,
+      onProgress: (done) => context.tell((0.4 * done) / keys, 'writing the keys'),
+    });
+    using load = new SteadyLoad({ ...target, rate, outstanding: 16_384, loadId: 2 });
+    context.tell(0.4, 'serving');
+    await load.nextAcknowledged();
+    await pause(1_000 * warmUpShare * seconds, signal);
+    load.begin('before');
+    await pause(1_000 * seconds, signal);
+    load.begin();
+    const { elections: electionsBefore } = await cluster.metrics();
+    context.tell(0.7, 'replacing a follower');
+    load.begin('during');
+    const elapsed = stopwatch();
+    await cluster.replaceNode('random follower', { signal, timeoutMs: 600_000 });
+    const replacedMs = elapsed().ms;
+    await load.nextAcknowledged();
+    const { ledger, errors } = await load.end();
+    const { elections } = await cluster.metrics();
+    const stages = { before: load.figures('before'), during: load.figures('during') };
+    return {
+      ...{ replacedMs, stages, errors, disk: subject.disk },
+      ratio: stages.during.latencyMicros.p99 / Math.max(1, stages.before.latencyMicros.p99),
+      failed: Object.values(errors).reduce((sum, count) => sum + count, 0),
+      elections: elections - electionsBefore,
+      verified: await judge(cluster, [written.ledger, ledger], signal),
+    };
+  },
+  columns: [
+    { head: 'replaced in', show: ms, hasRange: true, of: ({ replacedMs }) => replacedMs },
+    { head: 'p99 before', show: micros, of: ({ stages }) => stages.before.latencyMicros.p99 },
+    { head: 'during', show: micros, of: ({ stages }) => stages.during.latencyMicros.p99 },
+    { head: 'ratio', show: ratioText, hasRange: true, of: ({ ratio }) => ratio },
+    { head: 'max during', show: micros, of: ({ stages }) => stages.during.latencyMicros.max },
+    { head: 'writes meanwhile', of: ({ stages }) => stages.during.writes },
+    { head: 'failed', of: ({ failed }) => failed },
+    { head: 'elections', of: ({ elections }) => elections },
+  ],
+});
