@@ -2,7 +2,7 @@
 import test from 'ava';
 import { connect } from '../../src/client/open-clusters.js';
 import { systemClock } from '../../src/clock.js';
-import { type Cluster } from '../../src/cluster/cluster.js';
+import type { Cluster } from '../../src/cluster/cluster.js';
 import { createCluster } from '../../src/cluster/create-cluster.js';
 import { soak } from '../soak.js';
 import { testStore } from './suite.js';
