@@ -53,6 +53,8 @@ export function growMemory(memory: SharedArrayBuffer, end: number): void {
 
 /** Less than this may wait until the program needs a garbage collection anyway. */
 const collectFromBytes = 2 ** 26;
+/** What this thread has let go of since it last prompted one. */
+let uncollectedBytes = 0;
 
 /**
  * Call this after letting go of so much shared memory. V8 does not count that, so it would leave it
@@ -60,7 +62,9 @@ const collectFromBytes = 2 ** 26;
  * nobody touches it.
  */
 export function promptCollection(freedBytes: number): void {
-  if (freedBytes < collectFromBytes) return;
+  uncollectedBytes += freedBytes;
+  if (uncollectedBytes < collectFromBytes) return;
+  uncollectedBytes = 0;
   try {
     for (let count = 0; count < 3; count += 1) Buffer.allocUnsafeSlow(collectFromBytes);
   } catch {

@@ -10,7 +10,6 @@
  */
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import type { FeedRecord, MemoryList } from '../client/reads/memory-feed.js';
-import { promptCollection } from '../lazy-memory.js';
 import { MemoryView } from '../store/memory/memory.js';
 import { inheritPromises, publishedBytes } from '../store/memory/published.js';
 import type { MemorySource } from '../store/reader.js';
@@ -47,10 +46,8 @@ export class StoreMemories implements MemorySource {
 
   /** Lets all threads free the keys of a removed node. Call this after its thread has ended. */
   vacate(slot: number): void {
-    const byteLength = this.#memories[slot]?.byteLength ?? 0;
-    this.#vacatedBytes += byteLength;
+    this.#vacatedBytes += this.#memories[slot]?.byteLength ?? 0;
     this.occupy(slot, new SharedArrayBuffer(publishedBytes));
-    promptCollection(byteLength);
   }
 
   /** Makes what a client needs for a `MemoryFeed`. Its `port` must be transferred. */

@@ -47,6 +47,20 @@ test('a call for a removed node never reaches the node that has its slot now', a
   t.deepEqual(writes(cluster), ['n2 1+1']);
 });
 
+test('a call and a watch end with their node, even if the next one has its name', async (t) => {
+  await using cluster = await ready();
+  cluster.reaction = () => 'lose';
+  cluster.add(fourth)();
+  const changes = watch(cluster.client.watch('k', { node: 'n4' }).next());
+  const call = watch(cluster.client.get('first', { node: 'n4' }));
+  await cluster.settle();
+
+  cluster.add({ ...cluster.remove('n4'), actor: 5 })();
+  await cluster.settle();
+
+  t.deepEqual([call.summary, changes.summary], new Array(2).fill('RAFT_NODE_DOWN rejected'));
+});
+
 test('settle() asks another node about a write for one that was removed', async (t) => {
   await using cluster = await ready();
   reactions(cluster, 'lose-answer');

@@ -139,6 +139,7 @@ export class BatchDelivery {
   /** The current attempt: its request id, and which incarnation of which node has it. */
   requestId = 0;
   nodeId: NodeId = '';
+  actor = 0;
   incarnation = 0;
   sentAtMs = 0;
 

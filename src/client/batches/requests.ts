@@ -389,7 +389,11 @@ export class Requests {
   }
 
   #hasDied({ delivery }: Batch): boolean {
-    return delivery.isSent && this.routing.incarnation(delivery.nodeId) !== delivery.incarnation;
+    const { isSent, nodeId, actor, incarnation } = delivery;
+    if (!isSent) return false;
+    // The name of a node that never voted may be given to another one.
+    const { routing } = this;
+    return routing.incarnation(nodeId) !== incarnation || routing.actorOf(nodeId) !== actor;
   }
 
   #lost(batch: Batch): void {

@@ -328,7 +328,8 @@ export class Sender {
     const { actor, routing } = this.#parts;
     const nodeId = batch.options.route.pin ?? routing.pick(nowMs);
     if (nodeId === undefined) return false;
-    const link = actor.link(routing.actorOf(nodeId));
+    const destination = routing.actorOf(nodeId);
+    const link = actor.link(destination);
     if (link === undefined) return false;
     const requestId = this.#nextId();
     if (!this.#write(batch, link, requestId)) return this.#refusedBy(link, batch, nodeId);
@@ -339,6 +340,7 @@ export class Sender {
     }
     delivery.requestId = requestId;
     delivery.nodeId = nodeId;
+    delivery.actor = destination;
     delivery.incarnation = link.destinationIncarnation;
     if (link.isDetoured) delivery.isDetoured = true;
     delivery.sentAtMs = nowMs;

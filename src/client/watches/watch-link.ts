@@ -47,6 +47,7 @@ export class WatchLink {
   askedAtMs: number | undefined;
   readonly #parts: LinkParts;
   readonly #owner: LinkOwner;
+  readonly #actor: number;
   readonly #incarnation: number;
   readonly #channel: OrderedChannel;
   /** What the node has not been told yet. */
@@ -64,6 +65,7 @@ export class WatchLink {
     this.nodeId = nodeId;
     this.#parts = parts;
     this.#owner = owner;
+    this.#actor = parts.routing.actorOf(nodeId);
     this.#incarnation = parts.routing.incarnation(nodeId);
     this.#activeAtMs = parts.clock.nowMs();
     const { partBytesMax } = parts;
@@ -73,6 +75,8 @@ export class WatchLink {
   /** Whether the incarnation of the node that it was made for goes on. */
   get isAlive(): boolean {
     const { routing } = this.#parts;
+    // The name of a node that never voted may be given to another one.
+    if (routing.actorOf(this.nodeId) !== this.#actor) return false;
     return routing.isAlive(this.nodeId) && routing.incarnation(this.nodeId) === this.#incarnation;
   }
 
@@ -170,8 +174,7 @@ export class WatchLink {
   }
 
   readonly #send = (frame: Buffer): boolean => {
-    const { actor, routing } = this.#parts;
-    const link = this.isAlive ? actor.link(routing.actorOf(this.nodeId)) : undefined;
+    const link = this.isAlive ? this.#parts.actor.link(this.#actor) : undefined;
     if (!link?.send('bulk', clientFrame.watch, frame, this.id)) return false;
     this.#isDetoured = link.isDetoured;
     return true;

@@ -1,0 +1,135 @@
+/** Clients of a live cluster whose nodes are all replaced, one after the other. */
+import { once } from 'node:events';
+import { Worker } from 'node:worker_threads';
+import test, { type ExecutionContext } from 'ava';
+import { type Cluster, type ClusterOptions, connect, createCluster } from '../../src/index.js';
+import { soak } from '../soak.js';
+import { until } from '../until.js';
+import { jobs, openWork, patient, type WorkReport } from './fixtures/open-work.js';
+
+const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
+const idsOf = (cluster: Cluster): string[] => cluster.status().nodes.map(({ id }) => id);
+/** The history is short, and so is the log: a new node gets a snapshot, with what is held. */
+const usual = {
+  requestTimeoutMs: patient.timeoutMs,
+  historyBytes: 2 ** 14,
+  entryBytesMax: 2 ** 16,
+  checkpointBytes: 2 ** 16,
+};
+
+/** Replaces the oldest node again and again, under a client that runs and one that is blocked. */
+async function replaceUnderWork(
+  t: ExecutionContext,
+  options: ClusterOptions,
+  rounds: number,
+): Promise<void> {
+  await using cluster = await createCluster({ ...usual, ...options });
+  await cluster.setMany(range(jobs).map((at) => [`job/${at}`, 'old']));
+  const gate = await cluster.lock('gate');
+  const port = await cluster.port();
+  await using client = await connect(port);
+  const finish = await openWork(client, 'running');
+  const word = new Int32Array(new SharedArrayBuffer(4));
+  const fixture = new URL('fixtures/blocked-thread.js', import.meta.url);
+  const thread = new Worker(fixture, { workerData: { port, word } });
+  t.teardown(() => thread.terminate());
+  await once(thread, 'message');
+  const ask = async (value: number): Promise<unknown> => {
+    const answer = once(thread, 'message');
+    Atomics.store(word, 0, value);
+    Atomics.notify(word, 0);
+    return (await answer)[0];
+  };
+  await cluster.delete({ prefix: 'job/' });
+
+  const ids = idsOf(cluster);
+  let count = 0;
+  for (let round = 1; round <= rounds; round += 1) {
+    for (const _ of range(4)) await client.set('other', new Uint8Array(2 ** 14));
+    let isReplacing = true;
+    const replacing = cluster.replaceNode(ids.shift() as string, patient).finally(() => {
+      isReplacing = false;
+    });
+    const writing = async (): Promise<void> => {
+      // The limit keeps the history of a slow run within a snapshot.
+      for (let left = 100; left > 0 && isReplacing; left -= 1) {
+        await client.increment('count');
+        count += 1;
+      }
+    };
+    ids.push((await Promise.all([replacing, writing()]))[0]);
+    t.is(await ask(round), count, 'a blocked thread peeks at the present');
+  }
+  await using late = await connect(port);
+  await late.set('quiet', 'first');
+  await gate.release();
+
+  const expected: WorkReport = {
+    counts: range(count).map((at) => at + 1),
+    quiet: 'first',
+    oldJobs: jobs,
+    read: ['old', 'old'],
+    increments: [1, 2],
+    isHolding: true,
+  };
+  t.deepEqual(await Promise.all([finish(count), ask(-count)]), [expected, expected]);
+  t.deepEqual(await late.getMany(['leased/running', 'leased/blocked']), [true, true]);
+  t.like(client.counters, { readers: 0 });
+  await thread.terminate();
+  await using _lock = await late.lock('blocked');
+  t.deepEqual(await late.getMany(['leased/running', 'leased/blocked']), [true, undefined]);
+}
+
+test.serial('all work of a client outlives all its nodes, even in a blocked thread', (t) =>
+  replaceUnderWork(t, { size: 3, threads: 1 }, 3),
+);
+
+soak('all work of a client outlives the only node', (t) => replaceUnderWork(t, { size: 1 }, 2));
+
+soak('all work of a client outlives nodes on its own thread', (t) =>
+  replaceUnderWork(t, { size: 3, threads: 0 }, 4),
+);
+
+soak('all work of a client outlives 40 replacements', (t) =>
+  replaceUnderWork(t, { size: 3, threads: 1 }, 40),
+);
+
+soak(
+  'a new leader ends the lock of a thread that died before it joined, and no other',
+  async (t) => {
+    await using cluster = await createCluster({ ...usual, size: 1 });
+    const own = await cluster.lock('own');
+    const fixture = new URL('../cluster/fixtures/holding-thread.js', import.meta.url);
+    const workerData = { port: await cluster.port(), ttlMs: 600_000 };
+    const thread = new Worker(fixture, { workerData });
+    await once(thread, 'message');
+    await cluster.replaceNode('n1', patient);
+
+    const replacing = cluster.replaceNode('n2', patient);
+    await thread.terminate();
+    await replacing;
+
+    await until(async () => (await cluster.get('holder')) === undefined);
+    t.like(await cluster.locks(), [{ name: 'own', token: own.token }]);
+  },
+);
+
+soak(
+  'a watch of one node ends with its removal, and a new node can be named at once',
+  async (t) => {
+    await using cluster = await createCluster(usual);
+    await using client = await connect(await cluster.port());
+    const ended = t.throwsAsync(client.watch('k', { node: 'n2' }).next(), {
+      code: 'RAFT_NODE_DOWN',
+    });
+
+    await cluster.removeNode('n2', patient);
+    const node = await cluster.addNode(undefined, patient);
+
+    await ended;
+    const changes = client.watch('k', { node });
+    await client.set('k', 1, { node });
+    t.like((await changes.next()).value, { changes: [{ value: 1 }] });
+    await t.throwsAsync(client.get('k', { node: 'n2' }), { code: 'RAFT_UNKNOWN_NODE' });
+  },
+);
