@@ -86,7 +86,7 @@ class FileStorage implements Storage {
    * Whether there may be files that are no longer needed; at first those of an earlier incarnation.
    */
   #hasGarbage = true;
-  /** Whether term or vote wait for the disk. They must reach it under every policy. */
+  /** Whether term, vote or members wait for the disk. They must reach it under every policy. */
   #mustSync = false;
   #syncedAtMs: number;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
@@ -150,6 +150,8 @@ class FileStorage implements Storage {
 
   append(entries: readonly Entry[]): StorageResult {
     this.#assertUsable();
+    // Once a removal is committed, the data of the removed node is deleted.
+    for (const { kind } of entries) if (kind === 'configuration') this.#mustSync = true;
     return this.log.append(entries, (entry) =>
       this.#attempt(writingLog, () => this.#wal.append(entry)),
     );

@@ -177,6 +177,19 @@ test('what lay behind a torn tail never comes back, even where a later record wo
   t.true(torn > 10, `${torn} torn tails`);
 });
 
+test('a configuration, and all before it, is durable under every policy', (t) => {
+  const fileSystem = new SimulatedDisk();
+  const storage = openFileStorage({ ...options, fileSystem, syncPolicy: 'none' });
+  storage.saveHardState({ currentTerm: 1 });
+  storage.sync(() => {});
+
+  storage.append([makeEntry(1, 1), { ...makeEntry(2, 1), kind: 'configuration' }]);
+  storage.sync(() => {});
+  fileSystem.losePower('none', new Prng(1));
+
+  t.is(openFileStorage({ ...options, fileSystem }).log.lastIndex, 2);
+});
+
 test('files go only once the record that makes them useless is durable (pitfall 19)', (t) => {
   const roomy = { ...options, logBytesMax: 16_384, entriesMax: 64 };
   const disk = new SimulatedDisk();
