@@ -47,8 +47,7 @@ export class Change {
   async carryOut(signal: AbortSignal): Promise<void> {
     const { members, data } = this.#assembly;
     const { add } = this.#plan;
-    // A leader that was cut off a moment ago does not know it yet.
-    const { leaderId } = await this.#line.stableView(signal, (view) => this.#line.canLead(view));
+    const leaderId = await this.#line.leader(signal);
     members.isSettled = false;
     if (add.length === 0) await data?.record(members.roster);
     else await this.#addLearners(leaderId, signal);

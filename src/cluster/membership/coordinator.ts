@@ -2,13 +2,14 @@
 import { failureOf } from '../../api/write-outcome.js';
 import { RaftError, type Settled } from '../../errors.js';
 import { invalidOption } from '../../options.js';
+import type { NodeId } from '../../raft/index.js';
 import { timedOut, type WaitLimit } from '../../waiting.js';
 import type { Assembly } from '../assembly.js';
 import { electable } from '../faults/leader-wait.js';
 import type { ClusterObserver } from '../observer.js';
 import { Change, settle, untilAborted } from './change.js';
 import { LeaderLine } from './leader-line.js';
-import { checkPlan, isCarriedOut, type Plan } from './plan.js';
+import { checkPlan, emptyPlan, isCarriedOut, type Plan } from './plan.js';
 
 /** The wait after a disk has refused the roster. */
 const retryMs = 1_000;
@@ -47,6 +48,12 @@ export class Coordinator {
   async ended(): Promise<void> {
     await this.#call?.catch(() => undefined);
     await this.#settling;
+  }
+
+  /** Waits for a leader that can make a change. Rejects with `RAFT_NO_QUORUM` if none can come. */
+  async leader(signal: AbortSignal): Promise<NodeId> {
+    checkPlan(emptyPlan, this.#assembly, this.#observer.status().nodes);
+    return await this.#line.leader(signal);
   }
 
   /** Makes the plan when it is this call's turn, and resolves to it when it is carried out. */

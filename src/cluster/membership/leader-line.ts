@@ -7,7 +7,7 @@
  */
 import { sleep } from '../../clock.js';
 import { isRaftError } from '../../errors.js';
-import type { MemberChange } from '../../raft/index.js';
+import type { MemberChange, NodeId } from '../../raft/index.js';
 import type { ChangeAnswer, LeaderView } from '../../replica/membership/leader-changes.js';
 import type { Assembly } from '../assembly.js';
 import { electable } from '../faults/leader-wait.js';
@@ -48,9 +48,11 @@ export class LeaderLine {
     }
   }
 
-  /** Whether no partition keeps this leader from a majority. */
-  canLead({ leaderId }: LeaderView): boolean {
-    return electable(this.#assembly, this.#observer.status().nodes).includes(leaderId);
+  /** Waits for a leader with a majority. One that was cut off a moment ago does not know it yet. */
+  async leader(signal: AbortSignal): Promise<NodeId> {
+    const canLead = ({ leaderId }: LeaderView): boolean =>
+      electable(this.#assembly, this.#observer.status().nodes).includes(leaderId);
+    return (await this.stableView(signal, canLead)).leaderId;
   }
 
   /** Undefined: no answer came, so the leader may have accepted it. */

@@ -8,11 +8,9 @@ import { checkOption, checkOptions, invalidValue, text, whole } from '../../opti
 import type { NodeId } from '../../raft/index.js';
 import type { Assembly } from '../assembly.js';
 import { refuseNobody } from '../faults/fault-scope.js';
-import { electable, nextLeader } from '../faults/leader-wait.js';
+import { electable } from '../faults/leader-wait.js';
 import type { ClusterObserver } from '../observer.js';
 import type { NodeStatus } from '../status.js';
-import { Waits } from '../waits.js';
-import { untilAborted } from './change.js';
 import {
   type AddNodeOptions,
   addNodeOptions,
@@ -23,9 +21,7 @@ import {
   replaceNodeOptions,
 } from './change-options.js';
 import { Coordinator } from './coordinator.js';
-import { type Plan, votersMax } from './plan.js';
-
-const nothing: Plan = { add: [], promote: [], remove: [] };
+import { emptyPlan, votersMax } from './plan.js';
 
 export class MemberChanges {
   readonly coordinator: Coordinator;
@@ -55,7 +51,7 @@ export class MemberChanges {
       this.#assembly.members.node(id);
       const node = this.#observer.status().nodes.find((one) => one.id === id);
       if (!node?.isLearner) throw invalidValue('name', id, 'a learner, but it votes already');
-      if (node.state !== 'down') return { ...nothing, promote: [id] };
+      if (node.state !== 'down') return { ...emptyPlan, promote: [id] };
       throw new RaftError('RAFT_NODE_DOWN', `${id} is down, so it cannot catch up; restart it`, {
         details: { outcome: 'rejected', nodeId: id },
       });
@@ -64,7 +60,7 @@ export class MemberChanges {
 
   async removeNode(who: Selector, options: ChangeLimit = {}): Promise<NodeId[]> {
     const plan = await this.coordinator.run(checkOptions(changeLimit, options), async (signal) => ({
-      ...nothing,
+      ...emptyPlan,
       remove: await this.#select(who, signal),
     }));
     return [...plan.remove];
@@ -89,7 +85,7 @@ export class MemberChanges {
     const { members } = this.#assembly;
     await this.coordinator.run(checkOptions(changeLimit, options), () => {
       const { length } = members.table.configuration.voters;
-      if (wanted <= length) return { ...nothing, remove: this.#votersByWorth().slice(wanted) };
+      if (wanted <= length) return { ...emptyPlan, remove: this.#votersByWorth().slice(wanted) };
       const ids: NodeId[] = [];
       while (length + ids.length < wanted) ids.push(members.nextName(ids));
       return { add: ids.map((id) => ({ id })), promote: ids, remove: [] };
@@ -110,13 +106,10 @@ export class MemberChanges {
   }
 
   async #select(who: Selector, signal: AbortSignal): Promise<NodeId[]> {
-    const [assembly, observer] = [this.#assembly, this.#observer];
+    const assembly = this.#assembly;
     refuseNobody('who', who);
-    let { leaderId } = observer.status();
-    if (leaderId === undefined && needsLeader(who, assembly.members.table.ids)) {
-      const waits = new Waits(assembly, observer);
-      leaderId = await untilAborted(nextLeader({ assembly, observer, waits }), signal);
-    }
+    const isLeaderNeeded = needsLeader(who, assembly.members.table.ids);
+    const leaderId = isLeaderNeeded ? await this.coordinator.leader(signal) : undefined;
     return assembly.networkFaults.resolve(who, leaderId);
   }
 }

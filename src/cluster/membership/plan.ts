@@ -21,6 +21,8 @@ export interface Plan {
   readonly remove: readonly NodeId[];
 }
 
+export const emptyPlan: Plan = { add: [], promote: [], remove: [] };
+
 /** As many as `createCluster` allows. */
 export const votersMax = 9;
 

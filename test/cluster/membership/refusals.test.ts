@@ -87,7 +87,7 @@ test.serial('without a majority, nothing is changed', async (t) => {
   await using cluster = await createCluster(options);
   await cluster.crash(['n2', 'n3'], { restart: false });
 
-  for (const call of [() => cluster.addNode(), () => cluster.resize(1)]) {
+  for (const call of [() => cluster.addNode(), () => cluster.removeNode('leader')]) {
     t.deepEqual(await refusalOf(call()), ['RAFT_NO_QUORUM', 'rejected']);
   }
 });
