@@ -1,6 +1,7 @@
 /** All benchmarks, in the order of docs/benchmarks.md. `balsa bench` alone is the first one. */
 import { backup } from './backup.js';
 import { catchUp } from './catch-up.js';
+import { changes } from './changes.js';
 import { compare } from './compare.js';
 import { downtime } from './downtime.js';
 import { etcd } from './etcd.js';
@@ -53,6 +54,7 @@ export const benchmarks: readonly Benchmark[] = [
   snapshot,
   backup,
   simulation,
+  changes,
   simulate,
 ];
 

@@ -67,7 +67,7 @@ const byBenchmark: Readonly<Record<string, readonly [string, Section]>> = {
 };
 
 function sectionOf(one: Benchmark): readonly [string, Section] {
-  const isFixed = ['growth', 'processes', 'backup'].includes(one.name);
+  const isFixed = ['growth', 'processes', 'changes', 'backup'].includes(one.name);
   return byBenchmark[one.name] ?? [one.name, isFixed ? ofFixedSize(one) : one];
 }
 

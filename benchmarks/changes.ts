@@ -1,0 +1,66 @@
+/** Whether the simulator finds anything while the members change. */
+import { availableParallelism } from 'node:os';
+import { Piscina } from 'piscina';
+import { builtFile, poolOptions } from '../src/built-file.js';
+import { stopwatch } from '../src/lab/measure/stopwatch.js';
+import type { SeedReport, SeedsTask } from '../src/lab/sim/simulation.js';
+import { whole } from '../src/options.js';
+import { setting } from '../src/setting.js';
+import { type Benchmark, benchmark } from './harness/benchmark.js';
+
+export const changes: Benchmark = benchmark({
+  name: 'changes',
+  question: 'Does the simulator find anything while the members change?',
+  method:
+    'Runs the seeds of `balsa sim --changes` from 1 on, with a thread for each core. Each has ' +
+    'changes of members together with crashes, partitions, snapshots and disk faults. A change ' +
+    'is taken back if another leader overwrites its entry. A seed fails if it breaks an ' +
+    'invariant, or if its history is not shown to be linearizable. ' +
+    '`balsa sim replay SEED --changes` runs it again.',
+  options: { seeds: setting('how many', whole({ min: 1, max: 10_000_000, default: 10_000 })) },
+  examples: { 'all cores': '' },
+  tiny: '--seeds 1',
+  run: async ({ seeds }, { signal, tell }) => {
+    const threads = Math.min(seeds, availableParallelism());
+    const options = poolOptions(builtFile('workers/simulate.js'));
+    const pool = new Piscina({ ...options, minThreads: threads, maxThreads: threads });
+    const sums = { seeds: 0, begun: 0, committed: 0, takenBack: 0 };
+    const failedSeeds: number[] = [];
+    const elapsed = stopwatch();
+    let next = 1;
+    const work = async (): Promise<void> => {
+      while (next <= seeds) {
+        const task: SeedsTask = { firstSeed: next, count: 1, changes: true };
+        next += 1;
+        const reports: SeedReport[] = await pool.run(task, { signal });
+        for (const { seed, violation, verdict, counts } of reports) {
+          sums.seeds += 1;
+          sums.begun += counts.reached['change begun'] ?? 0;
+          sums.committed += counts.reached['change committed'] ?? 0;
+          sums.takenBack += counts.reached['change taken back'] ?? 0;
+          if (violation !== undefined || verdict !== 'linearizable') failedSeeds.push(seed);
+        }
+        tell(sums.seeds / seeds, `${sums.seeds} seeds, ${failedSeeds.length} failures`);
+      }
+    };
+    try {
+      // Two tasks for each thread, so that none waits for its next seed.
+      await Promise.all(Array.from({ length: 2 * threads }, work));
+    } finally {
+      await pool.destroy();
+      signal.throwIfAborted();
+    }
+    failedSeeds.sort((one, other) => one - other);
+    const seedsPerSecond = (1_000 * sums.seeds) / elapsed().ms;
+    return { ...sums, failures: failedSeeds.length, failedSeeds, seedsPerSecond };
+  },
+  columns: [
+    { head: 'seeds', of: ({ seeds }) => seeds },
+    { head: 'changes begun', of: ({ begun }) => begun },
+    { head: 'committed', of: ({ committed }) => committed },
+    { head: 'taken back', of: ({ takenBack }) => takenBack },
+    { head: 'failures', of: ({ failures }) => failures },
+    { head: 'first failed seed', show: String, of: ({ failedSeeds }) => failedSeeds[0] },
+    { head: 'seeds/s', digits: 1, of: ({ seedsPerSecond }) => seedsPerSecond },
+  ],
+});
