@@ -30,7 +30,7 @@ export function isLiveChange({ demotes, isLost, isHasty }: ChangeFault): boolean
 /** `add a voter`, `remove n2`. `who` names the nodes of the fault. */
 export function stepTexts(fault: ChangeFault, who: string): string[] {
   const { add, addLearners, promotes, nodes, size, demotes, isLost } = fault;
-  if (size !== undefined) return [`resize the cluster to ${counted(size, 'voter')}`];
+  if (size !== undefined) return [`resize the cluster to ${size}`];
   const leaving = `${demotes ? 'demote' : 'remove'} ${who}${isLost ? ' after a disk failure' : ''}`;
   return [
     ...(add ? [`add ${counted(add, 'voter')}`] : []),

@@ -241,6 +241,7 @@ class Simulation {
       if (!attempt.isDone) world.report('the size can be restored', JSON.stringify(attempt.goal));
       await this.#agree([]);
     }
+    world.reach('size restored');
   }
 
   /** Whether a majority of the voters still has its directory. */

@@ -22,6 +22,16 @@ soak('fresh seeds are named, so that a run can be repeated', async (t) => {
   t.regex(stderr, /^base seed \d+\n/);
 });
 
+soak('balsa sim --changes runs seeds with changes, and replay runs the same', async (t) => {
+  const swarm = await balsa(['sim', '--changes', '--seeds', '2', '--parallel', '1', '--json']);
+  const replay = await balsaHere(['sim', 'replay', '2', '--changes', '--json']);
+
+  const { reached } = JSON.parse(swarm.stdout);
+  t.deepEqual([swarm.exitCode, replay.exitCode], [0, 0]);
+  t.true(reached['change committed'] > 0);
+  t.deepEqual(JSON.parse(replay.stdout).counts.reached, reached);
+});
+
 test('balsa sim replay gives the same trace each time', async (t) => {
   const first = await balsaHere(['sim', 'replay', '7', '--trace']);
   const second = await balsaHere(['sim', 'replay', '7', '--trace']);

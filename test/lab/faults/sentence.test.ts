@@ -70,6 +70,23 @@ test('a fault of links says which messages it changes, and how', (t) => {
   );
 });
 
+test('a change of members says what an operator tries', (t) => {
+  const faults: FaultSpec[] = [
+    { kind: 'change', add: 1, nodes: 'leader', isLost: true },
+    { kind: 'change', addLearners: 2, promotes: true, nodes: 'leader', demotes: true },
+    { kind: 'change', size: 1 },
+  ];
+
+  t.deepEqual(
+    faults.map((fault) => faultSentence(fault, { nodes: ['n2'], links: [] })),
+    [
+      'an operator tries to add a voter and remove n2 after a disk failure',
+      'an operator tries to add 2 learners, promote the learners and demote n2',
+      'an operator tries to resize the cluster to 1',
+    ],
+  );
+});
+
 test('a fault of the host says what has happened to it', (t) => {
   const faults: FaultSpec[] = [
     { kind: 'calendar-jump', byMs: -3 * 86_400_000 },

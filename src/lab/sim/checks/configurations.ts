@@ -57,12 +57,15 @@ export class Configurations {
     return this.possible.some((configuration) => idsOf(configuration).includes(id));
   }
 
-  /** A leader has just accepted a change. */
-  proposed(node: SimNode): void {
+  /** A leader has just accepted a change that is to end with these voters. */
+  proposed(node: SimNode, voters: readonly string[]): void {
     const raft = node.booted?.raft;
     if (raft === undefined) return;
     this.#options.reach('change begun');
     this.#add(node, { ...raft.membership, term: raft.currentTerm, isProposed: true });
+    if (sorted(raft.configuration.voters) === sorted(voters)) return;
+    const text = `${node.id} appends ${textOf(raft.membership)} for the voters ${sorted(voters)}`;
+    this.#options.report('a change does what was asked', text);
   }
 
   /** A node is about to store these entries. */
@@ -164,6 +167,8 @@ export class Configurations {
       entry.fate = ledger.committedTerm(entry.index) === entry.term ? 'committed' : 'taken back';
       if (entry.isProposed) reach(`change ${entry.fate}`);
       if (entry.fate !== 'committed') continue;
+      const hasEnded = this.#committed.configuration.outgoing !== undefined;
+      if (hasEnded && entry.configuration.voters.length === 1) reach('down to one voter');
       this.#committed = entry;
       for (const id of idsOf(entry.configuration)) this.everMembers.add(id);
     }

@@ -146,7 +146,7 @@ export class Operators {
     if (!replica.changes.propose(steps, condition).accepted) return;
     const text = steps.map(({ kind, id }) => `${kind} ${id}`).join(', ');
     this.#world.note(`${node.id} begins change ${raft.membership.index}: ${text}`);
-    configurations.proposed(node);
+    configurations.proposed(node, voters);
     node.wake();
   }
 

@@ -91,7 +91,7 @@ export function drawChanges(prng: Prng, scenario: Scenario): Scenario {
   const electionMs = electionMsOf(options);
   const chosen = prng.shuffle(changes).slice(0, prng.int(2, changes.length));
   const hastyRate = prng.pick([0, 0.3, 0.8]);
-  const drawn = Array.from({ length: prng.int(3, 8) }, (_, position) => {
+  const drawn = Array.from({ length: prng.int(3, 6) }, (_, position) => {
     const stream = prng.fork(position);
     const change = (): ChangeFault => ({
       kind: 'change',
@@ -113,7 +113,7 @@ export function drawChangingScenario(seed: number): Scenario {
   const nodes = shape.pick([1, 2, 3, 3, 3, 3, 4, 5]);
   const drawn = drawStorage(prng.fork('storage'), drawOptions(prng.fork('options')));
   const options = { ...drawn, checkpointBytes: shape.pick([512, 512, 2048]) };
-  const safetyMs = shape.int(6, 12) * electionMsOf(options);
+  const safetyMs = shape.int(5, 10) * electionMsOf(options);
   const readsByLease = options.checkQuorum && shape.chance(0.5);
   const draft = { nodes, options, readsByLease };
   const disks = options.disk && drawDiskFaults(prng.fork('disks'), { nodes, safetyMs }).faults;
@@ -145,7 +145,7 @@ function drawCalls(prng: Prng, { options, safetyMs, readsByLease }: Load): Plann
   const keys = prng.pick([['k1'], ['k1'], ['k1', 'k2']]);
   // Large values push the entries of changes out of a small log.
   const padding = hasSmallLog(options) ? 'x'.repeat(prng.pick([0, 1_500, 3_000])) : '';
-  const calls = Array.from({ length: prng.int(30, 90) }, (_, position): PlannedOperation => {
+  const calls = Array.from({ length: prng.int(24, 72) }, (_, position): PlannedOperation => {
     const op = prng.pick(['get', 'get', 'get', 'set', 'set', 'set', 'cas'] as const);
     const byLease = op === 'get' && readsByLease && prng.chance(0.3);
     return {

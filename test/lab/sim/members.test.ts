@@ -1,0 +1,155 @@
+/** Changes of members, step by step, on real replicas under virtual time. */
+import test, { type ExecutionContext } from 'ava';
+import { Caller } from '../../../src/lab/faults/call.js';
+import { disagreement, leaderOf } from '../../../src/lab/sim/checks/agreement.js';
+import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
+import type { Goal } from '../../../src/lab/sim/members/goal.js';
+import type { ScenarioOptions } from '../../../src/lab/sim/scenario.js';
+import { small, stubborn } from '../../museum/plan.js';
+
+const patienceMs = 30_000;
+
+/** A cluster that n1 leads. */
+async function start(t: ExecutionContext, size: number, options: ScenarioOptions = stubborn) {
+  const nodes = Array.from({ length: size }, (_, place) => `n${place + 1}`);
+  const limits = { ...options, requestTimeoutMs: patienceMs };
+  const world = new SimulatedCluster({ seed: 1, nodes, clients: 1, options: limits });
+  t.teardown(() => world.discard());
+  const until = async (isDone: () => unknown): Promise<void> => {
+    const endMs = world.time.nowMs() + patienceMs;
+    world.stir();
+    await world.runWhile(() => !isDone() && world.time.nowMs() < endMs);
+    t.is(world.violation, undefined);
+    t.truthy(isDone(), String(isDone));
+  };
+  const lab = {
+    world,
+    until,
+    at: (id: string) => world.slots.withId(id).booted,
+    agree: () => until(() => disagreement(world.nodes, world.clients) === undefined),
+    pass: (ms: number) => world.runUntil(world.time.nowMs() + ms),
+    begin: (goal: Partial<Goal>) =>
+      world.operators.begin({ voters: [], learners: [], gone: [], isHasty: true, ...goal }),
+    async change(goal: Partial<Goal>): Promise<void> {
+      const attempt = lab.begin(goal);
+      await until(() => attempt.isDone);
+    },
+    async answer<T>(call: Promise<T>): Promise<T> {
+      let isOver = false;
+      const answer = call.finally(() => {
+        isOver = true;
+      });
+      await until(() => isOver);
+      return answer;
+    },
+    cut: (ids: string[]) => world.partition({ kind: 'isolate', nodes: ids }, { mode: 'drop' }),
+  };
+  for (const node of world.nodes) node.start();
+  world.nodes[0].act(({ raft }) => raft.leaderEnded(0, { campaigns: true }));
+  await lab.agree();
+  t.is(world.status().leaderId, 'n1');
+  return lab;
+}
+
+test.serial('C50: members and sessions survive two compactions and a restart', async (t) => {
+  const { world, at, agree, answer, change, until } = await start(t, 3, small);
+  const [{ store, clock }] = world.clients;
+  const pay = { op: 'increment', key: 'sum', value: 5, writeName: 'payment' } as const;
+  await change({ voters: [world.addNode().id], learners: [world.addNode().id], gone: ['n3'] });
+  const first = await answer(new Caller(store, clock).ask(pay, {}));
+  const { log } = world.slots.withId('n2').storage;
+  for (let round = 0; round < 2; round += 1) {
+    const { lastIndex } = log;
+    for (let count = 0; count < 500 && log.firstIndex <= lastIndex; count += 1) {
+      await answer(world.set('k', 'x'.repeat(2_000), {}));
+    }
+    t.true(log.firstIndex > lastIndex);
+  }
+  await agree();
+
+  world.restart(['n2']);
+
+  t.deepEqual(at('n2').raft.configuration, { voters: ['n1', 'n2', 'n4'], learners: ['n5'] });
+  t.deepEqual(at('n2').raft.membership, at('n1').raft.membership);
+  await agree();
+  world.transferLeadership('n2');
+  await until(() => world.status().leaderId === 'n2');
+  const again = await answer(new Caller(store, clock).ask(pay, {}));
+  t.is(first.answer.type, 'ok');
+  t.deepEqual(again.answer, first.answer);
+  t.is(await answer(world.get('sum', {})), 5);
+});
+
+for (const { size, gone, voters } of [
+  { size: 3, gone: ['n1', 'n2'], voters: ['n3', 'n4', 'n5'] },
+  { size: 1, gone: [], voters: ['n1', 'n2', 'n3'] },
+]) {
+  for (const restartsLeader of [false, true]) {
+    const how = restartsLeader ? 'a later leader' : 'the same leader';
+    test.serial(`C54: the way to ${voters} waits for its new voters, with ${how}`, async (t) => {
+      const { world, at, agree, answer, begin, change, cut, pass } = await start(t, size);
+      await answer(world.set('k', 0, {}));
+      const added = [world.addNode().id, world.addNode().id];
+      await change({ learners: added });
+      await agree();
+      const { commitIndex, currentTerm } = at('n1').raft;
+
+      const partition = cut(added);
+      const attempt = begin({ voters: added, gone });
+      await pass(50);
+      world.operators.end(attempt);
+      const write = world.set('k', 1, {});
+      await world.settle();
+      await pass(50);
+      if (restartsLeader) world.restart(['n1']);
+      await pass(2_000);
+
+      t.like(at('n1').raft.configuration, { voters });
+      t.is(at('n1').raft.configuration.outgoing.length, size);
+      t.is(world.invariants.ledger.commitIndex, commitIndex);
+      t.is(at('n1').raft.currentTerm > currentTerm, restartsLeader);
+      partition.release();
+      await answer(write);
+      await agree();
+      t.deepEqual(world.members.ids, voters);
+      for (const id of voters) t.deepEqual(at(id).raft.configuration, { voters, learners: [] });
+      t.is(await answer(world.get('k', {})), 1);
+    });
+  }
+}
+
+test.serial('C56: a learner that missed its promotion votes, and never campaigns', async (t) => {
+  const { world, at, agree, change, cut, pass, until } = await start(t, 2);
+  const learner = world.addNode();
+  await change({ learners: ['n3'] });
+  await agree();
+  const partition = cut(['n3']);
+  await change({ voters: ['n3'] });
+  const term = at('n1').raft.currentTerm;
+
+  world.crash(['n1']);
+  learner.act(({ raft }) => raft.step({ kind: 'timeout-now', from: 'n1', to: 'n3', term }));
+  learner.act(({ raft }) => raft.campaign());
+  await pass(2_000);
+  t.is(leaderOf(world.nodes), undefined);
+  partition.release();
+  await until(() => leaderOf(world.nodes));
+
+  t.deepEqual(at('n3').raft.configuration.learners, ['n3']);
+  t.is(at('n3').replica.gauges.campaigns, 0);
+  t.is(world.invariants.ledger.voteOf('n3', at('n2').raft.currentTerm), 'n2');
+  t.is(world.status().leaderId, 'n2');
+});
+
+test.serial('a new node gets the slot and the actor of a removed one, not its name', async (t) => {
+  const { world, agree, answer, change } = await start(t, 3);
+  await answer(world.set('k', 1, {}));
+  await change({ gone: ['n1'] });
+  await agree();
+
+  const node = world.addNode();
+  await change({ voters: [node.id] });
+
+  t.like(node.row, { id: 'n4', slot: 0, actor: 1, incarnationsBefore: 1 });
+  t.is(await answer(world.get('k', { node: 'n4' })), 1);
+});
