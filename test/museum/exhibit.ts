@@ -20,6 +20,8 @@ export interface Exhibit {
   /** Where it was seen. */
   readonly seen: string;
   readonly edits: readonly Edit[];
+  /** The seeds of `balsa sim --changes` look for it. Default: the ordinary ones. */
+  readonly changes?: true;
   /** Why neither a seed nor a scenario may show it: another safeguard makes up for it. */
   readonly safeguard?: string;
   /** Shows the bug where random search takes long to reach it. */

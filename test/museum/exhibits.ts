@@ -4,6 +4,7 @@ import { disks } from './bugs/disks.js';
 import { elections } from './bugs/elections.js';
 import { everyday } from './bugs/everyday.js';
 import { logs } from './bugs/logs.js';
+import { members } from './bugs/members.js';
 import { memory } from './bugs/memory.js';
 import { outcomes } from './bugs/outcomes.js';
 import { storage } from './bugs/storage.js';
@@ -16,6 +17,7 @@ export const exhibits: readonly Exhibit[] = [
   ...storage,
   ...disks,
   ...memory,
+  ...members,
   ...clients,
   ...store,
   ...outcomes,

@@ -3,6 +3,7 @@ import test from 'ava';
 import { Piscina } from 'piscina';
 import { readScore } from '../../src/cli/report/museum-score.js';
 import { soak, times } from '../soak.js';
+import { members } from './bugs/members.js';
 import { differencesOf } from './differences.js';
 import { exhibits } from './exhibits.js';
 import { hunt, runPinned } from './hunt.js';
@@ -18,6 +19,7 @@ const early = [
 ];
 const pinned = exhibits.filter(({ scenario }) => scenario !== undefined);
 const seedsMax = 32;
+const changingSeedsMax = 120;
 
 const pool = new Piscina({
   minThreads: 1,
@@ -46,6 +48,16 @@ for (const id of early) {
     if (exhibit === undefined) return;
 
     const { seed, invariant } = await hunt(pool, exhibit, seedsMax);
+
+    t.log(`seed ${seed}: ${invariant}`);
+    t.true(seed !== undefined);
+  });
+}
+
+for (const exhibit of members) {
+  soak(`the swarm with changes finds ${exhibit.id} within ${changingSeedsMax} seeds`, async (t) => {
+    t.timeout(180_000);
+    const { seed, invariant } = await hunt(pool, exhibit, changingSeedsMax);
 
     t.log(`seed ${seed}: ${invariant}`);
     t.true(seed !== undefined);

@@ -22,7 +22,7 @@ export async function hunt(pool: Piscina, exhibit: Exhibit, seedsMax: number): P
   for (let firstSeed = 1; firstSeed <= seedsMax; ) {
     // Most are found at once; for the others a task should be worth its journey.
     const count = Math.min(seedsMax - firstSeed + 1, firstSeed < 16 ? 4 : 32);
-    const task: SeedsTask = { firstSeed, count };
+    const task: SeedsTask = { firstSeed, count, changes: exhibit.changes };
     const reports: SeedReport[] = await pool.run(task, { filename, name: 'runSeeds' });
     firstSeed += count;
     seeds += reports.length;
@@ -43,7 +43,7 @@ export async function runSeed(
 ): Promise<string | undefined> {
   await using copy = await copyWith(exhibit);
   const filename = new URL('lab/sim/simulation.js', copy.root).href;
-  const task: SeedsTask = { firstSeed: seed, count: 1 };
+  const task: SeedsTask = { firstSeed: seed, count: 1, changes: exhibit.changes };
   const [report]: SeedReport[] = await pool.run(task, { filename, name: 'runSeeds' });
   return report?.violation?.invariant;
 }

@@ -6,15 +6,13 @@ export interface Pitfall {
   readonly absent?: string;
 }
 
-const fixed = 'this bug needs a change of members, and balsa cannot change its members';
-
 /** The first one is pitfall 1. */
 export const pitfalls: readonly Pitfall[] = [
   { title: 'term or vote is not durable when somebody relies on it' },
   { title: 'term and vote are stored in two steps' },
   { title: 'stepping down within a term clears the vote' },
   { title: 'votes or acknowledgements are counted instead of kept as a set of voters' },
-  { title: 'answers of removed or unknown peers count', absent: fixed },
+  { title: 'answers of removed or unknown peers count' },
   { title: 'logs are not compared before a vote, or wrongly' },
   { title: 'a pre-vote has effects, or its answer carries the wrong term' },
   {
@@ -22,7 +20,7 @@ export const pitfalls: readonly Pitfall[] = [
     absent: 'it costs time while the link is cut; the swarm asks for progress after that',
   },
   { title: 'a role drops messages that it does not expect' },
-  { title: 'somebody without a vote is elected through a transfer', absent: fixed },
+  { title: 'somebody without a vote is elected through a transfer' },
   { title: 'entries of earlier terms are committed by counting replicas' },
   { title: 'a follower deletes what agrees with the leader' },
   { title: 'a committed entry is truncated' },
@@ -39,8 +37,8 @@ export const pitfalls: readonly Pitfall[] = [
   { title: 'what stands right before the log is taken for a conflict' },
   { title: 'sessions or members are missing from a snapshot, or stale after it' },
   { title: 'who sends a snapshot stops before it has arrived' },
-  { title: 'members are changed before an entry of the own term is committed', absent: fixed },
-  { title: 'changes of members overlap, or are applied by halves', absent: fixed },
+  { title: 'members are changed before an entry of the own term is committed' },
+  { title: 'changes of members overlap, or are applied by halves' },
   { title: 'reads before the new leader has committed in its term' },
   { title: 'the confirmation of a read is used again' },
   { title: 'a lease that lasts longer than it may' },

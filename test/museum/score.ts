@@ -108,6 +108,7 @@ async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {
   return {
     ...{ id, pitfall, title, seen },
     swarm: seed === undefined || invariant === undefined ? null : { seed, invariant },
+    ...(exhibit.changes && { changes: true }),
     simulatedMinutes: rounded(60 * simulatedHours),
     pinned: pinned === undefined ? null : { invariant: pinned.invariant ?? null },
     safeguard,

@@ -29,6 +29,8 @@ export interface ScoredBug {
   readonly seen: string;
   /** The first seed that broke an invariant. `null`: none did. */
   readonly swarm: { readonly seed: number; readonly invariant: string } | null;
+  /** The seeds are those of `balsa sim --changes`. */
+  readonly changes?: true;
   /** Until that seed, or else of all seeds. */
   readonly simulatedMinutes: number;
   /** What the scenario of this bug broke, if anything. `null`: it has no scenario. */
