@@ -37,14 +37,18 @@ export class ClusterObserver {
       const { incarnation, state } = this.#assembly.supervisor.child(node.id);
       const failure = this.#assembly.failures.get(node.id);
       const diskFaults = this.#assembly.diskFaults.get(node.id);
+      const starts = startsOf(node, incarnation);
+      // A node that is being added exists a moment before its first start.
+      const isNew = starts === 0 && this.#assembly.members.tentative.has(node.id);
+      const isPaused = this.#assembly.supervisor.space.isPaused(node.actor);
       return {
         ...node.gauges(),
         id: node.id,
         isLearner: configuration.learners.includes(node.id),
-        incarnation: startsOf(node, incarnation),
+        incarnation: starts,
         ...(failure && { failure: { code: failure.code, message: failure.message } }),
         ...(diskFaults && { diskFaults }),
-        state: stateOf(state, this.#assembly.supervisor.space.isPaused(node.actor)),
+        state: isNew && !failure ? 'starting' : stateOf(state, isPaused),
       };
     });
     const leaders = nodes.filter(({ role, state }) => role === 'leader' && state === 'running');
