@@ -34,7 +34,11 @@ export class LeaderWatch implements Disposable {
   #hear(event: ClusterEvent): void {
     if (event.kind === 'leader-elected') {
       this.#reigns.lead(event.nodeId, event.term, event.at);
-    } else if (event.kind === 'leader-stepped-down' || event.kind === 'node-down') {
+    } else if (
+      event.kind === 'leader-stepped-down' ||
+      event.kind === 'node-down' ||
+      event.kind === 'node-removed'
+    ) {
       this.#reigns.end(event.nodeId, event.at);
     }
   }

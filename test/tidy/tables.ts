@@ -228,7 +228,7 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   // Pages run in a browser.
-  web: ['lab/check (types)', 'lab/recording'],
+  web: ['raft/quorum', 'lab/check (types)', 'lab/recording'],
   examples: [],
   // The reference is made from the option tables and the commands of all modules.
   build: ['*'],

@@ -2,6 +2,7 @@
 import '../lab/faults/nemesis.test.js';
 import '../lab/faults/sentence.test.js';
 import '../lab/recording/buffer.test.js';
+import '../lab/recording/members.test.js';
 import '../lab/recording/scene.test.js';
 import '../lab/sim/disk.both.test.js';
 import '../lab/sim/file-disk.both.test.js';

@@ -74,7 +74,7 @@ for (const { words, heights } of [
     await page.locator('#verdict.linearizable').waitFor();
     const buttons = [
       ...['Crash the leader', 'Isolate the leader', 'Heal everything', 'Let it lead', 'Run'],
-      ...['Stop clients', 'Is it linearizable?'],
+      ...['Add a node', 'Stop clients', 'Is it linearizable?'],
     ].map((name) => [name, page.getByRole('button', { name, exact: true })] as const);
     const parts = {
       ...Object.fromEntries(buttons),
@@ -224,6 +224,29 @@ withBrowser('the page tells whether what clients saw was linearizable', async (t
     .first()
     .waitFor();
   t.pass();
+});
+
+withBrowser('buttons add, promote and remove nodes, and a refusal is told', async (t) => {
+  await using cluster = await steadyCluster({ size: 1, dataDir: directoryOf(t) });
+  const page = await open(t);
+  await page.goto((await dashboard(cluster)).url);
+  page.on('dialog', (dialog) => void dialog.accept());
+  const settled = (): Promise<void> => page.locator('#change:empty').waitFor({ state: 'attached' });
+
+  await press(page, 'Add a learner');
+  await page.getByRole('button', { name: /^n2 learner/ }).click();
+  await settled();
+  await press(page, 'Promote n2');
+  await settled();
+  t.deepEqual(cluster.status().configuration.voters, ['n1', 'n2']);
+  await press(page, 'Remove n2');
+  await page.getByRole('button', { name: 'n2 is removed' }).waitFor();
+  await settled();
+  // The chosen node is gone, so the first one is chosen.
+  await press(page, 'Remove n1');
+
+  await page.locator('#change.refused').getByText(/voter/).waitFor();
+  t.deepEqual(cluster.nodes, ['n1']);
 });
 
 withBrowser('a lost connection is told, and the page connects again', async (t) => {

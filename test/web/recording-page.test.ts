@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import test from 'ava';
 import type { Page } from 'playwright-core';
 import type { Recording } from '../../src/lab/recording/recording.js';
+import { membersAt, nodeAt, replacement } from '../lab/recording/replacement.js';
 import { address, htmlOf, pageOfFile, scrubTo, showRecording, withBrowser } from './browser.js';
 import { sampleRecording } from './sample-recording.js';
 
@@ -83,6 +84,49 @@ withBrowser('hostile keys, names and titles stay text', async (t) => {
   t.is(await page.locator('img').count(), 0);
   t.is(await page.locator('script').count(), 2);
   t.true((await page.getByRole('row', { name: /^n3/ }).textContent())?.includes(hostile));
+});
+
+withBrowser('scrubbing shows the members of each moment, and their names stay text', async (t) => {
+  const page = await open(t);
+  const name = '<img src=x>';
+  await showRecording(page, { title: 'x', nodes: ['n1', 'n2', 'n3'], events: replacement(name) });
+  const seenAt = async (at: number): Promise<string[]> => {
+    await scrubTo(page, at);
+    const lines = await page.locator('#members li').allTextContents();
+    const counts = ['#ring button', 'tbody tr'].map((part) => page.locator(part).count());
+    return [...lines, (await Promise.all(counts)).join(' ')];
+  };
+
+  t.deepEqual(await seenAt(5_000), [`Voters n1 n3 ${name} 2 needed`, '3 3']);
+  t.deepEqual(await seenAt(3_000), [
+    'Old voters n1 n2 n3 2 needed',
+    `New voters n1 n3 ${name} 2 needed`,
+    '4 4',
+  ]);
+  t.deepEqual(await seenAt(2_000), ['Voters n1 n2 n3 2 needed', `Learners ${name}`, '4 4']);
+  t.is(await page.getByRole('button', { name: `${name} learner term 1` }).count(), 1);
+  t.deepEqual(await seenAt(500), ['Voters n1 n2 n3 2 needed', '3 3']);
+  t.is(await page.getByRole('button', { name: 'n2 is removed' }).count(), 1);
+  t.is(await page.locator('img').count(), 0);
+});
+
+withBrowser('sixteen nodes do not touch each other, even on a phone', async (t) => {
+  const page = await open(t, { viewport: { width: 360, height: 740 } });
+  const nodes = Array.from({ length: 16 }, (_, position) => `n${position + 1}`);
+  const members = membersAt(0, nodes, { voters: nodes.slice(0, 9), learners: nodes.slice(9) });
+  const events = [members, ...nodes.map((id) => nodeAt(0, id)), nodeAt(10, 'n1')];
+  await showRecording(page, { title: 'x', nodes: ['n1'], events });
+  await scrubTo(page, 10);
+
+  const buttons = await page.locator('#ring button').all();
+  const boxes = (await Promise.all(buttons.map((one) => one.boundingBox()))).filter((box) => !!box);
+
+  t.is(boxes.length, 16);
+  for (const [position, { x, y, width }] of boxes.entries()) {
+    const next = boxes[(position + 1) % boxes.length] ?? { x, y };
+    t.true(Math.hypot(next.x - x, next.y - y) > width, nodes[position]);
+  }
+  t.is(await page.evaluate<number>('document.documentElement.scrollWidth'), 360);
 });
 
 withBrowser('nothing is cut off on a narrow screen', async (t) => {

@@ -3,8 +3,10 @@
  */
 
 import { electionText } from '../../src/lab/recording/headline.js';
+import { MemberNarrator } from '../../src/lab/recording/members.js';
 import type {
   CallEvent,
+  MembersEvent,
   NodeEvent,
   RecordedEvent,
   VerdictEvent,
@@ -26,7 +28,7 @@ export interface FaultSpan extends Span {
 export interface Happening {
   readonly at: number;
   readonly text: string;
-  readonly kind: 'election' | 'fault' | 'verdict' | 'change' | 'failure';
+  readonly kind: 'election' | 'members' | 'fault' | 'verdict' | 'change' | 'failure';
 }
 
 /** Calls that end within the same moment are one mark on the strip. */
@@ -38,12 +40,14 @@ export class Chronicle {
   readonly #reigns = new Reigns();
   readonly reigns: readonly Reign[] = this.#reigns.all;
   readonly faults: FaultSpan[] = [];
+  readonly jointPhases: Span[] = [];
   readonly happenings: Happening[] = [];
   /** The worst that calls came to, by `callsBinMs` of the recording. */
   readonly calls = new Map<number, CallEvent['outcome']>();
   /** For the charts: time in s, calls per second, and two latencies. */
   readonly load: [number[], number[], (number | null)[], (number | null)[]] = [[], [], [], []];
   readonly #faultOf = new Map<string, FaultSpan>();
+  readonly #narrator = new MemberNarrator();
 
   add(events: readonly RecordedEvent[]): void {
     for (const event of events) this.#add(event);
@@ -52,6 +56,9 @@ export class Chronicle {
   #add(event: RecordedEvent): void {
     const { at } = event;
     switch (event.kind) {
+      case 'members':
+        this.#noteMembers(event, at);
+        break;
       case 'node':
         this.#noteRole(event, at);
         break;
@@ -99,6 +106,22 @@ export class Chronicle {
   #count(outcome: CallEvent['outcome'], bin: number): void {
     const before = this.calls.get(bin) ?? 'ok';
     this.calls.set(bin, badness[outcome] > badness[before] ? outcome : before);
+  }
+
+  #noteMembers(members: MembersEvent, at: number): void {
+    for (const text of this.#narrator.tell(members)) {
+      this.happenings.push({ at, text, kind: 'members' });
+    }
+    const lasts = ({ to }: Span): boolean => to === Number.POSITIVE_INFINITY;
+    for (const { id } of this.reigns.filter(lasts)) {
+      if (!members.nodes.includes(id)) this.#reigns.end(id, at);
+    }
+    const phase = this.jointPhases.find(lasts);
+    if (members.outgoing === undefined) {
+      if (phase !== undefined) phase.to = at;
+    } else if (phase === undefined) {
+      this.jointPhases.push({ from: at, to: Number.POSITIVE_INFINITY });
+    }
   }
 
   /** A reign lasts for as long as the node itself believes that it leads. */

@@ -1,8 +1,9 @@
 /** What a person can do to a live cluster: faults at a chosen node or link, and their end. */
 
-import { conditionOf, entriesText, leadersOf } from '../../src/lab/recording/headline.js';
+import { entriesText, leadersOf } from '../../src/lab/recording/headline.js';
 import type { Order } from '../../src/lab/recording/live.js';
-import type { NodeEvent } from '../../src/lab/recording/recording.js';
+import { conditionOf } from '../../src/lab/recording/members.js';
+import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
 import { element, make, makeButton, put } from './elements.js';
 import type { Choice } from './ring.js';
@@ -32,8 +33,14 @@ export class ControlPanel {
   }
 
   /** Begins another recording. */
-  open(nodes: readonly string[], { hasDisks }: { readonly hasDisks: boolean }): void {
+  open({ hasDisks }: { readonly hasDisks: boolean }): void {
     this.#hasDisks = hasDisks;
+    this.#faults.clear();
+    element('faults').replaceChildren();
+  }
+
+  /** Offers the links to these nodes. */
+  arrange(nodes: readonly string[]): void {
     const peers = nodes.map((name) => {
       const button = makeButton(name, () => {
         this.#listeners.choose(pair(this.#choice[0], name));
@@ -44,8 +51,6 @@ export class ControlPanel {
       return button;
     });
     element('peers').replaceChildren(make('span', 'Its link to'), ...peers);
-    this.#faults.clear();
-    element('faults').replaceChildren();
   }
 
   choose(choice: Choice): void {
@@ -64,7 +69,8 @@ export class ControlPanel {
     this.#scene = scene;
     const [name, other] = this.#choice;
     const node = scene.nodes.get(name);
-    const text = other === undefined ? nodeText(node) : linkText(scene, [name, other]);
+    const text =
+      other === undefined ? nodeText(node, scene.members) : linkText(scene, [name, other]);
     put(element('chosen-name'), other === undefined ? `Node ${name}` : `Link ${name} – ${other}`);
     put(element('chosen-text'), text);
     put(element('crash'), node?.state === 'down' ? 'Restart' : 'Crash');
@@ -130,11 +136,11 @@ export class ControlPanel {
   }
 }
 
-function nodeText(node: NodeEvent | undefined): string {
+function nodeText(node: NodeEvent | undefined, members: MembersEvent): string {
   if (node === undefined) return '';
   const { leaderId, id, lastLogIndex, failure } = node;
   const whom = leaderId === null || leaderId === id ? '' : ` of ${leaderId}`;
-  return failure ?? `${conditionOf(node)}${whom}, ${entriesText(lastLogIndex)}`;
+  return failure ?? `${conditionOf(node, members)}${whom}, ${entriesText(lastLogIndex)}`;
 }
 
 function linkText({ traffic }: Scene, [a, b]: readonly [string, string]): string {

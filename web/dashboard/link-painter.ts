@@ -10,6 +10,8 @@ export type LinkCondition = 'cut' | 'poor' | 'unused';
 
 /** More names than that nobody could read. */
 const namesMax = 8;
+/** More nodes have thin links, so that messages and faults stand out. */
+const thickNodesMax = 7;
 
 /** `y` is the middle. */
 interface NamePlace {
@@ -42,7 +44,8 @@ export class LinkPainter {
       const [begin, end] = this.#middleOf(lane);
       use(condition === 'cut' ? 'bad' : condition === 'poor' ? 'unknown' : 'line');
       if (isMarked && condition === undefined) use('faint');
-      pen.lineWidth = isMarked ? 3 : 1.5;
+      const isThin = condition === undefined && this.#shape.positions.size > thickNodesMax;
+      pen.lineWidth = isMarked ? 3 : isThin ? 0.6 : 1.5;
       pen.setLineDash(condition === 'poor' ? [7, 5] : condition === 'unused' ? [1, 6] : []);
       if (condition === 'cut') this.#drawGap(begin, end);
       else this.#line(begin, end);

@@ -131,10 +131,12 @@ export class LogPainter {
     pen.roundRect(x + 0.75, y + 0.75, width - 1.5, height - 1.5, 4);
     use(isCommitted ? colour : 'panel');
     pen.fill();
-    use(isConflict ? 'bad' : `${colour}-ink`);
-    pen.lineWidth = isConflict ? 2 : 1.25;
+    const change = changeText(entry);
+    const hasFrame = isConflict || change !== undefined;
+    use(isConflict ? 'bad' : change === undefined ? `${colour}-ink` : 'joint');
+    pen.lineWidth = hasFrame ? 2 : 1.25;
     pen.setLineDash(isCommitted ? [] : [3, 3]);
-    if (isConflict || !isCommitted) pen.stroke();
+    if (hasFrame || !isCommitted) pen.stroke();
     pen.setLineDash([]);
     use(`${colour}-ink`);
     if (isApplied) pen.fillRect(x + 6, y + height - 3.5, width - 12, 2);
@@ -142,7 +144,7 @@ export class LogPainter {
     if (isConflict) this.#drawConflict(x + width - 15, y + 9);
     use('ink');
     // The keys of the page's own clients have a suffix that only makes them unique.
-    const text = entry.text.replace(/^(\w+ demo-\d+)~\w+$/, '$1');
+    const text = change ?? entry.text.replace(/^(\w+ demo-\d+)~\w+$/, '$1');
     write(text, { x: x + 7, y: y + 19.5, space: width - 10, size: 10 });
   }
 
@@ -158,6 +160,12 @@ export class LogPainter {
     use('bad');
     write('≠', { x, y, space: 12, size: 14 });
   }
+}
+
+/** The part of a configuration entry that fits in a cell. `undefined` for any other entry. */
+function changeText({ text }: LogEntry): string | undefined {
+  if (text.startsWith('joint: ')) return 'joint phase';
+  return text.startsWith('voters ') ? text.replace(/^.*, (?=learners )/s, '') : undefined;
 }
 
 /** The log that others have to agree with: the leader's, or else the one that would win. */

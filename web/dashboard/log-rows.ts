@@ -1,7 +1,7 @@
 /** The nodes as a table, and beside it their logs: the same index in the same column. */
 
-import { conditionOf } from '../../src/lab/recording/headline.js';
-import type { NodeEvent } from '../../src/lab/recording/recording.js';
+import { conditionOf, standingOf } from '../../src/lab/recording/members.js';
+import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
 import { element, make, put } from './elements.js';
 import { LogPainter } from './log-painter.js';
@@ -41,11 +41,12 @@ export class LogRows {
     });
   }
 
-  /** Begins another recording. */
-  open(nodes: readonly string[]): void {
+  /** Makes a row for each of these nodes. */
+  arrange(nodes: readonly string[]): void {
     this.#rows = nodes.map((name) => {
       const head = make('th', name);
       head.scope = 'row';
+      head.title = name;
       const cells = Array.from({ length: 6 }, () => make('td'));
       cells.at(-1)?.classList.add('unseen');
       const line = make('tr');
@@ -58,10 +59,10 @@ export class LogRows {
     this.#drawn = [];
   }
 
-  show({ nodes, logs }: Scene): void {
+  show({ nodes, logs, members }: Scene): void {
     const names = this.#rows.map(({ name }) => name);
     const parts = names.flatMap((name) => [nodes.get(name), logs.get(name)]);
-    const next = [this.#surface.version, ...parts];
+    const next = [this.#surface.version, members, ...parts];
     if (next.every((part, number) => part === this.#drawn[number])) return;
     this.#drawn = next;
     const brush = this.#surface.clear();
@@ -73,7 +74,7 @@ export class LogRows {
     this.#painter.draw(names, isBelow);
     for (const { name, cells } of this.#rows) {
       const node = nodes.get(name);
-      if (node) tellNode(cells, node, this.#painter.textOf(name));
+      if (node) tellNode(cells, node, { members, log: this.#painter.textOf(name) });
     }
     const newest = Math.max(0, ...[...nodes.values()].map(({ term }) => term));
     element('log-legend').dataset['term'] = String(newest % 6);
@@ -89,10 +90,15 @@ export class LogRows {
   }
 }
 
-function tellNode(cells: readonly HTMLElement[], node: NodeEvent, log: string): void {
+function tellNode(
+  cells: readonly HTMLElement[],
+  node: NodeEvent,
+  { members, log }: { readonly members: MembersEvent; readonly log: string },
+): void {
+  const condition = conditionOf(node, members);
   const { term, votedFor, commitIndex, lastApplied, failure } = node;
   const texts = [
-    conditionOf(node),
+    condition,
     String(term),
     votedFor ?? '–',
     commitIndex.toLocaleString('en'),
@@ -102,6 +108,7 @@ function tellNode(cells: readonly HTMLElement[], node: NodeEvent, log: string): 
   for (const [number, cell] of cells.entries()) put(cell, texts[number] ?? '');
   const [roleCell, termCell] = cells;
   if (roleCell) roleCell.title = failure ?? '';
-  if (roleCell) roleCell.dataset['condition'] = conditionOf(node);
+  if (roleCell) roleCell.dataset['condition'] = condition;
+  if (roleCell) roleCell.dataset['standing'] = standingOf(node.id, members);
   if (termCell) termCell.dataset['term'] = String(term % 6);
 }

@@ -37,6 +37,7 @@ export class Overview {
     drawReigns(brush, chronicle, xOf);
     drawFaults(brush, chronicle, xOf);
     drawCalls(brush, chronicle, xOf);
+    drawChanges(brush, chronicle, xOf);
   }
 }
 
@@ -81,6 +82,18 @@ function drawFaults({ pen, use, write }: Brush, { faults }: Chronicle, xOf: Posi
     const x = left + 6;
     if (right - x < 30 || x < free) continue;
     free = x + 8 + write(text, { x, y: faultTop + 7.5, space: right - x - 4, size: 10 });
+  }
+}
+
+/** A mark for each change of the members, and a bar for each joint phase. */
+function drawChanges({ pen, use }: Brush, chronicle: Chronicle, xOf: Position): void {
+  const top = leaderTop + leaderHeight;
+  use('joint');
+  for (const { at, kind } of chronicle.happenings) {
+    if (kind === 'members') pen.fillRect(xOf(at), top, 2, 8);
+  }
+  for (const { from, to } of chronicle.jointPhases) {
+    pen.fillRect(xOf(from), top, xOf(to) - xOf(from), 4);
   }
 }
 

@@ -1,14 +1,15 @@
 /** The page of a cluster: live, recorded or simulated. It knows recordings only. */
 
 import {
-  deposedText,
   headline,
+  remarksOf,
   rolesExplained,
   subline,
   termExplained,
 } from '../../src/lab/recording/headline.js';
 import type { Order, OrderResult, PageData } from '../../src/lab/recording/live.js';
-import type { RecordedEvent } from '../../src/lab/recording/recording.js';
+import { jointExplained, learnerExplained } from '../../src/lab/recording/members.js';
+import type { MembersEvent, RecordedEvent } from '../../src/lab/recording/recording.js';
 import { Projector, type Scene } from '../../src/lab/recording/scene.js';
 import { Chronicle, verdictText } from './chronicle.js';
 import { ServerConnection } from './connection.js';
@@ -17,6 +18,7 @@ import { Dial } from './dial.js';
 import { element, make, put } from './elements.js';
 import { LoadCharts } from './load-charts.js';
 import { LogRows } from './log-rows.js';
+import { MemberPanel } from './member-panel.js';
 import { Overview } from './overview.js';
 import { Playhead } from './playhead.js';
 import { Prompt } from './prompt.js';
@@ -39,6 +41,9 @@ let playhead = new Playhead(isLive);
 /** The verdict that was there when the next one was asked for. */
 let verdictBefore: Scene['verdict'] | 'none' = 'none';
 let isConnected = false;
+/** The members that the parts of the page show. */
+let shown: MembersEvent | undefined;
+let chosen: Choice = [''];
 let toldAt = Number.NEGATIVE_INFINITY;
 
 const connection = given.isLive ? new ServerConnection({ hear, tell: tellConnection }) : undefined;
@@ -47,6 +52,7 @@ const cut = (links: readonly (readonly [string, string])[]): void => {
 };
 const ring = new Ring({ choose, cut });
 const controls = new ControlPanel({ choose, order });
+const panel = new MemberPanel(send);
 const prompt = new Prompt(send);
 const rows = new LogRows();
 const strip = new Overview();
@@ -74,13 +80,29 @@ function open(next: PageData): void {
   document.body.classList.toggle('read-only', next.isReadOnly === true);
   ring.canCut = isLive && !next.isReadOnly;
   if (next.isReadOnly) element<HTMLInputElement>('line').placeholder = 'get x, keys, help';
-  for (const part of [ring, prompt, rows]) part.open(recording.nodes);
-  controls.open(recording.nodes, { hasDisks: next.hasDisks ?? false });
-  choose([recording.nodes[0] ?? '']);
+  panel.hasDisks = next.hasDisks ?? false;
+  prompt.open();
+  ring.arrange([]);
+  controls.open({ hasDisks: panel.hasDisks });
+  shown = undefined;
+  chosen = [''];
+  arrange(projector.sceneAt(playhead.at).members);
+}
+
+/** Lets all parts show the members of a moment. */
+function arrange(members: MembersEvent): void {
+  if (members === shown) return;
+  const { nodes } = members;
+  if (JSON.stringify(nodes) !== JSON.stringify(shown?.nodes)) {
+    for (const part of [ring, prompt, rows, controls]) part.arrange(nodes);
+  }
+  shown = members;
+  panel.show(members);
+  choose(chosen.every((name) => nodes.includes(name)) ? chosen : [nodes[0] ?? '']);
 }
 
 function remember(events: readonly RecordedEvent[]): void {
-  projector = new Projector(events);
+  projector = new Projector(events, recording.nodes);
   chronicle = new Chronicle();
   chronicle.add(events);
 }
@@ -118,8 +140,8 @@ function order(order: Order): void {
 }
 
 function choose(choice: Choice): void {
-  ring.choose(choice);
-  controls.choose(choice);
+  chosen = choice;
+  for (const part of [ring, controls, panel]) part.choose(choice);
 }
 
 function seek(at: number): void {
@@ -150,6 +172,7 @@ function show(screenMs: number): void {
   playhead.move(screenMs, { end });
   if (isLive && playhead.isPlaying && playhead.at >= end) playhead.isFollowing = true;
   const scene = projector.sceneAt(playhead.at);
+  arrange(scene.members);
   ring.draw(scene, { rate: playhead.isFollowing ? 1 : playhead.rate, screenMs });
   if (screenMs - toldAt < textMs) return;
   toldAt = screenMs;
@@ -158,9 +181,9 @@ function show(screenMs: number): void {
 
 function tell(scene: Scene, end: number): void {
   const span = { from: begin(), to: end };
-  put(element('headline'), headline(scene, recording.nodes.length));
+  put(element('headline'), headline(scene));
   // The faults have a list of their own.
-  put(element('subline'), scene.faults.size === 0 ? subline(scene) : deposedText(scene));
+  put(element('subline'), scene.faults.size === 0 ? subline(scene) : remarksOf(scene));
   rows.show(scene);
   controls.show(scene);
   story.show(chronicle, scene.at);
@@ -247,5 +270,7 @@ put(element('term'), termExplained);
 for (const [role, meaning] of Object.entries(rolesExplained)) {
   element('roles').append(make('dt', role), make('dd', meaning));
 }
+element('roles').append(make('dt', 'learner'), make('dd', learnerExplained));
+element('joint').append(` ${jointExplained}`);
 open(given);
 requestAnimationFrame(show);

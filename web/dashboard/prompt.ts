@@ -32,10 +32,16 @@ export class Prompt {
   }
 
   /** Begins another recording. */
-  open(nodes: readonly string[]): void {
+  open(): void {
+    this.#answers.replaceChildren();
+  }
+
+  /** Offers these nodes. The chosen one stays chosen while it exists. */
+  arrange(nodes: readonly string[]): void {
+    const { value } = this.#node;
     const options = nodes.map((name) => new Option(`only ${name}`, name));
     this.#node.replaceChildren(new Option('any node', ''), ...options);
-    this.#answers.replaceChildren();
+    if (nodes.includes(value)) this.#node.value = value;
   }
 
   async #run(line: string, order: (order: Order) => Promise<OrderResult>): Promise<void> {

@@ -57,6 +57,10 @@ function isRecording({ title, nodes = [], events }: Partial<Recording>): boolean
 
 function isEvent(event: RecordedEvent): boolean {
   if (!Number.isFinite(event.at)) return false;
+  if (event.kind === 'members') {
+    const { nodes, voters, outgoing = [], learners } = event;
+    return [nodes, voters, outgoing, learners].every(Array.isArray);
+  }
   if (event.kind === 'log') return Array.isArray(event.entries);
   return event.kind === 'fault' || event.kind === 'traffic' ? Array.isArray(event.links) : true;
 }

@@ -26,7 +26,10 @@ export class RingShape {
   constructor(nodes: readonly string[], { width, height }: { width: number; height: number }) {
     this.width = width;
     const space = Math.min(width, height);
-    this.radius = Math.max(24, Math.min(52, space / (nodes.length < 6 ? 8 : 10)));
+    const wanted = Math.max(24, Math.min(52, space / (nodes.length < 6 ? 8 : 10)));
+    // Neighbours keep a gap of a quarter of their width.
+    const sine = Math.sin(Math.PI / Math.max(2, nodes.length));
+    this.radius = Math.max(1, Math.min(wanted, ((space / 2 - 8) * sine) / (1.25 + sine)));
     const angles = nodes.map((_, number) => (2 * Math.PI * number) / nodes.length - Math.PI / 2);
     const [left, right] = ends(angles.map(Math.cos));
     const [top, bottom] = ends(angles.map(Math.sin));
@@ -67,7 +70,7 @@ export class RingShape {
     const [a, b] = [this.#positionOf(from), this.#positionOf(to)];
     const length = Math.hypot(b.x - a.x, b.y - a.y) || 1;
     const [x, y] = [(b.x - a.x) / length, (b.y - a.y) / length];
-    const edge = this.radius + 7;
+    const edge = Math.min(this.radius + 7, length / 2 - 2);
     const position = (along: number): Point => ({
       x: a.x + x * along - y * besideMiddle,
       y: a.y + y * along + x * besideMiddle,

@@ -1,7 +1,8 @@
 /** The ring: nodes as buttons, and below them a canvas with links, traffic and messages. */
 
-import { conditionOf, rolesExplained } from '../../src/lab/recording/headline.js';
-import type { NodeEvent } from '../../src/lab/recording/recording.js';
+import { rolesExplained } from '../../src/lab/recording/headline.js';
+import { conditionOf, learnerExplained, standingOf } from '../../src/lab/recording/members.js';
+import type { MembersEvent, NodeEvent } from '../../src/lab/recording/recording.js';
 import type { Scene } from '../../src/lab/recording/scene.js';
 import { element, make, put } from './elements.js';
 import { type LinkCondition, LinkPainter, type SentMessage } from './link-painter.js';
@@ -17,9 +18,17 @@ export interface RingListeners {
   readonly cut: (links: readonly (readonly [string, string])[]) => void;
 }
 
+/** In pixels. A smaller node has no room for its term. */
+const crowdedRadius = 28;
+/** A smaller one has no room for its role. */
+const tinyRadius = 22;
+
+const meanings = new Map(Object.entries({ ...rolesExplained, learner: learnerExplained }));
+
 export class Ring {
   canCut = false;
   #nodes: readonly string[] = [];
+  #members: MembersEvent | undefined;
   #choice: Choice | undefined;
   #shape = new RingShape([], { width: 1, height: 1 });
   /** The version of the canvas that the shape is made for. */
@@ -44,14 +53,18 @@ export class Ring {
     });
   }
 
-  /** Begins another recording. */
-  open(nodes: readonly string[]): void {
+  /** Shows these nodes. The button of a node that stays is kept: it may have the focus. */
+  arrange(nodes: readonly string[]): void {
     this.#nodes = nodes;
     this.#version = -1;
     this.#shown.clear();
-    for (const button of this.#buttons.values()) button.remove();
-    this.#buttons.clear();
+    for (const [name, button] of this.#buttons) {
+      if (nodes.includes(name)) continue;
+      button.remove();
+      this.#buttons.delete(name);
+    }
     for (const name of nodes) {
+      if (this.#buttons.has(name)) continue;
       const button = make('button', '', 'node');
       button.type = 'button';
       button.append(make('b', name), make('span'), make('span'));
@@ -71,7 +84,9 @@ export class Ring {
   /** `rate`: how fast the recording is shown. */
   draw(scene: Scene, { rate, screenMs }: { rate: number; screenMs: number }): void {
     if (this.#version !== this.#surface.version) this.#layOut();
-    for (const name of this.#nodes) this.#tell(name, scene.nodes.get(name));
+    if (scene.members !== this.#members) this.#shown.clear();
+    this.#members = scene.members;
+    for (const name of this.#nodes) this.#tell(name, scene);
     const brush = this.#surface.clear();
     if (brush === undefined) return;
     const isStill = this.#isStill.matches;
@@ -88,21 +103,26 @@ export class Ring {
     this.#shape = new RingShape(this.#nodes, this.#surface);
     const { radius, positions } = this.#shape;
     this.#view.style.setProperty('--radius', `${radius}px`);
+    this.#view.classList.toggle('crowded', radius < crowdedRadius);
+    this.#view.classList.toggle('tiny', radius < tinyRadius);
     for (const [name, { x, y }] of positions) {
       const button = this.#buttons.get(name);
       button?.style.setProperty('translate', `${x - radius}px ${y - radius}px`);
     }
   }
 
-  #tell(name: string, node: NodeEvent | undefined): void {
+  #tell(name: string, { nodes, members }: Scene): void {
+    const node = nodes.get(name);
     const button = this.#buttons.get(name);
     if (button === undefined || node === undefined || this.#shown.get(name) === node) return;
     this.#shown.set(name, node);
     const [, role, term] = button.children as unknown as HTMLElement[];
-    const condition = conditionOf(node);
+    const condition = conditionOf(node, members);
     if (role) put(role, condition);
     if (term) put(term, `term ${node.term}`);
-    button.title = node.state === 'running' ? `A ${node.role} ${rolesExplained[node.role]}.` : '';
+    const meaning = meanings.get(condition);
+    button.title = meaning === undefined ? '' : `A ${condition} ${meaning}.`;
+    button.dataset['standing'] = standingOf(name, members);
     button.dataset['condition'] = condition;
     button.dataset['term'] = String(node.term % 6);
   }

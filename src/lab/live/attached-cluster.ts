@@ -6,17 +6,21 @@ import { sleep, systemClock } from '../../clock.js';
 import type { ClusterEvent } from '../../cluster/event.js';
 import type { SeenMessage } from '../../cluster/faults/network-faults.js';
 import {
+  type ChangeOrder,
+  type ChangeOutcome,
   type ClusterNews,
   callGateway,
+  changeMembers,
   type FaultCondition,
   type FaultOrder,
+  type MembersView,
   type NumberedFault,
   type OperatorLine,
   type OrderOutcome,
 } from '../../cluster/operators/operator-messages.js';
 import type { LinkTraffic, LogTail, NodeStatus } from '../../cluster/status.js';
 import { isRaftError, RaftError } from '../../errors.js';
-import type { LiveCluster, LiveFault, LiveStore } from './live-cluster.js';
+import type { LiveCluster, LiveFault, LiveStore, OrderLimit, SeenStatus } from './live-cluster.js';
 
 /** A connection to the process that runs the cluster. */
 export interface Attachment extends OperatorLine, AsyncDisposable {
@@ -37,7 +41,6 @@ const sound: FaultCondition = { atMs: 0, hopMs: 0, faults: [], starting: [], dis
 
 export class AttachedCluster implements LiveCluster, AsyncDisposable {
   readonly options: LiveCluster['options'];
-  nodes: readonly string[] = [];
   faults: readonly LiveFault[] = [];
   absence: string | undefined;
   readonly #connect: () => Promise<Attachment>;
@@ -46,7 +49,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   readonly #viewers = new Set<(message: SeenMessage) => void>();
   #attachment: Attachment | undefined;
   #following: Promise<void> | undefined;
-  #seen: readonly NodeStatus[] = [];
+  #seen: MembersView = { nodes: [], configuration: { voters: [], learners: [] } };
   #seenAtMs = 0;
   #condition = sound;
   #traffic: LinkTraffic[] = [];
@@ -84,18 +87,22 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   readonly entries: LiveStore['entries'] = this.#method('entries');
   readonly watch: LiveStore['watch'] = this.#method('watch');
 
+  get nodes(): readonly string[] {
+    return this.#seen.nodes.map(({ id }) => id);
+  }
+
   get hopMs(): number {
     return this.#condition.hopMs;
   }
 
-  status(): { readonly nodes: readonly NodeStatus[] } {
+  status(): SeenStatus {
     const { starting, disks } = this.#condition;
-    const nodes = this.#seen.map((node): NodeStatus => {
+    const nodes = this.#seen.nodes.map((node): NodeStatus => {
       const [, diskFaults] = disks.find(([id]) => id === node.id) ?? [];
       const state = starting.includes(node.id) ? 'starting' : node.state;
       return { ...node, state, ...(diskFaults && { diskFaults }) };
     });
-    return { nodes };
+    return { nodes, configuration: this.#seen.configuration };
   }
 
   traffic(): LinkTraffic[] {
@@ -136,6 +143,19 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
 
   async transferLeadership(node: string, { timeoutMs }: { timeoutMs: number }): Promise<void> {
     await this.#order({ kind: 'lead', node, timeoutMs });
+  }
+
+  readonly addNode: LiveCluster['addNode'] = async (_name, { learner, ...limit }) =>
+    String((await this.#change({ kind: 'add', learner }, limit)).added[0]);
+
+  readonly replaceNode: LiveCluster['replaceNode'] = async (node, limit) =>
+    String((await this.#change({ kind: 'replace', node }, limit)).added[0]);
+
+  readonly removeNode: LiveCluster['removeNode'] = (node, limit) =>
+    this.#change({ kind: 'remove', node }, limit);
+
+  async promoteNode(node: string, limit: OrderLimit): Promise<void> {
+    await this.#change({ kind: 'promote', node }, limit);
   }
 
   async slowMotion({ hopMs }: { readonly hopMs: number }): Promise<Disposable> {
@@ -184,7 +204,8 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
 
   #miss(absence: string): void {
     this.absence = absence;
-    this.#seen = this.#seen.map((node) => ({ ...node, state: 'down' }));
+    const nodes = this.#seen.nodes.map((node): NodeStatus => ({ ...node, state: 'down' }));
+    this.#seen = { ...this.#seen, nodes };
     this.#condition = sound;
     this.#traffic = [];
     this.faults = [];
@@ -201,22 +222,17 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   async #look(): Promise<void> {
     const askedAtMs = systemClock.nowMs();
     const limit = { timeoutMs: lookMsMax, signal: this.#ending.signal };
-    const { nowMs, nodes, news } = await callGateway(this.#attached, ['look'], limit);
-    const ids = nodes.map(({ id }) => id);
-    if (this.nodes.length === 0) this.nodes = ids;
-    if (JSON.stringify(ids) !== JSON.stringify(this.nodes)) {
-      throw new RaftError('RAFT_UNKNOWN_NODE', 'The cluster has other nodes now; attach again');
-    }
+    const { nowMs, news, ...members } = await callGateway(this.#attached, ['look'], limit);
     this.absence = undefined;
-    this.#see(nodes, askedAtMs);
+    this.#see(members, askedAtMs);
     if (news !== undefined) this.#hear(news, systemClock.nowMs() - nowMs);
   }
 
   /** The answer to a look may be overtaken by that of an order. */
-  #see(nodes: readonly NodeStatus[], askedAtMs: number): void {
+  #see(members: MembersView, askedAtMs: number): void {
     if (askedAtMs < this.#seenAtMs) return;
     this.#seenAtMs = askedAtMs;
-    this.#seen = nodes;
+    this.#seen = members;
   }
 
   /** `shiftMs` turns a time of the other process into one of this process. */
@@ -259,10 +275,23 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     const attachment = this.#attached;
     const limit = { timeoutMs: orderMsMax, signal: this.#ending.signal };
     const outcome = await callGateway(attachment, ['order', order], limit);
-    const askedAtMs = systemClock.nowMs();
-    this.#see(await callGateway(attachment, ['nodes'], limit), askedAtMs);
+    await this.#lookAtMembers(attachment);
     this.#adopt(outcome.condition);
     return outcome;
+  }
+
+  async #change(order: ChangeOrder, limit: OrderLimit): Promise<ChangeOutcome> {
+    const attachment = this.#attached;
+    const outcome = await changeMembers(attachment, order, limit);
+    await this.#lookAtMembers(attachment);
+    return outcome;
+  }
+
+  /** So the effect of an order can be seen when it has ended. */
+  async #lookAtMembers(attachment: Attachment): Promise<void> {
+    const askedAtMs = systemClock.nowMs();
+    const limit = { timeoutMs: orderMsMax, signal: this.#ending.signal };
+    this.#see(await callGateway(attachment, ['members'], limit), askedAtMs);
   }
 
   async #install(order: FaultOrder): Promise<LiveFault> {

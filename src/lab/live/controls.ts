@@ -12,6 +12,7 @@ import { LiveClients } from './clients.js';
 import { Console, isWrite } from './console.js';
 import { type FaultInForce, faultsOf, nameOfFault } from './faults-in-force.js';
 import type { LiveCluster, LiveFault } from './live-cluster.js';
+import { changeMembers } from './member-orders.js';
 import { type NodeOrder, readOrder } from './orders.js';
 
 type OrderOf<Name> = Extract<Order, { readonly order: Name }>;
@@ -73,7 +74,7 @@ export class Controls implements AsyncDisposable {
     }
   }
 
-  /** Takes back everything that was ordered here. The cluster goes on as it was. */
+  /** Takes back everything that was ordered here, except changes of the members. */
   async undo(): Promise<void> {
     this.#console[Symbol.dispose]();
     this.#slowMotion?.[Symbol.dispose]();
@@ -102,6 +103,11 @@ export class Controls implements AsyncDisposable {
       case 'isolate':
       case 'lead':
         return this.#doTo(order.node, order.order);
+      case 'add':
+      case 'promote':
+      case 'replace':
+      case 'remove':
+        return changeMembers(this.#cluster, order, this.#ending.signal);
       case 'link':
         return this.#change(order);
       case 'disk':
@@ -195,7 +201,7 @@ export class Controls implements AsyncDisposable {
   }
 
   get #faults(): ReadonlyMap<string, FaultInForce> {
-    return faultsOf(this.#cluster.faults, this.#cluster.status().nodes);
+    return faultsOf(this.#cluster.faults, this.#cluster.status());
   }
 
   async #heal(name: string): Promise<string> {

@@ -47,7 +47,7 @@ export const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
 export interface Dashboard extends AsyncDisposable {
   /** Open it in a browser on this machine. Whoever knows it can hurt the cluster. */
   readonly url: string;
-  /** Ends the page, and takes back what was done there: the cluster goes on as before. */
+  /** Ends the page, and takes back its faults. Nodes that it has added or removed stay so. */
   close(): Promise<void>;
 }
 

@@ -7,8 +7,9 @@ import type { Link } from '../../network/link.js';
 import type { Rule } from '../../network/rule.js';
 import type { FaultSpec } from '../faults/fault.js';
 import { faultSentence, linksOf } from '../faults/sentence.js';
+import { standingOf } from '../recording/members.js';
 import type { FaultEvent } from '../recording/recording.js';
-import type { LiveFault } from './live-cluster.js';
+import type { LiveFault, SeenStatus } from './live-cluster.js';
 
 export type FaultInForce = Pick<FaultEvent, 'text' | 'nodes' | 'links' | 'isCut'>;
 
@@ -28,12 +29,14 @@ export function nameOfFault(fault: LiveFault): string {
 /** By name: `isolate 3` for a fault of the network, and `paused n2` for what a node has. */
 export function faultsOf(
   faults: readonly LiveFault[],
-  nodes: readonly NodeStatus[],
+  { nodes, configuration }: SeenStatus,
 ): ReadonlyMap<string, FaultInForce> {
   const ids = nodes.map(({ id }) => id);
+  // A node that has left is down before it is gone, and that is no fault.
+  const members = nodes.filter(({ id }) => standingOf(id, configuration) !== 'no member');
   return new Map([
     ...faults.map((fault) => [nameOfFault(fault), networkFault(fault.effect, ids)] as const),
-    ...nodes.flatMap(faultsOfNode),
+    ...members.flatMap(faultsOfNode),
   ]);
 }
 

@@ -12,11 +12,18 @@ import type { WaitOptions } from '../../waiting.js';
 
 type Soon<T> = T | Promise<T>;
 
+export interface OrderLimit {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+}
+
 export type LiveStore = Pick<Cluster, 'get' | 'set' | 'delete' | 'increment' | 'entries' | 'watch'>;
 
 export interface LiveFault extends Pick<Fault, 'name' | 'effect'> {
   release(): Soon<void>;
 }
+
+export type SeenStatus = Pick<ClusterStatus, 'nodes' | 'configuration'>;
 
 /** What can be seen. It changes nothing. */
 export interface SeenCluster
@@ -25,7 +32,7 @@ export interface SeenCluster
   readonly faults: readonly LiveFault[];
   /** Why the cluster cannot be seen now, as a sentence. */
   readonly absence?: string | undefined;
-  status(): Pick<ClusterStatus, 'nodes'>;
+  status(): SeenStatus;
   log(node: string, limit: WaitOptions): ReturnType<Cluster['log']>;
 }
 
@@ -37,7 +44,11 @@ export interface LiveCluster extends SeenCluster, LiveStore {
   crash(nodes: [string], options: { readonly restart: false }): Promise<unknown>;
   restart(nodes: [string]): Promise<unknown>;
   disk(nodes: [string], faults: DiskFaults): Promise<unknown>;
-  transferLeadership(to: string, limit: WaitOptions & { timeoutMs: number }): Promise<void>;
+  transferLeadership(to: string, limit: OrderLimit): Promise<void>;
+  addNode(name: undefined, options: OrderLimit & { readonly learner: boolean }): Promise<string>;
+  promoteNode(name: string, limit: OrderLimit): Promise<void>;
+  replaceNode(nodes: [string], limit: OrderLimit): Promise<string>;
+  removeNode(nodes: [string], limit: OrderLimit): Promise<unknown>;
   isolate(nodes: [string]): Soon<LiveFault>;
   partition(shape: PartitionShape): Soon<LiveFault>;
   link(options: LinkOptions): Soon<LiveFault>;

@@ -15,7 +15,9 @@ import type { Order } from '../recording/live.js';
 type Named<Name> = Extract<Order, { readonly order: Name }>;
 type Tables = {
   readonly [Name in Order['order']]: OptionTable<
-    Name extends NodeOrder ? { readonly node: string } : Omit<Named<Name>, 'order'>
+    Name extends NodeOrder | 'promote' | 'replace' | 'remove'
+      ? { readonly node: string }
+      : Omit<Named<Name>, 'order'>
   >;
 };
 /** The orders that need nothing but a node. */
@@ -40,6 +42,10 @@ function tablesFor(nodes: readonly string[]): Tables {
     restart: { node },
     isolate: { node },
     lead: { node },
+    add: { isLearner: flag(false) },
+    promote: { node },
+    replace: { node },
+    remove: { node },
     link: { between: pairOf(nodes), fault: oneOf(['cut', 'slow', 'lossy']) },
     disk: { node, fault: oneOf(['full', 'failing', 'slow', 'sound']) },
     heal: { fault: optional(text('the name of a fault')) as Option<string> },

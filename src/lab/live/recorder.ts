@@ -1,7 +1,7 @@
 /**
  * Records a live cluster: it looks about ten times a second, and tells what has changed.
  *
- *     status, faults, traffic    shared memory: the nodes do not notice
+ *     members, status, traffic   shared memory: the nodes do not notice
  *     logs                       asked of the nodes whose log has changed
  *     elections                  events of the cluster
  *     messages                   those on links with a fault, and in slow motion all
@@ -14,10 +14,17 @@ import type { ClusterEvent } from '../../cluster/event.js';
 import type { SeenMessage } from '../../cluster/faults/network-faults.js';
 import type { NodeStatus } from '../../cluster/status.js';
 import { isRaftError } from '../../errors.js';
-import type { LogEvent, NodeEvent, PaceEvent, RecordedEvent } from '../recording/recording.js';
+import { membersEvent } from '../recording/members.js';
+import type {
+  LogEvent,
+  MembersEvent,
+  NodeEvent,
+  PaceEvent,
+  RecordedEvent,
+} from '../recording/recording.js';
 import { CallWatch } from './calls.js';
 import { absenceOf, type FaultInForce, faultsOf } from './faults-in-force.js';
-import type { SeenCluster } from './live-cluster.js';
+import type { SeenCluster, SeenStatus } from './live-cluster.js';
 import { wordsOf } from './message-words.js';
 
 export interface RecordingOptions {
@@ -57,6 +64,7 @@ class Recorder implements Disposable {
   #faults: ReadonlyMap<string, FaultInForce> = new Map();
   /** The ends of the logs for which a node is being asked. */
   readonly #asked = new Map<string, string>();
+  #nodes: readonly string[] = [];
   #fresh: RecordedEvent[] = [];
   #toldAt = 0;
   #looks = 0;
@@ -123,21 +131,35 @@ class Recorder implements Disposable {
 
   #see(): void {
     const at = this.#now;
+    const status = this.#cluster.status();
+    this.#seeMembers(at, status);
     const { hopMs } = this.#cluster;
     this.#tellIfNew('pace', at, { kind: 'pace', hopMs });
-    const { nodes } = this.#cluster.status();
-    for (const node of nodes) this.#tellIfNew(`node ${node.id}`, at, eventOf(node));
+    for (const node of status.nodes) this.#tellIfNew(`node ${node.id}`, at, eventOf(node));
     const { absence } = this.#cluster;
-    const faults = absence ? absenceOf(absence) : faultsOf(this.#cluster.faults, nodes);
+    const faults = absence ? absenceOf(absence) : faultsOf(this.#cluster.faults, status);
     for (const [fault, event] of this.#faults) {
       if (!faults.has(fault))
         this.#fresh.push({ kind: 'fault', at, fault, ...event, isOver: true });
     }
     for (const [fault, event] of faults) {
-      if (this.#faults.has(fault)) continue;
+      // A fault of all links has other links when nodes come and go.
+      if (String(this.#faults.get(fault)?.links) === String(event.links)) continue;
       this.#fresh.push({ kind: 'fault', at, fault, ...event, isOver: false });
     }
     this.#faults = faults;
+  }
+
+  /** Forgets nodes that are gone. A later node may have the name of a learner. */
+  #seeMembers(at: number, { nodes, configuration }: SeenStatus): void {
+    const ids = nodes.map(({ id }) => id);
+    for (const id of this.#nodes.filter((before) => !ids.includes(before))) {
+      this.#told.delete(`node ${id}`);
+      this.#told.delete(`log ${id}`);
+      this.#asked.delete(id);
+    }
+    this.#nodes = ids;
+    this.#tellIfNew('members', at, membersEvent(ids, configuration));
   }
 
   #follow(message: SeenMessage): void {
@@ -166,7 +188,10 @@ class Recorder implements Disposable {
     this.#asked.set(id, end);
     const limit = { timeoutMs: patienceMs, signal: this.#ending.signal };
     this.#cluster.log(id, limit).then(
-      (tail) => this.#tellIfNew(`log ${id}`, this.#now, { kind: 'log', id, ...tail }),
+      (tail) => {
+        if (!this.#nodes.includes(id)) return;
+        this.#tellIfNew(`log ${id}`, this.#now, { kind: 'log', id, ...tail });
+      },
       (error: unknown) => {
         this.#asked.delete(id);
         if (!isRaftError(error) && !this.#ending.signal.aborted) throw error;
@@ -181,14 +206,16 @@ class Recorder implements Disposable {
     const seconds = (now.atMs - before.atMs) / 1_000;
     if (seconds <= 0) return;
     const at = this.#now;
-    const unseen = (messages: number): number => (before.traffic.length === 0 ? messages : 0);
-    const links = now.traffic.flatMap(({ source: from, destination: to, messages }, position) => {
-      // A cluster that comes into sight has sent its messages over an unknown time.
-      const sent = messages - (before.traffic[position]?.messages ?? unseen(messages));
+    const links = now.traffic.flatMap(({ source: from, destination: to, messages }) => {
+      const link = before.traffic.find((one) => one.source === from && one.destination === to);
+      // A link that comes into sight has carried its messages over an unknown time.
+      const sent = messages - (link?.messages ?? messages);
       return sent > 0 ? { from, to, perSecond: Math.round(sent / seconds) } : [];
     });
     this.#tellUnlessIdle('traffic', links.length > 0, { kind: 'traffic', at, links });
-    const callsPerSecond = Math.round(Math.max(0, now.calls - before.calls) / seconds);
+    const callsPerSecond = Math.round(
+      Math.max(0, callsOf(now, before) - callsOf(before, now)) / seconds,
+    );
     const latency = this.#calls.takeLatency();
     const load: RecordedEvent = { kind: 'load', at, callsPerSecond, ...latency };
     this.#tellUnlessIdle('load', callsPerSecond > 0 || latency.p50Ms !== null, load);
@@ -212,7 +239,7 @@ function inMicros(ms: number): number {
 }
 
 /** What is told when it differs from what was told before. */
-type News = NodeEvent | LogEvent | PaceEvent;
+type News = MembersEvent | NodeEvent | LogEvent | PaceEvent;
 
 const electionSteps = new Map<ClusterEvent['kind'], 'campaigned' | 'won' | 'stepped down'>([
   ['campaign-started', 'campaigned'],
@@ -233,14 +260,17 @@ function eventOf(node: NodeStatus): NodeEvent {
 interface Measure {
   readonly atMs: number;
   readonly traffic: ReturnType<SeenCluster['traffic']>;
-  /** Calls that the nodes have answered. */
-  readonly calls: number;
+  readonly nodes: readonly NodeStatus[];
 }
 
 function measure(cluster: SeenCluster): Measure {
-  const { nodes } = cluster.status();
+  return { atMs: systemClock.nowMs(), traffic: cluster.traffic(), nodes: cluster.status().nodes };
+}
+
+/** The calls that were answered until `one`, by the nodes that both measures have. */
+function callsOf(one: Measure, other: Measure): number {
+  const nodes = one.nodes.filter(({ id }) => other.nodes.some((node) => node.id === id));
   // Each node applies all writes, and one node serves a read.
-  const writes = Math.max(...nodes.map(({ commandsApplied }) => commandsApplied));
-  const reads = nodes.reduce((sum, { readsServed }) => sum + readsServed, 0);
-  return { atMs: systemClock.nowMs(), traffic: cluster.traffic(), calls: writes + reads };
+  const writes = Math.max(0, ...nodes.map(({ commandsApplied }) => commandsApplied));
+  return nodes.reduce((sum, { readsServed }) => sum + readsServed, writes);
 }

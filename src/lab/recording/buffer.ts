@@ -2,8 +2,8 @@
  * Collects the events of a recording, and keeps it small enough to open and to send.
  *
  * A busy cluster sends millions of messages. When there are too many events, the buffer keeps only
- * one in a few ms of each node, link and client. Elections, faults and verdicts all stay, and so
- * does the last state of every node.
+ * one in a few ms of each node, link and client. Elections, changes of members, faults and
+ * verdicts all stay, and so does the last state of every node.
  */
 import type { NodeEvent, RecordedEvent, Recording } from './recording.js';
 

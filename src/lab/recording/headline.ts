@@ -1,16 +1,22 @@
 /** Says in a sentence or two what the picture of a cluster shows. */
 import { majorityOf } from '../../raft/quorum.js';
+import { jointText, listed } from './members.js';
 import type { ElectionEvent, NodeEvent } from './recording.js';
 import type { Scene } from './scene.js';
 
 /** Who leads, or why nobody does. */
-export function headline({ nodes }: Scene, count: number): string {
+export function headline({ nodes, members }: Scene): string {
   const running = [...nodes.values()].filter(({ state }) => state === 'running');
   const [leader] = leadersOf(nodes);
   if (leader !== undefined) return `${leader.id} leads term ${leader.term}.`;
   if (running.length === 0) return 'No node runs.';
-  if (running.length < majorityOf(count)) {
-    return `Nobody leads: only ${running.length} of ${count} nodes run.`;
+  const { voters, outgoing } = members;
+  const word = voters.length === members.nodes.length ? 'nodes' : 'voters';
+  const groups = outgoing ? { 'old voters': outgoing, 'new voters': voters } : { [word]: voters };
+  for (const [what, group] of Object.entries(groups)) {
+    const count = running.filter(({ id }) => group.includes(id)).length;
+    if (count >= majorityOf(group.length)) continue;
+    return `Nobody leads: only ${count} of ${group.length} ${what} run.`;
   }
   const asking = running.filter(({ role }) => role !== 'follower').map(({ id }) => id);
   if (asking.length === 0) return 'Nobody leads.';
@@ -21,7 +27,7 @@ export function headline({ nodes }: Scene, count: number): string {
 export function subline(scene: Scene): string {
   const { nodes, faults } = scene;
   const wrong = [...faults.values()].map(({ text }) => text);
-  const sentences = [deposedText(scene), ...wrong.slice(0, 2).map((text) => `${text}.`)].filter(
+  const sentences = [remarksOf(scene), ...wrong.slice(0, 2).map((text) => `${text}.`)].filter(
     (text) => text !== '',
   );
   if (wrong.length === 3) sentences.push('1 more fault.');
@@ -32,12 +38,13 @@ export function subline(scene: Scene): string {
   return sentences.length === 0 ? progress : sentences.join(' ');
 }
 
-/** A sentence for each leader that does not know of its successor. Empty if there is none. */
-export function deposedText({ nodes }: Scene): string {
+/** Tells of a joint phase, and of each leader that does not know of its successor. May be empty. */
+export function remarksOf({ nodes, members }: Scene): string {
   const [, ...deposed] = leadersOf(nodes);
-  return deposed
-    .map(({ id, term }) => `${id} still believes that it leads term ${term}.`)
-    .join(' ');
+  return [
+    ...(members.outgoing ? [`Joint phase: ${jointText(members)}.`] : []),
+    ...deposed.map(({ id, term }) => `${id} still believes that it leads term ${term}.`),
+  ].join(' ');
 }
 
 /** `1 entry`, `1,200 entries`. */
@@ -50,11 +57,6 @@ export function leadersOf(nodes: Scene['nodes']): readonly NodeEvent[] {
   return [...nodes.values()]
     .filter(({ role, state }) => role === 'leader' && (state === 'running' || state === 'paused'))
     .sort((a, b) => b.term - a.term);
-}
-
-/** What a person sees first of a node: its role, if it runs. */
-export function conditionOf({ state, role }: NodeEvent): string {
-  return state === 'running' ? role : state;
 }
 
 /** For those who do not know Raft. */
@@ -72,9 +74,4 @@ export function electionText({ id, term, step }: ElectionEvent): string {
   if (step === 'campaigned') return `${id} asks for votes in term ${term}`;
   if (step === 'won') return `${id} leads term ${term}`;
   return `${id} no longer leads`;
-}
-
-function listed(names: readonly string[]): string {
-  const last = names.at(-1) ?? '';
-  return names.length < 2 ? last : `${names.slice(0, -1).join(', ')} and ${last}`;
 }

@@ -27,6 +27,9 @@ export type Order =
       readonly order: 'pause' | 'resume' | 'crash' | 'restart' | 'isolate' | 'lead';
       readonly node: string;
     }
+  /** Changes of the members are never taken back. A new node gets the next free name. */
+  | { readonly order: 'add'; readonly isLearner?: boolean }
+  | { readonly order: 'promote' | 'replace' | 'remove'; readonly node: string }
   /** Both directions. `slow` and `lossy` leave the link usable. */
   | {
       readonly order: 'link';

@@ -9,7 +9,7 @@
 export interface Recording {
   /** What a person calls it: `seed 42`, or the name of a file. */
   readonly title: string;
-  /** The names of all nodes, in their order. */
+  /** The names of the first nodes, in their order. All vote, until an event says otherwise. */
   readonly nodes: readonly string[];
   /** In the order of `at`. */
   readonly events: readonly RecordedEvent[];
@@ -19,6 +19,7 @@ export interface Recording {
 
 /** Something that was seen. An event says all that it knows; nothing refers to an earlier one. */
 export type RecordedEvent = { readonly at: number } & (
+  | MembersEvent
   | NodeEvent
   | LogEvent
   | MessageEvent
@@ -32,6 +33,18 @@ export type RecordedEvent = { readonly at: number } & (
   | VerdictEvent
   | FailureEvent
 );
+
+/** Which nodes exist and which of them vote, from now on. It precedes the events of a new node. */
+export interface MembersEvent {
+  readonly kind: 'members';
+  /** In their order. A node that joins or leaves may be in none of the other lists. */
+  readonly nodes: readonly string[];
+  /** In a joint phase, these are the new voters. */
+  readonly voters: readonly string[];
+  /** The old voters. Absent outside a joint phase. */
+  readonly outgoing?: readonly string[];
+  readonly learners: readonly string[];
+}
 
 /** What a node is, from now on. */
 export interface NodeEvent {

@@ -1,9 +1,11 @@
 /** What was true of a cluster at a moment of its recording. */
+import { allVoting } from './members.js';
 import type {
   CallEvent,
   FaultEvent,
   LoadEvent,
   LogEvent,
+  MembersEvent,
   MessageEvent,
   NodeEvent,
   RecordedEvent,
@@ -13,6 +15,7 @@ import type {
 
 export interface Scene {
   readonly at: number;
+  readonly members: MembersEvent;
   readonly nodes: ReadonlyMap<string, NodeEvent>;
   readonly logs: ReadonlyMap<string, LogEvent & { readonly at: number }>;
   /** On their way at this moment. */
@@ -36,6 +39,7 @@ type Mutable = {
 
 const beginning: Scene = {
   at: 0,
+  members: allVoting([]),
   nodes: new Map(),
   logs: new Map(),
   messages: [],
@@ -55,9 +59,11 @@ const eventsPerScene = 1_024;
 export class Projector {
   readonly #events: RecordedEvent[] = [];
   /** The scene before each `eventsPerScene`th event. So going back costs no more than going on. */
-  readonly #scenes: Scene[] = [beginning];
+  readonly #scenes: Scene[];
 
-  constructor(events: readonly RecordedEvent[] = []) {
+  /** `nodes` are the first ones, as in `Recording`. */
+  constructor(events: readonly RecordedEvent[] = [], nodes: readonly string[] = []) {
+    this.#scenes = [{ ...beginning, members: allVoting(nodes) }];
     this.add(events);
   }
 
@@ -100,7 +106,9 @@ export class Projector {
       { at, kind: 'clients', areRunning: scene.hasClients },
       { at, kind: 'traffic', links: traffic },
     ];
-    return [...messages, ...first, ...states, ...this.#events.slice(this.#countUntil(at))];
+    // Messages were sent earlier, and their nodes may have joined after the first ones.
+    const oldest = { ...scene.members, at: messages[0]?.at ?? at };
+    return [oldest, ...messages, ...first, ...states, ...this.#events.slice(this.#countUntil(at))];
   }
 
   #countUntil(at: number): number {
@@ -146,6 +154,12 @@ function lostAt(message: { readonly at: number }, { hopMs }: Pick<Scene, 'hopMs'
 
 function apply(scene: Mutable, event: Exclude<RecordedEvent, { readonly kind: 'message' }>): void {
   switch (event.kind) {
+    case 'members':
+      scene.members = event;
+      for (const byNode of [scene.nodes, scene.logs]) {
+        for (const id of byNode.keys()) if (!event.nodes.includes(id)) byNode.delete(id);
+      }
+      break;
     case 'node':
       scene.nodes.set(event.id, event);
       break;

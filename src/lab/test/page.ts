@@ -32,7 +32,7 @@ export function recordingOf(bed: TestBed, failure: string): Recording | undefine
   for (const call of calls) probe.add(call);
   if (at < chartMsMax) for (const load of loadEvents(calls)) probe.add(load);
   probe.add({ at, kind: 'failure', text: failure });
-  return probe.finish(`seed ${seed} fails`, world.members.ids);
+  return probe.finish(`seed ${seed} fails`);
 }
 
 /** Returns the absolute path. Throws the error of the file system. */

@@ -1,10 +1,12 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
+import { NodeQuestion } from '../../../src/cli/commands/top/node-question.js';
 import { orderOf } from '../../../src/cli/commands/top/top.js';
 import { TopView } from '../../../src/cli/commands/top/top-view.js';
 import { Screen, type ScreenStreams } from '../../../src/cli/terminal/screen.js';
 import { createOutput } from '../../../src/cli/terminal/terminal.js';
 import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
+import { replacement } from '../../lab/recording/replacement.js';
 import { balsaHere } from '../in-process.js';
 
 const { colours } = createOutput({ write: () => {} }, {});
@@ -117,6 +119,63 @@ test('keys hurt the node that leads, and a number starts a node that is down', (
   t.deepEqual(orderOf('3', scene), { order: 'crash', node: 'n3' });
   t.is(orderOf('4', scene), undefined);
   t.is(orderOf('k', viewOf([node('n1', {})]).scene), undefined);
+});
+
+test('balsa top shows a learner, then both sides of the joint phase, then the new nodes', (t) => {
+  const linesAt = (at: number): string[] =>
+    viewOf(replacement().filter((event) => event.at <= at)).lines(
+      { columns: 70, rows: 24 },
+      colours,
+    );
+
+  t.regex(linesAt(2_000).join('\n'), /^n4 +learner .*\n.*\nA learner copies the log/m);
+  t.deepEqual(linesAt(3_000).slice(1, 11), [
+    'Joint phase: n4 gets a vote, and n2 loses its vote.',
+    '',
+    'node  role              term      log   commit  applied',
+    'n1    * leader             1        1        1        1',
+    'n2      follower, old      1        1        1        1',
+    'n3      follower           1        1        1        1',
+    'n4      follower, new      1        1        1        1',
+    'old voters: n1, n2 and n3',
+    'new voters: n1, n3 and n4',
+    'Elections and commits need most old voters and most new voters.',
+  ]);
+  t.notRegex(linesAt(5_000).join('\n'), /^n2/m);
+  t.true(linesAt(5_000).includes('    5.0 s  n2 is removed'));
+});
+
+test('a long name with an escape keeps the columns of the table in line', (t) => {
+  const lines = viewOf(replacement(`\u001b[2J${'x'.repeat(40)}`)).lines(size, colours);
+
+  t.is(new Set(lines.slice(3, 7).map(({ length }) => length)).size, 1);
+  t.regex(lines[6] ?? '', /^\\u001b\[2Jx+… /);
+  t.notRegex(lines.join(' '), /\p{Cc}/u);
+});
+
+test('keys add nodes, and a number means a row of the table as it is now', (t) => {
+  const { scene } = viewOf(replacement());
+
+  t.deepEqual(orderOf('+', scene), { order: 'add' });
+  t.deepEqual(orderOf('e', scene), { order: 'add', isLearner: true });
+  t.deepEqual(orderOf('3', scene), { order: 'crash', node: 'n4' });
+});
+
+test('a node is removed, replaced or promoted only after its name and Enter', (t) => {
+  const question = new NodeQuestion();
+  const type = (keys: string): unknown[] => [...keys].flatMap((key) => question.press(key) ?? []);
+
+  t.false(question.takes('q'));
+  t.deepEqual(type('-n1q\u007f2'), []);
+  t.is(question.line, 'Remove which node? n12_');
+  t.true(question.takes('q'));
+  t.deepEqual(type('\r'), [{ order: 'remove', node: 'n12' }]);
+  t.deepEqual(type('-\r-n1\u001b'), []);
+  t.is(question.line, undefined);
+  t.deepEqual(type('rn2\rvn4\r'), [
+    { order: 'replace', node: 'n2' },
+    { order: 'promote', node: 'n4' },
+  ]);
 });
 
 test('the terminal is given back as it was, also at the end of the process', (t) => {

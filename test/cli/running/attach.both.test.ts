@@ -51,6 +51,8 @@ const changes: readonly Order[] = [
   ...(['pause', 'resume', 'crash', 'restart', 'isolate', 'lead'] as const).map((order) => {
     return { order, node: 'n1' };
   }),
+  { order: 'add' },
+  ...(['promote', 'replace', 'remove'] as const).map((order) => ({ order, node: 'n1' })),
   { order: 'link', between: ['n1', 'n2'], fault: 'cut' },
   { order: 'disk', node: 'n1', fault: 'full' },
   { order: 'heal' },
@@ -119,6 +121,24 @@ soak('with --control the orders work on the running cluster', async (t) => {
   t.like(await page.running.ended, { exitCode: 130, stderr: '' });
   await until(() => cluster.hopMs === 0);
   t.is(await cluster.count({ prefix: 'demo-' }), 0);
+});
+
+soak('an attached page changes the members, and follows the changes of the program', async (t) => {
+  const { cluster, dataDir } = await runningCluster(t, { size: 2 });
+  const page = await pageOf(t, [dataDir, '--control']);
+
+  await cluster.addNode('spare', { learner: true });
+  await page.sees(({ members, logs }) => members.learners.includes('spare') && logs.has('spare'));
+  t.like(await page.order({ order: 'promote', node: 'spare' }), { isDone: true });
+  t.regex((await page.order({ order: 'replace', node: 'spare' })).text, /^n\d has replaced spare/);
+  t.regex((await page.order({ order: 'add', isLearner: true })).text, /^n\d is a learner\.$/);
+  t.like(await page.order({ order: 'remove', node: 'n1' }), { text: 'n1 is removed.' });
+  t.like(await page.order({ order: 'promote', node: 'n2' }), { isDone: false });
+
+  await page.sees(
+    ({ nodes }) => String([...nodes.keys()].sort()) === String(cluster.nodes.toSorted()),
+  );
+  t.is(cluster.nodes.length, 3);
 });
 
 soak('the cluster takes back the faults of a page that is killed, and no others', async (t) => {

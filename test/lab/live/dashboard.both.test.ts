@@ -75,6 +75,52 @@ test.serial('each order is carried out, and its answer is a sentence', async (t)
   t.deepEqual(cluster.faults, []);
 });
 
+test.serial('orders change the members, and the recording has each step', async (t) => {
+  await using cluster = await steadyCluster({ size: 1 });
+  await using page = await dashboard(cluster);
+  const viewer = await watch(page.url);
+  const answer = async (order: Order): Promise<string> => (await give(page.url, order)).text;
+
+  t.is(await answer({ order: 'add', isLearner: true }), 'n2 is a learner.');
+  t.is(await answer({ order: 'promote', node: 'n2' }), 'n2 is a voter.');
+  t.is(await answer({ order: 'replace', node: 'n2' }), 'n3 has replaced n2.');
+  t.like(await give(page.url, { order: 'remove', node: 'n2' }), { isDone: false });
+  await cluster.removeNode('n1');
+  const last = await viewer.sees(({ members, logs }) => {
+    return String(members.nodes) === 'n3' && logs.get('n3')?.entries.at(-1) !== undefined;
+  });
+
+  t.deepEqual([...last.nodes.keys(), ...last.logs.keys()], ['n3', 'n3']);
+  const joints = viewer.events.flatMap((event) => {
+    return event.kind === 'members' && event.outgoing ? `${event.outgoing} to ${event.voters}` : [];
+  });
+  t.deepEqual([...new Set(joints)], ['n1 to n1,n2', 'n1,n2 to n1,n3', 'n1,n3 to n3']);
+  t.deepEqual(
+    viewer.events.filter(({ kind }) => kind === 'fault'),
+    [],
+  );
+});
+
+soak('a node that has the name of one that was given up is recorded anew', async (t) => {
+  await using cluster = await steadyCluster({ size: 1 });
+  await using page = await dashboard(cluster);
+  const viewer = await watch(page.url);
+  // So it never catches up, and looks the same each time.
+  cluster.on('node-started', ({ nodeId }) => void cluster.isolate([nodeId]));
+
+  for (let round = 0; round < 2; round += 1) {
+    const ending = new AbortController();
+    const adding = t.throwsAsync(cluster.addNode('spare', { signal: ending.signal }));
+    await viewer.sees(({ nodes, logs }) => nodes.has('spare') && logs.has('spare'));
+    const second = await give(page.url, { order: 'add' });
+    ending.abort(new Error('given up'));
+    await adding;
+
+    t.regex(second.text, /another change/);
+    await viewer.sees(({ nodes, logs }) => nodes.size === 1 && logs.size === 1);
+  }
+});
+
 soak('healing starts a node once, even if its disk has stopped it', async (t) => {
   await using cluster = await steadyCluster({ size: 3, dataDir: directoryOf(t) });
   await using page = await dashboard(cluster);

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { MemberNarrator } from '../../../src/lab/recording/members.js';
 import { Projector } from '../../../src/lab/recording/scene.js';
 import { recordScenario } from '../../../src/lab/sim/recording/recorded-run.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
@@ -35,6 +36,34 @@ test('the recording of a seed shows its nodes, logs, messages, faults and calls'
   t.regex(faults.join('\n'), /^n\d is cut off from n\d, n\d, n\d and n\d$/m);
   const lost = recording.events.filter((event) => event.kind === 'message' && event.until === null);
   t.true(lost.length > 0);
+});
+
+soak('the recording of a seed with changes has the members of each moment', async (t) => {
+  const faults = [
+    { at: 500, until: scenario.safetyMs, fault: { kind: 'change', add: 1, nodes: 'n2' } },
+  ] as const;
+  const { recording } = await recordScenario(7, {
+    ...scenario,
+    nodes: 3,
+    absent: [],
+    operations: [],
+    faults,
+  });
+
+  const narrator = new MemberNarrator();
+  const texts = recording.events.flatMap((one) =>
+    one.kind === 'members' ? narrator.tell(one) : [],
+  );
+  const projector = new Projector(recording.events, recording.nodes);
+
+  t.deepEqual(recording.nodes, ['n1', 'n2', 'n3']);
+  t.deepEqual(texts.slice(-4), [
+    'n4 is a learner',
+    'The joint phase begins: n4 gets a vote, and n2 loses its vote',
+    'The joint phase ends: n1, n3 and n4 are the voters',
+    'n2 is removed',
+  ]);
+  t.deepEqual([...projector.sceneAt(projector.endsAt).nodes.keys()].sort(), ['n1', 'n3', 'n4']);
 });
 
 test('every won election names the leader that its term has in the end', async (t) => {

@@ -1,13 +1,20 @@
 /** What `balsa top` shows, as lines of text. The events of a recording go in. */
 import { ms } from '../../../format/figures.js';
 import {
-  conditionOf,
   electionText,
   headline,
   rolesExplained,
   subline,
   termExplained,
 } from '../../../lab/recording/headline.js';
+import {
+  conditionOf,
+  jointExplained,
+  learnerExplained,
+  listed,
+  MemberNarrator,
+  standingOf,
+} from '../../../lab/recording/members.js';
 import type { NodeEvent, RecordedEvent } from '../../../lab/recording/recording.js';
 import { Projector, type Scene } from '../../../lab/recording/scene.js';
 import { printable } from '../../terminal/printable.js';
@@ -38,14 +45,17 @@ const marks: Readonly<Record<string, string>> = {
   starting: '+',
 };
 
+/** Marks for the nodes that are on only one side of a joint phase. */
+const sides: Readonly<Record<string, string>> = { 'old voter': ', old', 'new voter': ', new' };
+
 export class TopView {
-  readonly #nodes: readonly string[];
-  #recording = new Projector();
+  readonly #narrator = new MemberNarrator();
+  #recording: Projector;
   readonly #happenings: { readonly at: number; readonly text: string }[] = [];
   readonly #loads: number[] = [];
 
   constructor(nodes: readonly string[]) {
-    this.#nodes = nodes;
+    this.#recording = new Projector([], nodes);
   }
 
   /** The scene that is shown. */
@@ -56,8 +66,8 @@ export class TopView {
   add(events: readonly RecordedEvent[]): void {
     this.#recording.add(events);
     for (const event of events) {
-      const text = eventText(event);
-      if (text !== undefined) this.#happenings.push({ at: event.at, text });
+      const texts = event.kind === 'members' ? this.#narrator.tell(event) : [eventText(event)];
+      for (const text of texts) if (text) this.#happenings.push({ at: event.at, text });
       if (event.kind === 'load') this.#loads.push(event.callsPerSecond);
     }
     this.#happenings.splice(0, this.#happenings.length - happeningsMax);
@@ -71,12 +81,13 @@ export class TopView {
     const { scene } = this;
     const space = Math.max(0, rows - footer.length);
     const upper: (readonly Part[])[] = [
-      [[headline(scene, this.#nodes.length), colours.bold]],
+      [[headline(scene), colours.bold]],
       ...wrapped(subline(scene).split(' '), { columns }).map((line): Part[] => [
         [line, scene.faults.size > 0 ? colours.red : colours.dim],
       ]),
       [],
       ...this.#table(scene, columns, colours),
+      ...jointLines(scene).map((line): Part[] => [[line, colours.yellow]]),
       ...explanations(scene).map((line): Part[] => [[line, colours.dim]]),
       [],
       ...loadLines(scene, this.#loads),
@@ -91,12 +102,18 @@ export class TopView {
   }
 
   /** A row for each node. If there is room, it ends with the messages to each other node. */
-  #table({ nodes, traffic, faults }: Scene, columns: number, colours: Colours): Part[][] {
+  #table({ nodes, members, traffic, faults }: Scene, columns: number, colours: Colours): Part[][] {
+    const longest = Math.max(0, ...members.nodes.map((id) => printable(id).length));
+    const nameWidth = Math.min(nameWidthMax, Math.max(nameWidthMin, longest + 1));
+    const row = (cells: readonly string[]): string => rowOf(cells, nameWidth);
     const head = row(['node', 'role', 'term', 'log', 'commit', 'applied']);
-    const hasLinks = head.length + linkWidth * this.#nodes.length <= columns;
-    const links = hasLinks ? this.#nodes : [];
+    const hasLinks = head.length + linkWidth * members.nodes.length <= columns;
+    const links = hasLinks ? members.nodes : [];
     const title: Part[] = [
-      [head + links.map((to) => `to ${to}`.padStart(linkWidth)).join(''), colours.dim],
+      [
+        head + links.map((to) => shortened(`to ${to}`, linkWidth - 1).padStart(linkWidth)).join(''),
+        colours.dim,
+      ],
     ];
     const hurt = [...faults.values()];
     const cell = (from: string, to: string): Part => {
@@ -107,12 +124,13 @@ export class TopView {
       const text = `${fault.length > 0 ? '~' : ''}${count(link?.perSecond ?? 0)}`;
       return [text.padStart(linkWidth), fault.length > 0 ? colours.yellow : undefined];
     };
-    const rows = this.#nodes.map((id): Part[] => {
+    const rows = members.nodes.map((id): Part[] => {
       const node = nodes.get(id);
       if (node === undefined) return [[row([id, '', '', '', '', ''])]];
       const { term, lastLogIndex, commitIndex, lastApplied } = node;
-      const condition = conditionOf(node);
-      const role = `${marks[condition] ?? ' '} ${condition}`;
+      const condition = conditionOf(node, members);
+      const side = sides[standingOf(id, members)] ?? '';
+      const role = `${marks[condition] ?? ' '} ${condition}${side}`;
       const numbers = [term, lastLogIndex, commitIndex, lastApplied].map(String);
       return [
         [row([id, role, ...numbers]), paintOf(node, colours)],
@@ -124,15 +142,25 @@ export class TopView {
 }
 
 const linkWidth = 8;
-const widths = [-6, -16, 6, 9, 9, 9];
+const nameWidthMin = 6;
+const nameWidthMax = 16;
+/** Of the role and the term together. */
+const roleWidth = 22;
+const numberWidth = 9;
 
 /** Words stand to the left, and numbers to the right. */
-function row(cells: readonly string[]): string {
-  const padded = cells.map((cell, position) => {
-    const width = widths[position] ?? 0;
-    return width < 0 ? cell.padEnd(-width) : cell.padStart(width);
-  });
-  return padded.join('');
+function rowOf(cells: readonly string[], nameWidth: number): string {
+  const [name = '', role = '', term = '', ...indexes] = cells;
+  return [
+    shortened(name, nameWidth - 1).padEnd(nameWidth),
+    `${role} ${term.padStart(roleWidth - role.length - 1)}`,
+    ...indexes.map((index) => index.padStart(numberWidth)),
+  ].join('');
+}
+
+function shortened(raw: string, width: number): string {
+  const text = printable(raw);
+  return text.length <= width ? text : `${text.slice(0, width - 1)}…`;
 }
 
 function paintOf({ role, state }: NodeEvent, colours: Colours): Part[1] {
@@ -142,11 +170,19 @@ function paintOf({ role, state }: NodeEvent, colours: Colours): Part[1] {
   return role === 'follower' ? undefined : colours.yellow;
 }
 
-/** What a term is, and what the nodes do that are in an election. */
-function explanations({ nodes }: Scene): string[] {
-  const conditions = [...nodes.values()].map(conditionOf);
+/** What a term or a joint phase is, and what the nodes do that have a rare role. */
+function explanations({ nodes, members }: Scene): string[] {
+  const conditions = [...nodes.values()].map((node) => conditionOf(node, members));
   const roles = (['pre-candidate', 'candidate'] as const).filter((one) => conditions.includes(one));
-  return [termExplained, ...roles.map((role) => `A ${role} ${rolesExplained[role]}.`)];
+  return [
+    members.outgoing ? jointExplained : termExplained,
+    ...roles.map((role) => `A ${role} ${rolesExplained[role]}.`),
+    ...(members.learners.length > 0 ? [`A learner ${learnerExplained}.`] : []),
+  ];
+}
+
+function jointLines({ members: { voters, outgoing } }: Scene): string[] {
+  return outgoing ? [`old voters: ${listed(outgoing)}`, `new voters: ${listed(voters)}`] : [];
 }
 
 function loadLines({ load }: Scene, loads: readonly number[]): Part[][] {

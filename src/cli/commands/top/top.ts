@@ -19,6 +19,7 @@ import { attach, attachMsMax, controlFlag, joinRunning } from '../../running-clu
 import { printable } from '../../terminal/printable.js';
 import { Screen } from '../../terminal/screen.js';
 import type { Terminal } from '../../terminal/terminal.js';
+import { NodeQuestion } from './node-question.js';
 import { TopView, wrapped } from './top-view.js';
 
 const options = {
@@ -39,9 +40,9 @@ export const topCommand: CommandMaker = define({
   summary: 'see a cluster live in the terminal, and hurt it with a key',
   description:
     'Runs a cluster with a few clients and shows it: who leads, how far each log is, what the ' +
-    'links carry, and how fast calls are. Keys crash, pause and cut off nodes. If the output is ' +
-    'not a terminal, it prints the cluster once and ends. With --data-dir it shows the ' +
-    'cluster there, and only looks unless --control is given.',
+    'links carry, and how fast calls are. Keys crash, pause, cut off, add and remove nodes. ' +
+    'If the output is not a terminal, it prints the cluster once and ends. With --data-dir it ' +
+    'shows the cluster there, and only looks unless --control is given.',
   options,
   examples: `
 Examples:
@@ -78,6 +79,8 @@ Examples:
 const patienceMs = 60_000;
 const paper = { columns: 120, rows: 60 };
 const drawEveryMs = 200;
+/** A question or a refusal has so many lines. */
+const saidLinesMax = 3;
 
 type Orders = (order: Order) => Promise<OrderResult>;
 
@@ -114,21 +117,25 @@ async function show(
   const quitting = new AbortController();
   const ending = AbortSignal.any([signal, quitting.signal]);
   let refusal = '';
+  const question = new NodeQuestion();
   const draw = (): void => {
     const { columns } = screen.size;
-    const keys = wrapped(carryOut ? help : readOnlyHelp, { columns, gap: '   ' }).map(
-      stdout.colours.dim,
-    );
-    const footer = [printable(refusal).slice(0, columns), ...keys];
+    const offered = question.line ? questionHelp : carryOut ? help : readOnlyHelp;
+    const keys = wrapped(offered, { columns, gap: '   ' }).map(stdout.colours.dim);
+    const said = wrapped(printable(question.line ?? refusal).split(' '), { columns });
+    const footer = [...said.slice(0, saidLinesMax).map((line) => line.slice(0, columns)), ...keys];
     screen.draw(view.lines(screen.size, stdout.colours, footer));
   };
   const press = async (key: string): Promise<void> => {
-    if (key === 'q') quitting.abort();
-    const order = orderOf(key, view.scene);
+    const isAsked = carryOut !== undefined && question.takes(key);
+    if (key === 'q' && !isAsked) quitting.abort();
+    const order = isAsked ? question.press(key) : orderOf(key, view.scene);
+    if (isAsked) draw();
     if (order === undefined || carryOut === undefined) return;
+    refusal = '';
     const { isDone, text } = await carryOut(order);
     // What was done shows in the table and among the events.
-    refusal = isDone ? '' : text;
+    if (!isDone) refusal = text;
     if (!ending.aborted) draw();
   };
   using screen = new Screen({ onKey: (key) => void press(key), onResize: draw });
@@ -142,17 +149,24 @@ const help = [
   'k crash the leader',
   'p cut it off',
   's pause it',
-  '1-9 crash or restart a node',
+  '1-9 crash or restart that row',
   'h heal',
+  '+ add a node',
+  '- remove',
+  'r replace',
+  'e add a learner',
+  'v promote',
   'l start or stop clients',
   'c check linearizability',
   'q quit',
 ];
 
+const questionHelp = ['type its name, and press Enter', 'Escape cancels'];
+
 const readOnlyHelp = ['only looking; --control allows faults', 'q quit'];
 
 /** What a key asks for now. `undefined`: nothing, as while nobody leads. */
-export function orderOf(key: string, { nodes, hasClients }: Scene): Order | undefined {
+export function orderOf(key: string, { nodes, members, hasClients }: Scene): Order | undefined {
   const [leader] = leadersOf(nodes);
   const node = leader?.id;
   switch (key) {
@@ -162,6 +176,10 @@ export function orderOf(key: string, { nodes, hasClients }: Scene): Order | unde
       return node === undefined ? undefined : { order: 'isolate', node };
     case 's':
       return node === undefined ? undefined : { order: 'pause', node };
+    case '+':
+      return { order: 'add' };
+    case 'e':
+      return { order: 'add', isLearner: true };
     case 'h':
       return { order: 'heal' };
     case 'l':
@@ -169,7 +187,7 @@ export function orderOf(key: string, { nodes, hasClients }: Scene): Order | unde
     case 'c':
       return { order: 'check' };
     default: {
-      const named = [...nodes.values()][Number(key) - 1];
+      const named = nodes.get(members.nodes[Number(key) - 1] ?? '');
       if (named === undefined) return undefined;
       return { order: named.state === 'down' ? 'restart' : 'crash', node: named.id };
     }

@@ -63,7 +63,7 @@ export class PlaybackProbe {
     this.#deliver(Number.POSITIVE_INFINITY);
     for (const id of [...this.#turnedAt.keys()]) this.#bury(id);
     for (const event of seen) this.#probe.add(this.#shifted(event));
-    return this.#probe.finish(title, [...this.#names.values()]);
+    return this.#probe.finish(title);
   }
 
   #shifted(event: RecordedEvent): RecordedEvent {

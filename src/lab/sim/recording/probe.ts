@@ -8,7 +8,9 @@ import { tailOf } from '../../../replica/log-tail.js';
 import { decodeMessage, frameName } from '../../../replica/wire.js';
 import type { StoredLog } from '../../../storage/storage.js';
 import { RecordingBuffer } from '../../recording/buffer.js';
+import { type MemberLists, membersEvent, standingOf } from '../../recording/members.js';
 import type {
+  MembersEvent,
   MessageEvent,
   NodeEvent,
   RecordedEvent,
@@ -39,6 +41,10 @@ export class Probe {
   /** Messages on their way, by what names them. */
   readonly #underWay = new Map<unknown, Sent[]>();
   #endsAt = 0;
+  /** The configuration of the leader of the newest term. Before there is one, that of any node. */
+  #newest: { readonly term: number; readonly configuration: MemberLists } | undefined;
+  #members: MembersEvent | undefined;
+  #firstNodes: readonly string[] | undefined;
 
   /** When the last event was made. */
   get endsAt(): number {
@@ -54,13 +60,15 @@ export class Probe {
   look(at: number, node: SeenNode): void {
     const before = this.#seen.get(node.id);
     const event = nodeEvent(node, before);
-    if (!isEqual(event, before)) {
-      this.#seen.set(node.id, event);
-      this.add({ at, ...event });
-      this.#tellElection(at, event, before);
-    }
+    const isNew = !isEqual(event, before);
+    this.#seen.set(node.id, event);
+    const isChanged = this.#adopt(node) || event.state !== before?.state;
+    if (isChanged) this.#tellMembers(at, node.id);
+    const isShown = this.#members?.nodes.includes(node.id) ?? true;
+    if (isNew && isShown) this.add({ at, ...event });
+    if (isNew) this.#tellElection(at, event, before);
     const { log } = node;
-    if (log === undefined) return;
+    if (log === undefined || !isShown) return;
     const end = `${log.firstIndex} ${log.lastIndex} ${log.termAt(log.lastIndex)}`;
     if (this.#ends.get(node.id) === end) return;
     this.#ends.set(node.id, end);
@@ -90,10 +98,44 @@ export class Probe {
   }
 
   /** Messages that are still on their way never arrive. */
-  finish(title: string, nodes: readonly string[]): Recording {
+  finish(title: string): Recording {
     for (const events of this.#underWay.values())
       for (const event of events) this.#buffer.add(event);
-    return this.#buffer.finish(title, nodes);
+    return this.#buffer.finish(title, this.#firstNodes ?? [...this.#seen.keys()]);
+  }
+
+  /** Whether the node knows a newer configuration. */
+  #adopt({ booted }: SeenNode): boolean {
+    if (booted === undefined) return false;
+    const { role, currentTerm, configuration } = booted.raft;
+    const before = this.#newest;
+    const isLeader = role === 'leader';
+    if (before !== undefined && (!isLeader || currentTerm < before.term)) return false;
+    this.#newest = { term: isLeader ? currentTerm : 0, configuration };
+    return configuration !== before?.configuration;
+  }
+
+  /** A node that is no member is shown until it ends. `lookedAt` tells of itself afterwards. */
+  #tellMembers(at: number, lookedAt: string): void {
+    if (this.#newest === undefined) return;
+    const { configuration } = this.#newest;
+    const { voters, outgoing = [], learners } = configuration;
+    const before = this.#members?.nodes ?? [];
+    const known = new Set([...before, ...outgoing, ...voters, ...learners, ...this.#seen.keys()]);
+    const nodes = [...known].filter((id) => {
+      return standingOf(id, configuration) !== 'no member' || this.#seen.get(id)?.state !== 'down';
+    });
+    const members = membersEvent(nodes, configuration);
+    if (JSON.stringify(members) === JSON.stringify(this.#members)) return;
+    this.#members = members;
+    this.#firstNodes ??= nodes;
+    this.add({ at, ...members });
+    for (const id of nodes.filter((each) => !before.includes(each))) {
+      // A node that is down comes back if its removal is taken back.
+      const event = this.#seen.get(id);
+      if (event !== undefined && id !== lookedAt) this.add({ at, ...event });
+      this.#ends.delete(id);
+    }
   }
 
   #tellElection(at: number, { id, role, term }: NodeEvent, before: NodeEvent | undefined): void {

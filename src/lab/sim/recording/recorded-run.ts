@@ -26,8 +26,7 @@ export async function recordScenario(
   probe.add({ at, ...verdictEvent(result, calls.length) });
   const { violation } = result;
   const title = `seed ${seed}${violation ? ` breaks '${violation.invariant}'` : ''}`;
-  const nodes = Array.from({ length: scenario.nodes }, (_, position) => `n${position + 1}`);
-  return { ...result, recording: probe.finish(title, nodes) };
+  return { ...result, recording: probe.finish(title) };
 }
 
 function verdictEvent({ verdict, violation }: RunResult, operations: number): VerdictEvent {

@@ -1,0 +1,99 @@
+/** The members of a cluster in a recording: what each node counts for, and changes in words. */
+import type { MembersEvent, NodeEvent } from './recording.js';
+
+/**
+ * What a node counts for. An `old voter` is only among the old voters of a joint phase, and a
+ * `new voter` only among the new ones. A node is `no member` before it joins and after it leaves.
+ */
+export type NodeStanding = 'voter' | 'old voter' | 'new voter' | 'learner' | 'no member';
+
+export type MemberLists = Omit<MembersEvent, 'kind' | 'nodes'>;
+
+/** A cluster in which all of these nodes vote. */
+export function allVoting(nodes: readonly string[]): MembersEvent {
+  return { kind: 'members', nodes, voters: nodes, learners: [] };
+}
+
+export function membersEvent(nodes: readonly string[], configuration: MemberLists): MembersEvent {
+  const { voters, learners, outgoing } = configuration;
+  return { kind: 'members', nodes, voters, learners, ...(outgoing && { outgoing }) };
+}
+
+export function standingOf(id: string, configuration: MemberLists): NodeStanding {
+  const { voters, outgoing = voters, learners } = configuration;
+  if (voters.includes(id)) return outgoing.includes(id) ? 'voter' : 'new voter';
+  if (outgoing.includes(id)) return 'old voter';
+  return learners.includes(id) ? 'learner' : 'no member';
+}
+
+/** What a person sees first of a node: its role, if it runs. */
+export function conditionOf({ id, state, role }: NodeEvent, members: MemberLists): string {
+  if (state !== 'running') return state;
+  const standing = standingOf(id, members);
+  const isApart = standing === 'learner' || standing === 'no member';
+  return role === 'follower' && isApart ? standing : role;
+}
+
+export const learnerExplained = 'copies the log of the leader, and does not vote';
+
+export const jointExplained = 'Elections and commits need most old voters and most new voters.';
+
+/** Tells each change of the members in sentences. It has nothing to tell of the first members. */
+export class MemberNarrator {
+  #before: MembersEvent | undefined;
+
+  tell(after: MembersEvent): readonly string[] {
+    const before = this.#before;
+    this.#before = after;
+    if (before === undefined) return [];
+    const started = without(after.nodes, before.nodes).filter((id) => {
+      return standingOf(id, after) === 'no member';
+    });
+    const joined = without(after.learners, before.learners);
+    return [
+      ...started.map((id) => `${id} is a new node, and no member yet`),
+      ...joined.map((id) => `${id} is a learner`),
+      ...voterTexts(before, after),
+      ...without(before.nodes, after.nodes).map((id) => `${id} is removed`),
+    ];
+  }
+}
+
+/** `n1`, `n1 and n2`, `n1, n2 and n3`. */
+export function listed(names: readonly string[]): string {
+  const last = names.at(-1) ?? '';
+  return names.length < 2 ? last : `${names.slice(0, -1).join(', ')} and ${last}`;
+}
+
+/** `n4 gets a vote, and n2 loses its vote`. Empty outside a joint phase. */
+export function jointText({ voters, outgoing = voters }: MemberLists): string {
+  const [coming, going] = [without(voters, outgoing), without(outgoing, voters)];
+  const say = (names: readonly string[], one: string, many: string): string[] => {
+    return names.length === 0 ? [] : [`${listed(names)} ${names.length === 1 ? one : many}`];
+  };
+  return [
+    ...say(coming, 'gets a vote', 'get votes'),
+    ...say(going, 'loses its vote', 'lose their votes'),
+  ].join(', and ');
+}
+
+function voterTexts(before: MemberLists, after: MemberLists): string[] {
+  const { voters, outgoing } = after;
+  if (outgoing !== undefined) {
+    const text = jointText(after);
+    return text === jointText(before) ? [] : [`The joint phase begins: ${text}`];
+  }
+  const now = `${listed(voters)} ${voters.length === 1 ? 'is the only voter' : 'are the voters'}`;
+  // A short joint phase may pass unseen.
+  if (before.outgoing === undefined) return isSame(before.voters, voters) ? [] : [now];
+  const how = isSame(before.outgoing, voters) ? 'is taken back' : 'ends';
+  return [`The joint phase ${how}: ${now}`];
+}
+
+function without(names: readonly string[], others: readonly string[]): string[] {
+  return names.filter((name) => !others.includes(name));
+}
+
+function isSame(names: readonly string[], others: readonly string[]): boolean {
+  return names.length === others.length && without(names, others).length === 0;
+}

@@ -1,0 +1,77 @@
+import test from 'ava';
+import { headline, subline } from '../../../src/lab/recording/headline.js';
+import { MemberNarrator, standingOf } from '../../../src/lab/recording/members.js';
+import { Projector } from '../../../src/lab/recording/scene.js';
+import { joint, membersAt, nodeAt, replacement } from './replacement.js';
+
+const founders = ['n1', 'n2', 'n3'];
+
+test('each moment of a recording has its own nodes, also after its beginning is cut', (t) => {
+  const whole = new Projector(replacement(), founders);
+  const rest = new Projector(whole.eventsFrom(3_500), founders);
+  const seen = (projector: Projector, at: number): string[] => {
+    const { members, nodes, logs } = projector.sceneAt(at);
+    return [members.nodes, [...nodes.keys()], [...logs.keys()]].map((ids) => ids.join(' '));
+  };
+
+  t.deepEqual(seen(whole, 5_000), Array(3).fill('n1 n3 n4'));
+  t.deepEqual(seen(whole, 500), Array(3).fill('n1 n2 n3'));
+  t.deepEqual(seen(rest, 3_500), Array(3).fill('n1 n2 n3 n4'));
+  t.deepEqual(rest.sceneAt(3_500).members.outgoing, founders);
+});
+
+test('in a recording without events of members, all of its nodes vote', (t) => {
+  const { members } = new Projector([nodeAt(0, 'n1')], founders).sceneAt(0);
+
+  t.like(members, { nodes: founders, voters: founders, learners: [] });
+});
+
+test('a joint phase has old voters, new voters, and voters that are both', (t) => {
+  const standings = ['n1', 'n2', 'n4', 'n5', 'n6'].map((id) => {
+    return standingOf(id, { ...joint, learners: ['n5'] });
+  });
+
+  t.deepEqual(standings, ['voter', 'old voter', 'new voter', 'learner', 'no member']);
+});
+
+test('each step of a change of members is told once', (t) => {
+  const narrator = new MemberNarrator();
+
+  const texts = replacement().flatMap((one) => (one.kind === 'members' ? narrator.tell(one) : []));
+
+  t.deepEqual(texts, [
+    'n4 is a new node, and no member yet',
+    'n4 is a learner',
+    'The joint phase begins: n4 gets a vote, and n2 loses its vote',
+    'The joint phase ends: n1, n3 and n4 are the voters',
+    'n2 is removed',
+  ]);
+});
+
+test('a joint phase that is taken back is told, and so is one that nobody saw', (t) => {
+  const narrator = new MemberNarrator();
+  const nodes = [...founders, 'n4'];
+  narrator.tell(membersAt(0, nodes, joint));
+
+  t.deepEqual(narrator.tell(membersAt(1, nodes, { voters: founders, learners: ['n4'] })), [
+    'n4 is a learner',
+    'The joint phase is taken back: n1, n2 and n3 are the voters',
+  ]);
+  t.deepEqual(narrator.tell(membersAt(2, nodes, { voters: ['n1'], learners: ['n4'] })), [
+    'n1 is the only voter',
+  ]);
+});
+
+test('the headline counts no learner, and both sides of a joint phase', (t) => {
+  const sceneWith = (at: number, down: readonly string[]) => {
+    const crashes = down.map((id) => nodeAt(at, id, { state: 'down' }));
+    const events = replacement().filter((event) => event.at <= at);
+    return new Projector([...events, nodeAt(at, 'n1'), ...crashes]).sceneAt(at);
+  };
+
+  t.is(headline(sceneWith(0, ['n2', 'n3'])), 'Nobody leads: only 1 of 3 nodes run.');
+  t.is(headline(sceneWith(2_000, ['n2', 'n3'])), 'Nobody leads: only 1 of 3 voters run.');
+  t.is(headline(sceneWith(3_000, ['n2', 'n3'])), 'Nobody leads: only 1 of 3 old voters run.');
+  t.is(headline(sceneWith(3_000, ['n3', 'n4'])), 'Nobody leads: only 1 of 3 new voters run.');
+  t.is(subline(sceneWith(3_000, [])), 'Joint phase: n4 gets a vote, and n2 loses its vote.');
+});

@@ -1,0 +1,50 @@
+/** A recording in which a new node replaces `n2`, one step each second. */
+import { type MemberLists, membersEvent } from '../../../src/lab/recording/members.js';
+import type {
+  MembersEvent,
+  NodeEvent,
+  RecordedEvent,
+} from '../../../src/lab/recording/recording.js';
+
+const founders = ['n1', 'n2', 'n3'];
+
+export const joint: MemberLists = {
+  voters: ['n1', 'n3', 'n4'],
+  outgoing: founders,
+  learners: [],
+};
+
+type At = { readonly at: number };
+
+export function membersAt(
+  at: number,
+  nodes: readonly string[],
+  configuration: MemberLists,
+): MembersEvent & At {
+  return { at, ...membersEvent(nodes, configuration) };
+}
+
+export function nodeAt(at: number, id: string, news: Partial<NodeEvent> = {}): NodeEvent & At {
+  const names = { kind: 'node', id, votedFor: null, leaderId: 'n1', failure: null } as const;
+  const progress = { commitIndex: 1, lastApplied: 1, firstLogIndex: 1, lastLogIndex: 1 };
+  return { at, ...names, state: 'running', role: 'follower', term: 1, ...progress, ...news };
+}
+
+export function replacement(newcomer = 'n4'): RecordedEvent[] {
+  const all = [...founders, newcomer];
+  const voters = ['n1', 'n3', newcomer];
+  const started = (at: number, id: string): RecordedEvent[] => [
+    nodeAt(at, id, id === 'n1' ? { role: 'leader' } : {}),
+    { at, kind: 'log', id, first: 1, entries: [{ term: 1, text: 'new term' }] },
+  ];
+  return [
+    membersAt(0, founders, { voters: founders, learners: [] }),
+    ...founders.flatMap((id) => started(0, id)),
+    membersAt(1_000, all, { voters: founders, learners: [] }),
+    ...started(1_000, newcomer),
+    membersAt(2_000, all, { voters: founders, learners: [newcomer] }),
+    membersAt(3_000, all, { ...joint, voters }),
+    membersAt(4_000, all, { voters, learners: [] }),
+    membersAt(5_000, voters, { voters, learners: [] }),
+  ];
+}

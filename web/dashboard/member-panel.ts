@@ -1,0 +1,96 @@
+/** Who votes and who learns, and the buttons that add and remove nodes. */
+
+import type { Order, OrderResult } from '../../src/lab/recording/live.js';
+import { jointExplained, standingOf } from '../../src/lab/recording/members.js';
+import type { MembersEvent } from '../../src/lab/recording/recording.js';
+import { majorityOf } from '../../src/raft/quorum.js';
+import { element, make, put } from './elements.js';
+import type { Choice } from './ring.js';
+
+const verbs = { promote: 'Promote', replace: 'Replace', remove: 'Remove' } as const;
+type NodeChange = keyof typeof verbs;
+
+export class MemberPanel {
+  /** Whether a removal deletes files, so that the page asks first. */
+  hasDisks = false;
+  #members: MembersEvent | undefined;
+  /** `undefined` while a link is chosen. */
+  #node: string | undefined;
+  readonly #send: (order: Order) => Promise<OrderResult>;
+
+  constructor(send: (order: Order) => Promise<OrderResult>) {
+    this.#send = send;
+    element('add').addEventListener('click', () => {
+      void this.#order({ order: 'add' }, 'Adding a node…');
+    });
+    element('add-learner').addEventListener('click', () => {
+      void this.#order({ order: 'add', isLearner: true }, 'Adding a learner…');
+    });
+    for (const order of Object.keys(verbs) as NodeChange[]) {
+      element(order).addEventListener('click', () => this.#change(order));
+    }
+  }
+
+  choose(choice: Choice): void {
+    this.#node = choice.length === 1 ? choice[0] : undefined;
+    this.#showButtons();
+  }
+
+  show(members: MembersEvent): void {
+    this.#members = members;
+    const { voters, outgoing, learners } = members;
+    const lines =
+      outgoing === undefined
+        ? [lineOf('Voters', voters, members)]
+        : [lineOf('Old voters', outgoing, members), lineOf('New voters', voters, members)];
+    if (learners.length > 0) lines.push(lineOf('Learners', learners, members));
+    const view = element('members');
+    view.replaceChildren(...lines);
+    view.classList.toggle('joint', outgoing !== undefined);
+    view.title = outgoing === undefined ? '' : jointExplained;
+    this.#showButtons();
+  }
+
+  #showButtons(): void {
+    const [node, members] = [this.#node, this.#members];
+    for (const [order, verb] of Object.entries(verbs)) {
+      element(order).hidden = node === undefined;
+      put(element(order), `${verb} ${node}`);
+    }
+    element('promote').hidden = !(node && members && standingOf(node, members) === 'learner');
+  }
+
+  #change(order: NodeChange): void {
+    const node = this.#node;
+    if (node === undefined) return;
+    const question = `${verbs[order]} ${node}? Its files are deleted, and it cannot come back.`;
+    if (this.hasDisks && order !== 'promote' && !confirm(question)) return;
+    void this.#order({ order, node }, `${verbs[order].slice(0, -1)}ing ${node}…`);
+  }
+
+  /** What was done shows on the page by itself. */
+  async #order(order: Order, doing: string): Promise<void> {
+    const line = element('change');
+    line.className = '';
+    put(line, doing);
+    const { isDone, text } = await this.#send(order);
+    // The refusal of a second change stays when the first one ends.
+    if (isDone && line.className !== '') return;
+    line.className = isDone ? '' : 'refused';
+    put(line, isDone ? '' : text);
+  }
+}
+
+function lineOf(title: string, names: readonly string[], members: MembersEvent): HTMLElement {
+  const line = make('li');
+  line.append(make('b', title));
+  for (const name of names) {
+    const chip = make('span', name, 'chip');
+    chip.dataset['standing'] = standingOf(name, members);
+    line.append(' ', chip);
+  }
+  if (names !== members.learners) {
+    line.append(' ', make('span', `${majorityOf(names.length)} needed`, 'note'));
+  }
+  return line;
+}
