@@ -37,7 +37,7 @@ export class ClusterObserver {
       const { incarnation, state } = this.#assembly.supervisor.child(node.id);
       const failure = this.#assembly.failures.get(node.id);
       const diskFaults = this.#assembly.diskFaults.get(node.id);
-      const starts = startsOf(node, incarnation);
+      const starts = startsOf(node, this.#assembly.supervisor.incarnationsOf(node.actor));
       // A node that is being added exists a moment before its first start.
       const isNew = starts === 0 && this.#assembly.members.tentative.has(node.id);
       const isPaused = this.#assembly.supervisor.space.isPaused(node.actor);
@@ -45,7 +45,7 @@ export class ClusterObserver {
         ...node.gauges(),
         id: node.id,
         isLearner: configuration.learners.includes(node.id),
-        incarnation: starts,
+        incarnation: startsOf(node, incarnation),
         ...(failure && { failure: { code: failure.code, message: failure.message } }),
         ...(diskFaults && { diskFaults }),
         state: isNew && !failure ? 'starting' : stateOf(state, isPaused),
