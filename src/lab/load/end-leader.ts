@@ -41,12 +41,24 @@ export async function endLeader(
       term: statusOf(cluster, leaderId).currentTerm,
       afterMs: sinceMs(),
     })),
-    cluster.once('node-started', { signal, when: isThisNode }).then(() => {
-      onRestarted?.(nodeId, sinceMs());
+    comesBack(cluster, nodeId, signal).then((isBack) => {
+      if (isBack) onRestarted?.(nodeId, sinceMs());
     }),
     cluster.crash([nodeId]),
   ]);
   return { successor, resumedAfterMs: resumedAtMs - beganMs };
+}
+
+/** Resolves when the node starts again, or to false when somebody removes it first. */
+async function comesBack(cluster: Cluster, id: NodeId, signal: AbortSignal): Promise<boolean> {
+  const decided = new AbortController();
+  const options = {
+    signal: AbortSignal.any([signal, decided.signal]),
+    when: ({ nodeId }: { readonly nodeId: NodeId }): boolean => nodeId === id,
+  };
+  const events = [cluster.once('node-started', options), cluster.once('node-removed', options)];
+  const { kind } = await Promise.race(events).finally(() => decided.abort());
+  return kind === 'node-started';
 }
 
 /** The leader with the term that it leads; whoever leads after it does so in a later one. */

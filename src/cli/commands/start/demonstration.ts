@@ -152,7 +152,6 @@ class Story {
     this.#open('The leader is cut off');
     const signal = this.#signal;
     const { nodeId, term: afterTerm } = await leaderOf(this.#cluster, signal);
-    const others = this.#cluster.nodes.filter((id) => id !== nodeId);
     const cutMs = systemClock.nowMs();
     {
       using _cut = this.#cluster.isolate([nodeId]);
@@ -160,7 +159,7 @@ class Story {
       this.#say.row('cut off', `${nodeId} from all others`, soFar(load));
       const succeeded = Promise.all([
         load.nextAcknowledged(),
-        this.#cluster.waitForLeader({ signal, among: others, afterTerm }).then((leaderId) => {
+        this.#cluster.waitForLeader({ signal, afterTerm }).then((leaderId) => {
           this.#tellLeader(leaderId, cutMs);
         }),
       ]).then(([atMs]) => this.#tellResumed(atMs - cutMs));
