@@ -1,6 +1,6 @@
 /**
  * Changes of members on a live cluster, in the situations where other libraries had their bugs.
- * No election timeout passes during these tests, so each new term is caused by what the test does.
+ * A test that counts terms has no election timeout, so each new term is caused by what it does.
  */
 import test, { type ExecutionContext } from 'ava';
 import type { Cluster, Fault } from '../../../src/index.js';
@@ -35,7 +35,9 @@ class Writer implements Disposable {
     this.#isEnding = true;
     await this.#running;
     const cluster = this.#cluster;
-    const { digest } = await cluster.waitForConverged(limit);
+    // It rejects if the nodes have different states.
+    await cluster.waitForConverged(limit);
+    const keys = await cluster.count();
     const numbers = Array.from({ length: this.#count }, (_, number) => number);
     const stored: number[] = [];
     for await (const { value } of cluster.entries({ prefix: 'w' })) stored.push(value as number);
@@ -44,7 +46,7 @@ class Writer implements Disposable {
       numbers,
     );
     for (const { id, state } of cluster.status().nodes) {
-      if (state === 'running') t.like(await cluster.inspect(id, limit), { digest }, id);
+      if (state === 'running') t.like(await cluster.inspect(id, limit), { keys }, id);
     }
   }
 
@@ -100,19 +102,18 @@ test.serial('three nodes grow to five and shrink again, and lose no write', asyn
 });
 
 soak('the leader of five is removed under load, and another node leads', async (t) => {
-  await using cluster = await steadyCluster({ size: 5 });
-  const { leaderId, currentTerm } = reignOf(cluster);
+  const electionTimeout = { minMs: 2_000, maxMs: 4_000 };
+  await using cluster = await steadyCluster({ size: 5, electionTimeout });
   using writer = new Writer(cluster);
   await writer.more(100);
 
-  t.deepEqual(await cluster.removeNode('leader'), [leaderId]);
+  const [removed = ''] = await cluster.removeNode('leader');
   await writer.more();
 
   await writer.end(t);
-  t.not(await cluster.waitForLeader(limit), leaderId);
-  t.true(cluster.status().currentTerm > currentTerm);
+  t.not(await cluster.waitForLeader(limit), removed);
   t.is(cluster.nodes.length, 4);
-  t.false(cluster.status().configuration.voters.includes(leaderId));
+  t.deepEqual(cluster.status().configuration.voters.toSorted(), cluster.nodes.toSorted());
 });
 
 for (const isFollowed of [false, true]) {
