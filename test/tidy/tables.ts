@@ -301,6 +301,7 @@ export const packageTable: PackageTable = {
     'src/adapters/keyv.ts',
     'src/actor/',
     'src/etcd/transport/',
+    'src/lab/live/recorder.ts',
     'benchmarks/',
     'examples/',
     'test/',

@@ -68,6 +68,8 @@ export class Chronicle {
       case 'fault': {
         const text = event.isOver ? `Over: ${event.text}` : event.text;
         const before = this.#faultOf.get(event.fault);
+        // It has other links, because a node has come or gone.
+        if (before !== undefined && !event.isOver) break;
         // A fault that takes no time is told once.
         if (before?.from !== at) this.happenings.push({ at, text, kind: 'fault' });
         if (before !== undefined) before.to = at;

@@ -56,7 +56,8 @@ export class ControlPanel {
   choose(choice: Choice): void {
     this.#choice = choice;
     const isLink = choice.length === 2;
-    for (const id of ['node-orders', 'peers']) element(id).hidden = isLink;
+    element('node-orders').hidden = isLink;
+    element('peers').hidden = isLink || element('peers').querySelectorAll('button').length < 2;
     element('disk-orders').hidden = isLink || !this.#hasDisks;
     element('link-orders').hidden = !isLink;
     for (const button of element('peers').querySelectorAll('button')) {
@@ -116,10 +117,10 @@ export class ControlPanel {
     };
   }
 
-  /** An element stays as long as its fault: its button may have the focus. */
+  /** An element stays as long as its fault has the same text: its button may have the focus. */
   #showFaults({ faults }: Scene): void {
     for (const [fault, line] of this.#faults) {
-      if (faults.has(fault)) continue;
+      if (faults.get(fault)?.text === line.firstChild?.textContent) continue;
       line.remove();
       this.#faults.delete(fault);
     }

@@ -10,7 +10,7 @@ export type LinkCondition = 'cut' | 'poor' | 'unused';
 
 /** More names than that nobody could read. */
 const namesMax = 8;
-/** More nodes have thin links, so that messages and faults stand out. */
+/** More nodes have thin links, so that messages and cuts stand out. */
 const thickNodesMax = 7;
 
 /** `y` is the middle. */
@@ -44,7 +44,7 @@ export class LinkPainter {
       const [begin, end] = this.#middleOf(lane);
       use(condition === 'cut' ? 'bad' : condition === 'poor' ? 'unknown' : 'line');
       if (isMarked && condition === undefined) use('faint');
-      const isThin = condition === undefined && this.#shape.positions.size > thickNodesMax;
+      const isThin = condition !== 'cut' && this.#shape.positions.size > thickNodesMax;
       pen.lineWidth = isMarked ? 3 : isThin ? 0.6 : 1.5;
       pen.setLineDash(condition === 'poor' ? [7, 5] : condition === 'unused' ? [1, 6] : []);
       if (condition === 'cut') this.#drawGap(begin, end);

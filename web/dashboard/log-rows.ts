@@ -87,6 +87,7 @@ export class LogRows {
     const name = this.#rows[Math.floor((y - headHeight) / rowHeight)]?.name;
     const entry = name === undefined ? undefined : this.#painter?.entryAt(name, x);
     put(element('entry'), entry === undefined ? aboutLogs : `Entry ${entry}`);
+    this.#view.title = entry ?? '';
   }
 }
 

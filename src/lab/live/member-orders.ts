@@ -1,5 +1,5 @@
 /** Carries out the orders that change the members. Unlike faults, they are never taken back. */
-import { assertNever } from '../../errors.js';
+import { assertNever, isRaftError, RaftError } from '../../errors.js';
 import type { Order } from '../recording/live.js';
 import type { LiveCluster } from './live-cluster.js';
 
@@ -10,8 +10,32 @@ const changeMsMax = 60_000;
 /** In slow motion it has time for so many more messages, one after the other. */
 const hopsMax = 100;
 
-/** Resolves to a sentence that says what was done. Rejects as the methods of `Cluster` do. */
+/** Resolves to a sentence that says what was done. Rejects with one that says why not. */
 export async function changeMembers(
+  cluster: LiveCluster,
+  order: MemberOrder,
+  signal: AbortSignal,
+): Promise<string> {
+  try {
+    return await change(cluster, order, signal);
+  } catch (error) {
+    if (!isRaftError(error)) throw error;
+    const { code, details } = error;
+    const what = order.order === 'add' ? 'add a node' : `${order.order} ${order.node}`;
+    const failure = details.outcome === 'unknown' ? 'may still' : 'did not';
+    const message = `The cluster ${failure} ${what}: ${reasonOf(error, order)}.`;
+    throw new RaftError(code, message, { cause: error, details });
+  }
+}
+
+/** A refusal that names an argument of the method says nothing to who has pressed a button. */
+function reasonOf({ details: { option }, message }: RaftError, { order }: MemberOrder): string {
+  if (option === 'who' && order === 'remove') return 'it is the only voter';
+  if (option === 'name' && order === 'promote') return 'it is no learner';
+  return option === 'size' ? message.replace(/^.*; expected/, 'it can have') : message;
+}
+
+async function change(
   cluster: LiveCluster,
   order: MemberOrder,
   signal: AbortSignal,

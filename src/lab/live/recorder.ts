@@ -9,6 +9,7 @@
  *
  * Nothing of this exists while nobody records.
  */
+import { setMaxListeners } from 'node:events';
 import { systemClock, type Timer } from '../../clock.js';
 import type { ClusterEvent } from '../../cluster/event.js';
 import type { SeenMessage } from '../../cluster/faults/network-faults.js';
@@ -76,6 +77,8 @@ class Recorder implements Disposable {
   constructor(cluster: SeenCluster, { onEvents }: RecordingOptions) {
     this.#cluster = cluster;
     this.#onEvents = onEvents;
+    // Each question for a log listens, and there may be more than ten nodes.
+    setMaxListeners(0, this.#ending.signal);
     this.#measured = measure(cluster);
     this.#listeners = [
       cluster.onMessage((message) => this.#follow(message)),

@@ -145,6 +145,12 @@ test('balsa top shows a learner, then both sides of the joint phase, then the ne
   t.true(linesAt(5_000).includes('    5.0 s  n2 is removed'));
 });
 
+test('a fault that reaches a new node is told once', (t) => {
+  const lines = viewOf([...recording, { ...cut, at: 2_000, links: [] }]).lines(size, colours);
+
+  t.is(lines.filter((line) => line.endsWith('s  n3 is cut off from n1')).length, 1);
+});
+
 test('a long name with an escape keeps the columns of the table in line', (t) => {
   const lines = viewOf(replacement(`\u001b[2J${'x'.repeat(40)}`)).lines(size, colours);
 

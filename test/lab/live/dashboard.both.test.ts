@@ -82,6 +82,14 @@ test.serial('orders change the members, and the recording has each step', async 
   const answer = async (order: Order): Promise<string> => (await give(page.url, order)).text;
 
   t.is(await answer({ order: 'add', isLearner: true }), 'n2 is a learner.');
+  t.is(
+    await answer({ order: 'remove', node: 'n1' }),
+    'The cluster did not remove n1: it is the only voter.',
+  );
+  t.is(
+    await answer({ order: 'promote', node: 'n1' }),
+    'The cluster did not promote n1: it is no learner.',
+  );
   t.is(await answer({ order: 'promote', node: 'n2' }), 'n2 is a voter.');
   t.is(await answer({ order: 'replace', node: 'n2' }), 'n3 has replaced n2.');
   t.like(await give(page.url, { order: 'remove', node: 'n2' }), { isDone: false });
@@ -113,6 +121,8 @@ soak('a node that has the name of one that was given up is recorded anew', async
     const adding = t.throwsAsync(cluster.addNode('spare', { signal: ending.signal }));
     await viewer.sees(({ nodes, logs }) => nodes.has('spare') && logs.has('spare'));
     const second = await give(page.url, { order: 'add' });
+    await cluster.crash(['spare'], { restart: false });
+    t.is(stateOf(cluster, 'spare'), 'down');
     ending.abort(new Error('given up'));
     await adding;
 

@@ -94,6 +94,21 @@ test.serial('in slow motion a recording shows each message on its way', async (t
   t.true(sentAt >= 0 && sentAt < append.at + 1, `sent at ${sentAt}, seen at ${append.at}`);
 });
 
+test.serial('a fault of all links is recorded with the links of a new node', async (t) => {
+  await using cluster = await steadyCluster({ size: 2 });
+  const viewer = new Viewer();
+  using _recording = recordCluster(cluster, { onEvents: viewer.watch });
+  cluster.link({ delayMs: 1 });
+
+  await cluster.addNode('spare', { learner: true });
+  const { faults } = await viewer.sees(({ logs }) => logs.has('spare'));
+
+  t.deepEqual(
+    [...faults.values()].map(({ links }) => links.length),
+    [6],
+  );
+});
+
 test.serial('a recording shows how a disk fails', async (t) => {
   await using cluster = await steadyCluster({ size: 1, dataDir: directoryOf(t) });
   const viewer = new Viewer();

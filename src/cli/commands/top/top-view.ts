@@ -53,6 +53,8 @@ export class TopView {
   #recording: Projector;
   readonly #happenings: { readonly at: number; readonly text: string }[] = [];
   readonly #loads: number[] = [];
+  /** The names of the faults in force. One is told again when nodes change its links. */
+  readonly #faults = new Set<string>();
 
   constructor(nodes: readonly string[]) {
     this.#recording = new Projector([], nodes);
@@ -66,6 +68,11 @@ export class TopView {
   add(events: readonly RecordedEvent[]): void {
     this.#recording.add(events);
     for (const event of events) {
+      if (event.kind === 'fault') {
+        if (event.isOver) this.#faults.delete(event.fault);
+        else if (this.#faults.has(event.fault)) continue;
+        else this.#faults.add(event.fault);
+      }
       const texts = event.kind === 'members' ? this.#narrator.tell(event) : [eventText(event)];
       for (const text of texts) if (text) this.#happenings.push({ at: event.at, text });
       if (event.kind === 'load') this.#loads.push(event.callsPerSecond);
