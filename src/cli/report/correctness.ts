@@ -19,8 +19,11 @@ import {
   verdictMarkup,
 } from './chapter.js';
 
+/** One run has all changes of members. */
+type RunName = Exclude<NemesisName, `member-${string}`> | 'member' | 'all';
+
 /** What happens, for people who do not know the names. */
-const faults: Readonly<Record<NemesisName | 'all', string>> = {
+const faults: Readonly<Record<RunName, string>> = {
   partition: 'The network splits.',
   'one-way': 'Messages get through in one direction only.',
   loss: 'Messages get lost.',
@@ -37,6 +40,7 @@ const faults: Readonly<Record<NemesisName | 'all', string>> = {
   'disk-stall': 'Disks are slow.',
   'disk-flip': 'Disks flip bits.',
   'disk-astray': 'Disks write to the wrong place.',
+  member: 'Nodes are added, removed and replaced.',
   all: 'All of these, several at a time.',
 };
 
@@ -79,7 +83,7 @@ export async function correctness(laboratory: Laboratory): Promise<Chapter> {
     head: ['fault', 'what happens', 'faults', 'operations', 'answered', 'verdict'],
     rows: runs.map((run) => [
       run.name,
-      faults[run.name as NemesisName],
+      faults[run.name as RunName],
       count(run.faults),
       count(run.operations),
       count(run.answered),

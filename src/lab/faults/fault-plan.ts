@@ -6,6 +6,7 @@ import { invalidOption } from '../../options.js';
 import { Prng } from '../../prng.js';
 import { minorityOf } from '../../raft/quorum.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
+import { votersMax } from './change.js';
 import type { FaultSpec, PlannedFault } from './fault.js';
 import { drawPartition, faultKinds, oneWayShapes, shapes } from './kinds.js';
 
@@ -27,12 +28,22 @@ export const nemesisNames = [
   'disk-stall',
   'disk-flip',
   'disk-astray',
+  'member-add',
+  'member-promote',
+  'member-remove',
+  'member-replace',
+  'member-resize',
 ] as const;
 export type NemesisName = (typeof nemesisNames)[number];
 
 /** Faults that need data directories. `disk` stands for all of them. */
 export const diskNames: readonly NemesisName[] = nemesisNames.filter((name) => {
   return name.startsWith('disk-');
+});
+
+/** Changes of members. `member` stands for all of them. */
+export const memberNames: readonly NemesisName[] = nemesisNames.filter((name) => {
+  return name.startsWith('member-');
 });
 
 export interface PlanOptions {
@@ -52,9 +63,10 @@ export function parseNemesis(option: string, text: string): readonly NemesisName
   if (text === 'none') return [];
   return text.split(',').flatMap((word) => {
     if (word.trim() === 'disk') return diskNames;
+    if (word.trim() === 'member') return memberNames;
     const name = nemesisNames.find((known) => known === word.trim());
     if (name !== undefined) return name;
-    const expected = `all, none, or a list of ${nemesisNames.join(', ')}, disk`;
+    const expected = `all, none, or a list of ${nemesisNames.join(', ')}, disk, member`;
     throw invalidOption(option, `has '${word}'`, expected);
   });
 }
@@ -96,7 +108,7 @@ function drawFault(prng: Prng, at: number, options: PlanOptions): PlannedFault {
 }
 
 /** What a fault must fit. */
-type Target = Pick<PlanOptions, 'seed' | 'size'>;
+type Target = Pick<PlanOptions, 'seed' | 'size'> & Partial<Pick<PlanOptions, 'names'>>;
 
 /** Draws a fault of this name that a cluster of this size can have. */
 export function drawNamed(name: NemesisName, prng: Prng, target: Target): FaultSpec {
@@ -135,7 +147,23 @@ const kinds: Readonly<Record<NemesisName, (prng: Prng, options: Target) => Fault
   'disk-flip': (prng, options) => lyingDisk(prng, options, { flipChance: prng.pick([0.05, 0.5]) }),
   'disk-astray': (prng, options) =>
     lyingDisk(prng, options, { misdirectChance: prng.pick([0.05, 0.5]) }),
+  'member-add': (prng) => ({ kind: 'change', ...prng.pick([{ add: 1 }, { addLearners: 1 }]) }),
+  'member-promote': () => ({ kind: 'change', addLearners: 1, promotes: true }),
+  'member-remove': (prng, target) =>
+    hasLiars(target)
+      ? { kind: 'change', size: target.size }
+      : { kind: 'change', nodes: prng.pick(['leader', 'random']) },
+  'member-replace': (prng) => ({ kind: 'change', add: 1, nodes: prng.pick(['leader', 'random']) }),
+  'member-resize': (prng, target) => {
+    const size = prng.int(hasLiars(target) ? target.size : 1, Math.min(votersMax, target.size + 2));
+    return { kind: 'change', size };
+  },
 };
+
+/** The disks that lie must stay a minority. So such a cluster never gets smaller than it began. */
+function hasLiars({ names = [] }: Target): boolean {
+  return names.includes('disk-flip') || names.includes('disk-astray');
+}
 
 function disk(prng: Prng, faults: DiskFaults): FaultSpec {
   const nodes = prng.pick(['leader', 'random', 'random follower', 'minority'] as const);

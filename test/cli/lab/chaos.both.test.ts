@@ -2,10 +2,14 @@ import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
+import { LiveChanges } from '../../../src/cli/commands/chaos/chaos-changes.js';
 import { storyOf } from '../../../src/cli/verdict.js';
+import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { readHistory } from '../../../src/lab/check/history.js';
+import type { ChangeFault } from '../../../src/lab/faults/change.js';
 import { directoryOf } from '../../directory.js';
 import { soak } from '../../soak.js';
+import { until } from '../../until.js';
 import { balsa, start } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 
@@ -56,6 +60,35 @@ soak('disks that fail: nodes stop and start again, and nothing is lost', async (
   t.is(exitCode, 0);
 });
 
+soak('members that change under load: the history is linearizable', async (t) => {
+  const flags = ['--seconds', '3', '--clients', '2', '--nemesis', 'member', '--seed', '1'];
+
+  const { exitCode, stdout } = await balsaHere(['chaos', ...flags]);
+
+  t.regex(stdout, /^linearizable register, seed 1: .*\n.* info; \d+ faults?/);
+  t.is(exitCode, 0);
+});
+
+soak('each change of a nemesis is done through the methods of the cluster', async (t) => {
+  await using cluster = await createCluster({ size: 1, startTimeoutMs: 60_000 });
+  const changes = new LiveChanges(cluster);
+  const after = async (fault: Omit<ChangeFault, 'kind'>, ids: string[], calls = 1) => {
+    t.timeout(180_000);
+    const { done } = changes;
+    const giveUp = changes.begin({ kind: 'change', ...fault }, ids);
+    await until(() => changes.done === done + calls);
+    await giveUp();
+    const { voters, learners } = cluster.status().configuration;
+    return `${voters.toSorted()} / ${learners}`;
+  };
+
+  t.is(await after({ addLearners: 1 }, []), 'n1 / n2');
+  t.is(await after({ add: 1, promotes: true }, [], 2), 'n1,n2,n3 / ');
+  t.is(await after({ add: 1, nodes: 'n1' }, ['n1']), 'n2,n3,n4 / ');
+  t.is(await after({ nodes: 'n3' }, ['n3']), 'n2,n4 / ');
+  t.is(await after({ size: 3 }, []), 'n2,n4,n5 / ');
+});
+
 test('a run with disks that fail cannot be recorded', async (t) => {
   const { exitCode, stderr } = await balsaHere([
     'chaos',
@@ -94,6 +127,7 @@ soak('Ctrl-C ends a run soon, and leaves a history that can be read', async (t) 
 test('options that cannot be are refused before anything is started', async (t) => {
   for (const [flags, message] of [
     [['--nemesis', 'fire'], /--nemesis has 'fire'; expected all, none, or a list of partition/],
+    [['--nemesis', 'member', '--record', 'inputs'], /--record works only with members that never/],
     [['--workload', 'queue'], /--workload is 'queue'; expected one of register, cas/],
     [['--nodes', '0'], /--nodes is '0'; expected a whole number from 1 to 9/],
     [['--history', '/nowhere/at/all'], /--history cannot be written: ENOENT/],

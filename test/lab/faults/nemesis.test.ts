@@ -4,6 +4,7 @@ import type { FaultSpec, PlannedFault } from '../../../src/lab/faults/fault.js';
 import {
   diskNames,
   drawPlan,
+  memberNames,
   nemesisNames,
   parseNemesis,
 } from '../../../src/lab/faults/fault-plan.js';
@@ -186,6 +187,7 @@ test('a seed fixes a plan; everything in it ends in time and is of the kinds ask
     'pause',
     'crash',
     'transfer',
+    'change',
     'disk',
     'halves',
     'one-way',
@@ -208,11 +210,23 @@ test('whom a plan means is there, however few the nodes: one or two have no mino
   }
 });
 
+test('a plan with disks that lie never makes the cluster smaller than it began', (t) => {
+  const shrinking = (names: Parameters<typeof drawPlan>[0]['names']): number =>
+    drawPlan({ seed: 1, names, durationMs: 200_000, size: 3 }).filter(({ fault }) => {
+      if (fault.kind !== 'change') return false;
+      return fault.size < 3 || (fault.nodes !== undefined && fault.add === undefined);
+    }).length;
+
+  t.true(shrinking(memberNames) > 10);
+  t.is(shrinking([...memberNames, 'disk-flip']), 0);
+});
+
 test('nemeses are named on the command line', (t) => {
   t.is(parseNemesis('--nemesis', 'all'), nemesisNames);
   t.deepEqual(parseNemesis('--nemesis', 'none'), []);
   t.deepEqual(parseNemesis('--nemesis', 'pause, crash'), ['pause', 'crash']);
   t.deepEqual(parseNemesis('--nemesis', 'disk,pause'), [...diskNames, 'pause']);
+  t.deepEqual(parseNemesis('--nemesis', 'member'), memberNames);
   t.throws(() => parseNemesis('--nemesis', 'pause,fire'), {
     code: 'RAFT_INVALID_OPTION',
     message: /^--nemesis has 'fire'; expected all, none, or a list of partition, one-way/,

@@ -6,6 +6,7 @@ import { isRaftError, RaftError } from '../../../errors.js';
 import type { FaultTarget } from '../../../lab/faults/nemesis.js';
 import { isStorageFailure } from '../../../replica/node/node-storage.js';
 import type { DiskFaults } from '../../../storage/file-system/faulty.js';
+import type { LiveChanges } from './chaos-changes.js';
 
 /** How long to wait for a node that may be paused. */
 const patienceMs = 1_000;
@@ -24,7 +25,10 @@ export async function restartStopped(cluster: Cluster, ids: readonly string[]): 
   });
 }
 
-export function faultTarget(cluster: Cluster): FaultTarget {
+export function faultTarget(cluster: Cluster, changes: LiveChanges): FaultTarget {
+  /** A node may be removed while a fault lasts. */
+  const existing = (ids: readonly string[]): string[] =>
+    ids.filter((id) => cluster.nodes.includes(id));
   /**
    * Nodes whose disks lie now. They are not killed meanwhile: what they wrote last could be gone
    * without a trace, which no log can notice.
@@ -48,10 +52,8 @@ export function faultTarget(cluster: Cluster): FaultTarget {
   const mendDisks = async (ids: readonly string[]): Promise<void> => {
     await Promise.all(ids.map((id) => Promise.race([failDisk(id, {}), pass(patienceMs)])));
     const liars = ids.filter((id) => lying.delete(id));
-    if (liars.length > 0) {
-      await pass(soundMs);
-      await cluster.crash(liars, { restart: false });
-    }
+    if (liars.length > 0) await pass(soundMs);
+    await Promise.all(existing(liars).map((id) => cluster.crash(id, { restart: false })));
     await restartStopped(cluster, ids);
   };
   return {
@@ -59,13 +61,14 @@ export function faultTarget(cluster: Cluster): FaultTarget {
     partition: (shape, options) => cluster.partition(shape, options),
     link: (options) => cluster.link(options),
     pause: (ids) => cluster.pause(ids),
-    resume: (ids) => cluster.resume(ids),
+    resume: (ids) => cluster.resume(existing(ids)),
     crash: (ids, options) =>
       cluster.crash(
         ids.filter((id) => !lying.has(id)),
         options,
       ),
     restart: (ids) => restartStopped(cluster, ids),
+    change: (fault, ids) => changes.begin(fault, ids),
     transferLeadership: (to) => cluster.transferLeadership(to, { timeoutMs: 1_000 }),
     disk: async (ids, faults) =>
       Object.keys(faults).length === 0 ? mendDisks(ids) : failDisks(ids, faults),

@@ -14,6 +14,7 @@ import type { Band } from '../../../lab/check/page/history-page.js';
 import {
   diskNames,
   drawPlan,
+  memberNames,
   type NemesisName,
   nemesisNames,
   parseNemesis,
@@ -37,6 +38,7 @@ import { createProgress } from '../../terminal/progress.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { attempt, exitCodeOf, sentence, worstOf, writePage } from '../../verdict.js';
 import { check, checkSeconds } from '../check.js';
+import { LiveChanges } from './chaos-changes.js';
 import { HistoryFile } from './chaos-files.js';
 import { faultTarget, restartStopped } from './chaos-target.js';
 
@@ -77,7 +79,8 @@ export const chaosCommand: CommandMaker = define({
 Faults for --nemesis:
   partition, one-way, loss, delay, duplication, reordering, corruption, pause, crash, restart,
   transfer, disk-error, disk-full, disk-stall, disk-flip, disk-astray, disk (all that begin with
-  disk-). With disk faults the nodes keep their data in a temporary directory.
+  disk-), member-add, member-promote, member-remove, member-replace, member-resize, member (all
+  that begin with member-). With disk faults the nodes keep their data in a temporary directory.
 
 Examples:
   balsa chaos
@@ -127,7 +130,7 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   const checked = await check(name, operationsOf(events), flags.timeout, signal);
   const { result } = checked;
   stdout.write(`${sentence(checked)}\n`);
-  stdout.write(`  ${summary(events, bands, recorded.missed)}\n`);
+  stdout.write(`  ${summary(events, bands, recorded)}\n`);
   const codes = [exitCodeOf[result.verdict]];
   if (bands.length === 0 && flags.nemesis.length > 0) {
     const advice = 'give the run more --seconds, or the cluster more --nodes';
@@ -147,10 +150,15 @@ async function run(given: ChaosOptions, terminal: Terminal): Promise<number> {
   return worstOf(codes);
 }
 
-/** Input logs are made of nodes in memory, so a recorded run has no disks that could fail. */
+/** Input logs are made of nodes in memory, and of members that never change. */
 function nemesisOf({ nemesis = nemesisNames, record }: ChaosOptions): readonly NemesisName[] {
-  if (record === undefined || !needsDisks(nemesis)) return nemesis;
-  if (nemesis === nemesisNames) return nemesis.filter((name) => !diskNames.includes(name));
+  const recordable = nemesis.filter((name) => ![...diskNames, ...memberNames].includes(name));
+  if (record === undefined || recordable.length === nemesis.length) return nemesis;
+  if (nemesis === nemesisNames) return recordable;
+  if (!needsDisks(nemesis)) {
+    const found = 'works only with members that never change';
+    throw invalidOption('--record', found, 'a --nemesis without member faults');
+  }
   throw invalidOption('--record', 'works only with nodes in memory', 'a --nemesis without disks');
 }
 
@@ -181,8 +189,9 @@ async function record(
   const startMs = systemClock.nowMs();
   const durationMs = flags.seconds * 1_000;
   using progress = createProgress(stderr);
+  const changes = new LiveChanges(cluster);
   const nemesis = new Nemesis({
-    target: faultTarget(cluster),
+    target: faultTarget(cluster, changes),
     clock: systemClock,
     plan: drawPlan({ seed, names: flags.nemesis, durationMs, size: flags.nodes }),
     prng: new Prng(seed).fork('nemesis'),
@@ -224,7 +233,7 @@ async function record(
   const bands = nemesis.happened.map(({ name, atMs, untilMs }) => {
     return { name, at: recorder.nanoseconds(atMs), until: recorder.nanoseconds(untilMs) };
   });
-  return { events, bands, faultEvents, recorder, missed: nemesis.missed };
+  return { events, bands, faultEvents, recorder, missed: nemesis.missed, changes: changes.done };
 }
 
 /** Each client is one of its own, with its own session, as if on a thread of its own. */
@@ -233,12 +242,17 @@ function openClients(cluster: Cluster, count: number): Promise<Client[]> {
 }
 
 /** `12,345 ok, 67 fail, 8 info; 9 faults, 1 more skipped (no node matched)`. */
-function summary(events: readonly HistoryEvent[], bands: readonly Band[], missed: number): string {
+function summary(
+  events: readonly HistoryEvent[],
+  bands: readonly Band[],
+  { missed, changes }: { readonly missed: number; readonly changes: number },
+): string {
   const count = (type: HistoryEvent['type']): number =>
     events.filter((event) => event.type === type).length;
   const outcomes = (['ok', 'fail', 'info'] as const).map((type) => `${count(type)} ${type}`);
   const skipped = missed === 0 ? '' : `, ${missed} more skipped (no node matched)`;
   const claims = events.filter(({ isSettled }) => isSettled).length;
   const settled = claims === 0 ? '' : `; ${counted(claims, 'unknown outcome')} settled`;
-  return `${outcomes.join(', ')}; ${counted(bands.length, 'fault')}${skipped}${settled}`;
+  const changed = changes === 0 ? '' : `; ${counted(changes, 'change')} of members done`;
+  return `${outcomes.join(', ')}; ${counted(bands.length, 'fault')}${skipped}${settled}${changed}`;
 }

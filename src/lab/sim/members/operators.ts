@@ -9,7 +9,7 @@ import { RaftError } from '../../../errors.js';
 import type { Prng } from '../../../prng.js';
 import { hasQuorum } from '../../../raft/quorum.js';
 import { slotsMax } from '../../../store/memory/published.js';
-import type { ChangeFault } from '../../faults/change.js';
+import { type ChangeFault, votersMax } from '../../faults/change.js';
 import { leaderOf } from '../checks/agreement.js';
 import type { Invariants } from '../checks/invariants.js';
 import type { SimEnvironment } from '../environment.js';
@@ -17,7 +17,6 @@ import type { SimNode } from '../node.js';
 import { type Goal, stepsTo, votersAfter } from './goal.js';
 import type { NodeSlots } from './slots.js';
 
-const votersMax = 9;
 /** Nodes send heartbeats while this actor waits. No node and no client has it. */
 const operatorActor = slotsMax + 1;
 /** How long a node runs on that is no member any more. */
