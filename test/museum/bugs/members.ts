@@ -3,14 +3,13 @@ import type { PlannedOperation, Scenario } from '../../../src/lab/sim/scenario.j
 import type { Exhibit } from '../exhibit.js';
 import { apart, base, campaign, stubborn } from '../plan.js';
 
-/** Each write to n4 is followed at once by a read from shared memory. */
-const writesAndReads = Array.from({ length: 20 }, (_, place): PlannedOperation[] => {
-  const call = { process: 0, at: 1_600 + 10 * place, key: 'x' };
-  return [
-    { ...call, op: 'set', value: place + 1, node: 'n4' },
-    { ...call, op: 'get' },
-  ];
-}).flat();
+/** Reads from shared memory, before and after a write to n4 is done. */
+const reads = Array.from({ length: 50 }, (_, place): PlannedOperation => {
+  return { process: 0, at: 1_600 + 2 * place, op: 'get', key: 'x' };
+});
+
+/** n3 hears of a commit long after the client does. */
+const lateCommits = { between: { from: 'n4', to: 'n3' }, delayMs: 20 };
 
 /** Three nodes grow to five. Then n1 and n2 are a majority of the first three only. */
 const grownToFive: Scenario = {
@@ -21,8 +20,9 @@ const grownToFive: Scenario = {
     { at: 400, until: 900, fault: { kind: 'change', add: 2 } },
     apart(1_000, 2_000, ['n1', 'n2'], ['n3', 'n4', 'n5']),
     campaign(1_050, 'n4'),
+    { at: 1_500, until: 2_000, fault: { kind: 'link', options: lateCommits } },
   ],
-  operations: [{ process: 0, at: 900, op: 'get', key: 'x' }, ...writesAndReads],
+  operations: [{ process: 1, at: 1_600, op: 'set', key: 'x', value: 1, node: 'n4' }, ...reads],
 };
 
 const reconfiguration = 'raft/membership/reconfiguration.js';
