@@ -130,6 +130,7 @@ export const importTable: ImportTable = {
   'lab/faults': ['raft/quorum', 'storage (types)', 'api', 'network', 'lab/check', ...leaves],
   'lab/text': [],
   'lab/test': [
+    'raft/quorum',
     'api',
     'client',
     'cluster',

@@ -202,6 +202,8 @@ export class SimNode {
   }
 
   resume(): void {
+    // Its actor may be another node by now.
+    if (this.#isLost) return;
     this.#space.resume(this.actor);
     this.wake();
   }

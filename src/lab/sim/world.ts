@@ -157,6 +157,7 @@ export class World implements NodeWorld, ClientWorld {
 
   /** Ends a node for good. No configuration that counts may have it. */
   retireNode(node: SimNode): void {
+    if (!this.nodes.includes(node)) return;
     node.lose();
     this.wiring.space.resume(node.actor);
     this.note(`${node.id} is retired`);

@@ -12,16 +12,25 @@ import { notedStore } from './calls.js';
 import type { FaultLog } from './faults/fault-log.js';
 import { NetworkByHand } from './faults/network-by-hand.js';
 import { NodesByHand } from './faults/nodes-by-hand.js';
+import { MembersByHand } from './members-by-hand.js';
 import type { TestBed } from './test-bed.js';
 
 /** The store of the test itself. Its other methods do what those of a `Cluster` do. */
 export interface SimCluster extends Client {
-  /** The names of the nodes. */
+  /** The names of the nodes that exist now. */
   readonly nodes: readonly string[];
   /** Who leads, and what each node is now. */
   status(): { readonly leaderId: string | undefined; readonly nodes: readonly NodeReport[] };
   /** Resolves to the leader, as soon as there is one. */
   waitForLeader(): Promise<string>;
+  /** Adds a voter or a learner, and resolves to its name. No change has a time limit here. */
+  addNode(name?: string, options?: { readonly learner?: boolean }): Promise<string>;
+  /** Gives a learner the vote, once it has caught up. */
+  promoteNode(name: string): Promise<void>;
+  /** Removes these nodes for good, and resolves to their names. */
+  removeNode(who: Selector): Promise<string[]>;
+  /** Puts a new node in the place of one node, and resolves to the new name. */
+  replaceNode(who: Selector, options?: { readonly name?: string }): Promise<string>;
   /** Ends nodes. They start again after a moment, unless `restart` is false. */
   crash(who: Selector, options?: { readonly restart?: boolean }): Promise<string[]>;
   /** Ends those of these nodes that run, and starts them all. */
@@ -53,10 +62,15 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
   });
   const nodes = new NodesByHand(bed, log, resolver);
   const network = new NetworkByHand(bed, log, resolver);
+  const members = new MembersByHand(bed, nodes, resolver);
   const methods: Omit<SimCluster, keyof Client> = {
-    nodes: world.members.ids,
+    nodes: [],
     status: () => world.status(),
     waitForLeader: () => nodes.waitForLeader(),
+    addNode: (name, options) => members.addNode(name, options),
+    promoteNode: (name) => members.promoteNode(name),
+    removeNode: (who) => members.removeNode(who),
+    replaceNode: (who, options) => members.replaceNode(who, options),
     crash: (who, options) => nodes.crash(who, options),
     restart: (who) => nodes.restart(who),
     pause: (who) => nodes.pause(who),
@@ -67,5 +81,6 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
     rule: (rule) => network.rule(rule),
     heal: (options) => network.heal(options),
   };
-  return Object.assign(notedStore(bed, bed.test), methods);
+  const cluster = Object.assign(notedStore(bed, bed.test), methods);
+  return Object.defineProperty(cluster, 'nodes', { get: () => world.members.ids });
 }

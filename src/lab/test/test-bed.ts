@@ -156,7 +156,7 @@ export class TestBed implements ThreadHost {
   threadFor(name: string): SimThread {
     const known = this.named.get(checkOption(clientName, 'name', name));
     if (known !== undefined && !known.hasCrashed) return known;
-    if (isRole(name) || reserved.includes(name) || this.world.members.ids.includes(name)) {
+    if (this.isReserved(name)) {
       throw invalidValue('name', name, 'a name that means no node, no role and no group');
     }
     if (this.#names === namesMax) {
@@ -170,6 +170,12 @@ export class TestBed implements ThreadHost {
     if (known !== undefined) thread.succeed(known);
     this.named.set(name, thread);
     return thread;
+  }
+
+  /** Whether a name means a role, a group or a node, also one that is gone. */
+  isReserved(name: string): boolean {
+    const isNode = this.world.slots.ever.some(({ id }) => id === name);
+    return isNode || isRole(name) || reserved.includes(name);
   }
 
   /** Throws `RAFT_UNKNOWN_NODE` if `sim.run` has not been given this name. */

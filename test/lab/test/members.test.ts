@@ -1,0 +1,44 @@
+/** `sim.cluster` changes its members. */
+import test from 'ava';
+import { simulate } from '../../../src/lab/test/index.js';
+
+test.serial('members change under drawn faults while a client counts', async (t) => {
+  const seen: unknown[] = [];
+
+  await simulate({ seeds: 2 }, async (sim) => {
+    const { cluster } = sim;
+    await cluster.set('k', 1);
+    const work = sim.run('reader', async (store) => {
+      for (let round = 0; round < 20; round += 1) await store.get('k').catch(() => undefined);
+    });
+    const names = [await cluster.addNode(), await cluster.addNode('spare', { learner: true })];
+    await cluster.promoteNode('spare');
+    await cluster.crash('n1', { restart: false });
+    names.push(await cluster.replaceNode('n1'), ...(await cluster.removeNode(['n2', 'n3'])));
+    await work.catch(() => undefined);
+    seen.push([names, cluster.nodes, await cluster.get('k')]);
+  });
+
+  const expected = [['n4', 'spare', 'n6', 'n2', 'n3'], ['n4', 'spare', 'n6'], 1];
+  t.deepEqual(seen, [expected, expected]);
+});
+
+test.serial('a change that cannot be is refused, and changes nothing', async (t) => {
+  await simulate({ seeds: 1, faults: [] }, async ({ cluster }) => {
+    const refuses = (call: Promise<unknown>, code: string) => t.throwsAsync(call, { code });
+    const removal = cluster.addNode().then(() => cluster.removeNode('n4'));
+    await refuses(cluster.addNode(), 'RAFT_CHANGE_IN_PROGRESS');
+    await removal;
+    await cluster.crash('n3', { restart: false });
+
+    await refuses(cluster.addNode('n4'), 'RAFT_INVALID_OPTION');
+    await refuses(cluster.addNode('leader'), 'RAFT_INVALID_OPTION');
+    await refuses(cluster.promoteNode('n1'), 'RAFT_INVALID_OPTION');
+    await refuses(cluster.removeNode('all'), 'RAFT_INVALID_OPTION');
+    await refuses(cluster.replaceNode(['n1', 'n2']), 'RAFT_INVALID_OPTION');
+    await refuses(cluster.removeNode('n4'), 'RAFT_UNKNOWN_NODE');
+    await refuses(cluster.removeNode('n1'), 'RAFT_NO_QUORUM');
+
+    t.deepEqual(cluster.nodes, ['n1', 'n2', 'n3']);
+  });
+});
