@@ -6,6 +6,7 @@ import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
 import type { Goal } from '../../../src/lab/sim/members/goal.js';
 import type { ScenarioOptions } from '../../../src/lab/sim/scenario.js';
 import { small, stubborn } from '../../museum/plan.js';
+import { soak } from '../../soak.js';
 
 const patienceMs = 30_000;
 
@@ -152,4 +153,68 @@ test.serial('a new node gets the slot and the actor of a removed one, not its na
 
   t.like(node.row, { id: 'n4', slot: 0, actor: 1, incarnationsBefore: 1 });
   t.is(await answer(world.get('k', { node: 'n4' })), 1);
+});
+
+soak('a node that dies while it gets a snapshot can be removed (openraft #808)', async (t) => {
+  const { world, at, agree, answer, change, until } = await start(t, 3, small);
+  world.crash(['n3']);
+  for (let count = 0; count < 60; count += 1) {
+    await answer(world.set(`k${count % 8}`, 'x'.repeat(2_000), {}));
+  }
+  world.restart(['n3']);
+  await until(() => at('n1').raft.status().progress.n3.snapshot?.offset > 0);
+  world.crash(['n3']);
+
+  await change({ gone: ['n3'] });
+  // Its successor needs a snapshot, too (nexus #4247).
+  await change({ voters: [world.addNode().id], isHasty: false });
+
+  await agree();
+  t.deepEqual(at('n4').raft.configuration, { voters: ['n1', 'n2', 'n4'], learners: [] });
+  t.true(world.reached.get('snapshot installed') > 0);
+});
+
+soak('a newcomer that never answers holds no write up (EastGuard #150)', async (t) => {
+  const { world, at, answer, begin, pass } = await start(t, 3);
+  world.crash(['n3', world.addNode().id]);
+
+  begin({ voters: ['n4'], isHasty: false });
+  await pass(2_000);
+
+  await answer(world.set('k', 1, {}));
+  t.deepEqual(at('n1').raft.configuration, { voters: ['n1', 'n2', 'n3'], learners: ['n4'] });
+});
+
+soak('of two removals at two leaders, one is taken back (hydro #3192)', async (t) => {
+  const { world, at, agree, begin, change, cut, pass, until } = await start(t, 4);
+  const partition = cut(['n1']);
+  const first = begin({ gone: ['n2'] });
+  await until(() => at('n1').raft.configuration.outgoing);
+  world.operators.end(first);
+  await until(() => world.status().leaderId !== 'n1');
+
+  await change({ gone: ['n3'] });
+  await pass(100);
+  partition.release();
+
+  await agree();
+  t.deepEqual(at('n1').raft.configuration, { voters: ['n1', 'n2', 'n4'], learners: [] });
+  t.is(world.reached.get('change taken back'), 1);
+});
+
+soak('fifteen nodes keep their key while sixty leaders are replaced in turn', async (t) => {
+  const { world, agree, answer, change } = await start(t, 3, small);
+  const make = (count: number): string[] => Array.from({ length: count }, () => world.addNode().id);
+  await answer(world.set('k', 1, {}));
+  await change({ voters: make(6), learners: make(6) });
+
+  for (let round = 0; round < 60; round += 1) {
+    t.timeout(120_000);
+    await change({ voters: make(1), gone: [world.status().leaderId] });
+    await agree();
+  }
+
+  t.is(world.nodes.length, 15);
+  t.is(world.slots.ever.length, 75);
+  t.is(await answer(world.get('k', { node: 'n75' })), 1);
 });
