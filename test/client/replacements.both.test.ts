@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test, { type ExecutionContext } from 'ava';
 import { type Cluster, type ClusterOptions, connect, createCluster } from '../../src/index.js';
+import type { Peeked } from '../cluster/fixtures/peeking-thread.js';
 import { soak } from '../soak.js';
 import { until } from '../until.js';
 import { jobs, openWork, patient, type WorkReport } from './fixtures/open-work.js';
@@ -28,7 +29,6 @@ async function replaceUnderWork(
   const gate = await cluster.lock('gate');
   const port = await cluster.port();
   await using client = await connect(port);
-  const finish = await openWork(client, 'running');
   const word = new Int32Array(new SharedArrayBuffer(4));
   const fixture = new URL('fixtures/blocked-thread.js', import.meta.url);
   const thread = new Worker(fixture, { workerData: { port, word } });
@@ -40,12 +40,18 @@ async function replaceUnderWork(
     Atomics.notify(word, 0);
     return (await answer)[0];
   };
+  const writeMuch = async (): Promise<void> => {
+    for (const _ of range(4)) await client.set('other', new Uint8Array(2 ** 14));
+  };
+  // Nobody else holds the history that the blocked thread needs.
+  await writeMuch();
+  const finish = await openWork(client, 'running');
   await cluster.delete({ prefix: 'job/' });
 
   const ids = idsOf(cluster);
   let count = 0;
   for (let round = 1; round <= rounds; round += 1) {
-    for (const _ of range(4)) await client.set('other', new Uint8Array(2 ** 14));
+    await writeMuch();
     let isReplacing = true;
     const replacing = cluster.replaceNode(ids.shift() as string, patient).finally(() => {
       isReplacing = false;
@@ -77,14 +83,17 @@ async function replaceUnderWork(
   t.like(client.counters, { readers: 0 });
   await thread.terminate();
   await using _lock = await late.lock('blocked');
-  t.deepEqual(await late.getMany(['leased/running', 'leased/blocked']), [true, undefined]);
+  await until(async () => (await late.get('leased/blocked')) === undefined);
+  t.true(await late.get('leased/running'));
 }
 
 test.serial('all work of a client outlives all its nodes, even in a blocked thread', (t) =>
   replaceUnderWork(t, { size: 3, threads: 1 }, 3),
 );
 
-soak('all work of a client outlives the only node', (t) => replaceUnderWork(t, { size: 1 }, 2));
+soak('all work of a client outlives the only node', (t) =>
+  replaceUnderWork(t, { size: 1, threads: 0 }, 5),
+);
 
 soak('all work of a client outlives nodes on its own thread', (t) =>
   replaceUnderWork(t, { size: 3, threads: 0 }, 4),
@@ -133,3 +142,43 @@ soak(
     await t.throwsAsync(client.get('k', { node: 'n2' }), { code: 'RAFT_UNKNOWN_NODE' });
   },
 );
+
+soak('after three nodes became five, an old client does not read a deposed leader', async (t) => {
+  await using cluster = await createCluster(usual);
+  await using reader = await connect(await cluster.port());
+  await cluster.set('k', 'old');
+  t.is(await reader.get('k'), 'old');
+  const ids = await cluster.resize(5, patient);
+  const leader = await cluster.waitForLeader(patient);
+  const follower = ids.find((id) => id !== leader) as string;
+
+  await cluster.pause([leader, follower]);
+  await cluster.set('k', 'new');
+
+  t.is(await reader.get('k'), 'new');
+});
+
+soak('a thread that peeks without a pause sees nothing stale while nodes change', async (t) => {
+  await using cluster = await createCluster({ ...usual, threads: 2 });
+  const words = new Int32Array(new SharedArrayBuffer(8));
+  const fixture = new URL('../cluster/fixtures/peeking-thread.js', import.meta.url);
+  const thread = new Worker(fixture, { workerData: { port: await cluster.port(), words } });
+  t.teardown(() => thread.terminate());
+  await once(thread, 'message');
+  const write = async (): Promise<void> => {
+    while (Atomics.load(words, 1) === 0) Atomics.store(words, 0, await cluster.increment('count'));
+  };
+  const writing = write();
+  const report = once(thread, 'message');
+
+  for (const size of [5, 2, 4, 1, 3]) {
+    await cluster.resize(size, patient);
+    await cluster.replaceNode(await cluster.waitForLeader(patient), patient);
+  }
+
+  Atomics.store(words, 1, 1);
+  await writing;
+  const [{ read, stale }] = (await report) as [Peeked];
+  t.deepEqual(stale, []);
+  t.true(read > 0);
+});

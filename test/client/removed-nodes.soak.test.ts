@@ -1,0 +1,41 @@
+/** A file of its own: ava gives it a process of its own, whose address space nothing else moves. */
+import { readFileSync } from 'node:fs';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import test from 'ava';
+import { connect, createCluster } from '../../src/index.js';
+import { until } from '../until.js';
+
+setFlagsFromString('--expose-gc');
+const collect = runInNewContext('gc') as () => void;
+const onLinux = process.platform === 'linux' ? test : test.skip;
+const patient = { timeoutMs: 600_000 };
+
+/** The store of each node reserves some of these. */
+function reservedGibibytes(): number {
+  collect();
+  return Number(/VmSize:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1]) / 2 ** 20;
+}
+
+onLinux('no client keeps the memory of 40 removed nodes, whether it works or not', async (t) => {
+  t.timeout(180_000);
+  const empty = reservedGibibytes();
+  await using cluster = await createCluster({ threads: 0, requestTimeoutMs: patient.timeoutMs });
+  await using idle = await connect(await cluster.port());
+  await idle.set('k', 0);
+  const changes = cluster.watch('k');
+  const before = reservedGibibytes();
+
+  const ids = ['n1', 'n2', 'n3'];
+  for (let round = 1; round <= 40; round += 1) {
+    const node = await cluster.replaceNode(ids.shift() as string, patient);
+    ids.push(node);
+    const pinned = cluster.watch('k', { node });
+    await cluster.set('k', round, { node });
+    await Promise.all([changes.next(), pinned.next()]);
+  }
+
+  // Less than two more nodes would need.
+  await until(() => reservedGibibytes() - before < (before - empty) / 2);
+  t.is(await idle.get('k'), 40);
+});
