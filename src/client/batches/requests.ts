@@ -108,8 +108,12 @@ export class Requests {
     this.#sender = new Sender({ actor, routing: this.routing, clock, prng });
     this.usualRoute = this.addRoute(undefined);
     this.#claims = {
-      routeOf: ({ options: { route } }) =>
-        route.pin === undefined || this.routing.has(route.pin) ? route : this.usualRoute,
+      routeOf: ({ options: { route } }) => {
+        if (route.pin === undefined || this.routing.has(route.pin)) return route;
+        // The number of a named write would mean another write in the usual session.
+        const { name } = route.session;
+        return name === '' ? this.usualRoute : this.addRoute(undefined, name);
+      },
       timeoutMs: this.limits.requestTimeoutMs,
       nowMs: () => clock.nowMs(),
       dropAnswer: (batch) => this.#sender.dropAnswer(batch),

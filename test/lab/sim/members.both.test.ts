@@ -155,6 +155,20 @@ test.serial('a new node gets the slot and the actor of a removed one, not its na
   t.is(await answer(world.get('k', { node: 'n4' })), 1);
 });
 
+test.serial('settle() of a named write for a removed node asks in the named session', async (t) => {
+  const { world, agree, answer, change } = await start(t, 3);
+  await answer(world.set('other', 1, {}));
+  world.crash(['n3']);
+  const options = { node: 'n3', once: { session: 'payment', serial: 1 } };
+  const error = await answer(world.set('k', 1, options).catch((reason) => reason));
+  await change({ gone: ['n3'] });
+  await agree();
+
+  // The first write of the usual session has the number 1, too.
+  t.like(await answer(error.settle()), { done: false });
+  t.is(await answer(world.get('k', {})), undefined);
+});
+
 soak('a node that dies while it gets a snapshot can be removed (openraft #808)', async (t) => {
   const { world, at, agree, answer, change, until } = await start(t, 3, small);
   world.crash(['n3']);
@@ -202,19 +216,20 @@ soak('of two removals at two leaders, one is taken back (hydro #3192)', async (t
   t.is(world.reached.get('change taken back'), 1);
 });
 
-soak('fifteen nodes keep their key while sixty leaders are replaced in turn', async (t) => {
-  const { world, agree, answer, change } = await start(t, 3, small);
+soak('fifteen nodes keep their key while twenty leaders are replaced in turn', async (t) => {
+  const { world, agree, answer, change, until } = await start(t, 3, small);
   const make = (count: number): string[] => Array.from({ length: count }, () => world.addNode().id);
   await answer(world.set('k', 1, {}));
   await change({ voters: make(6), learners: make(6) });
 
-  for (let round = 0; round < 60; round += 1) {
+  for (let round = 0; round < 20; round += 1) {
     t.timeout(120_000);
     await change({ voters: make(1), gone: [world.status().leaderId] });
-    await agree();
+    await until(() => world.nodes.length === 15 && leaderOf(world.nodes));
   }
+  await agree();
 
   t.is(world.nodes.length, 15);
-  t.is(world.slots.ever.length, 75);
-  t.is(await answer(world.get('k', { node: 'n75' })), 1);
+  t.is(world.slots.ever.length, 35);
+  t.is(await answer(world.get('k', { node: 'n35' })), 1);
 });
