@@ -49,12 +49,15 @@ const headerBytes = 12;
 const spareBytes = 2 ** 13;
 
 /** A new table in which all of these nodes vote. Their slots are their positions. */
-export function createMemberTable(nodes: readonly Member[]): MemberTable {
+export function createMemberTable(
+  nodes: readonly Member[],
+  roomBytes: number = spareBytes,
+): MemberTable {
   const membership = {
     members: nodes.map(({ id, actor }, slot) => ({ id, actor, slot })),
     configuration: { voters: nodes.map(({ id }) => id), learners: [] },
   };
-  const textBytes = Buffer.byteLength(JSON.stringify(membership)) + spareBytes;
+  const textBytes = Buffer.byteLength(JSON.stringify(membership)) + roomBytes;
   const memory = new SharedArrayBuffer(headerBytes + 2 * textBytes);
   publishMembership(memory, membership);
   return new MemberTable(memory);

@@ -339,11 +339,13 @@ class Gateway implements Behavior, ConnectionOwner {
 
   #stateOfNodes(): NodesNotice {
     const { space } = this.#context;
-    this.#membersVersion = this.#members.version;
-    const nodes = this.#members.all.map(({ id, actor }) => {
+    // If the table changes meanwhile, the next look finds another version.
+    const { version, all, configuration } = this.#members;
+    this.#membersVersion = version;
+    const nodes = all.map(({ id, actor, slot }) => {
       this.#toldActors.add(actor);
-      return { id, actor, incarnation: space.incarnation(actor) };
+      return { id, actor, slot, incarnation: space.incarnation(actor) };
     });
-    return { kind: 'nodes', nodes, failures: this.#failures.lostMajority() ?? [] };
+    return { kind: 'nodes', nodes, configuration, failures: this.#failures.lostMajority() ?? [] };
   }
 }

@@ -25,6 +25,7 @@ import {
   type Welcome,
 } from '../socket/notices.js';
 import { SocketFolder, socketFolderOf } from '../socket/socket-folder.js';
+import { slotsMax } from '../store/memory/published.js';
 import { StoreReader } from '../store/reader.js';
 import { GatewayCalls } from './gateway-calls.js';
 import type { HostConnection } from './host-connection.js';
@@ -91,7 +92,7 @@ export class Peer {
     actor.onNotice = (notice) => this.#hear(notice);
     this.#actor = actor;
     const { members } = actor;
-    const failures = new FailureBoard(allocateFailures(members.slotCount), members);
+    const failures = new FailureBoard(allocateFailures(slotsMax), members);
     this.#failures = failures;
     const options = { ...limitsOf(settings), ...plan.options };
     const peer = { owner, reader: this.#reader, findRevision: this.calls.findRevision };
@@ -203,7 +204,7 @@ export class Peer {
   async #moveIn(hosted: Hosted): Promise<void> {
     const port = await hosted.port();
     this.#guest = await openGuest(port.guest, (context) => {
-      this.#actor.moveIn(context, new MemberTable(port.members).all);
+      this.#actor.moveIn({ context, members: new MemberTable(port.members) });
       const feed = new MemoryFeed(context.data as FeedRecord);
       this.#reader.open(feed);
       return {
@@ -222,7 +223,7 @@ export class Peer {
     this.#guest = undefined;
     this.#reader.close();
     this.#connection?.close();
-    this.#actor.moveIn(undefined, []);
+    this.#actor.moveIn();
     try {
       await guest?.close();
     } finally {
@@ -231,10 +232,14 @@ export class Peer {
   }
 
   readonly #turn = (): void => {
+    this.#actor.followTable();
     this.store.turn();
-    if (!this.#haveNodesChanged) return;
-    this.#haveNodesChanged = false;
-    this.store.peerDown();
+    // The client looks at the table before it reads its mail, and a notice is part of the mail.
+    while (this.#haveNodesChanged) {
+      this.#haveNodesChanged = false;
+      this.store.turn();
+      this.store.peerDown();
+    }
   };
 
   #hear(notice: GatewayNotice): void {

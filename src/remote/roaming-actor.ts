@@ -4,6 +4,9 @@
  * Its frames take the socket, or the rings if the cluster is in this process. To the client a move
  * looks like a restart of all nodes: they die, and come back in new incarnations. So it repeats its
  * writes in their sessions and resumes its watches, as it does after any crash.
+ *
+ * The client has one table of members for all hosts. It is a copy of what the gateway has last
+ * said, or of the real table if the cluster is in this process.
  */
 import type { ActorContext } from '../actor/behavior.js';
 import type { Lane, Refusal } from '../actor/mailbox/link.js';
@@ -13,6 +16,7 @@ import type { ClientActor, ClientLink } from '../client/batches/sender.js';
 import {
   createMemberTable,
   type Member,
+  type Membership,
   type MemberTable,
   publishMembership,
 } from '../member-table.js';
@@ -23,18 +27,21 @@ import type { HostConnection } from './host-connection.js';
 
 /** The incarnations of one connection are below those of the next one. */
 const incarnationsOfEpoch = 2 ** 24;
+/** Room for the longest names of all nodes that later hosts may have. */
+const spareBytes = 2 ** 15;
 const empty = Buffer.alloc(0);
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 export class RoamingActor implements ClientActor {
   readonly id: ActorId;
-  /** A node keeps its slot here, whatever slot it has in a run. */
   readonly members: MemberTable;
   /** Hears the notices that come while the mailbox is drained. */
   onNotice: (notice: GatewayNotice) => void = () => {};
   #connection: HostConnection | undefined;
   #local: ActorContext | undefined;
+  /** The table of the cluster in this process, and the version that was copied. */
+  #original: { readonly table: MemberTable; version: number } | undefined;
   #epoch = 0;
   /** By actor: what the gateway has said. */
   #incarnations: number[] = [];
@@ -57,7 +64,7 @@ export class RoamingActor implements ClientActor {
   /** `id` only makes its back-off differ from that of other clients. */
   constructor(id: ActorId, nodes: readonly Member[]) {
     this.id = id;
-    this.members = createMemberTable(nodes);
+    this.members = createMemberTable(nodes, spareBytes);
   }
 
   get isLocal(): boolean {
@@ -101,31 +108,48 @@ export class RoamingActor implements ClientActor {
   /** Uses this connection from now on. Without one, all nodes of another process count as dead. */
   connect(connection: HostConnection | undefined, state?: NodesNotice): void {
     this.#connection = connection;
-    if (this.#local === undefined) this.#begin(state?.nodes ?? []);
+    if (this.#local === undefined) this.#begin({ hasNodes: state !== undefined });
     if (state !== undefined) this.noteNodes(state);
   }
 
   /** Uses the rings of a cluster in this process from now on, or none any more. */
-  moveIn(context: ActorContext | undefined, nodes: readonly Member[]): void {
-    this.#local = context;
-    this.#begin(nodes);
+  moveIn(cluster?: { readonly context: ActorContext; readonly members: MemberTable }): void {
+    this.#local = cluster?.context;
+    this.#original = cluster && { table: cluster.members, version: 0 };
+    this.#begin({ hasNodes: cluster !== undefined });
+    this.followTable();
     if (this.#isWaiting) this.space.setWaiting(this.id, true);
   }
 
-  noteNodes({ nodes }: NodesNotice): void {
-    for (const { actor, incarnation } of nodes) this.#incarnations[actor] = incarnation;
+  /** Copies the table of the cluster in this process, if that has changed. */
+  followTable(): void {
+    const original = this.#original;
+    if (original === undefined || original.table.version === original.version) return;
+    const { version, all: members, configuration } = original.table;
+    original.version = version;
+    this.#copy({ members, configuration });
   }
 
-  #begin(nodes: readonly Member[]): void {
-    const { members } = this;
+  noteNodes({ nodes, configuration }: NodesNotice): void {
+    if (this.#local !== undefined) {
+      this.followTable();
+      return;
+    }
+    this.#incarnations = [];
+    for (const { actor, incarnation } of nodes) this.#incarnations[actor] = incarnation;
+    this.#copy({ members: nodes, configuration });
+  }
+
+  #begin({ hasNodes }: { readonly hasNodes: boolean }): void {
     this.#epoch += incarnationsOfEpoch;
     this.#incarnations = [];
     this.#links.clear();
-    if (nodes.length === 0) return;
-    this.#areHoldsDue = true;
-    const rows = members.all.map((row) => ({ ...row, ...nodes.find(({ id }) => id === row.id) }));
-    const own = rows.map(({ id, actor }) => ({ id, actor, slot: members.slotOf(id) }));
-    publishMembership(members.memory, { members: own, configuration: members.configuration });
+    if (hasNodes) this.#areHoldsDue = true;
+  }
+
+  #copy({ members, configuration }: Membership): void {
+    const rows = members.map(({ id, actor, slot }) => ({ id, actor, slot }));
+    publishMembership(this.members.memory, { members: rows, configuration });
   }
 
   #askForHolds(handler: (frame: Frame) => void): void {

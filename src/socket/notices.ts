@@ -9,9 +9,10 @@
 import type { CodecName } from '../api/codec.js';
 import type { NodeFailure } from '../client/routing/failure-board.js';
 import { type ErrorRecord, RaftError } from '../errors.js';
-import type { Member } from '../member-table.js';
+import type { MemberRow } from '../member-table.js';
 import { invalidOption } from '../options.js';
 import type { ByteRange } from '../protocol/bytes.js';
+import type { Configuration } from '../raft/index.js';
 import type { FrameHead, FrameWriter } from './frames.js';
 
 /** Raise it with every change of a notice, a frame, a command or an answer. */
@@ -64,10 +65,11 @@ export type ClientNotice =
   /** It closes for good. */
   | { readonly kind: 'bye' };
 
-/** Which nodes live, and which have failed for good. */
+/** Which nodes exist, which of them vote or live, and which have failed for good. */
 export interface NodesNotice {
   readonly kind: 'nodes';
-  readonly nodes: readonly (Member & { readonly incarnation: number })[];
+  readonly nodes: readonly (MemberRow & { readonly incarnation: number })[];
+  readonly configuration: Configuration;
   /** Empty unless they leave no majority. */
   readonly failures: readonly NodeFailure[];
 }
