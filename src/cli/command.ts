@@ -12,7 +12,7 @@ export const exitCode = {
   failed: 1,
   /** The command line is wrong, or names something that cannot be used. Nothing was run. */
   badInput: 2,
-  /** A check did not finish: there was not enough time or memory. */
+  /** A check did not finish for lack of time or memory, or a change of members may be done. */
   unknown: 3,
   /** The key does not exist, a condition did not hold, or a lock was not free in time. */
   unmet: 4,

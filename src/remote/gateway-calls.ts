@@ -40,7 +40,8 @@ export class GatewayCalls {
     signal?.throwIfAborted();
     if (this.#isClosed) throw stopped('rejected');
     if (Buffer.byteLength(JSON.stringify([method, args])) > noticeBytesMax - 64) {
-      throw new RaftError('RAFT_VALUE_TOO_LARGE', `a call of more than ${noticeBytesMax} bytes`);
+      const message = `a call of more than ${noticeBytesMax} bytes`;
+      throw new RaftError('RAFT_VALUE_TOO_LARGE', message, { details: { outcome: 'rejected' } });
     }
     let id = 0;
     const result = new Promise((resolve, reject) => {

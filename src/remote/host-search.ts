@@ -11,6 +11,7 @@
 import { dirname } from 'node:path';
 import type { ClientPort } from '../client/port.js';
 import { limitClock, sleep } from '../clock.js';
+import type { Directories } from '../cluster/directories/layout.js';
 import { isRaftError, RaftError } from '../errors.js';
 import { type Hello, storeReplaced, type Welcome } from '../socket/notices.js';
 import { askToYield, type SocketFolder } from '../socket/socket-folder.js';
@@ -27,8 +28,8 @@ export interface Hosted {
 }
 
 export interface SearchPlan {
-  /** The directory of each node. */
-  readonly directories: Readonly<Record<string, string>>;
+  /** Reads the directory of each node anew, because a host may have changed the members. */
+  readonly directories: () => Directories;
   readonly folder: SocketFolder;
   /** Opens the cluster here. Absent: it only joins. */
   readonly host: (() => Promise<Hosted>) | undefined;
@@ -129,7 +130,7 @@ export class HostSearch {
   /** Throws unless a process has the directory. Its gateway may not listen yet. */
   async #checkComing(): Promise<void> {
     const { directories, folder } = this.#plan;
-    for (const directory of Object.values(directories)) {
+    for (const directory of Object.values(directories())) {
       if (!(await isLocked(directory))) continue;
       this.#locked ??= { error: withoutGateway(folder), sinceMs: limitClock.nowMs() };
       return;
@@ -140,7 +141,7 @@ export class HostSearch {
   /** False if another process has the directory. */
   async #open(host: () => Promise<Hosted>, { isOperator, clusterId }: Hello): Promise<boolean> {
     const { directories, folder } = this.#plan;
-    if (clusterId !== undefined && !Object.values(directories).some(mayBeOf(clusterId))) {
+    if (clusterId !== undefined && !Object.values(directories()).some(mayBeOf(clusterId))) {
       throw storeReplaced();
     }
     try {

@@ -96,7 +96,8 @@ async function open(
     return await hostUntilAsked({ ...present.options, ...limit }, () => peer?.yield());
   };
   const plan = {
-    directories: layout?.founders ?? {},
+    founders: layout?.founders ?? {},
+    directories: () => resolveStored(stored.options).dataDir ?? {},
     host: mayHost ? host : undefined,
     isOperator: true,
     settings: {},

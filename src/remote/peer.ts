@@ -14,6 +14,7 @@ import {
   type NodeFailure,
 } from '../client/routing/failure-board.js';
 import { calendarMs, limitClock, sleep, systemClock } from '../clock.js';
+import type { Directories } from '../cluster/directories/layout.js';
 import { isRaftError } from '../errors.js';
 import { atExit } from '../exit.js';
 import { MemberTable } from '../member-table.js';
@@ -35,9 +36,11 @@ import { SharedClient } from './shared-client.js';
 import { type Sign, showSign } from './sign.js';
 
 export interface PeerOptions extends Pick<SearchPlan, 'directories' | 'host'> {
+  /** The directories of the founders, also of those that are gone. They place the sockets. */
+  readonly founders: Directories;
   readonly isOperator: boolean;
   /**
-   * What it expects of the first host. All later ones must have the nodes and the codec of that.
+   * What it expects of the first host. All later ones must have the founders and the codec of that.
    */
   readonly settings: Partial<Settings>;
   /** Its own limits. `codec` is the one by which it reads values. Default: that of the store. */
@@ -109,7 +112,7 @@ export class Peer {
     options: PeerOptions,
     signal: AbortSignal = new AbortController().signal,
   ): Promise<Peer> {
-    const folder = new SocketFolder(socketFolderOf(options.directories));
+    const folder = new SocketFolder(socketFolderOf(options.founders));
     const silenceMsMax = Math.max(silenceMsMin, options.requestTimeoutMs);
     const plan = { ...options, folder, silenceMsMax };
     const sign = await showSign(plan.folder);

@@ -26,7 +26,8 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
   const { nodes, codec: _, ...settings } = settingsOf(options);
   const hasNodes = given.size != null || given.nodes != null;
   const peer = await Peer.open({
-    directories: layout.founders,
+    founders: layout.founders,
+    directories: () => resolveStored(own).dataDir ?? {},
     host: () => openWith(own, (resolved) => Cluster.open(resolved, 'shared')),
     isOperator: false,
     settings: {

@@ -45,17 +45,17 @@ export interface MembersView {
 }
 
 /** What is said of a new node. Its `dataDir` is an absolute path. */
-interface NewNode {
+interface NodeWish {
   readonly name?: NodeId | undefined;
   readonly dataDir?: string | undefined;
 }
 
 /** `addNode`, `promoteNode`, `removeNode` or `replaceNode` of `Cluster`. */
 export type ChangeOrder =
-  | ({ readonly kind: 'add'; readonly learner?: boolean } & NewNode)
+  | ({ readonly kind: 'add'; readonly learner?: boolean } & NodeWish)
   | { readonly kind: 'promote'; readonly node: NodeId }
   | { readonly kind: 'remove'; readonly node: Selector }
-  | ({ readonly kind: 'replace'; readonly node: Selector } & NewNode);
+  | ({ readonly kind: 'replace'; readonly node: Selector } & NodeWish);
 
 export interface ChangeOutcome {
   readonly added: readonly NodeId[];

@@ -3,12 +3,12 @@ import type { MessageTo } from '../../actor/messages/message.js';
 import type { Delivered } from '../../actor/messages/messenger.js';
 import { systemClock, type Timer } from '../../clock.js';
 import { RaftError } from '../../errors.js';
-import { invalidValue } from '../../options.js';
 import type { Assembly } from '../assembly.js';
 import type { Fault } from '../faults/network-faults.js';
 import type { ClusterObserver } from '../observer.js';
 import { NewsBuffer } from './news-buffer.js';
 import type { FaultCondition, NumberedFault, OperatorHandlers } from './operator-messages.js';
+import { busyTooLong, carryOutChange } from './ordered-change.js';
 import { OrderedFaults } from './ordered-faults.js';
 
 const sessionsMax = 32;
@@ -43,7 +43,7 @@ export class OperatorSessions {
 
   async #answer(message: MessageTo<OperatorHandlers>): Promise<unknown> {
     if (message.kind === 'operator-leave') return this.#end(message.id);
-    if (message.kind === 'operator-change') throw invalidValue('order', message.order, 'a fault');
+    if (message.kind === 'operator-change') return await carryOutChange(this.#assembly, message);
     const { news, faults } = this.#session(message.id);
     if (message.kind === 'operator-look') {
       const traffic = this.#observer.traffic().map(({ source, destination, messages }) => {
@@ -51,11 +51,7 @@ export class OperatorSessions {
       });
       return { condition: this.#condition(), traffic, ...news.take() };
     }
-    if (systemClock.nowMs() > message.untilMs) {
-      throw new RaftError('RAFT_TIMEOUT', 'the program was busy for too long', {
-        details: { outcome: 'rejected' },
-      });
-    }
+    if (systemClock.nowMs() > message.untilMs) throw busyTooLong();
     const fault = await faults.carryOut(message.order);
     return { fault: fault && this.#numbered(fault), condition: this.#condition() };
   }

@@ -1,7 +1,8 @@
 /** `balsa member list`: the nodes of a cluster, and which of them vote. */
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
+import { resolveStored } from '../../../cluster/directories/stored-nodes.js';
+import { storedRoster } from '../../../cluster/directories/stored-roster.js';
 import { callGateway, type MembersView } from '../../../cluster/operators/operator-messages.js';
-import { resolveOptions } from '../../../cluster/options.js';
 import { count } from '../../../format/figures.js';
 import { alignedLines, withoutEmpty } from '../../../format/table.js';
 import type { Configuration, NodeId } from '../../../raft/index.js';
@@ -25,6 +26,8 @@ interface ListedNode {
 /** `--json` prints it as it is. */
 export interface MemberList {
   readonly state: 'running' | 'closed';
+  /** Whether the program has ended during a change. Then the logs may know more. */
+  readonly isCutOff: boolean;
   readonly configuration: Configuration;
   readonly nodes: readonly ListedNode[];
 }
@@ -55,24 +58,27 @@ function runningList({ nodes, configuration }: MembersView): MemberList {
     const figures = state === 'down' ? { role: null, lastApplied: null } : { role, lastApplied };
     return { id, membership: standingOf(configuration, id), state, ...figures };
   });
-  return { state: 'running', configuration, nodes: listed };
+  return { state: 'running', isCutOff: false, configuration, nodes: listed };
 }
 
 function closedList(dataDir: string): MemberList {
-  const { nodes } = resolveOptions(storedClusterIn(dataDir).options);
-  const configuration = { voters: nodes, learners: [] };
+  const options = resolveStored(storedClusterIn(dataDir).options);
+  const { nodes } = options;
+  const { configuration = { voters: nodes, learners: [] }, isSettled = true } =
+    storedRoster(options) ?? {};
   const listed = nodes.map((id) => {
     const membership = standingOf(configuration, id);
     return { id, membership, state: 'closed', role: null, lastApplied: null };
   });
-  return { state: 'closed', configuration, nodes: listed };
+  return { state: 'closed', isCutOff: !isSettled, configuration, nodes: listed };
 }
 
-function linesOf({ nodes }: MemberList): string[] {
+function linesOf({ nodes, isCutOff }: MemberList): string[] {
   const rows = nodes.map(({ id, membership, state, role, lastApplied }) => {
     const applied = lastApplied === null ? '' : count(lastApplied);
     return [printable(id), membership, state, role ?? '', applied];
   });
   const head = ['node', 'membership', 'state', 'role', 'applied'];
-  return alignedLines(withoutEmpty({ head, rows }));
+  const note = 'A change was cut off. The next start completes it or takes it back.';
+  return [...alignedLines(withoutEmpty({ head, rows })), ...(isCutOff ? ['', note] : [])];
 }

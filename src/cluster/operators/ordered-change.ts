@@ -1,0 +1,60 @@
+/**
+ * Carries out the change of members that an operator has ordered. It is no fault, so it belongs to
+ * no session: it goes on, and stays, when the operator leaves.
+ */
+import { systemClock } from '../../clock.js';
+import { RaftError } from '../../errors.js';
+import { invalidValue } from '../../options.js';
+import type { Assembly } from '../assembly.js';
+import type { AddNodeOptions, ReplaceNodeOptions } from '../membership/change-options.js';
+import type { ChangeOrder, ChangeOutcome, OperatorHandlers } from './operator-messages.js';
+
+/** An order that has waited longer than this for the program's thread loses that time. */
+const delayMsMax = 1_000;
+
+/** Rejects as the methods of `Cluster` do. */
+export async function carryOutChange(
+  assembly: Assembly,
+  { order, timeoutMs, untilMs }: Parameters<OperatorHandlers['operator-change']>[0],
+): Promise<ChangeOutcome> {
+  assembly.assertOpen();
+  const leftMs = Math.floor(untilMs - systemClock.nowMs());
+  const limit = { timeoutMs: Math.min(timeoutMs, leftMs + delayMsMax) };
+  if (limit.timeoutMs <= 0) throw busyTooLong();
+  const nodes = await change(assembly, order, limit);
+  return { ...nodes, configuration: assembly.members.table.configuration };
+}
+
+export function busyTooLong(): RaftError {
+  return new RaftError('RAFT_TIMEOUT', 'the program was busy for too long', {
+    details: { outcome: 'rejected' },
+  });
+}
+
+async function change(
+  { changes, members }: Assembly,
+  order: ChangeOrder,
+  limit: { readonly timeoutMs: number },
+): Promise<Pick<ChangeOutcome, 'added' | 'removed'>> {
+  switch (order?.kind) {
+    case 'add': {
+      const { name, learner, dataDir } = order;
+      const options = { ...limit, learner, dataDir } as AddNodeOptions;
+      return { added: [await changes.addNode(name, options)], removed: [] };
+    }
+    case 'promote':
+      await changes.promoteNode(order.node, limit);
+      return { added: [], removed: [] };
+    case 'remove':
+      return { added: [], removed: await changes.removeNode(order.node, limit) };
+    case 'replace': {
+      const { node, name, dataDir } = order;
+      const options = { ...limit, name, dataDir } as ReplaceNodeOptions;
+      const before = members.table.ids;
+      const added = [await changes.replaceNode(node, options)];
+      return { added, removed: before.filter((id) => members.table.withId(id) === undefined) };
+    }
+    default:
+      throw invalidValue('order', order, 'add, promote, remove or replace');
+  }
+}
