@@ -25,7 +25,7 @@ export interface RunningExport {
   readonly isWhole: boolean;
 }
 
-/** How often a node may die under the export. */
+/** How often a node may die or be removed under the export. */
 const deathsMax = 2;
 const retryMs = 100;
 
@@ -47,7 +47,9 @@ export async function exportRunning(
       // The node may run other exports.
       const mayWait = isRaftError(error, 'RAFT_OVERLOADED') && systemClock.nowMs() < endMs;
       if (!mayWait) deaths += 1;
-      if (!mayWait && (deaths > deathsMax || !isRaftError(error, 'RAFT_NODE_DOWN'))) throw error;
+      const isGone =
+        isRaftError(error, 'RAFT_NODE_DOWN') || isRaftError(error, 'RAFT_UNKNOWN_NODE');
+      if (!mayWait && (deaths > deathsMax || !isGone)) throw error;
     }
     await sleep(systemClock, retryMs, limit);
   }

@@ -1,5 +1,6 @@
 /** The shared memory of the nodes that exist, as the supervisor has last sent it. */
 
+import { promptCollection } from '../lazy-memory.js';
 import type { NodeId } from '../raft/index.js';
 import { RevisionTimeline } from '../replica/node/revision-timeline.js';
 import { StoreReader } from '../store/reader.js';
@@ -10,6 +11,7 @@ export interface NodeMemory {
   readonly gauges: SharedArrayBuffer;
   readonly timeline: RevisionTimeline;
   readonly store: StoreReader;
+  readonly storeMemory: SharedArrayBuffer | undefined;
 }
 
 export class NodeMemories {
@@ -40,11 +42,22 @@ export class NodeMemories {
 
   replace({ all, stores, lastRun }: GatewayNodes): void {
     this.#lastRun ??= lastRun;
+    let freedBytes = 0;
+    for (const [id, { storeMemory }] of this.#nodes) {
+      if (!all.some((node) => node.id === id)) freedBytes += storeMemory?.byteLength ?? 0;
+    }
     this.#nodes = new Map();
     for (const { id, slot, gauges, timeline } of all) {
       const store = new StoreReader(stores.slice(slot, slot + 1));
-      this.#nodes.set(id, { gauges, store, timeline: new RevisionTimeline(timeline) });
+      this.#nodes.set(id, {
+        gauges,
+        store,
+        storeMemory: stores[slot],
+        timeline: new RevisionTimeline(timeline),
+      });
     }
     this.reader.open(stores);
+    // The keys of a removed node are freed only when every thread has let go of them.
+    if (freedBytes > 0) queueMicrotask(() => promptCollection(freedBytes));
   }
 }

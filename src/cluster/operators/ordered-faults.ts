@@ -56,8 +56,8 @@ export class OrderedFaults {
     const { networkFaults } = assembly;
     if (this.#hopMs > 0 && networkFaults.hopMs === this.#hopMs) networkFaults.hopMs = 0;
     for (const fault of this.#faults) if (fault.isInstalled) fault.release();
-    // An order may wait for a paused node.
-    for (const id of this.#paused) this.#nodes.resume([id]);
+    // An order may wait for a paused node. Another one may have been removed.
+    for (const id of assembly.members.table.ids) if (this.#paused.has(id)) this.#nodes.resume([id]);
     await Promise.allSettled(this.#underWay);
     const healing = observer.status().nodes.map(async ({ id, state, diskFaults }) => {
       const hasBadDisk = this.#disks.has(id) && diskFaults !== undefined;
