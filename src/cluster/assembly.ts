@@ -27,6 +27,7 @@ import { savingMsMax } from '../replica/node/saving-limit.js';
 import type { UsageNotice } from '../replica/usage-warning.js';
 import { assertSyncAllowed } from '../storage/directory/directory-lock.js';
 import type { DiskFaults } from '../storage/file-system/faulty.js';
+import { withRecovery } from '../storage/storage-error.js';
 import { restoreCluster } from './backups/restore.js';
 import { directoryOptionsOf } from './directories/directory-options.js';
 import { NodeDirectories } from './directories/node-directories.js';
@@ -313,7 +314,7 @@ export class Assembly implements AsyncDisposable {
     const { ids, configuration } = this.members.table;
     const refusals = await this.#refusalsOf(ids);
     const [first] = refusals.values();
-    if (!hasQuorum(configuration, (id) => !refusals.has(id))) throw first;
+    if (!hasQuorum(configuration, (id) => !refusals.has(id))) throw withRecovery(first);
   }
 
   /**

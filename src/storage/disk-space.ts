@@ -18,7 +18,7 @@ import { type SegmentRequest, type SpareOptions, segmentBytesMin } from './wal/s
 import { voteSpaceBytes, type Wal } from './wal/wal.js';
 import { isOutOfSpace, preparedName } from './wal/wal-segment.js';
 
-const ballastName = 'ballast';
+export const ballastName = 'ballast';
 /** The files that no start reads. */
 export const draftNames: readonly string[] = [preparedName, partName, ballastName];
 

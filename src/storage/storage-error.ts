@@ -1,7 +1,7 @@
 /** The errors of a directory that cannot be used. */
 
 import { dirname } from 'node:path';
-import { RaftError } from '../errors.js';
+import { isRaftError, RaftError } from '../errors.js';
 import { messageWithFlag } from '../permission.js';
 
 /** The log of a node is gone. The message names the command that repairs it. */
@@ -23,9 +23,12 @@ export function removed(file: string): RaftError {
   );
 }
 
+const replacing =
+  'Replace the node (`replaceNode`, `balsa member replace`), or close the cluster and';
+
 /** How to repair the directory of a node that is gone or damaged. */
 export function repairOf(directory: string): string {
-  return `Close the cluster and run: balsa log rebuild ${directory} OTHER...`;
+  return `${replacing} run: balsa log rebuild ${directory} OTHER...`;
 }
 
 /** Adds to an error about damage how to repair it; returns any other error unchanged. */
@@ -33,6 +36,20 @@ export function withRepair(error: unknown, directory: string): unknown {
   if (!(error instanceof RaftError) || error.code !== 'RAFT_STORAGE_CORRUPT') return error;
   const { code, message, details } = error;
   return new RaftError(code, `${message}. ${repairOf(directory)}`, { cause: error, details });
+}
+
+/** The error of one node, for a cluster without a majority. That can replace no node. */
+export function withRecovery(error: unknown): unknown {
+  if (!isRaftError(error, 'RAFT_STORAGE_LOST') && !isRaftError(error, 'RAFT_STORAGE_CORRUPT')) {
+    return error;
+  }
+  const { code, message, details } = error;
+  const advice =
+    'No majority can start. If the disks are lost for good, run `balsa member recover`';
+  const text = message.includes(replacing)
+    ? message.replace(replacing, `${advice}. If only this node is lost,`)
+    : `${message}. ${advice}`;
+  return new RaftError(code, text, { cause: error, details });
 }
 
 /**

@@ -23,7 +23,7 @@ import {
 import { entryFiles } from '../../build/reference/types/library.js';
 
 /** Programs pass these on, and do not look inside. */
-const opaque = ['ClientPort', 'GuestPort'];
+const opaque = ['ClientPort', 'GuestPort', 'Layout'];
 
 /** `listed`: the names that are known already. Their paths are followed into exported types. */
 export async function libraryNames(root: string, listed: readonly string[]): Promise<string[]> {

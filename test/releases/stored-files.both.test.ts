@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { type ClusterOptions, createCluster } from '../../src/index.js';
 import { lockDirectory } from '../../src/storage/directory/directory-lock.js';
+import { balsaHere } from '../cli/in-process.js';
 import { damageLog } from '../directory.js';
 import { soak } from '../soak.js';
 import { bytesIn, contentsOf, listMachine, unpack } from './fixtures/stored.js';
@@ -39,6 +40,37 @@ for (const [name, options] of Object.entries(directories)) {
     }
   });
 }
+
+for (const name of ['015d181-machine', '8a61e6b-json']) {
+  soak(`the directory ${name} gets other members, and opens whole with them`, async (t) => {
+    const { dataDir, expected } = unpack(t, name);
+    const options = { dataDir, size: 3, threads: 1, ...directories[name] };
+    {
+      await using cluster = await createCluster(options);
+      await cluster.replaceNode('n1');
+      await cluster.removeNode(['n2', 'n3']);
+    }
+
+    await using cluster = await createCluster(options);
+
+    t.deepEqual(await contentsOf(cluster), expected);
+    t.deepEqual(cluster.status().configuration.voters, ['n4']);
+  });
+}
+
+soak('one node of data format 2 is recovered whole, and one of format 1 is refused', async (t) => {
+  const [first, second] = ['015d181-closed', '8a61e6b-json'].map((name) => unpack(t, name));
+  const recover = (dataDir: string): Promise<{ stderr: string }> => {
+    for (const id of ['n1', 'n2']) rmSync(join(dataDir, id), { recursive: true });
+    return balsaHere(['member', 'recover', '--data-dir', dataDir, '--accept-data-loss']);
+  };
+
+  t.regex((await recover(first.dataDir)).stderr, /data format 1/);
+  t.is((await recover(second.dataDir)).stderr, '');
+
+  await using cluster = await createCluster({ dataDir: second.dataDir, codec: 'json' });
+  t.deepEqual(await contentsOf(cluster), second.expected);
+});
 
 for (const name of ['015d181-closed', '015d181-machine', '8a61e6b-json']) {
   test.serial(`the export ${name} is restored whole, and stays as it is`, async (t) => {

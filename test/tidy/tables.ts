@@ -244,6 +244,7 @@ export const packageTable: PackageTable = {
   balsa: [
     'examples/',
     'test/cli/compile.test.ts',
+    'test/cluster/fixtures/change-until-killed.ts',
     'test/docs.test.ts',
     'test/package.both.test.ts',
     'test/package/simulation.both.test.ts',

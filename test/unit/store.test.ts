@@ -18,4 +18,5 @@ import '../store/records/slab.test.js';
 import '../store/sessions/evicted-names.test.js';
 import '../store/sessions/session.test.js';
 import '../store/snapshot.both.test.js';
+import '../store/snapshot-header.test.js';
 import '../store/state-machine.test.js';

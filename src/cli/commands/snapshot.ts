@@ -1,8 +1,11 @@
 /** `balsa snapshot`: the state of a cluster on disk as a file, and back. */
 import { existsSync } from 'node:fs';
 import { foundFrom, openBackup, replaceFrom } from '../../cluster/backups/restore.js';
+import { assertUnchanged } from '../../cluster/directories/changed-cluster.js';
 import { inSteps } from '../../cluster/directories/in-steps.js';
-import { clusterSize, resolveOptions } from '../../cluster/options.js';
+import type { Layout } from '../../cluster/directories/layout.js';
+import { resolveStored } from '../../cluster/directories/stored-nodes.js';
+import { clusterSize } from '../../cluster/options.js';
 import { type ErrorCode, isRaftError, RaftError } from '../../errors.js';
 import { flag, text, whole } from '../../options.js';
 import { setting } from '../../setting.js';
@@ -181,21 +184,33 @@ async function replaceIn(dataDir: string, file: string, known: KnownDirectory): 
     machines[place] ?? '',
   ]);
   checkMachines(machines, Object.fromEntries(places), dataDir);
-  const { dataDir: directories = {}, newClusterId: clusterId } = resolveOptions({ dataDir, nodes });
+  const {
+    dataDir: directories = {},
+    newClusterId: clusterId,
+    layout,
+  } = resolveStored({ dataDir, nodes });
   using _owner = actAsOwner(known.directory, []);
   using _locks = await lockDirectories(Object.values(directories));
+  assertUnchanged(readOnlyFileSystem, layout as Layout, directories);
   const description = {
     machines: Object.fromEntries(own),
     codec: backup.description.codec ?? codec,
   };
-  await inSteps((fs) => replaceFrom(fs, { ...backup, description }, { clusterId, directories }));
-  return `${dataDir} has the state of ${file}: ${backup.byteLength} bytes, ${nodes.length} nodes`;
+  await inSteps((fs) =>
+    replaceFrom(fs, { ...backup, description }, { clusterId, directories, layout }),
+  );
+  const { length } = Object.keys(directories);
+  return `${dataDir} has the state of ${file}: ${backup.byteLength} bytes, ${length} nodes`;
 }
 
 /** Starts no node, so it needs no module for the state of a custom machine. */
 async function importInto(dataDir: string, file: string, size: number): Promise<string> {
   using backup = await openBackup(file);
-  const { dataDir: directories = {}, newClusterId } = resolveOptions({ dataDir, size });
+  const { dataDir: directories = {}, newClusterId } = resolveStored({
+    dataDir,
+    size,
+    restoreFrom: file,
+  });
   await foundFrom(backup, { clusterId: newClusterId, directories });
   return `${dataDir} has the state of ${file}: ${backup.byteLength} bytes, ${size} nodes`;
 }

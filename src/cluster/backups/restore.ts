@@ -24,7 +24,10 @@ import { snapshotBytesFor } from '../../store/capacity.js';
 import { withoutMembership } from '../../store/snapshot/snapshot-header.js';
 import { type Candidate, isKnown, look, resume } from '../directories/given-directory.js';
 import { inSteps } from '../directories/in-steps.js';
+import type { Layout } from '../directories/layout.js';
+import { refound } from '../directories/refounding.js';
 import { replaceNodes } from '../directories/upgrade.js';
+import type { Roster } from '../membership/roster.js';
 import type { ResolvedOptions } from '../options.js';
 
 /**
@@ -64,6 +67,12 @@ export async function foundFrom(backup: BackupState, cluster: NewCluster): Promi
   await inSteps((fileSystem) => restoreDirectories(backup, cluster, { fileSystem }));
 }
 
+interface ReplacedCluster extends NewCluster {
+  /** Default: the members have never changed. */
+  readonly layout?: Layout | undefined;
+  readonly segmentBytes?: number;
+}
+
 /**
  * Replaces the state of a closed cluster by that of a backup. After a crash the cluster has one of
  * the two states, on all nodes. The caller locks the directories, and `directories/in-steps.ts`
@@ -72,7 +81,7 @@ export async function foundFrom(backup: BackupState, cluster: NewCluster): Promi
 export function* replaceFrom(
   fs: FileSystem,
   { name, description, parts }: BackupState,
-  { clusterId, directories, segmentBytes }: NewCluster & { readonly segmentBytes?: number },
+  { clusterId, directories, layout, segmentBytes }: ReplacedCluster,
 ): Generator<void> {
   refuseNewerFiles(fs, Object.values(directories));
   const lookAtAll = (): Candidate[] =>
@@ -92,7 +101,22 @@ export function* replaceFrom(
     return { directory, former, identity, segmentBytes };
   });
   const state = { currentTerm: name.term, last: name, snapshot: { name, parts } };
-  yield* replaceNodes(fs, replacements, { ...state, entries: () => [] });
+  const contents = { ...state, entries: () => [] };
+  if (layout?.stored === undefined) return yield* replaceNodes(fs, replacements, contents);
+  yield* refound(
+    fs,
+    { layout, roster: withoutJoint(layout.stored), nodes: replacements },
+    contents,
+  );
+}
+
+/** The nodes of a change that was cut off are removed at the next start, unless they vote. */
+function withoutJoint(roster: Roster): Roster {
+  const { voters, learners: known } = roster.configuration;
+  const learners = roster.nodes.filter((id) => !voters.includes(id));
+  const tentative = learners.filter((id) => roster.tentative.includes(id) || !known.includes(id));
+  const isSettled = tentative.length === 0;
+  return { ...roster, tentative, configuration: { voters, learners }, isSettled };
 }
 
 /**

@@ -82,8 +82,16 @@ export function assertUnchanged(fs: FileSystem, layout: Layout, nodes: Directori
   throw new RaftError('RAFT_STORAGE_LOCKED', message, { details: { directory: home } });
 }
 
+/** The directories whose identity has the name of their node. */
+export function knownIn(fs: FileSystem, directories: Directories): KnownDirectory[] {
+  return Object.entries(directories).flatMap(([id, directory]) => {
+    const identity = orNothing(() => readIdentity(fs, directory));
+    return identity?.nodeId === id ? [{ directory, identity }] : [];
+  });
+}
+
 /** Only signposts are left of a cluster. */
-export function allLost({ founders }: Layout, nodes: Directories): RaftError {
+export function allLost({ founders }: Pick<Layout, 'founders'>, nodes: Directories): RaftError {
   const directory = homeOf(founders);
   const places = Object.entries(nodes).map(([id, path]) => `${id} in ${path}`);
   return new RaftError(
@@ -104,7 +112,8 @@ function searchOf(fs: FileSystem, dataDir: string | Directories): Search {
 }
 
 function seedsOf({ fs, given, root }: Search): Finding[] {
-  const names = root === undefined ? [] : (orNothing(() => fs.list(root)) ?? []);
+  const listed = root === undefined ? [] : (orNothing(() => fs.list(root)) ?? []);
+  const names = root === undefined ? [] : [...new Set([...listed, ...Object.keys(given)])];
   const below = names.flatMap((name): Finding[] => {
     const path = join(root ?? '', name);
     if (isSignpostName(name)) {
@@ -158,9 +167,9 @@ function follow(search: Search, seeds: readonly Finding[], clusterId: string): F
   const findings = [...seeds];
   const seen = new Set(seeds.map(({ directory }) => directory));
   // The list grows meanwhile.
-  for (const { record, identity } of findings) {
+  for (const { record } of findings) {
     if (record === undefined) continue;
-    if (record.clusterId !== clusterId && !identity?.supersedes?.includes(clusterId)) continue;
+    if (record.clusterId !== clusterId && !record.supersedes.includes(clusterId)) continue;
     const { directories } = placesOf(search, record, { isCopy: false });
     for (const [id, directory] of Object.entries(directories)) {
       if (seen.has(directory)) continue;
@@ -175,8 +184,13 @@ function follow(search: Search, seeds: readonly Finding[], clusterId: string): F
 }
 
 function leadingIdOf(findings: readonly Finding[]): string {
-  const known = findings.filter((found): found is Finding & KnownDirectory => !!found.identity);
-  const records = findings.flatMap(({ record }) => record ?? []);
+  const superseded = findings.flatMap(({ record }) => record?.supersedes ?? []);
+  const counts = ({ clusterId }: { readonly clusterId: string }): boolean =>
+    !superseded.includes(clusterId);
+  const known = findings.flatMap(({ identity }) =>
+    identity && counts(identity) ? { identity } : [],
+  );
+  const records = findings.flatMap(({ record }) => record ?? []).filter(counts);
   return leadingNodes(known)[0]?.identity.clusterId ?? newestOf(records)?.clusterId ?? '';
 }
 
@@ -198,7 +212,9 @@ function placesOf(
   { isCopy }: { readonly isCopy: boolean },
 ): Omit<ChangedCluster, 'stored'> {
   const [firstGiven = record.home] = Object.values(given);
-  const base = root ?? (isCopy ? firstGiven : record.home);
+  // Nodes with paths of their own may lie side by side, and still be away from home.
+  const isHome = !isPerNode || Object.keys(given).some((id) => !pathIn(record.paths, id));
+  const base = (isHome ? root : undefined) ?? (isCopy ? firstGiven : record.home);
   const placeOf = (id: NodeId): string => {
     const atHome = join(base, id);
     const own = !isPerNode && record.founders.includes(id) ? undefined : pathIn(record.paths, id);

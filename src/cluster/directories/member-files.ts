@@ -17,6 +17,7 @@ import {
   rosterPath,
   writeRoster,
 } from '../../storage/directory/roster-file.js';
+import { ballastName } from '../../storage/disk-space.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
@@ -90,11 +91,15 @@ export function* foundNode(
   yield;
 }
 
-/** Deletes the files of a node, if they say that they are its own. Those that say it go last. */
+/**
+ * Deletes the files of a node, if they say that they are its own. Those that say it go last. The
+ * roster stays if it is one of the `signposts`.
+ */
 export function* deleteNode(
   fs: FileSystem,
   directory: string,
   { clusterId, nodeId }: Pick<Identity, 'clusterId' | 'nodeId'>,
+  signposts: readonly string[],
 ): Generator<void> {
   const identity = orNothing(() => readIdentity(fs, directory));
   const record = orNothing(() => readRoster(fs, rosterPath(directory)));
@@ -102,8 +107,9 @@ export function* deleteNode(
   const last = [identityPath(directory), rosterPath(directory)];
   const paths = fs
     .list(directory)
-    .filter(isNodeFile)
-    .map((name) => join(directory, name));
+    .filter((name) => isNodeFile(name) || name === ballastName)
+    .map((name) => join(directory, name))
+    .filter((path) => !signposts.includes(path));
   // A founding that was cut off may have left nothing but the draft of the roster.
   const isDraft = paths.join() === `${rosterPath(directory)}.new`;
   if (!isDraft && (owner?.clusterId !== clusterId || owner.nodeId !== nodeId)) return;

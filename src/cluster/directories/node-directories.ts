@@ -25,7 +25,7 @@ import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/f
 import { dataFormat } from '../../storage/format.js';
 import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
-import { storageFailure } from '../../storage/storage-error.js';
+import { storageFailure, withRecovery } from '../../storage/storage-error.js';
 import type { Roster } from '../membership/roster.js';
 import { allLost, assertUnchanged } from './changed-cluster.js';
 import {
@@ -157,7 +157,12 @@ export class NodeDirectories {
     }
     assertUnchanged(readOnlyFileSystem, this.#layout, this.directories);
     await inSteps((fs) => this.admitAll(fs));
-    for (const directory of Object.values(this.#layout.leaving ?? {})) removeIfEmpty(directory);
+    for (const directory of Object.values(this.#layout.leaving ?? {})) {
+      if (!readOnlyFileSystem.exists(directory)) continue;
+      // Taking the lock removes the sign of the process that was killed.
+      (await lockDirectories([directory]).catch(() => undefined))?.[Symbol.dispose]();
+      removeIfEmpty(directory);
+    }
   }
 
   /** Checks the directory of a node that is down again: somebody may have repaired it. */
@@ -285,7 +290,9 @@ export class NodeDirectories {
       candidates.some(({ nodeId, refusal }) => nodeId === id && refusal === undefined);
     if (!hasQuorum(stored?.configuration ?? { voters: this.#names, learners: [] }, serves)) {
       // The nodes of format 1 are refused only because of the others.
-      throw refusals.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? refusals[0];
+      throw withRecovery(
+        refusals.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? refusals[0],
+      );
     }
     for (const candidate of candidates) yield* this.#admit(fs, candidate);
     yield* this.#keeper.refresh(fs);

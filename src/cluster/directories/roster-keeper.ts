@@ -71,8 +71,9 @@ export class RosterKeeper {
     yield* this.#write(fs, roster);
     // Files may go only when no start can find a roster that has their node.
     if (this.#leaving.size === 0) return;
+    const kept = signpostsOf(this.#layout.founders, this.#recordOf(roster)).map(({ path }) => path);
     for (const [nodeId, directory] of this.#leaving) {
-      yield* failureOf(deleteNode(fs, directory, { clusterId: this.clusterId, nodeId }));
+      yield* failureOf(deleteNode(fs, directory, { clusterId: this.clusterId, nodeId }, kept));
     }
     this.#leaving.clear();
     yield* failureOf(this.#write(fs, roster));
@@ -87,11 +88,7 @@ export class RosterKeeper {
       if (failure !== undefined) failures.set(nodeId, storageFailure(failure, writing, directory));
     }
     for (const signpost of signpostsOf(this.#layout.founders, record)) {
-      const failure = yield* failureOf(putSignpost(fs, signpost, record));
-      const { path, isNeeded } = signpost;
-      // Without it, the options would found an empty cluster once the nodes at home are gone.
-      const isOnly = isNeeded && dirname(path) === record.home && !this.#layout.isPerNode;
-      if (failure !== undefined && isOnly) throw storageFailure(failure, writing, record.home);
+      yield* failureOf(putSignpost(fs, signpost, record));
     }
     if (!hasQuorum(roster.configuration, (id) => this.#nodes.has(id) && !failures.has(id))) {
       throw withoutMajority([...failures.values()]);
@@ -110,8 +107,11 @@ export class RosterKeeper {
     this.#leaving.delete(nodeId);
     try {
       yield* this.record(fs, roster);
-      const node = { directory, identity: { ...model, nodeId } };
-      yield* foundNode(fs, node, this.#record as RosterRecord, this.#storage);
+      const record = this.#record as RosterRecord;
+      // Without its signpost, a `dataDir` would found an empty cluster once its nodes are gone.
+      const signposts = this.#layout.isPerNode ? [] : signpostsOf(this.#layout.founders, record);
+      for (const signpost of signposts) yield* putSignpost(fs, signpost, record);
+      yield* foundNode(fs, { directory, identity: { ...model, nodeId } }, record, this.#storage);
     } catch (error) {
       const others = (ids: readonly NodeId[]): NodeId[] => ids.filter((id) => id !== nodeId);
       const before = {
@@ -137,6 +137,7 @@ export class RosterKeeper {
     const nodes = Object.fromEntries([...this.#leaving, ...this.#nodes]);
     const record = {
       clusterId: this.clusterId,
+      supersedes: this.#layout.stored?.supersedes ?? [],
       version: this.#version,
       ...recordedPlaces(this.#layout.founders, nodes),
       leaving: [...this.#leaving.keys()],

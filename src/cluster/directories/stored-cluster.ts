@@ -7,15 +7,19 @@ import { absentMachineUrl } from '../../replica/node/absent-machine.js';
 import { socketFolderOf } from '../../socket/socket-folder.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import { identityPath, leadingNodes, readIdentity } from '../../storage/directory/identity.js';
+import { type RosterRecord, readRoster, rosterPath } from '../../storage/directory/roster-file.js';
 import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
 import { dataFormat } from '../../storage/format.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import type { ClusterOptions } from '../options.js';
+import { allLost, changedClustersIn, knownIn } from './changed-cluster.js';
+import { listOf } from './given-directory.js';
+import { pathIn } from './layout.js';
 import { orNothing, recordedCodec } from './stored-codec.js';
 import { recordedLimits } from './stored-limits.js';
 
 export interface StoredCluster {
-  /** Its nodes and limits, and a stand-in for each custom machine (`absent-machine.ts`). */
+  /** Its founders and limits, and a stand-in for each custom machine (`absent-machine.ts`). */
   readonly options: ClusterOptions;
   /** Absent: the directory does not record it. */
   readonly codec: CodecName | undefined;
@@ -35,13 +39,17 @@ export interface StoredCluster {
 export function storedClusterIn(dataDir: string): StoredCluster {
   const running = runningAt(dataDir);
   if (running !== undefined) return running;
-  const all = nodesBelow(dataDir);
-  const nodes = leadingNodes(all);
+  const below = nodesBelow(dataDir);
+  const changed = changedClustersIn(fs, dataDir);
+  const nodes = leadingNodes(changed[0] ? knownIn(fs, changed[0].directories) : below);
   const [first] = nodes;
+  if (first === undefined && changed[0]) throw allLost(changed[0], changed[0].directories);
   if (first === undefined) throw noCluster(dataDir, 'holds no cluster');
   const { nodes: names } = first.identity;
   // Clusters whose nodes have different names can share a directory.
-  if (all.some(({ identity }) => !names.includes(identity.nodeId))) {
+  const isOther = ({ identity }: KnownDirectory): boolean =>
+    !names.includes(identity.nodeId) && listOf(identity.nodes) !== listOf(names);
+  if (changed.length > 1 || below.some(isOther)) {
     throw noCluster(dataDir, 'holds the nodes of several clusters');
   }
   // A node that has missed a start may lack a machine, or its name.
@@ -60,6 +68,8 @@ export function storedClusterIn(dataDir: string): StoredCluster {
 
 /** If each node has a path of its own, the directory of the first one leads to the cluster. */
 function runningAt(directory: string): StoredCluster | undefined {
+  const record = orNothing(() => readRoster(fs, rosterPath(directory)));
+  if (record !== undefined) return changedAt(resolve(directory), record);
   const identity = orNothing(() => readIdentity(fs, directory));
   if (identity === undefined) return undefined;
   const { nodeId, nodes, codec, machines = {} } = identity;
@@ -70,6 +80,22 @@ function runningAt(directory: string): StoredCluster | undefined {
   const hasMachines = Object.keys(machines).length > 0;
   const options = { dataDir, nodes };
   return { options, codec, isOld: false, hasMachines, directory, isPartial: true };
+}
+
+/** The first founder may be gone. Its directory still has the roster, and the sockets. */
+function changedAt(
+  directory: string,
+  { founders, paths }: RosterRecord,
+): StoredCluster | undefined {
+  const [first = ''] = founders.toSorted();
+  if (pathIn(paths, first) !== directory) return undefined;
+  const [changed] = changedClustersIn(fs, { ...paths });
+  const [node] = changed ? leadingNodes(knownIn(fs, changed.directories)) : [];
+  if (!changed || !node || !fs.exists(socketFolderOf(changed.founders))) return undefined;
+  const { codec, machines = {} } = node.identity;
+  const hasMachines = Object.keys(machines).length > 0;
+  const options = { dataDir: changed.founders, nodes: founders };
+  return { options, codec, isOld: false, hasMachines, directory: node.directory, isPartial: true };
 }
 
 function standInsFor({ '': unnamed, ...named }: MachineNames): ClusterOptions {

@@ -77,6 +77,7 @@ function changedClusterOf(given: ClusterOptions): ChangedCluster | undefined {
     return [...stored.founders, ...stored.nodes].some((id) => named.includes(id));
   });
   if (near === undefined) return undefined;
+  if (given.restoreFrom != null) return near;
   throw otherNodes(named, homeOf(near.founders), near.stored.nodes);
 }
 

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { FileSystem } from '../file-system/file-system.js';
 
-/** The members of the file, unchecked. A text that is not an object has none. */
+/** The members of the file, unchecked. */
 export function readMembers(
   fs: FileSystem,
   path: string,
@@ -11,7 +11,11 @@ export function readMembers(
 ): Record<string, unknown> {
   using file = fs.open(path, 'existing');
   const bytes = Buffer.alloc(Math.min(bytesMax, file.size()));
-  const text = bytes.toString('utf8', 0, file.read(bytes, 0));
+  return parseMembers(bytes.toString('utf8', 0, file.read(bytes, 0)));
+}
+
+/** A text that is not an object has none. */
+export function parseMembers(text: string): Record<string, unknown> {
   try {
     return Object(JSON.parse(text));
   } catch {

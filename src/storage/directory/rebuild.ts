@@ -22,6 +22,7 @@ import { lockDirectories } from './directory-lock.js';
 import { directoryIdOf, isFounded, readIdentity, writeIdentity } from './identity.js';
 import { refuseNewerFiles } from './newer-files.js';
 import { finishedFiles } from './replacement.js';
+import { type RosterRecord, readRoster, rosterPath } from './roster-file.js';
 
 export interface Rebuilt {
   readonly nodeId: string;
@@ -79,7 +80,9 @@ interface Plan {
 function planRebuild(fs: FileSystem, directory: string, paths: readonly string[]): Plan {
   refuseNewerFiles(fs, [directory, ...paths]);
   const others = paths.map((path) => ({ directory: path, identity: identityOf(fs, path) }));
-  const nodeId = missingNode(others, directory);
+  const roster = newestRoster(fs, others);
+  const nodeId = missingNode(others, directory, roster);
+  if (roster !== undefined) assertWitnessed(roster, nodeId);
   fs.makeDirectory(directory);
   assertNobodyElses(fs, directory, others[0]?.identity, nodeId);
   return { nodeId, others };
@@ -127,12 +130,32 @@ function identityOf(fs: FileSystem, directory: string): Identity {
   );
 }
 
+function newestRoster(fs: FileSystem, others: readonly Other[]): RosterRecord | undefined {
+  const records = others.flatMap(({ directory, identity }) => {
+    return readRoster(finishedFiles(fs, directory, identity), rosterPath(directory)) ?? [];
+  });
+  return records.toSorted((a, b) => b.version - a.version)[0];
+}
+
+/** A node that may have been the only voter has committed entries without the others. */
+function assertWitnessed({ configuration, isSettled }: RosterRecord, nodeId: string): void {
+  if (isSettled && configuration.voters.some((id) => id !== nodeId)) return;
+  const found = isSettled
+    ? 'has only learners'
+    : 'is of a cluster in the midst of a change of members';
+  const expected =
+    'voters that have every committed entry. Open the cluster and replace the node, or, if it ' +
+    'has no majority, run `balsa member recover`';
+  throw invalidOption('others', found, expected);
+}
+
 /** The missing node. All others must be there, each once. */
-function missingNode(others: readonly Other[], directory: string): string {
+function missingNode(others: readonly Other[], directory: string, roster?: RosterRecord): string {
   const [first] = others;
   if (first === undefined)
     throw invalidOption('others', 'is empty', 'the directories of all other nodes');
-  const { clusterId, nodes } = first.identity;
+  const { clusterId } = first.identity;
+  const { nodes } = roster ?? first.identity;
   const found = others.map(({ identity }) => identity.nodeId);
   const isOneCluster = others.every(({ identity }) => identity.clusterId === clusterId);
   const missing = nodes.filter((node) => !found.includes(node));
@@ -141,7 +164,7 @@ function missingNode(others: readonly Other[], directory: string): string {
     isOneCluster &&
     nodeId !== undefined &&
     missing.length === 1 &&
-    new Set(found).size === found.length
+    found.length === nodes.length - 1
   ) {
     return nodeId;
   }

@@ -17,6 +17,7 @@ import type { FileSystem } from '../file-system/file-system.js';
 import { type NodeContents, writeContents } from '../node-contents.js';
 import { segmentPath } from '../wal/wal-segment.js';
 import { directoryIdOf, readIdentity, writeIdentity } from './identity.js';
+import { type RosterRecord, rosterPath, writeRoster } from './roster-file.js';
 
 const suffix = '.staged';
 const identityName = 'identity.json';
@@ -25,18 +26,21 @@ const identityName = 'identity.json';
 export interface Replacement {
   readonly directory: string;
   readonly identity: Identity;
+  /** Absent: the members are the founders. */
+  readonly record?: RosterRecord;
   readonly segmentBytes?: number | undefined;
 }
 
 /** Writes the new files beside the old ones, which go on counting. */
 export function* stage(
   fs: FileSystem,
-  { directory, identity, segmentBytes }: Replacement,
+  { directory, identity, record, segmentBytes }: Replacement,
   contents: NodeContents,
 ): Generator<void> {
   yield* discardStaged(fs, directory);
   const directoryId = directoryIdOf(identity.clusterId, identity.nodeId);
   yield* writeContents(stagedFiles(fs), { directory, directoryId, segmentBytes }, contents);
+  if (record !== undefined) writeRoster(stagedFiles(fs), rosterPath(directory), record);
   writeIdentity(stagedFiles(fs), directory, { ...identity, state: 'replacing' });
   yield;
 }

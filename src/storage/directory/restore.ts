@@ -22,6 +22,7 @@ import type { Storage } from '../storage.js';
 import { storageFailure } from '../storage-error.js';
 import { directoryIdOf, readIdentity, writeIdentity } from './identity.js';
 import { refuseNewerFiles } from './newer-files.js';
+import { rosterPath } from './roster-file.js';
 
 export interface NewCluster {
   readonly clusterId: string;
@@ -131,6 +132,7 @@ export function* fillStorages(backup: BackupState, storages: readonly Storage[])
  * count.
  */
 export function assertNew(fs: FileSystem, directory: string): void {
+  if (fs.exists(rosterPath(directory))) throw hasData(directory);
   if (filesIn(fs, directory).length === 0) return;
   if (readIdentity(fs, directory)?.state === 'restoring') return;
   throw hasData(directory);

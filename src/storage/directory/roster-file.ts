@@ -15,6 +15,8 @@ import { checksumOf, readMembers, writeChecked } from './checked-json.js';
 /** `cluster/membership/roster.ts` describes the members from `founders` on. */
 export interface RosterRecord {
   readonly clusterId: string;
+  /** As in the identity. A signpost has no identity beside it. */
+  readonly supersedes: readonly string[];
   /** It grows with each change of the record. */
   readonly version: number;
   /** The `dataDir` at that time. With a path for each node, that of the first founder. */

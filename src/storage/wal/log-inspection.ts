@@ -2,6 +2,7 @@
 
 import type { HardState } from '../../raft/index.js';
 import type { Identity } from '../descriptions.js';
+import { parseMembers } from '../directory/checked-json.js';
 import { directoryIdOf, readIdentity } from '../directory/identity.js';
 import { refuseNewerFiles } from '../directory/newer-files.js';
 import { finishedFiles } from '../directory/replacement.js';
@@ -193,8 +194,10 @@ function fieldsOf(position: RecordPosition, bytes: Buffer): Record<string, unkno
     case recordType.bounds:
       return { ...readBounds(bytes, bodyStart) };
     case recordType.entry: {
-      const { index, term, kind, byteLength } = readEntryRow(position, bytes, 0);
-      return { index, term, kind, byteLength };
+      const { index, term, kind, byteLength, start } = readEntryRow(position, bytes, 0);
+      if (kind !== 'configuration') return { index, term, kind, byteLength };
+      const configuration = parseMembers(bytes.toString('utf8', start, start + byteLength));
+      return { index, term, kind, byteLength, ...('voters' in configuration && { configuration }) };
     }
     default:
       return { durableOffset: position.durableOffset };

@@ -1,9 +1,10 @@
 /** Whether the directory of a cluster has all of its nodes, each in its own place. */
-import { basename, join } from 'node:path';
+import { basename } from 'node:path';
 import { RaftError } from '../../../errors.js';
 import { leadingNodes } from '../../../storage/directory/identity.js';
 import type { KnownDirectory } from '../../../storage/snapshot/backup-file.js';
 import { repairOf } from '../../../storage/storage-error.js';
+import { NodePlaces } from './node-places.js';
 
 /** What is wrong among the `known` directories in `dataDir`. Those in `unread` are not judged. */
 export function membershipProblems(
@@ -18,10 +19,11 @@ export function membershipProblems(
   const isOwn = ({ identity }: KnownDirectory): boolean =>
     [clusterId, formerClusterId].includes(identity.clusterId) ||
     identity.formerClusterId === clusterId;
-  const problems = nodes.flatMap((nodeId) => {
-    const directory = join(dataDir, nodeId);
+  const places = new NodePlaces(dataDir);
+  const problems = places.nodesOf(nodes).flatMap((nodeId) => {
+    const directory = places.directoryOf(nodeId);
     const details = { nodeId, directory };
-    const there = known.find((node) => basename(node.directory) === nodeId);
+    const there = known.find((node) => node.directory === directory);
     const isIt = (node: KnownDirectory): boolean => isOwn(node) && node.identity.nodeId === nodeId;
     if (unread.includes(directory) || (there && isIt(there))) return [];
     const moved = there ? undefined : known.find(isIt);

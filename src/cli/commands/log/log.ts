@@ -4,6 +4,8 @@ import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isRaftError, RaftError } from '../../../errors.js';
 import { flag } from '../../../options.js';
+import { configurationText } from '../../../protocol/configuration-entry.js';
+import type { Configuration } from '../../../raft/index.js';
 import { setting } from '../../../setting.js';
 import { actAsOwner } from '../../../storage/directory/directory-owner.js';
 import { readIdentity } from '../../../storage/directory/identity.js';
@@ -21,8 +23,10 @@ import type { KnownDirectory } from '../../../storage/snapshot/backup-file.js';
 import { repairOf } from '../../../storage/storage-error.js';
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
 import { define } from '../../define-command.js';
+import { printable } from '../../terminal/printable.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { membershipProblems } from './log-members.js';
+import { NodePlaces } from './node-places.js';
 
 const inspectCommand = define({
   name: 'inspect',
@@ -83,14 +87,17 @@ function nodesIn(directory: string): string[] {
 }
 
 /**
- * The directories of the nodes in that of a cluster. Throws `RAFT_INVALID_OPTION` and
- * `RAFT_STORAGE_NEWER`.
+ * The directories of the nodes in that of a cluster. Those of removed nodes do not count. Throws
+ * `RAFT_INVALID_OPTION`, and as `changedClustersIn` does.
  */
 export function directoriesIn(dataDir: string): string[] {
   if (statSync(dataDir, { throwIfNoEntry: false })?.isDirectory() !== true) throw unusable(dataDir);
   const paths = readdirSync(dataDir).map((name) => join(dataDir, name));
   refuseNewerFiles(readOnlyFileSystem, paths);
-  return paths.filter(isNode).sort();
+  const places = new NodePlaces(dataDir);
+  refuseNewerFiles(readOnlyFileSystem, places.directories);
+  const all = [...new Set([...paths, ...places.directories])];
+  return all.filter((path) => isNode(path) && !places.isLeftOver(path)).sort();
 }
 
 function isNode(directory: string): boolean {
@@ -136,6 +143,7 @@ function inspect(directory: string, json: boolean, { stdout }: Terminal): void {
 
 function text({ segment, offset, type, fields }: LogLine): string {
   const values = Object.entries(fields).map(([name, value]) => {
+    if (name === 'configuration') return printable(configurationText(value as Configuration));
     return `${name} ${typeof value === 'object' ? JSON.stringify(value) : value}`;
   });
   return `${segment}:${String(offset).padEnd(9)} ${type.padEnd(10)} ${values.join(', ')}`;

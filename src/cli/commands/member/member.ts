@@ -3,12 +3,20 @@ import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
 import { addCommand, promoteCommand, removeCommand, replaceCommand } from './change.js';
 import { listCommand } from './list.js';
+import { recoverCommand } from './recover.js';
 
 export const memberCommand: CommandMaker = define({
   name: 'member',
   summary: 'list, add, remove or replace the nodes of a cluster',
   description: 'Works on the members of a cluster, whether its program runs or not.',
-  commands: [listCommand, addCommand, promoteCommand, removeCommand, replaceCommand],
+  commands: [
+    listCommand,
+    addCommand,
+    promoteCommand,
+    removeCommand,
+    replaceCommand,
+    recoverCommand,
+  ],
   examples: `
 Examples:
   balsa member list --data-dir data

@@ -1,5 +1,5 @@
 /** The health of the directories of a cluster. It changes nothing, and starts no node. */
-import { basename, join } from 'node:path';
+
 import { readIdentity } from '../../../storage/directory/identity.js';
 import { readOnlyFileSystem } from '../../../storage/file-system/file-system.js';
 import { verifyLog } from '../../../storage/index.js';
@@ -8,11 +8,13 @@ import { attempt, lost } from '../../../storage/storage-error.js';
 import { listSegments } from '../../../storage/wal/wal-segment.js';
 import { directoriesIn } from '../log/log.js';
 import { membershipProblems } from '../log/log-members.js';
+import { NodePlaces } from '../log/node-places.js';
 import { type NodeHealth, nodeHealth, type Problem, problemOf } from './health.js';
 
 /** Reads all that the nodes have stored. */
 export function closedNodes(dataDir: string): NodeHealth[] {
   const directories = directoriesIn(dataDir);
+  const places = new NodePlaces(dataDir);
   const known: KnownDirectory[] = [];
   const nodes = new Map<string, NodeHealth>();
   const note = (id: string, found: Partial<NodeHealth>): void => {
@@ -25,9 +27,12 @@ export function closedNodes(dataDir: string): NodeHealth[] {
       const summary = verifyLog(directory);
       if (summary === undefined) throw lost(directory);
       const { hardState, bounds } = summary;
-      note(basename(directory), { term: hardState.currentTerm, lastLogIndex: bounds.lastIndex });
+      note(places.nameOf(directory), {
+        term: hardState.currentTerm,
+        lastLogIndex: bounds.lastIndex,
+      });
     } catch (error) {
-      note(basename(directory), { problem: problemOf(error) });
+      note(places.nameOf(directory), { problem: problemOf(error) });
     }
   }
   const unread = directories.filter((one) => !known.some(({ directory }) => directory === one));
@@ -39,8 +44,8 @@ export function closedNodes(dataDir: string): NodeHealth[] {
 
 /** A node that runs notices only at its next write that its files are gone. */
 export function lossOf(dataDir: string, nodeId: string): Problem | undefined {
-  const directory = join(dataDir, nodeId);
   try {
+    const directory = new NodePlaces(dataDir).directoryOf(nodeId);
     const isThere =
       readIdentity(readOnlyFileSystem, directory) !== undefined &&
       attempt('reading it', directory, () => listSegments(readOnlyFileSystem, directory)).length >

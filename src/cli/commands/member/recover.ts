@@ -1,0 +1,131 @@
+/** `balsa member recover`: a new cluster of the survivors, when the majority is lost for good. */
+import { inSteps } from '../../../cluster/directories/in-steps.js';
+import type { Directories } from '../../../cluster/directories/layout.js';
+import {
+  assertClosed,
+  finishRecovery,
+  lockRemains,
+  recover,
+} from '../../../cluster/directories/recovery.js';
+import {
+  planRecovery,
+  type RecoveryPlan,
+  remainsIn,
+} from '../../../cluster/directories/recovery-plan.js';
+import { resolveOptions } from '../../../cluster/options.js';
+import { flag, invalidOption, invalidValue } from '../../../options.js';
+import { configurationText } from '../../../protocol/configuration-entry.js';
+import { setting } from '../../../setting.js';
+import { actAsOwner } from '../../../storage/directory/directory-owner.js';
+import { readOnlyFileSystem as files } from '../../../storage/file-system/file-system.js';
+import { type CommandMaker, exitCode } from '../../command.js';
+import { define } from '../../define-command.js';
+import { printable } from '../../terminal/printable.js';
+import { directoryOf, memberFlags } from './member-target.js';
+
+export const recoverCommand: CommandMaker = define({
+  name: 'recover',
+  summary: 'make a new cluster of the nodes that are left',
+  description:
+    'Makes a new cluster of the surviving nodes, if most nodes have lost their disks for good. ' +
+    'All survivors get the most advanced log among them. Acknowledged writes that only the lost ' +
+    'nodes had are gone. Without --accept-data-loss it says what it would do, changes nothing, ' +
+    'and exits with 1. The cluster must be closed.',
+  words: {
+    '[paths...]': 'in place of --data-dir, NAME=PATH for each node, as the program has them',
+  },
+  options: {
+    dataDir: { ...memberFlags.dataDir, help: 'the dataDir of a closed cluster' },
+    store: memberFlags.store,
+    acceptDataLoss: setting('do it, although acknowledged writes may be lost', flag(false)),
+  },
+  examples: `
+Examples:
+  balsa member recover --data-dir data
+  balsa member recover --data-dir data --accept-data-loss
+  balsa member recover a=/disk1/balsa b=/disk2/balsa c=/disk3/balsa`,
+  run: async (flags, { stdout }, paths: readonly string[]) => {
+    const isOne = paths.length === 0 || flags.store !== undefined;
+    const dataDir = isOne ? directoryOf(flags) : directoriesOf(paths, flags.dataDir);
+    const lines = await (flags.acceptDataLoss ? carryOut(dataDir) : explain(dataDir));
+    stdout.write(`${lines.map(printable).join('\n')}\n`);
+    return flags.acceptDataLoss ? exitCode.ok : exitCode.failed;
+  },
+});
+
+function directoriesOf(words: readonly string[], dataDir: string | undefined): Directories {
+  if (dataDir !== undefined) throw invalidOption('--data-dir', 'is given beside paths', 'either');
+  const paths = new Map<string, string>();
+  for (const word of words) {
+    const [, name, path] = /^([^=]+)=(.+)$/s.exec(word) ?? [];
+    if (name === undefined || path === undefined || paths.has(name)) {
+      throw invalidValue('paths', word, 'NAME=PATH, once for each node, or --data-dir DIR');
+    }
+    paths.set(name, path);
+  }
+  return Object.fromEntries(paths);
+}
+
+const unchanged = 'Nothing was changed. To do this, add --accept-data-loss.';
+
+async function explain(dataDir: string | Directories): Promise<string[]> {
+  const remains = remainsIn(files, dataDir);
+  await assertClosed(remains);
+  if (remains.isUnfinished)
+    return ['A recovery or an import was cut off, and would be finished.', unchanged];
+  const plan = planRecovery(files, remains);
+  if (plan.hasMajority) throw notNeeded(plan);
+  return [...linesOf(plan, 'would have'), '', unchanged];
+}
+
+async function carryOut(dataDir: string | Directories): Promise<string[]> {
+  const found = remainsIn(files, dataDir);
+  await assertClosed(found);
+  const [first] = found.known;
+  using _owner = first && actAsOwner(first.directory, []);
+  using _locks = await lockRemains(found);
+  if (found.isUnfinished) await inSteps((fs) => finishRecovery(fs, found));
+  // A program may have run before the locks were taken.
+  const plan = planRecovery(files, remainsIn(files, dataDir));
+  if (plan.hasMajority && found.isUnfinished) {
+    return [
+      `Finished what was cut off. The cluster has ${configurationText(plan.roster.configuration)}.`,
+    ];
+  }
+  if (plan.hasMajority) throw notNeeded(plan);
+  const { newClusterId: clusterId } = resolveOptions();
+  await inSteps((fs) => recover(fs, plan, { clusterId }));
+  const next =
+    'Start the program as before. Then add nodes: cluster.resize(), or balsa member add.';
+  return [...linesOf(plan, 'has'), '', next];
+}
+
+function linesOf(
+  { survivors, source, lost, roster, remains }: RecoveryPlan,
+  has: string,
+): string[] {
+  const { index } = source.contents.last;
+  const members = configurationText(roster.configuration);
+  return [
+    ...survivors.map(({ identity, directory, contents: { last } }) => {
+      const end = `entry ${last.index} of term ${last.term}`;
+      return `${identity.nodeId} survives: ${directory} ends with ${end}`;
+    }),
+    ...Array.from(lost, ([id, why]) => `${id} is lost: ${why}`),
+    ...(remains.isRosterLost
+      ? ['No members.json can be read, so the members are those of the log.']
+      : []),
+    '',
+    `The new cluster ${has} ${members}, with the log of ${source.identity.nodeId}.`,
+    `Acknowledged writes after entry ${index} may be lost: only the lost nodes had them.`,
+    'Their revisions and fencing tokens may be given out again, and their locks may be free.',
+    'Writes whose outcome was unknown may take effect. The lost nodes can never come back.',
+  ];
+}
+
+function notNeeded({ survivors, lost }: RecoveryPlan): Error {
+  const sound = survivors.map(({ identity }) => identity.nodeId).join(', ');
+  const advice = Array.from(lost.keys(), (id) => `. Open it, and run: balsa member replace ${id}`);
+  const expected = `one that has lost it${advice[0] ?? ''}`;
+  return invalidOption('dataDir', `has a cluster that still has its majority (${sound})`, expected);
+}

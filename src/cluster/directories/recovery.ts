@@ -1,0 +1,81 @@
+/** Makes a new cluster of the survivors of one that has lost its majority for good. */
+import { RaftError } from '../../errors.js';
+import { isLocked, lockDirectories } from '../../storage/directory/directory-lock.js';
+import type { FileSystem } from '../../storage/file-system/file-system.js';
+import { storageFailure } from '../../storage/storage-error.js';
+import { type Candidate, look, resume } from './given-directory.js';
+import type { RecoveryPlan, Remains } from './recovery-plan.js';
+import { refound } from './refounding.js';
+
+/** Rejects with `RAFT_STORAGE_LOCKED` while a process runs one of the nodes. It changes nothing. */
+export async function assertClosed({ known }: Remains): Promise<void> {
+  for (const { directory } of known) {
+    // A directory that cannot be listed is lost.
+    if (!(await isLocked(directory).catch(() => false))) continue;
+    const message = `${directory} is in use; expected a closed cluster. Stop its program first`;
+    throw new RaftError('RAFT_STORAGE_LOCKED', message, {
+      details: { outcome: 'rejected', directory },
+    });
+  }
+}
+
+/** Locks the directories that can be locked. Rejects with `RAFT_STORAGE_LOCKED`. */
+export async function lockRemains({ known }: Remains): Promise<Disposable> {
+  const locks: Disposable[] = [];
+  const unlock = (): void => {
+    for (const lock of locks) lock[Symbol.dispose]();
+  };
+  for (const { directory } of known) {
+    try {
+      locks.push(await lockDirectories([directory]));
+    } catch (error) {
+      if ((error as RaftError).code !== 'RAFT_STORAGE_LOCKED') continue;
+      unlock();
+      throw error;
+    }
+  }
+  return { [Symbol.dispose]: unlock };
+}
+
+/** Ends a recovery that was cut off after its first commit. The next start would do the same. */
+export function* finishRecovery(fs: FileSystem, { directories }: Remains): Generator<void> {
+  const lookAtAll = (): Candidate[] =>
+    Object.entries(directories)
+      .filter(([, directory]) => fs.exists(directory))
+      .map(([nodeId, directory]) => look(fs, { nodeId, directory }));
+  for (const node of lookAtAll()) {
+    try {
+      yield* resume(fs, node, lookAtAll());
+    } catch (error) {
+      throw storageFailure(error, 'replacing its files', node.directory);
+    }
+  }
+}
+
+/**
+ * Gives all survivors the log of the source. It touches no file of a lost node. The caller holds
+ * the locks, and `in-steps.ts` runs it. Throws `RAFT_STORAGE_FAILED`.
+ */
+export function* recover(
+  fs: FileSystem,
+  { remains, survivors, source, roster }: RecoveryPlan,
+  { clusterId, segmentBytes }: { readonly clusterId: string; readonly segmentBytes?: number },
+): Generator<void> {
+  // A node that has missed a start may lack a machine, or its name.
+  const named = survivors.flatMap(({ identity }) => Object.entries(identity.machines ?? {}));
+  const cluster = {
+    ...source.identity,
+    clusterId,
+    formerClusterId: source.identity.clusterId,
+    machines: Object.fromEntries(named.toSorted(([, a], [, b]) => a.length - b.length)),
+  };
+  const nodes = survivors.map(({ directory, identity: former }) => {
+    return { directory, former, identity: { ...cluster, nodeId: former.nodeId }, segmentBytes };
+  });
+  const currentTerm = Math.max(...survivors.map(({ contents }) => contents.currentTerm));
+  yield* refound(
+    fs,
+    { layout: remains.layout, roster, nodes },
+    { ...source.contents, currentTerm },
+  );
+}

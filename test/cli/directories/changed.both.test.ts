@@ -1,0 +1,97 @@
+/** The commands on a directory whose members have changed. */
+import { cpSync, existsSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { contentsOf, filesBelow, withCluster } from '../../cluster/directories/changed.js';
+import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
+import { until } from '../../until.js';
+import { balsaHere } from '../in-process.js';
+
+const patience = ['--timeout-ms', '60000'];
+
+/** n2, n3 and n4, which has a disk of its own. The directory of n1 has come back from a backup. */
+async function changedCluster(t: ExecutionContext): Promise<{ dataDir: string; disk: string }> {
+  const [dataDir, disk, backup] = [directoryOf(t), directoryOf(t), directoryOf(t)];
+  await withCluster({ dataDir }, (cluster) => cluster.set('k', 'old'));
+  cpSync(join(dataDir, 'n1'), backup, { recursive: true });
+  await withCluster({ dataDir }, async (cluster) => {
+    await cluster.replaceNode('n1', { dataDir: disk });
+    await cluster.set('k', 'new');
+    await cluster.waitForConverged({ timeoutMs: 60_000 });
+  });
+  cpSync(backup, join(dataDir, 'n1'), { recursive: true });
+  return { dataDir, disk };
+}
+
+async function printed(t: ExecutionContext, ...words: string[]): Promise<string> {
+  const { exitCode, stdout, stderr } = await balsaHere(words);
+  t.is(exitCode, 0, `${stdout}${stderr}`);
+  return stdout;
+}
+
+test.serial('status, log and get see the present nodes, wherever they are', async (t) => {
+  const { dataDir, disk } = await changedCluster(t);
+
+  const { nodes } = JSON.parse(await printed(t, 'status', '--data-dir', dataDir, '--json'));
+
+  t.deepEqual(
+    nodes.map(({ id }) => id),
+    ['n2', 'n3', 'n4'],
+  );
+  t.regex(await printed(t, 'log', 'inspect', join(dataDir, 'n2')), /joint: n1 n2 n3 to n2 n3 n4/);
+  t.regex(await printed(t, 'get', 'k', '--data-dir', dataDir, ...patience), /new/);
+  rmSync(disk, { recursive: true });
+  const { exitCode, stderr } = await balsaHere(['log', 'verify', dataDir]);
+  t.is(exitCode, 1);
+  t.regex(stderr, /expected n4 of cluster/);
+  await printed(t, 'log', 'rebuild', disk, join(dataDir, 'n2'), join(dataDir, 'n3'));
+  t.is(await contentsOf({ dataDir }), 'n2 n3 n4: new');
+});
+
+soak('an export makes a new cluster, and replaces the state of a changed one', async (t) => {
+  const { dataDir } = await changedCluster(t);
+  const [file, other] = [join(directoryOf(t), 'backup'), directoryOf(t)];
+
+  t.regex(await printed(t, 'snapshot', 'export', file, '--data-dir', dataDir), /has all/);
+
+  await printed(t, 'snapshot', 'import', file, '--data-dir', other, '--nodes', '1');
+  t.is(await contentsOf({ dataDir: other }), 'n1: new');
+  await withCluster({ dataDir }, async (cluster) => {
+    await cluster.removeNode('n2');
+    await cluster.set('k', 'newer');
+  });
+  const refused = await balsaHere(['snapshot', 'import', file, '--data-dir', dataDir]);
+  t.regex(refused.stderr, /has data/);
+  await printed(t, 'snapshot', 'import', file, '--data-dir', dataDir, '--replace');
+  t.is(await contentsOf({ dataDir, size: 3 }), 'n3 n4: new');
+});
+
+soak('migrate reads and writes a changed cluster, and a dry run leaves it alone', async (t) => {
+  const { dataDir, disk } = await changedCluster(t);
+  const other = directoryOf(t);
+  const before = [dataDir, disk].map(filesBelow);
+
+  await printed(t, 'migrate', '--from', dataDir, '--to', other, '--dry-run');
+
+  t.deepEqual([dataDir, disk].map(filesBelow), before);
+  await printed(t, 'migrate', '--from', dataDir, '--to', other);
+  t.is(await contentsOf({ dataDir: other }), 'n1 n2 n3: new');
+  await withCluster({ dataDir: other }, (cluster) => cluster.set('k', 'back'));
+  await printed(t, 'migrate', '--from', other, '--to', dataDir, '--replace');
+  t.is(await contentsOf({ dataDir }), 'n2 n3 n4: back');
+});
+
+soak('the path of the first founder leads to the running cluster, also without it', async (t) => {
+  const [a, b, c] = [directoryOf(t), directoryOf(t), directoryOf(t)];
+  const options = { nodes: ['a', 'b'], dataDir: { a, b } };
+  await withCluster(options, (cluster) => cluster.replaceNode('a', { name: 'c', dataDir: c }));
+
+  await withCluster(options, async (cluster) => {
+    await cluster.set('k', 'found');
+    await until(() => existsSync(join(a, '.sockets', 'host')));
+
+    t.regex(await printed(t, 'get', 'k', '--data-dir', a, ...patience), /found/);
+    t.regex(await printed(t, 'member', 'list', '--data-dir', a, ...patience), /^c +voter/m);
+  });
+});

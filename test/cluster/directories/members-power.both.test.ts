@@ -1,0 +1,244 @@
+/** The power fails, or the disk, at every write of a change of members and of a recovery. */
+import test from 'ava';
+import { changedClustersIn } from '../../../src/cluster/directories/changed-cluster.js';
+import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
+import { finishRecovery, recover } from '../../../src/cluster/directories/recovery.js';
+import { planRecovery, remainsIn } from '../../../src/cluster/directories/recovery-plan.js';
+import { RosterKeeper } from '../../../src/cluster/directories/roster-keeper.js';
+import type { Roster } from '../../../src/cluster/membership/roster.js';
+import type { RaftError } from '../../../src/errors.js';
+import { SimulatedDisk } from '../../../src/lab/sim/disk/simulated-disk.js';
+import { Prng } from '../../../src/prng.js';
+import { readIdentity } from '../../../src/storage/directory/identity.js';
+import { FaultyFileSystem } from '../../../src/storage/file-system/faulty.js';
+import type { FileSystem } from '../../../src/storage/file-system/file-system.js';
+import { openFileStorage } from '../../../src/storage/index.js';
+import { readContents } from '../../../src/storage/node-contents.js';
+import { sized, times } from '../../soak.js';
+import { onDisk } from '../../storage/fixtures/simulated-disks.js';
+import { makeEntry } from '../../storage/model.js';
+
+const inHome = (ids: readonly string[]) => Object.fromEntries(ids.map((id) => [id, `/d/${id}`]));
+const three = ['n1', 'n2', 'n3'];
+const five = [...three, 'n4', 'n5'];
+
+function run(steps: Iterable<unknown>): void {
+  for (const _ of steps);
+}
+
+/** What a start does with the directories. */
+function start(disk: FileSystem, ids = three): NodeDirectories {
+  const [changed] = changedClustersIn(disk, inHome(ids));
+  const { founders = inHome(ids), directories = founders, stored, leaving } = changed ?? {};
+  const layout = { founders, isPerNode: false, stored, leaving };
+  const found = new NodeDirectories({
+    directories,
+    layout,
+    newClusterId: 'old',
+    storage: onDisk(disk),
+  });
+  run(found.admitAll(disk));
+  return found;
+}
+
+/** The states that a loss of power leaves. Without the soak it is only some of them. */
+function cutsDuring(disk: SimulatedDisk, action: (note: (mark: number) => void) => void) {
+  let mark = 0;
+  const states = [{ mark, cut: disk.clone() }];
+  disk.onChange = () => states.push({ mark, cut: disk.clone() });
+  action((next) => {
+    mark = next;
+  });
+  disk.onChange = () => {};
+  states.push({ mark, cut: disk.clone() });
+  const tried = states.filter((_, at) => (states.length - 1 - at) % times(5, 1) === 0);
+  return tried.flatMap(({ mark, cut }, seed) =>
+    (['none', 'all', 'some'] as const).map((survival) => {
+      const left = cut.clone();
+      left.losePower(survival, new Prng(seed));
+      return { mark, left };
+    }),
+  );
+}
+
+function rosterWith(voters: string[], others: Partial<Roster> = {}): Roster {
+  const configuration = { voters, learners: [] };
+  const lists = { founders: three, nodes: voters, tentative: [], former: [] };
+  return { ...lists, configuration, isSettled: true, ...others };
+}
+
+/** Replaces n2 by n4, which has a disk of its own. `note` hears how many steps are complete. */
+function replace(disk: FileSystem, note: (steps: number) => void): void {
+  const layout = { founders: inHome(three), isPerNode: false };
+  const keeper = new RosterKeeper(layout, layout.founders, onDisk(disk));
+  keeper.clusterId = 'old';
+  const [nodes, voters] = [
+    [...three, 'n4'],
+    ['n1', 'n3', 'n4'],
+  ];
+  disk.makeDirectory('/e');
+  run(
+    keeper.add(
+      disk,
+      { nodeId: 'n4', directory: '/e' },
+      rosterWith(three, { nodes, tentative: ['n4'] }),
+    ),
+  );
+  note(1);
+  run(keeper.record(disk, rosterWith(voters, { nodes, isSettled: false })));
+  note(2);
+  run(keeper.remove(disk, 'n2', rosterWith(voters, { former: ['n2'] })));
+  note(3);
+}
+
+/** The nodes of a start. One that cannot serve has a question mark. */
+function nodesOf(disk: FileSystem): string {
+  const found = start(disk);
+  const marked = Object.keys(found.directories).map((id) => {
+    const { directory, directoryId, refusal } = found.of(id);
+    if (refusal !== undefined || !disk.exists(`${directory}/0000000001.wal`)) return `${id}?`;
+    openFileStorage({ ...onDisk(disk), directory, directoryId, mustExist: true }).close();
+    return id;
+  });
+  return marked.join(' ');
+}
+
+const afterSteps = [
+  ['n1 n2 n3', 'n1 n2 n3 n4?', 'n1 n2 n3 n4'],
+  ['n1 n2 n3 n4'],
+  ['n1 n2 n3 n4', 'n1 n3 n4'],
+  ['n1 n3 n4'],
+];
+
+sized('power lost at any write of a replacement: a start has what was recorded', (t) => {
+  const disk = new SimulatedDisk();
+  start(disk);
+  const outcomes = new Set<string>();
+
+  for (const { mark, left } of cutsDuring(disk, (note) => replace(disk, note))) {
+    const nodes = nodesOf(left);
+    outcomes.add(nodes);
+    t.true(afterSteps[mark].includes(nodes), `${nodes} after ${mark} steps`);
+    t.is(left.list('/d/n2').length > 0, nodes.includes('n2'));
+    if (!nodes.includes('n4') && left.exists('/e')) t.deepEqual(left.list('/e'), []);
+  }
+
+  t.deepEqual([...outcomes].sort(), [...new Set(afterSteps.flat())].sort());
+});
+
+sized('a replacement on a failing disk has a code, and keeps the steps that it completed', (t) => {
+  const founded = new SimulatedDisk();
+  start(founded);
+  founded.makeDirectory('/e');
+  const codes = new Set<string>();
+
+  for (let seed = 0; seed < times(40, 400); seed += 1) {
+    const disk = founded.clone();
+    const faulty = new FaultyFileSystem(disk, () => {});
+    faulty.makeDirectory = (path) => disk.makeDirectory(path);
+    faulty.faults = { seed, errorChance: 0.02 };
+    let steps = 0;
+    try {
+      replace(faulty, (done) => {
+        steps = done;
+      });
+      codes.add('replaced');
+    } catch (error) {
+      codes.add((error as RaftError).code);
+    }
+    const nodes = nodesOf(disk);
+    t.true(afterSteps[steps].includes(nodes), `seed ${seed}: ${nodes} after ${steps} steps`);
+  }
+
+  t.deepEqual([...codes].sort(), ['RAFT_STORAGE_FAILED', 'replaced']);
+});
+
+sized('power lost while the last founder leaves its own path: that still leads on', (t) => {
+  const [disk, founders] = [new SimulatedDisk(), { a: '/1' }];
+  const storage = onDisk(disk);
+  run(new NodeDirectories({ directories: founders, newClusterId: 'old', storage }).admitAll(disk));
+  const keeper = new RosterKeeper({ founders, isPerNode: true }, founders, storage);
+  keeper.clusterId = 'old';
+  disk.makeDirectory('/2');
+  const both = rosterWith(['a'], { founders: ['a'], nodes: ['a', 'b'] });
+  run(keeper.add(disk, { nodeId: 'b', directory: '/2' }, both));
+
+  const remove = (): void => run(keeper.remove(disk, 'a', rosterWith(['b'], { founders: ['a'] })));
+
+  for (const { left } of cutsDuring(disk, remove)) {
+    t.is(changedClustersIn(left, founders)[0]?.directories['b'], '/2');
+  }
+  t.deepEqual(disk.list('/1'), ['members.json']);
+});
+
+/** Five nodes of which n1 and n2 are left. The log of n2 is shorter, and of a later term. */
+function withoutMajority(): SimulatedDisk {
+  const disk = new SimulatedDisk();
+  const found = start(disk, five);
+  for (const [id, term, length] of [
+    ['n1', 2, 30],
+    ['n2', 3, 20],
+  ] as const) {
+    const { directory, directoryId } = found.of(id);
+    const storage = openFileStorage({ ...onDisk(disk), directory, directoryId });
+    storage.saveHardState({ currentTerm: id === 'n1' ? 7 : 3 });
+    for (let index = 1; index <= length; index += 1) {
+      storage.append([{ ...makeEntry(index, term, 64), kind: 'command' }]);
+    }
+    storage.sync(() => {});
+    storage.close();
+  }
+  for (const id of five.slice(2)) {
+    for (const name of disk.list(`/d/${id}`)) disk.remove(`/d/${id}/${name}`);
+    disk.syncDirectory(`/d/${id}`);
+  }
+  return disk;
+}
+
+function recoverAs(disk: SimulatedDisk, clusterId: string): void {
+  run(finishRecovery(disk, remainsIn(disk, inHome(five))));
+  const plan = planRecovery(disk, remainsIn(disk, inHome(five)));
+  if (!plan.hasMajority) run(recover(disk, plan, { clusterId, segmentBytes: 2 ** 14 }));
+}
+
+/** The cluster and the end of the log of each node after a start, or why there is no start. */
+function logsOf(disk: SimulatedDisk): string {
+  try {
+    const logs = Object.entries(start(disk, five).directories).map(([id, directory]) => {
+      const identity = readIdentity(disk, directory);
+      const { last } = readContents(disk, directory, identity);
+      return `${id} of ${identity.clusterId} to ${last.index} in ${last.term}`;
+    });
+    return logs.join(', ');
+  } catch (error) {
+    return (error as RaftError).code;
+  }
+}
+
+sized('power lost at any write of a recovery: all survivors have the new log, or none', (t) => {
+  const disk = withoutMajority();
+  const recovered = (id: string): string => `n1 of ${id} to 21 in 8, n2 of ${id} to 21 in 8`;
+  const outcomes = new Set<string>();
+
+  for (const { left } of cutsDuring(disk, () => recoverAs(disk, 'new'))) {
+    const outcome = logsOf(left.clone());
+    outcomes.add(outcome);
+    recoverAs(left, 'again');
+    t.is(logsOf(left), recovered(outcome === 'RAFT_STORAGE_LOST' ? 'again' : 'new'));
+  }
+
+  t.deepEqual([...outcomes].sort(), ['RAFT_STORAGE_LOST', recovered('new')]);
+});
+
+test('a roster with a flipped bit does not count', (t) => {
+  const disk = new SimulatedDisk();
+  start(disk);
+  replace(disk, () => {});
+  const files = ['/d/n1', '/d/n3', '/d', '/e'].map((directory) => `${directory}/members.json`);
+
+  for (const file of files.slice(0, 2)) disk.damage(file, 70, 1);
+
+  t.is(nodesOf(disk.clone()), 'n1 n3 n4');
+  for (const file of files.slice(2)) disk.damage(file, 70, 1);
+  t.throws(() => start(disk), { code: 'RAFT_STORAGE_CORRUPT', message: /member recover/ });
+});

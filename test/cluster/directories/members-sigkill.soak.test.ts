@@ -1,0 +1,70 @@
+/** A process is killed at every step of a change of members. */
+import { execFile } from 'node:child_process';
+import { cpSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import test from 'ava';
+import { directoryOf } from '../../directory.js';
+import { withCluster } from './changed.js';
+
+const program = fileURLToPath(new URL('../fixtures/change-until-killed.js', import.meta.url));
+
+/** The lines that it has printed. */
+function killedAt(dataDir: string, change: string, step: number): Promise<string[]> {
+  return new Promise((resolve, reject) => {
+    const words = [program, dataDir, change, String(step)];
+    execFile(process.execPath, words, { maxBuffer: 2 ** 26 }, (error, stdout) => {
+      if (error?.signal === 'SIGKILL') resolve(stdout.split('\n').slice(0, -1));
+      else reject(error);
+    });
+  });
+}
+
+for (const [change, founders, after] of [
+  ['add', ['n1'], 'n1 n2'],
+  ['remove', ['n1', 'n2'], 'n2'],
+  ['replace', ['n1', 'n2'], 'n2 n3'],
+] as const) {
+  test(`SIGKILL at any step of ${change}: the old members or the new, and every write`, async (t) => {
+    const [founded, dataDir] = [directoryOf(t), join(directoryOf(t), 'data')];
+    const size = founders.length;
+    await withCluster({ dataDir: founded, size }, (cluster) => cluster.set('k', 1));
+    const outcomes = new Set<string>();
+
+    for (let step = 1, isDone = false; !isDone; step += 1) {
+      rmSync(dataDir, { recursive: true, force: true });
+      cpSync(founded, dataDir, { recursive: true });
+      const lines = await killedAt(dataDir, change, step);
+      isDone = lines.includes('done');
+      const { values, nodes, configuration } = await withCluster(
+        { dataDir, size, threads: 0 },
+        async (cluster) => {
+          const keys = lines.filter((line) => line !== 'done');
+          const found = await Promise.all(keys.map((number) => cluster.get(`key ${number}`)));
+          return { ...cluster.status(), values: found };
+        },
+      );
+
+      const ids = nodes.map(({ id }) => id).sort();
+      outcomes.add(ids.join(' '));
+      t.true(values.length > 0 && values.every((value, at) => value === at), `step ${step}`);
+      t.deepEqual(
+        { ...configuration, voters: configuration.voters.toSorted() },
+        { voters: ids, learners: [] },
+        `step ${step}`,
+      );
+      t.false(
+        nodes.some(({ failure }) => failure !== undefined),
+        `step ${step}`,
+      );
+      const withFiles = readdirSync(dataDir).filter((name) => {
+        return readdirSync(join(dataDir, name)).some((file) => /\.(?:wal|json)$/.test(file));
+      });
+      t.deepEqual(withFiles.sort(), ids, `step ${step}`);
+      if (isDone) t.is(ids.join(' '), after);
+      if (isDone) t.true(step > 10, `only ${step} steps`);
+    }
+
+    t.deepEqual([...outcomes].sort(), [founders.join(' '), after].sort());
+  });
+}
