@@ -11,7 +11,7 @@ import { Surface } from './surface.js';
 const headHeight = 22;
 const rowHeight = 36;
 
-const aboutLogs = 'A log is a numbered list of writes. Each box is one entry.';
+const aboutLogs = 'A numbered list of writes. Each box is an entry.';
 
 interface Row {
   readonly name: string;
