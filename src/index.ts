@@ -63,7 +63,7 @@ export type {
   AddNodeOptions,
   ChangeLimit,
   ReplaceNodeOptions,
-} from './cluster/membership/change-options.js';
+} from './cluster/membership/options.js';
 export type {
   ClusterOptions,
   ResolvedOptions,

@@ -38,7 +38,6 @@ import { type ClusterEvent, eventKinds } from './event.js';
 import { NetworkFaults } from './faults/network-faults.js';
 import { GatewayThread } from './gateway-thread.js';
 import { ClusterMembers, type MemberNode, type ReportedMembership } from './members.js';
-import { MemberChanges } from './membership/member-changes.js';
 import { inheritanceOf } from './node-preloads.js';
 import {
   bulkBytesOf,
@@ -49,7 +48,6 @@ import {
   specOf,
   threadOf,
 } from './node-spec.js';
-import { ClusterObserver } from './observer.js';
 import type { ResolvedOptions } from './options.js';
 import { waitForReplay } from './replay-wait.js';
 
@@ -75,7 +73,6 @@ export class Assembly implements AsyncDisposable {
   readonly supervisor: Supervisor;
   readonly members: ClusterMembers;
   readonly networkFaults: NetworkFaults;
-  readonly changes: MemberChanges;
   readonly events: EventHub<ClusterEvent> = new EventHub(eventKinds);
   readonly startedMs: number = systemClock.nowMs();
   /** Elections won and threads started again since the cluster began. */
@@ -88,6 +85,8 @@ export class Assembly implements AsyncDisposable {
   readonly diskFaults: Map<NodeId, DiskFaults> = new Map();
   /** Hears the messages that the gateway sends for operators. */
   onOperator: ((delivered: Delivered) => void) | undefined;
+  /** Resolves when a change of members has let go of threads and directories. */
+  onClosing: (() => Promise<void>) | undefined;
   /** Failures, in shared memory, so that clients see them at once. */
   readonly #board: FailureBoard;
   #data: NodeDirectories | undefined;
@@ -113,7 +112,6 @@ export class Assembly implements AsyncDisposable {
     if (options.threads === 0) this.supervisor.space.clock.followFakeTime();
     const allocateActor = (): number => this.supervisor.allocateActor();
     this.members = new ClusterMembers(options, allocateActor, storedRoster(options));
-    this.changes = new MemberChanges(this, new ClusterObserver(this));
     this.#board = new FailureBoard(this.members.failures, this.members.table);
     this.networkFaults = new NetworkFaults({
       supervisor: this.supervisor,
@@ -246,7 +244,6 @@ export class Assembly implements AsyncDisposable {
     const isNeeded = this.#gateway?.isNeededAtOnce;
     await Promise.all([...connecting, ...starting, isNeeded && listen()]);
     if (autostart) await this.#catchUp();
-    await this.changes.coordinator.resume();
     if (!isNeeded) listen()?.catch(() => undefined);
   }
 
@@ -416,7 +413,7 @@ export class Assembly implements AsyncDisposable {
   async #close(before: AsyncDisposable | undefined): Promise<void> {
     this.#closing.abort(stopped());
     await before?.[Symbol.asyncDispose]();
-    await this.changes.coordinator.ended();
+    await this.onClosing?.();
     await this.#saveLargeStates();
     this.networkFaults[Symbol.dispose]();
     await this.supervisor[Symbol.asyncDispose]();

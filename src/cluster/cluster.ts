@@ -29,15 +29,10 @@ import type { Fault, HeldMessage, InjectedMessage, SeenMessage } from './faults/
 import { type CrashOptions, NodeFaults } from './faults/node-faults.js';
 import type { SlowMotionOptions } from './faults/slow-motion.js';
 import { transferLeadership } from './leadership-transfer.js';
-import type {
-  AddNodeOptions,
-  ChangeLimit,
-  ReplaceNodeOptions,
-} from './membership/change-options.js';
+import type { AddNodeOptions, ChangeLimit, ReplaceNodeOptions } from './membership/options.js';
 import type { ClusterObserver } from './observer.js';
 import { type ClusterParts, type Listing, startParts } from './opening.js';
 import type { ResolvedOptions } from './options.js';
-import { prometheusText } from './prometheus.js';
 import type {
   ClusterMetrics,
   ClusterStatus,
@@ -53,10 +48,12 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
   readonly #assembly: Assembly;
   readonly #client: EmbeddedClient;
   readonly #observer: ClusterObserver;
+  readonly #changes: ClusterParts['changes'];
   readonly #waits: Waits;
   readonly #nodeFaults: NodeFaults;
 
-  private constructor({ assembly, client, observer }: ClusterParts) {
+  private constructor({ assembly, client, observer, changes }: ClusterParts) {
+    this.#changes = changes;
     this.#assembly = assembly;
     this.#client = client;
     this.#observer = observer;
@@ -154,9 +151,8 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
   }
 
   /** The metrics as text for Prometheus. Send it as `text/plain; version=0.0.4`. */
-  async prometheus(): Promise<string> {
-    const metrics = await this.metrics();
-    return prometheusText(this.options.name, this.status(), metrics);
+  prometheus(): Promise<string> {
+    return this.#observer.prometheus();
   }
 
   /** What `console.log(cluster)` prints. */
@@ -287,12 +283,12 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
    * voters have no majority, with `RAFT_INVALID_OPTION`, and as `ChangeLimit` says.
    */
   addNode(name?: string, options?: AddNodeOptions): Promise<NodeId> {
-    return this.#assembly.changes.addNode(name, options);
+    return this.#changes.addNode(name, options);
   }
 
   /** Gives a learner the vote, once it has caught up. Rejects as `addNode` does. */
   promoteNode(name: NodeId, options?: ChangeLimit): Promise<void> {
-    return this.#assembly.changes.promoteNode(name, options);
+    return this.#changes.promoteNode(name, options);
   }
 
   /**
@@ -300,7 +296,7 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
    * over first. Rejects with `RAFT_UNKNOWN_NODE`, and as `addNode` does.
    */
   removeNode(who: Selector, options?: ChangeLimit): Promise<NodeId[]> {
-    return this.#assembly.changes.removeNode(who, options);
+    return this.#changes.removeNode(who, options);
   }
 
   /**
@@ -308,7 +304,7 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
    * the new name. Rejects as `removeNode` does.
    */
   replaceNode(who: Selector, options?: ReplaceNodeOptions): Promise<NodeId> {
-    return this.#assembly.changes.replaceNode(who, options);
+    return this.#changes.replaceNode(who, options);
   }
 
   /**
@@ -316,7 +312,7 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
    * Nodes that are down go first, and the leader last. Rejects as `addNode` does.
    */
   resize(size: number, options?: ChangeLimit): Promise<NodeId[]> {
-    return this.#assembly.changes.resize(size, options);
+    return this.#changes.resize(size, options);
   }
 
   // ── leadership and faults ──

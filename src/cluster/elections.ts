@@ -1,17 +1,29 @@
 /** What the supervisor has to do with elections: it reports them, and calls one after a death. */
+import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { systemClock } from '../clock.js';
 import { isVoter } from '../raft/configuration.js';
 import type { NodeId } from '../raft/index.js';
 import { failoverCandidate } from '../replica/failover.js';
 import type { LeadershipNotice } from '../replica/node/node.js';
-import type { Assembly } from './assembly.js';
+import type { ClusterEvent } from './event.js';
+import type { ClusterMembers } from './members.js';
+
+/** The parts of `Assembly` that are needed here. */
+interface ElectionParts {
+  readonly supervisor: Supervisor;
+  readonly members: ClusterMembers;
+  readonly failures: ReadonlyMap<NodeId, unknown>;
+  readonly counts: { elections: number };
+  readonly closing: AbortSignal;
+  emit(event: ClusterEvent): void;
+}
 
 export class Elections {
-  readonly #assembly: Assembly;
+  readonly #assembly: ElectionParts;
   /** The nodes that have said that they lead, each in its own term. */
   readonly #leading = new Set<NodeId>();
 
-  constructor(assembly: Assembly) {
+  constructor(assembly: ElectionParts) {
     this.#assembly = assembly;
   }
 

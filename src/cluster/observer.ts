@@ -11,6 +11,7 @@ import { votersOf } from '../raft/configuration.js';
 import type { Configuration, NodeId } from '../raft/index.js';
 import { type WaitOptions, waitOptions } from '../waiting.js';
 import type { Assembly } from './assembly.js';
+import { prometheusText } from './prometheus.js';
 import type {
   ClusterMetrics,
   ClusterStatus,
@@ -96,6 +97,11 @@ export class ClusterObserver {
       network: { ...network, ...prefixed('dropped', droppedBy) },
       rssBytes: process.memoryUsage.rss(),
     };
+  }
+
+  async prometheus(): Promise<string> {
+    const metrics = await this.metrics();
+    return prometheusText(this.#assembly.options.name, this.status(), metrics);
   }
 
   /** What `console.log(cluster)` prints. */

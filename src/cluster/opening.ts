@@ -13,6 +13,7 @@ import { Assembly } from './assembly.js';
 import { orNothing } from './directories/stored-codec.js';
 import { onCopy, resolveStored } from './directories/stored-nodes.js';
 import { publishEvent } from './event.js';
+import { MemberChanges } from './membership/member-changes.js';
 import { ClusterObserver } from './observer.js';
 import { OperatorSessions } from './operators/operator-sessions.js';
 import type { ClusterOptions, ResolvedOptions } from './options.js';
@@ -21,6 +22,7 @@ import type { ClusterOptions, ResolvedOptions } from './options.js';
 export interface ClusterParts {
   readonly assembly: Assembly;
   readonly observer: ClusterObserver;
+  readonly changes: MemberChanges;
   /** The client on the thread of the cluster. */
   readonly client: EmbeddedClient;
 }
@@ -63,7 +65,9 @@ export async function startParts(
 ): Promise<ClusterParts> {
   const assembly: Assembly = new Assembly(options, () => observer.status().leaderId, access);
   const observer = new ClusterObserver(assembly);
-  const operators = new OperatorSessions(assembly, observer);
+  const changes = new MemberChanges(assembly, observer);
+  assembly.onClosing = () => changes.coordinator.ended();
+  const operators = new OperatorSessions(assembly, observer, changes);
   assembly.onOperator = (delivered) => operators.receive(delivered);
   assembly.events.onAny((event) => publishEvent(options.name, event));
   openClusters().join();
@@ -71,11 +75,12 @@ export async function startParts(
   try {
     const port = assembly.openPort();
     [, client] = await Promise.all([assembly.start(), openClient(port)]);
+    await changes.coordinator.resume();
     // Only a later run and custom machines look at the calendar.
     const hasMachines = Object.keys(options.machines).length > 0;
     if (options.dataDir !== undefined || hasMachines) client.watchCalendar();
     openClusters().announce({ name: options.name, port, client, isListed });
-    return { assembly, observer, client };
+    return { assembly, observer, changes, client };
   } catch (error) {
     assembly.refuse(error);
     await assembly.close(client);

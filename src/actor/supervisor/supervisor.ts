@@ -214,7 +214,7 @@ export class Supervisor implements AsyncDisposable {
     await this.#children.stop(this.#children.get(id));
   }
 
-  /** @internal Forgets a child that is down. Its name is free at once, and its id a little later. */
+  /** @internal Forgets a child that is down. Its name is free at once, and its id later. */
   remove(id: string): void {
     const child = this.#children.get(id);
     this.#children.remove(child);

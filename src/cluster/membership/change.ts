@@ -27,7 +27,7 @@ const passing: readonly string[] = [
   ...['change-in-progress', 'log-full'],
 ];
 
-export class Change {
+export class RunningChange {
   /** Whether the cluster may still carry the plan out, or has done so. */
   isInDoubt = false;
   /** What it waits for, in the words of an error. */

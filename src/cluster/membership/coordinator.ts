@@ -7,7 +7,7 @@ import { timedOut, type WaitLimit } from '../../waiting.js';
 import type { Assembly } from '../assembly.js';
 import { electable } from '../faults/leader-wait.js';
 import type { ClusterObserver } from '../observer.js';
-import { Change, settle, untilAborted } from './change.js';
+import { RunningChange, settle, untilAborted } from './change.js';
 import { LeaderLine } from './leader-line.js';
 import { checkPlan, emptyPlan, isCarriedOut, type Plan } from './plan.js';
 
@@ -80,7 +80,7 @@ export class Coordinator {
     makePlan: (signal: AbortSignal) => Plan | Promise<Plan>,
   ): Promise<Plan> {
     const assembly = this.#assembly;
-    let change: Change | undefined;
+    let change: RunningChange | undefined;
     let plan: Plan | undefined;
     using limit = this.#limitOf(given, () =>
       timedOut(change?.awaited ?? 'a leader', given.timeoutMs),
@@ -88,11 +88,11 @@ export class Coordinator {
     const { signal } = limit;
     try {
       signal.throwIfAborted();
-      if (this.#settling !== undefined) await this.#waitForLast(this.#settling, signal);
+      if (!assembly.members.isSettled) await this.#waitForLast(this.#settleLater(), signal);
       plan = await makePlan(signal);
       checkPlan(plan, assembly, this.#observer.status().nodes);
       if (plan.add.length + plan.promote.length + plan.remove.length === 0) return plan;
-      change = new Change(assembly, this.#line, plan);
+      change = new RunningChange(assembly, this.#line, plan);
       await change.carryOut(signal);
       await settle(assembly, this.#line, { signal });
       return plan;

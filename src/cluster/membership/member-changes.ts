@@ -11,6 +11,7 @@ import { refuseNobody } from '../faults/fault-scope.js';
 import { electable } from '../faults/leader-wait.js';
 import type { ClusterObserver } from '../observer.js';
 import type { NodeStatus } from '../status.js';
+import { Coordinator } from './coordinator.js';
 import {
   type AddNodeOptions,
   addNodeOptions,
@@ -19,8 +20,7 @@ import {
   newNodeName,
   type ReplaceNodeOptions,
   replaceNodeOptions,
-} from './change-options.js';
-import { Coordinator } from './coordinator.js';
+} from './options.js';
 import { emptyPlan, votersMax } from './plan.js';
 
 export class MemberChanges {

@@ -1,4 +1,4 @@
-/** What one call wants to change, and whether the cluster can bear it. Nothing here has an effect. */
+/** What one call wants to change, and whether the cluster can bear it. */
 import { RaftError } from '../../errors.js';
 import { invalidOption } from '../../options.js';
 import { isMember } from '../../raft/configuration.js';

@@ -5,6 +5,7 @@ import { systemClock, type Timer } from '../../clock.js';
 import { RaftError } from '../../errors.js';
 import type { Assembly } from '../assembly.js';
 import type { Fault } from '../faults/network-faults.js';
+import type { MemberChanges } from '../membership/member-changes.js';
 import type { ClusterObserver } from '../observer.js';
 import { NewsBuffer } from './news-buffer.js';
 import type { FaultCondition, NumberedFault, OperatorHandlers } from './operator-messages.js';
@@ -24,11 +25,13 @@ interface Session {
 export class OperatorSessions {
   readonly #assembly: Assembly;
   readonly #observer: ClusterObserver;
+  readonly #changes: MemberChanges;
   readonly #sessions = new Map<string, Session>();
   readonly #numbers = new WeakMap<Fault, number>();
   #lastNumber = 0;
 
-  constructor(assembly: Assembly, observer: ClusterObserver) {
+  constructor(assembly: Assembly, observer: ClusterObserver, changes: MemberChanges) {
+    this.#changes = changes;
     this.#assembly = assembly;
     this.#observer = observer;
     assembly.closing.addEventListener('abort', () => {
@@ -43,7 +46,9 @@ export class OperatorSessions {
 
   async #answer(message: MessageTo<OperatorHandlers>): Promise<unknown> {
     if (message.kind === 'operator-leave') return this.#end(message.id);
-    if (message.kind === 'operator-change') return await carryOutChange(this.#assembly, message);
+    if (message.kind === 'operator-change') {
+      return await carryOutChange(this.#assembly, this.#changes, message);
+    }
     const { news, faults } = this.#session(message.id);
     if (message.kind === 'operator-look') {
       const traffic = this.#observer.traffic().map(({ source, destination, messages }) => {

@@ -6,7 +6,9 @@ import { systemClock } from '../../clock.js';
 import { RaftError } from '../../errors.js';
 import { invalidValue } from '../../options.js';
 import type { Assembly } from '../assembly.js';
-import type { AddNodeOptions, ReplaceNodeOptions } from '../membership/change-options.js';
+import type { ClusterMembers } from '../members.js';
+import type { MemberChanges } from '../membership/member-changes.js';
+import type { AddNodeOptions, ReplaceNodeOptions } from '../membership/options.js';
 import type { ChangeOrder, ChangeOutcome, OperatorHandlers } from './operator-messages.js';
 
 /** An order that has waited longer than this for the program's thread loses that time. */
@@ -15,13 +17,14 @@ const delayMsMax = 1_000;
 /** Rejects as the methods of `Cluster` do. */
 export async function carryOutChange(
   assembly: Assembly,
+  changes: MemberChanges,
   { order, timeoutMs, untilMs }: Parameters<OperatorHandlers['operator-change']>[0],
 ): Promise<ChangeOutcome> {
   assembly.assertOpen();
   const leftMs = Math.floor(untilMs - systemClock.nowMs());
   const limit = { timeoutMs: Math.min(timeoutMs, leftMs + delayMsMax) };
   if (limit.timeoutMs <= 0) throw busyTooLong();
-  const nodes = await change(assembly, order, limit);
+  const nodes = await change({ changes, members: assembly.members }, order, limit);
   return { ...nodes, configuration: assembly.members.table.configuration };
 }
 
@@ -32,7 +35,7 @@ export function busyTooLong(): RaftError {
 }
 
 async function change(
-  { changes, members }: Assembly,
+  { changes, members }: { readonly changes: MemberChanges; readonly members: ClusterMembers },
   order: ChangeOrder,
   limit: { readonly timeoutMs: number },
 ): Promise<Pick<ChangeOutcome, 'added' | 'removed'>> {

@@ -1,7 +1,7 @@
 /** The changes of members that a test makes. `SimCluster` describes the methods. */
 import type { FaultResolver } from '../../cluster/faults/fault-resolver.js';
 import { refuseNobody } from '../../cluster/faults/fault-scope.js';
-import { newNodeName } from '../../cluster/membership/change-options.js';
+import { newNodeName } from '../../cluster/membership/options.js';
 import { RaftError } from '../../errors.js';
 import { needsLeader, type Selector } from '../../network/selector.js';
 import { checkOption, checkOptions, flag, invalidOption, invalidValue } from '../../options.js';
