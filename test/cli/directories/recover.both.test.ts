@@ -124,6 +124,8 @@ soak('with a path for each node, lost disks that come back never win', async (t)
     renameSync(`${path}-away`, path);
   }
   t.is(await contentsOf(options), 'd: 2');
+  rmSync(join(root, '4'), { recursive: true });
+  await t.throwsAsync(contentsOf(options), { code: 'RAFT_STORAGE_LOST' });
 });
 
 soak('the members come from the log if no roster is left', async (t) => {
