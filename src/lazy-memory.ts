@@ -5,6 +5,7 @@
  * matters to the whole process: Linux lets it start a child only if memory and swap could hold a
  * copy of everything that is writable.
  */
+import { readFileSync } from 'node:fs';
 import { RaftError } from './errors.js';
 
 /** Less than this is not worth a mapping of its own. */
@@ -51,6 +52,19 @@ export function growMemory(memory: SharedArrayBuffer, end: number): void {
   memory.grow(Math.min(maxByteLength, Math.max(end, 2 * byteLength)));
 }
 
+/** Bytes of address space that `ulimit -v` leaves to the process. Infinity: no limit is known. */
+export function addressSpaceLeft(): number {
+  try {
+    const limit = /^Max address space +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'));
+    if (limit === null) return Number.POSITIVE_INFINITY;
+    const taken = /^VmSize:\s*(\d+)/m.exec(readFileSync('/proc/self/status', 'latin1'));
+    return Number(limit[1]) - 1_024 * Number(taken?.[1] ?? 0);
+  } catch {
+    // Only Linux has these files, and the permission model of Node.js may hide them.
+    return Number.POSITIVE_INFINITY;
+  }
+}
+
 /** Less than this may wait until the program needs a garbage collection anyway. */
 const collectFromBytes = 2 ** 26;
 /** What this thread has let go of since it last prompted one. */
@@ -63,7 +77,9 @@ let uncollectedBytes = 0;
  */
 export function promptCollection(freedBytes: number): void {
   uncollectedBytes += freedBytes;
-  if (uncollectedBytes < collectFromBytes) return;
+  // Memory that is hardly used still takes its whole address space.
+  if (uncollectedBytes < collectFromBytes && addressSpaceLeft() === Number.POSITIVE_INFINITY)
+    return;
   uncollectedBytes = 0;
   try {
     for (let count = 0; count < 3; count += 1) Buffer.allocUnsafeSlow(collectFromBytes);

@@ -3,8 +3,7 @@
  * most that it may ever need. That costs nothing, unless the process has a limit (`ulimit -v`).
  * Then the defaults shrink until they fit.
  */
-import { noAddressSpace } from '../lazy-memory.js';
-import { addressSpaceLeft } from '../storage/memory/address-space.js';
+import { addressSpaceLeft, noAddressSpace, promptCollection } from '../lazy-memory.js';
 import { memoryBytesFor, snapshotBytesFor } from '../store/capacity.js';
 import { memoryBytesMax } from '../store/memory/memory.js';
 
@@ -79,7 +78,10 @@ export function withinAddressSpace<Options extends Sizes>(
 /** Throws `RAFT_OVERLOADED` unless so many more nodes fit, each with its own thread. */
 export function assertSpaceForNodes(options: Sizes, count: number): void {
   const bytes = bytesOf({ ...options, nodes: Array(count).fill(''), threads: count });
-  if (bytes > addressSpaceLeft() - threadBytes) throw noAddressSpace(bytes);
+  const fits = (): boolean => bytes <= addressSpaceLeft() - threadBytes;
+  // Removed nodes may still hold theirs.
+  if (!fits()) promptCollection(0);
+  if (!fits()) throw noAddressSpace(bytes);
 }
 
 function loweredTo<Options extends Sizes>(

@@ -18,3 +18,7 @@ onLinux('a store that cannot fit is refused with a code', async (t) => {
 
   t.regex(printed, /^RAFT_OVERLOADED .*ulimit -v/);
 });
+
+onLinux('removed nodes give their address space back', async (t) => {
+  t.is(await runProgram('many-replacements', [], { mebibytesMax: 100_000 }), 'n13,n14,n15');
+});

@@ -312,6 +312,8 @@ export const packageTable: PackageTable = {
   'node:fs': [
     'build/reference/',
     'src/lab/measure/',
+    // The limit of the address space.
+    'src/lazy-memory.ts',
     // Where the tsconfig.json of tsx is.
     'src/actor/supervisor/preloads.ts',
     'src/etcd/transport/thread-channel.ts',
