@@ -45,8 +45,8 @@ export interface SlotConfiguration {
 const versionWord = 0;
 const lengthsWord = 1;
 const headerBytes = 12;
-/** How much longer than the first version a later one may be. */
-const spareBytes = 2 ** 13;
+/** Room for 16 new nodes with the longest names, each in its row and in both lists of voters. */
+const spareBytes = 2 ** 14;
 
 /** A new table in which all of these nodes vote. Their slots are their positions. */
 export function createMemberTable(
@@ -57,7 +57,8 @@ export function createMemberTable(
     members: nodes.map(({ id, actor }, slot) => ({ id, actor, slot })),
     configuration: { voters: nodes.map(({ id }) => id), learners: [] },
   };
-  const textBytes = Buffer.byteLength(JSON.stringify(membership)) + roomBytes;
+  // A joint configuration names the first nodes once more.
+  const textBytes = 2 * Buffer.byteLength(JSON.stringify(membership)) + roomBytes;
   const memory = new SharedArrayBuffer(headerBytes + 2 * textBytes);
   publishMembership(memory, membership);
   return new MemberTable(memory);

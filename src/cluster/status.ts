@@ -19,7 +19,7 @@ export interface NodeStatus extends Gauges {
   readonly state: NodeState;
   /** Whether it only gets the log, and has no vote. */
   readonly isLearner: boolean;
-  /** How often this node was started. */
+  /** How often this node was started. 0 while it is down. */
   readonly incarnation: number;
   /** Why the node's storage keeps it down, if it does. */
   readonly failure?: { readonly code: string; readonly message: string };

@@ -221,6 +221,11 @@ export class Supervisor implements AsyncDisposable {
     void this.#releaseActor(child.actor);
   }
 
+  /** @internal Handles the messages that have arrived. The answer to a call may overtake them. */
+  readMail(): void {
+    if (this.#turn()) this.space.remind(supervisorId);
+  }
+
   /** @internal How many incarnations an id has had, under all of its owners. */
   incarnationsOf(actor: ActorId): number {
     return this.#incarnations[actor] ?? 0;

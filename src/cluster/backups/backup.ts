@@ -80,7 +80,8 @@ function limitOf(timeoutMs: number, signal: AbortSignal | undefined): () => Limi
 
 /** The leader died or stopped: another one can do it. */
 function isDeath(error: unknown): boolean {
-  return isRaftError(error, 'RAFT_NODE_DOWN') || isRaftError(error, 'RAFT_CONTROL_FAILED');
+  const codes = ['RAFT_NODE_DOWN', 'RAFT_CONTROL_FAILED', 'RAFT_UNKNOWN_NODE'] as const;
+  return codes.some((code) => isRaftError(error, code));
 }
 
 async function exportAt(

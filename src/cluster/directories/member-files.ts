@@ -43,7 +43,8 @@ export function newDirectoryOf(
 ): string {
   const home = homeOf(founders);
   if (dataDir === undefined && isPerNode) {
-    throw invalidOption('dataDir', 'is missing', 'a path, because each node has one of its own');
+    const expected = 'a path for addNode or replaceNode, because each node has one of its own';
+    throw invalidOption('dataDir', 'is missing', expected);
   }
   // Its directory may be moved into the `dataDir` one day.
   if (!isPerNode) checkFolderName('name', nodeId);

@@ -138,18 +138,20 @@ export class RunningChange {
 
 /**
  * Makes the nodes that exist and the committed configuration agree, whatever became of the last
- * change. It needs a leader. `plan` is that of the last change, if its outcome is in doubt.
+ * change. It needs a leader.
  */
 export async function settle(
   assembly: Assembly,
   line: LeaderLine,
-  { signal, plan }: { readonly signal: AbortSignal; readonly plan?: Plan | undefined },
+  signal: AbortSignal,
 ): Promise<void> {
   const { members } = assembly;
   for (;;) {
     const view = await line.stableView(signal);
     const { voters, learners } = view.configuration;
-    if (plan && isCarriedOut(plan, view.configuration)) members.tentative.clear();
+    // A node that is removed proves that the change was made, so its successor stays.
+    const old = members.table.ids.filter((id) => !members.tentative.has(id));
+    if (old.some((id) => !isMember(view.configuration, id))) members.tentative.clear();
     for (const nodeId of members.notePromotions(voters)) {
       assembly.emit({ kind: 'node-promoted', nodeId, at: systemClock.nowMs() });
     }

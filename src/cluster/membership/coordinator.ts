@@ -94,7 +94,7 @@ export class Coordinator {
       if (plan.add.length + plan.promote.length + plan.remove.length === 0) return plan;
       change = new RunningChange(assembly, this.#line, plan);
       await change.carryOut(signal);
-      await settle(assembly, this.#line, { signal });
+      await settle(assembly, this.#line, signal);
       return plan;
     } catch (error) {
       if (plan !== undefined && change?.isInDoubt) {
@@ -120,7 +120,7 @@ export class Coordinator {
   /** Begins to settle, and returns the `settle` of the error. */
   #outcomeOf(plan: Plan, cause: unknown): () => Promise<Settled> {
     const assembly = this.#assembly;
-    const known = this.#settleLater(plan).then((): Settled | undefined => {
+    const known = this.#settleLater().then((): Settled | undefined => {
       const { isSettled, table } = assembly.members;
       const done = isCarriedOut(plan, table.configuration);
       return isSettled ? { done, revision: undefined } : undefined;
@@ -139,18 +139,18 @@ export class Coordinator {
     };
   }
 
-  #settleLater(plan?: Plan): Promise<void> {
-    this.#settling ??= this.#settleForGood(plan).finally(() => {
+  #settleLater(): Promise<void> {
+    this.#settling ??= this.#settleForGood().finally(() => {
       this.#settling = undefined;
     });
     return this.#settling;
   }
 
-  async #settleForGood(plan: Plan | undefined): Promise<void> {
+  async #settleForGood(): Promise<void> {
     const { closing } = this.#assembly;
     while (!closing.aborted) {
       try {
-        await settle(this.#assembly, this.#line, { signal: closing, plan });
+        await settle(this.#assembly, this.#line, closing);
         return;
       } catch {
         // The roster on disk still says that the change is open, so a later try loses nothing.

@@ -41,6 +41,8 @@ export class LeaderLine {
       const view = await this.#call<LeaderView>(leaderId, ['leaderView'], signal);
       if (view !== undefined && view.term >= this.#term) {
         this.#term = view.term;
+        // The leader has told of each configuration before this one, and each is an event.
+        this.#assembly.supervisor.readMail();
         this.#assembly.noteConfiguration(view);
         if (view.isStable && isWanted(view)) return view;
       }

@@ -23,6 +23,8 @@ import {
 } from './options.js';
 import { emptyPlan, votersMax } from './plan.js';
 
+const nameTriesMax = 32;
+
 export class MemberChanges {
   readonly coordinator: Coordinator;
   readonly #assembly: Assembly;
@@ -39,7 +41,7 @@ export class MemberChanges {
     const { learner, dataDir, ...limit } = checkOptions(addNodeOptions, options);
     let id = '';
     await this.coordinator.run(limit, () => {
-      id = given ?? this.#assembly.members.nextName();
+      id = given ?? this.#nextName(dataDir);
       return { add: [{ id, dataDir }], promote: learner ? [] : [id], remove: [] };
     });
     return id;
@@ -73,7 +75,7 @@ export class MemberChanges {
     await this.coordinator.run(limit, async (signal) => {
       const remove = await this.#select(who, signal);
       if (remove.length !== 1) throw invalidValue('who', who, 'exactly one node');
-      id = name ?? members.nextName();
+      id = name ?? this.#nextName(dataDir);
       const isVoter = remove.some((old) => members.table.configuration.voters.includes(old));
       return { add: [{ id, dataDir }], promote: isVoter ? [id] : [], remove };
     });
@@ -87,10 +89,26 @@ export class MemberChanges {
       const { length } = members.table.configuration.voters;
       if (wanted <= length) return { ...emptyPlan, remove: this.#votersByWorth().slice(wanted) };
       const ids: NodeId[] = [];
-      while (length + ids.length < wanted) ids.push(members.nextName(ids));
+      while (length + ids.length < wanted) ids.push(this.#nextName(undefined, ids));
       return { add: ids.map((id) => ({ id })), promote: ids, remove: [] };
     });
     return [...members.table.configuration.voters];
+  }
+
+  /** Passes over names whose directories are taken. If all are, the plan's check says why. */
+  #nextName(dataDir: string | undefined, others: readonly NodeId[] = []): NodeId {
+    const { members, data } = this.#assembly;
+    const passed = [...others];
+    for (let tries = 0; tries < nameTriesMax; tries += 1) {
+      const id = members.nextName(passed);
+      try {
+        data?.checkNew(id, dataDir);
+        return id;
+      } catch {
+        passed.push(id);
+      }
+    }
+    return members.nextName(others);
   }
 
   /** Those that work come first, and the leader before them. Among equals the older one does. */

@@ -1,5 +1,6 @@
 /** The options of the calls that change the members. */
 import { decimal, flag, type Option, type OptionTable, optional, text } from '../../options.js';
+import { nodeIdLengthMax } from '../../storage/memory/layout.js';
 import { type WaitLimit, waitOptions } from '../../waiting.js';
 
 /** How long a change of members may take. */
@@ -27,10 +28,13 @@ export interface ReplaceNodeOptions extends Omit<AddNodeOptions, 'learner'> {
   readonly name?: string;
 }
 
-/** Messages and terminals show a name, so it has no control characters. */
+/** Storage must fit a vote for the name. Terminals show it, so it has no control characters. */
 export const newNodeName: Option<string | undefined> = optional({
-  expected: 'a name of 1 to 64 characters, none of them a control character',
-  accept: (name) => (typeof name === 'string' && /^\P{C}{1,64}$/u.test(name) ? name : undefined),
+  expected: `a name of 1 to ${nodeIdLengthMax} characters, none of them a control character`,
+  accept: (name) => {
+    const fits = typeof name === 'string' && name.length <= nodeIdLengthMax;
+    return fits && /^\P{C}+$/u.test(name) ? name : undefined;
+  },
 });
 
 export const changeLimit: OptionTable<WaitLimit> = {

@@ -211,3 +211,26 @@ test.serial('a backup of a changed cluster makes one with members of its own', a
   const again = createCluster({ restoreFrom, dataDir, size: 1 });
   await t.throwsAsync(again, { ...invalid, message: /has data/ });
 });
+
+soak('the successor of a learner stays if the cluster ends right after the change', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ ...patient, dataDir, size: 1 });
+  await cluster.addNode('old', { learner: true });
+  cluster.on('configuration-changed', ({ configuration }) => {
+    if (!configuration.learners.includes('old')) void cluster.close();
+  });
+
+  await Promise.allSettled([cluster.replaceNode('old', { name: 'new' })]);
+  await cluster.close();
+
+  await using again = await createCluster({ dataDir });
+  t.deepEqual(again.status().configuration, { voters: ['n1'], learners: ['new'] });
+});
+
+soak('a default name is passed over if its directory is taken', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ ...patient, dataDir, size: 1 });
+  await cluster.addNode('x', { dataDir: join(dataDir, 'n2') });
+
+  t.deepEqual(await cluster.resize(3), ['n1', 'x', 'n3']);
+});

@@ -13,6 +13,7 @@ const mistakes: Record<string, readonly [code: string, call: Call]> = {
   'the name of a client': ['RAFT_INVALID_OPTION', (c) => c.addNode('shop')],
   'an empty name': ['RAFT_INVALID_OPTION', (c) => c.addNode('')],
   'a long name': ['RAFT_INVALID_OPTION', (c) => c.addNode('x'.repeat(65))],
+  'a name with a long encoding': ['RAFT_INVALID_OPTION', (c) => c.addNode('😀'.repeat(33))],
   'a control character': ['RAFT_INVALID_OPTION', (c) => c.addNode('a\u001b[2J')],
   'an unknown option': ['RAFT_INVALID_OPTION', (c) => c.addNode('a', { lerner: true })],
   'a directory in memory': ['RAFT_INVALID_OPTION', (c) => c.addNode('a', { dataDir: 'a' })],
@@ -94,12 +95,14 @@ test.serial('without a majority, nothing is changed', async (t) => {
 
 test.serial('a cluster has at most 9 voters and 16 nodes', async (t) => {
   await using cluster = await createCluster({ ...options, size: 9 });
+  const names = Array.from({ length: 16 }, (_, at) => `${'語'.repeat(62)}${at}`);
 
   await t.throwsAsync(cluster.addNode(), { message: /at most 9 voters/ });
-  await cluster.replaceNode('n1');
-  while (cluster.nodes.length < 16) await cluster.addNode(undefined, { learner: true });
+  for (const id of cluster.nodes) await cluster.replaceNode(id, { name: names.pop() });
+  while (cluster.nodes.length < 16) await cluster.addNode(names.pop(), { learner: true });
 
-  await t.throwsAsync(cluster.replaceNode('n2'), { message: /at most 16 nodes/ });
+  await t.throwsAsync(cluster.replaceNode('leader'), { message: /at most 16 nodes/ });
+  await cluster.removeNode('leader');
   await cluster.set('k', 1);
   t.is(await cluster.get('k'), 1);
 });
