@@ -67,7 +67,7 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   replica: ['raft', 'storage', 'store', 'protocol', 'actor', 'network', ...leaves],
-  socket: ['api (types)', 'client (types)', 'protocol', ...leaves],
+  socket: ['api (types)', 'client (types)', 'raft (types)', 'protocol', ...leaves],
   gateway: [
     'cluster (types)',
     'raft (types)',

@@ -39,7 +39,7 @@ export const addCommand: CommandMaker = define({
   words: { '[name]': 'a name that the cluster has never had; default: n and the next number' },
   options: {
     ...changeFlags,
-    learner: setting('leave it a learner, which has the data but no vote', flag(false)),
+    learner: setting('leave it a learner without a vote, and do not wait for it', flag(false)),
     nodeDir,
   },
   run: (flags, terminal, name: string | undefined) => {

@@ -1,0 +1,217 @@
+/** `balsa member` on a program that runs, and on a closed directory. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { systemClock } from '../../../src/clock.js';
+import { startParts } from '../../../src/cluster/opening.js';
+import { changeMembers } from '../../../src/cluster/operators/operator-messages.js';
+import { carryOutChange } from '../../../src/cluster/operators/ordered-change.js';
+import { resolveOptions } from '../../../src/cluster/options.js';
+import { createCluster } from '../../../src/index.js';
+import { openAsOperator } from '../../../src/remote/operator.js';
+import { soak } from '../../soak.js';
+import { until } from '../../until.js';
+import type { Ended } from '../balsa.js';
+import { balsaHere } from '../in-process.js';
+import { codesOf, patient, placeOf, runningCluster, startProgram, statusOf } from './running.js';
+
+function memberOf(dataDir: string): (...words: string[]) => Promise<Ended> {
+  return (...words) => balsaHere(['member', ...words, '--data-dir', dataDir, ...patient]);
+}
+
+function done(line: string): Ended {
+  return { exitCode: 0, stdout: `${line}\n`, stderr: '' };
+}
+
+test.serial('a learner is added, listed, promoted and removed in a running program', async (t) => {
+  const { dataDir, cluster } = await runningCluster(t, { size: 1 });
+  const member = memberOf(dataDir);
+
+  t.deepEqual(await member('add', '--learner'), done('added n2; voters: n1; learners: n2'));
+  t.regex((await member('list')).stdout, /^node +membership.*\nn1 +voter +run.*\nn2 +learner +run/);
+  t.deepEqual(await member('promote', 'n2'), done('promoted n2; voters: n1, n2'));
+  t.deepEqual(JSON.parse((await member('remove', 'n1', '--json')).stdout), {
+    outcome: 'done',
+    added: [],
+    removed: ['n1'],
+    configuration: { voters: ['n2'], learners: [] },
+  });
+
+  t.like(cluster.status(), { configuration: { voters: ['n2'] } });
+  t.like(await member('remove', 'n1'), { exitCode: 2, stdout: '' });
+});
+
+test('an etcd, and a directory without a cluster, are refused', async (t) => {
+  const { dataDir } = placeOf(t);
+
+  for (const words of [['list'], ['add'], ['promote', 'a'], ['remove', 'a'], ['replace', 'a']]) {
+    // The URL names no server: the refusal comes before it is read.
+    const etcd = await balsaHere(['member', ...words, '--store', 'etcd://']);
+    const empty = await memberOf(dataDir)(...words);
+
+    t.deepEqual([etcd.exitCode, empty.exitCode], [2, 2]);
+    t.regex(etcd.stderr, /an etcd, which manages its own members/);
+    t.regex(empty.stderr, /does not exist/);
+  }
+  t.false(existsSync(dataDir));
+});
+
+soak('a change that is rejected says so, and changes nothing', async (t) => {
+  const { dataDir, cluster } = await runningCluster(t);
+  const member = memberOf(dataDir);
+  await cluster.crash('n3', { restart: false });
+  const cases: [string[], number, string][] = [
+    [['remove', 'n1'], 1, 'RAFT_NO_QUORUM'],
+    [['remove', 'n9'], 2, 'RAFT_UNKNOWN_NODE'],
+    [['add', 'n1'], 2, 'RAFT_INVALID_OPTION'],
+    [['add', '../\u001b[2J'], 2, 'RAFT_INVALID_OPTION'],
+    [['add', 'x'.repeat(20_000)], 1, 'RAFT_VALUE_TOO_LARGE'],
+    [['add', '--node-dir', join(dataDir, 'n1')], 2, 'RAFT_INVALID_OPTION'],
+    [['promote', 'n2'], 2, 'RAFT_INVALID_OPTION'],
+    [['replace', 'all'], 2, 'RAFT_INVALID_OPTION'],
+  ];
+
+  for (const [words, exitCode, code] of cases) {
+    const ended = await member(...words, '--json');
+
+    t.like(JSON.parse(ended.stdout), { outcome: 'rejected', problem: { code } });
+    t.is(ended.exitCode, exitCode);
+    t.regex(ended.stderr, /^balsa: RAFT_\P{Cc}*\nbalsa: the change was rejected\n$/u);
+  }
+  t.deepEqual(cluster.status().configuration, { voters: ['n1', 'n2', 'n3'], learners: [] });
+  t.deepEqual(await member('replace', 'n3'), done('replaced n3 by n4; voters: n1, n2, n4'));
+});
+
+soak('the outcome is unknown if the connection ends before the answer', async (t) => {
+  const { dataDir } = placeOf(t);
+  const options = resolveOptions({ dataDir, size: 1 });
+  const { assembly, client } = await startParts(options, 'shared', { isListed: false });
+  t.teardown(() => assembly.close(client));
+  const gateway = `the gateway of run ${options.newClusterId}`;
+  assembly.onOperator = () => void assembly.supervisor.crash(gateway);
+
+  const { exitCode, stdout, stderr } = await memberOf(dataDir)('add', '--json');
+
+  t.is(exitCode, 3);
+  t.like(JSON.parse(stdout), { outcome: 'unknown', problem: { code: 'RAFT_NODE_DOWN' } });
+  t.regex(stderr, /may have been made/);
+});
+
+soak('an order that the program reads after its time limit is dropped', async (t) => {
+  const { assembly, changes, client } = await startParts(resolveOptions({ size: 1 }), 'private', {
+    isListed: false,
+  });
+  t.teardown(() => assembly.close(client));
+  const late = { timeoutMs: 60_000, untilMs: systemClock.nowMs() - 2_000 };
+
+  const error = await t.throwsAsync(
+    carryOutChange(assembly, changes, { order: { kind: 'add' }, ...late }),
+  );
+
+  t.like(error, { code: 'RAFT_TIMEOUT', details: { outcome: 'rejected' } });
+  t.deepEqual(assembly.members.table.ids, ['n1']);
+});
+
+soak('the members of a program whose thread is blocked can be listed', async (t) => {
+  const { dataDir } = placeOf(t);
+  await startProgram(t, dataDir, 'block');
+
+  const { stdout } = await memberOf(dataDir)('list', '--json');
+
+  t.like(JSON.parse(stdout), { state: 'running', configuration: { voters: ['n1', 'n2', 'n3'] } });
+});
+
+soak('a change goes on when its operator leaves, and a second one is refused', async (t) => {
+  const { dataDir, cluster } = await runningCluster(t, { size: 1 });
+  const operator = await openAsOperator(dataDir, { timeoutMs: 60_000 });
+  // The node is cut off before it starts, so it cannot catch up.
+  const cutOff = new Promise((resolve) => {
+    cluster.on('node-added', ({ nodeId }) => resolve(cluster.isolate(nodeId)));
+  });
+  const ordering = changeMembers(operator, { kind: 'add' }, { timeoutMs: 120_000 });
+  const refusal = t.throwsAsync(ordering, { code: 'RAFT_STOPPED' });
+  await cutOff;
+
+  await operator.close();
+  const second = await memberOf(dataDir)('add');
+  cluster.heal();
+
+  await refusal;
+  t.is(second.exitCode, 1);
+  t.regex(second.stderr, /RAFT_CHANGE_IN_PROGRESS/);
+  await until(() => cluster.status().configuration.voters.includes('n2'));
+});
+
+soak('an operator who has paused a node leaves after its removal', async (t) => {
+  const { dataDir, cluster } = await runningCluster(t, { size: 1 });
+  for (const name of ['a', 'b']) await cluster.addNode(name, { learner: true });
+  const operator = await openAsOperator(dataDir, { timeoutMs: 60_000 });
+  for (const node of ['a', 'b']) await operator.call('order', [{ kind: 'pause', node }]);
+  await cluster.removeNode('a');
+  const resumed = cluster.once('node-resumed');
+
+  await operator.close();
+
+  t.like(await resumed, { nodeId: 'b' });
+});
+
+soak('a command without the custom machine passes its state on to a new node', async (t) => {
+  const stateMachine = new URL('../../remote/fixtures/tally-machine.js', import.meta.url);
+  const options = { size: 1, stateMachine, checkpointBytes: 2 ** 20, requestTimeoutMs: 60_000 };
+  const { dataDir, cluster } = await runningCluster(t, options);
+  await cluster.submit('a');
+  while (cluster.status().nodes.some(({ firstLogIndex }) => firstLogIndex <= 1)) {
+    await cluster.set('filler', 'x'.repeat(2 ** 18));
+  }
+  await cluster.submit('a');
+  await cluster.close();
+
+  t.deepEqual(await memberOf(dataDir)('replace', 'n1'), done('replaced n1 by n2; voters: n2'));
+
+  await using reopened = await createCluster({ dataDir, ...options });
+  t.like(await reopened.submit('a'), { result: 3 });
+});
+
+soak('the members of a closed directory are changed and listed', async (t) => {
+  const { dataDir, directory, cluster } = await runningCluster(t, { size: 1 });
+  const member = memberOf(dataDir);
+  const elsewhere = join(directory, 'elsewhere');
+  await cluster.set('a', 1);
+  await cluster.close();
+
+  t.deepEqual(
+    await member('replace', 'n1', '--node-dir', elsewhere),
+    done('replaced n1 by n2; voters: n2'),
+  );
+  t.is((await member('add', 'spare', '--learner')).exitCode, 0);
+
+  const table = 'node   membership  state\nn2     voter       closed\nspare  learner     closed';
+  t.deepEqual(await member('list'), done(table));
+  await using reopened = await createCluster({ dataDir, requestTimeoutMs: 60_000 });
+  t.is(await reopened.get('a', { node: 'spare' }), 1);
+  t.like(await statusOf(['--data-dir', dataDir, ...patient]), { exitCode: 0, state: 'running' });
+});
+
+soak('status shows learners, and counts the majority among the voters', async (t) => {
+  const { dataDir, cluster } = await runningCluster(t, { size: 1 });
+  const words = ['--data-dir', dataDir, ...patient];
+  for (const name of ['a', 'b']) await cluster.addNode(name, { learner: true });
+
+  const whole = await statusOf(words);
+  await cluster.crash(['a', 'b'], { restart: false });
+  const withVoter = await statusOf(words);
+  await cluster.restart(['a', 'b']);
+  await cluster.crash('n1', { restart: false });
+  const withLearners = await statusOf(words);
+
+  t.deepEqual(
+    [whole.exitCode, ...whole.nodes.slice(1).map(({ role }) => role)],
+    [0, 'learner', 'learner'],
+  );
+  t.deepEqual(codesOf(withVoter), { n1: null, a: 'RAFT_NODE_DOWN', b: 'RAFT_NODE_DOWN' });
+  t.deepEqual(codesOf(withLearners), {
+    n1: 'RAFT_NODE_DOWN',
+    a: 'RAFT_NO_QUORUM',
+    b: 'RAFT_NO_QUORUM',
+  });
+});
