@@ -129,6 +129,6 @@ Exit codes:
   0    done, and every check passed
   1    something failed, or a check did not pass
   2    the command line is wrong, or names something that cannot be used
-  3    a check did not finish: not enough time or memory; or a change of members may be done
+  3    a check did not finish: not enough time or memory; or an outcome is not known
   4    the key does not exist, a condition did not hold, or a lock was not free in time
   130  ended by Ctrl-C; for another signal 128 plus its number (SIGTERM: 143)`;
