@@ -3,7 +3,6 @@
  * clients. This is the owner of the table of members, which all threads read (`member-table.ts`).
  */
 
-import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { clientName, isGeneratedName } from '../client/client-name.js';
 import { allocateFailures } from '../client/routing/failure-board.js';
 import { RaftError } from '../errors.js';
@@ -41,6 +40,12 @@ export interface MemberNode extends MemberRow {
 /** A configuration, with the term of the leader that counts with it. */
 export interface ReportedMembership extends RaftMembership {
   readonly term: number;
+}
+
+/** What a new node needs of the supervisor. */
+interface ActorSource {
+  allocateActor(): number;
+  incarnationsOf(actor: number): number;
 }
 
 /** What `between` calls many ends at once. */
@@ -131,7 +136,7 @@ export class ClusterMembers {
   }
 
   /** Gives a tentative node the lowest free slot, its memory and its actor. */
-  add(id: NodeId, actors: Pick<Supervisor, 'allocateActor' | 'incarnationsOf'>): MemberNode {
+  add(id: NodeId, actors: ActorSource): MemberNode {
     this.checkNodeName(id);
     let slot = 0;
     while (this.table.atSlot(slot) !== undefined) slot += 1;

@@ -13,10 +13,11 @@ function entry(offset: number, kind: Entry['kind'], payload: Buffer): Entry {
   return { index: index + offset, term: 7, kind, byteLength: payload.length, payload };
 }
 
+const configuration = { voters: ['n2'], outgoing: ['n1'], learners: ['n3'] };
 const entries = [
   entry(1, 'noop', Buffer.alloc(0)),
   entry(2, 'command', bytes),
-  entry(3, 'configuration', Buffer.from('x')),
+  { ...entry(3, 'configuration', Buffer.from(JSON.stringify(configuration))), configuration },
 ];
 
 const messages: readonly Message[] = [
