@@ -86,6 +86,27 @@ test('a snapshot with a bit flipped anywhere is not believed (pitfall 38)', (t) 
   t.notThrows(() => fc.assert(property, { numRuns: times(200, 1_000) }));
 });
 
+test('many small parts of a piece read the file once', (t) => {
+  const disk = write();
+  let reads = 0;
+  const openFile = disk.open.bind(disk);
+  disk.open = (...args) => {
+    const file = openFile(...args);
+    const read: typeof file.read = (...where) => {
+      reads += 1;
+      return file.read(...where);
+    };
+    return { ...file, read };
+  };
+  const { snapshots } = open(disk);
+  const byteAt = (offset: number) => snapshots.part({ index: 30, term: 1 }, offset, 1)?.bytes[0];
+  byteAt(0);
+  reads = 0;
+
+  t.deepEqual([1, 2, 59].map(byteAt), [30, 30, 30]);
+  t.is(reads, 0);
+});
+
 test('the snapshot of another directory is not believed, and is named', (t) => {
   const disk = write();
   const other = write(42);

@@ -179,6 +179,8 @@ export class PieceReader implements Disposable {
   readonly #file: OpenFile;
   /** The piece that was read last, with its checksum. */
   readonly #buffer: Buffer;
+  /** Its number, if it was found to be whole. */
+  #buffered: number | undefined;
 
   constructor(fs: FileSystem, path: string, { magic, require }: Wanted) {
     this.#file = attempt(reading, path, () => fs.open(path, 'existing'));
@@ -235,12 +237,15 @@ export class PieceReader implements Disposable {
   #piece(number: number): Buffer {
     const target = this.#buffer;
     const byteLength = Math.min(pieceBytes, this.byteLength - number * pieceBytes);
+    const bytes = target.subarray(0, byteLength);
+    if (number === this.#buffered) return bytes;
+    this.#buffered = undefined;
     const at = headerBytes + this.head.metadata.length + number * (pieceBytes + crcBytes);
     const found = attempt(reading, this.#file.path, () => {
       return this.#file.read(target.subarray(0, byteLength + crcBytes), at);
     });
-    const bytes = target.subarray(0, byteLength);
     if (found === byteLength + crcBytes && target.readUInt32LE(byteLength) === crc32(bytes)) {
+      this.#buffered = number;
       return bytes;
     }
     throw corrupt(this.#file.path, at, 'this piece of the snapshot is damaged');
