@@ -12,8 +12,8 @@ import { decodeValue, encodeValue, type Value, valueByteLength } from './value.j
 /** The state of a machine at one moment. The machine goes on meanwhile. */
 export interface StateSnapshot {
   /**
-   * The next bytes, valid until the next call; `undefined` at the end. A piece has about 256 KiB,
-   * or more if a single record is longer.
+   * The next bytes, valid until the next call; `undefined` at the end. A piece has about 256 KiB
+   * by default, or more if a single record is longer.
    */
   next(): Uint8Array | undefined;
   /** Gives up the rest. May be repeated, and called at the end. */

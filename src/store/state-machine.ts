@@ -39,6 +39,7 @@ import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
 import { Queries } from './queries/query.js';
 import { type SessionLimits, SessionTable } from './sessions/session.js';
+import { entriesInPiecesOf } from './snapshot/contents-snapshot.js';
 import { type PartialSnapshot, partialSnapshotOf } from './snapshot/partial-snapshot.js';
 import { snapshotOf, snapshotReaderOf } from './snapshot/state-snapshot.js';
 import type { State } from './state.js';
@@ -143,8 +144,11 @@ export class StateMachine {
    *
    * `bytesMax` is the room for the snapshot. Where there is little, it has fewer old changes.
    */
-  snapshot(bytesMax: number = Number.POSITIVE_INFINITY): StateSnapshot {
-    return snapshotOf(this.#state, bytesMax);
+  snapshot(
+    bytesMax: number = Number.POSITIVE_INFINITY,
+    pieces?: { readonly pieceBytes: number },
+  ): StateSnapshot {
+    return snapshotOf(this.#state, bytesMax, pieces && entriesInPiecesOf(pieces.pieceBytes));
   }
 
   /** As `snapshot`, but the keys stay in the memory of the store. */

@@ -258,3 +258,17 @@ test('a snapshot is bytes of its own, whatever is done to the machine or to them
   t.is(copy.digest(), before);
   t.is(copy.entries().get('c'), 'x');
 });
+
+test('a snapshot in small pieces has the same bytes', (t) => {
+  const machine = populated();
+  for (let index = 4; index < 1_000; index++) {
+    apply(machine, index, { commands: [set(`k${index % 700}`, 'v'.repeat(100))] });
+  }
+
+  const snapshot = machine.snapshot(Number.POSITIVE_INFINITY, { pieceBytes: 1_024 });
+  const pieces = [];
+  for (let piece = snapshot.next(); piece; piece = snapshot.next()) pieces.push(Buffer.from(piece));
+
+  t.true(pieces.every(({ length }) => length < 2_048));
+  t.true(Buffer.concat(pieces).equals(snapshotOf(machine)));
+});

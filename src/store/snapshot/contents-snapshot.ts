@@ -46,6 +46,8 @@ interface KeyWalk {
   /** The least key that was not looked at. */
   next: Buffer;
   entries: number;
+  /** A piece ends when it has so many bytes. */
+  readonly bytesMax: number;
 }
 
 /** The first value of the contents. */
@@ -65,7 +67,16 @@ interface Numbers {
 }
 
 /** Writes the entries after the revision `from`, the changes up to `to`, and the end. */
-export type EntriesWriter = typeof entriesOf;
+export type EntriesWriter = (
+  records: Records,
+  from: number,
+  to: number,
+) => Generator<Uint8Array, undefined>;
+
+/** Writes the same bytes as usual, in pieces of another length. */
+export function entriesInPiecesOf(byteLength: number): EntriesWriter {
+  return (records, from, to) => entriesOf(records, from, to, byteLength);
+}
 
 export function contentsSnapshotOf(
   contents: Contents,
@@ -113,18 +124,28 @@ export function contentsSnapshotOf(
 }
 
 /** The entries after the revision `from`, and then the changes up to `to`. */
-function* entriesOf(records: Records, from: number, to: number): Generator<Uint8Array, undefined> {
+function* entriesOf(
+  records: Records,
+  from: number,
+  to: number,
+  bytesMax: number = pieceBytes,
+): Generator<Uint8Array, undefined> {
   // A piece ends with the entry that fills it, so it is a little longer.
-  const piece = new PieceBuffer(2 ** 12 + Math.min(pieceBytes, 2 * records.byteLength));
+  const piece = new PieceBuffer(2 ** 12 + Math.min(bytesMax, 2 * records.byteLength));
   const { history } = records;
-  const walk: KeyWalk = { keys: new Uint32Array(takenKeys), next: Buffer.alloc(0), entries: 0 };
+  const walk: KeyWalk = {
+    keys: new Uint32Array(takenKeys),
+    next: Buffer.alloc(0),
+    entries: 0,
+    bytesMax,
+  };
   while (addKeys(piece, records, from, walk)) yield piece.take();
   let count = walk.entries;
   for (let change = history.after(from); change < history.end; change += 1) {
     if (history.revisionOf(change) > to) break;
     addEntry(piece, records, history.keyOf(change), history.versionOf(change));
     count += 1;
-    if (piece.at >= pieceBytes) yield piece.take();
+    if (piece.at >= bytesMax) yield piece.take();
   }
   addEnd(piece, { revision: to, entries: count });
   yield piece.take();
@@ -146,7 +167,7 @@ function addKeys(piece: PieceBuffer, records: Records, revision: number, walk: K
         walk.entries += 1;
       }
       looks += 1;
-      if (piece.at < pieceBytes && looks < looksMax) continue;
+      if (piece.at < walk.bytesMax && looks < looksMax) continue;
       walk.next = Buffer.concat([records.textOf(key), Buffer.alloc(1)]);
       return true;
     }
