@@ -31,6 +31,7 @@ export class Applier {
   #entryBytes = 0;
   /** Since this incarnation of the node began. */
   commandsApplied = 0;
+  bytesApplied = 0;
 
   constructor(parts: ReplicaParts, checkpoint: Checkpoint, proposals: Proposals, replies: Replies) {
     this.#parts = parts;
@@ -92,6 +93,7 @@ export class Applier {
   #note(commands: number): void {
     if (this.#parts.machine.isBusy) return;
     this.commandsApplied += commands;
+    this.bytesApplied += this.#entryBytes;
     this.#lastApplied += 1;
     this.#checkpoint.note(this.#entryBytes);
   }

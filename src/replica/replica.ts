@@ -18,7 +18,7 @@ import type { ActorId } from '../actor/space.js';
 import { RaftError } from '../errors.js';
 import type { MemberTable } from '../member-table.js';
 import { clientFrame, gatewayFrame } from '../protocol/frames.js';
-import type { NodeId, OutboundMessage, Raft, Ready, TickOptions } from '../raft/index.js';
+import type { NodeId, Raft, Ready, TickOptions } from '../raft/index.js';
 import { isResponse } from '../raft/message.js';
 import type { Storage } from '../storage/storage.js';
 import type { Work } from '../store/work.js';
@@ -33,19 +33,18 @@ import { LockNotifier } from './leases/lock-notifier.js';
 import { PeerOwners } from './leases/peer-owners.js';
 import { LeaderChanges } from './membership/leader-changes.js';
 import type { ReplicaOptions } from './parts.js';
+import { PeerSender } from './peer-sender.js';
 import { Proposals } from './proposals.js';
 import { Proposer } from './proposer.js';
 import { Reads } from './reads.js';
 import { type Origin, originOf, Replies } from './replies.js';
 import { Checkpoint } from './snapshots/checkpoint.js';
 import type { Export } from './snapshots/export-job.js';
+import { type Activity, TransferPace } from './snapshots/transfer-pace.js';
 import { UsageMonitor } from './usage-monitor.js';
 import { areSmall, Wakes } from './wakes.js';
 import { Watches } from './watches/watches.js';
-import { decodeMessage, encodeMessage, type MessageSource } from './wire.js';
-
-/** Bytes of one part of a snapshot, or the longest entry if that is less. */
-const snapshotPartBytes = 2 ** 20;
+import { decodeMessage } from './wire.js';
 
 export class Replica {
   readonly #options: ReplicaOptions;
@@ -69,7 +68,8 @@ export class Replica {
   readonly #peers: PeerOwners | undefined;
   readonly #proposer: Proposer;
   readonly #lockNotifier: LockNotifier;
-  readonly #source: MessageSource;
+  readonly #pace: TransferPace;
+  readonly #sender: PeerSender;
   /** Ticks that `receive` has given to the core. The next `tick` must not count them again. */
   #lateTicks = 0;
   /** Time has passed since the last flush. */
@@ -89,7 +89,7 @@ export class Replica {
   #hasCaughtUp = false;
   /** Whether other threads may read the store of this leader. */
   #isReadable = false;
-  readonly #counts = { campaigns: 0, electionsWon: 0, messagesRefused: 0 };
+  readonly #counts = { campaigns: 0, electionsWon: 0 };
 
   constructor(options: ReplicaOptions) {
     const { members, raft, storage, exchange, limits, machine, gateway } = options;
@@ -127,13 +127,12 @@ export class Replica {
     machine.onLockUpdate = (ticket, state) => {
       if (this.#isLeader) this.#lockNotifier.add(ticket, state);
     };
-    const partBytesMax = Math.min(snapshotPartBytes, limits.entryBytesMax);
-    this.#source = {
-      payload: (index) => storage.log.payload(index),
-      termAt: (index) => storage.log.termAt(index),
-      snapshotPart: ({ snapshotIndex: index, snapshotTerm: term, offset }) =>
-        storage.snapshots.part({ index, term }, offset, partBytesMax),
+    const activity = (): Activity => {
+      const { lastApplied: entries, bytesApplied: bytes } = this.#applier;
+      return { ticks: raft.ticks, entries, bytes };
     };
+    this.#pace = new TransferPace(activity, options.clock.tickMs);
+    this.#sender = new PeerSender(options, this.#wakes, this.#pace);
   }
 
   /**
@@ -181,7 +180,8 @@ export class Replica {
   /** After how many ticks this node needs a turn without a frame. Infinity: it is quiescent. */
   get dueTicks(): number {
     const waiting = this.#forwards.size + this.#reads.pending + this.#replies.size;
-    if (this.#needsMaintenance || waiting > 0 || this.#wakes.areDue) return 1;
+    if (this.#needsMaintenance || waiting > 0 || this.#wakes.areDue || this.#pace.isGentle)
+      return 1;
     const { ticks, dueTicks } = this.#raft;
     return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
   }
@@ -260,7 +260,7 @@ export class Replica {
       campaigns: this.#counts.campaigns,
       electionsWon: this.#counts.electionsWon,
       forwarded: this.#forwards.count,
-      messagesRefused: this.#counts.messagesRefused,
+      messagesRefused: this.#sender.refused,
       pending:
         this.#proposals.pending + this.#forwards.size + this.#reads.pending + this.#replies.size,
     };
@@ -297,7 +297,8 @@ export class Replica {
     const { lastApplied } = this.#applier;
     const hadCaughtUp = this.#hasCaughtUp;
     if (this.#isLeader && !this.#isReadable) this.#letRead();
-    const isSaving = this.#checkpoint.step(lastApplied);
+    // At a gentle pace the next piece waits for the turn that a write brings.
+    const isSaving = this.#checkpoint.step(lastApplied) && !this.#pace.isGentle;
     const isEarly = this.#hasCaughtUp && !this.#isReadable;
     // A follower cannot know whether the leader has room to end what was due, so it waits briefly.
     const mayWait = !this.#isLeader && this.#raft.ticks < this.#patientUntil;
@@ -330,6 +331,7 @@ export class Replica {
     this.#forwards.giveUpOlderThan(oldest);
     this.#reads.giveUpOlderThan(oldest);
     this.watches.askAgain(this.#raft.ticks);
+    this.#pace.tick(this.#raft.transfer !== undefined);
     this.#checkpoint.trim();
     this.#needsMaintenance = this.#storage.maintain();
     if (this.#usage.look()) this.#needsMaintenance = true;
@@ -412,7 +414,7 @@ export class Replica {
       }
       this.#persist(ready);
       for (const part of ready.snapshotParts) this.#applier.install(part);
-      this.#send(ready.messages);
+      this.#sender.send(ready.messages);
       if (ready.hardState || ready.entries.length > 0 || ready.messagesAfterDurable.length > 0) {
         this.#sync(ready);
       }
@@ -441,29 +443,11 @@ export class Replica {
     const term = log.termAt(index) ?? 0;
     let isLate = false;
     this.#storage.sync(() => {
-      this.#send(messagesAfterDurable);
+      this.#sender.send(messagesAfterDurable);
       this.#raft.durable(index, term, batch);
       if (isLate) this.#options.onDurable();
     });
     isLate = true;
-  }
-
-  #send(messages: readonly OutboundMessage[]): void {
-    for (const message of messages) {
-      const actor = this.#members.withId(message.to)?.actor;
-      const channel = actor === undefined ? undefined : this.#options.exchange.channel(actor);
-      if (channel && actor !== undefined) channel.isQuiet = this.#wakes.mayWait(message, actor);
-      const isSent = channel && encodeMessage(channel, message, this.#source);
-      // The answer to a forwarded write uses the same channel, and must wake the follower.
-      if (channel) channel.isQuiet = false;
-      if (isSent) continue;
-      this.#counts.messagesRefused += 1;
-      if (message.kind === 'append-entries') this.#raft.reportUnreachable(message.to);
-      if (message.kind === 'install-snapshot' && !this.#source.snapshotPart(message)) {
-        // While the transfer lasts, a checkpoint replaces a partial snapshot by a whole one.
-        if (this.#storage.snapshots.partial === undefined) this.#raft.snapshotGone(message.to);
-      }
-    }
   }
 
   #changeLeadership(leadership: NonNullable<Ready['leadership']>): void {

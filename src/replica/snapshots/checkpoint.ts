@@ -6,7 +6,7 @@
  *                                                            snapshotIndex
  */
 
-import type { StateSnapshot } from '../../protocol/snapshot-format.js';
+import { pieceBytes, type StateSnapshot } from '../../protocol/snapshot-format.js';
 import type { SnapshotSink, StorageResult } from '../../storage/storage.js';
 import { keyPaddingBytes } from '../../store/capacity.js';
 import type { PartialSnapshot } from '../../store/snapshot/partial-snapshot.js';
@@ -14,6 +14,7 @@ import { machineIsAbsent } from '../node/absent-machine.js';
 import type { ReplicaParts } from '../parts.js';
 import type { Export } from './export-job.js';
 import { PartialCheckpoints } from './partial-checkpoints.js';
+import { gentlePieceBytes } from './transfer-pace.js';
 
 /**
  * Room that is kept free in the log: in entries of the largest size, in rows, and as a share of the
@@ -44,6 +45,8 @@ interface Saving {
   readonly snapshot: StateSnapshot;
   /** The same snapshot, if it is partial. */
   readonly partial: PartialSnapshot | undefined;
+  /** The usual length of a piece. */
+  readonly pieceBytes: number;
   readonly jobs: readonly Export[];
   /** The value of `#bytesSince` when saving began. */
   readonly bytesBefore: number;
@@ -55,8 +58,8 @@ interface Saving {
 
 /** A log of this size is read and applied in a few ms. */
 const closingBytesMin = 2 ** 20;
-/** Most pieces that one turn saves: each takes up to a few ms. */
-const piecesMax = 4;
+/** The most that one turn saves. It takes several ms. */
+const turnBytesMax = 4 * pieceBytes;
 /**
  * Until a snapshot ends, the history keeps every version that is replaced, and the log grows. So a
  * turn saves more than one piece while fewer bytes than this are saved for each applied one.
@@ -364,7 +367,7 @@ export class Checkpoint {
   }
 
   #begin(index: number, purpose: 'checkpoint' | 'export'): void {
-    const { storage, machine, limits } = this.#parts;
+    const { raft, storage, machine, limits } = this.#parts;
     const term = storage.log.termAt(index) ?? 0;
     const isCheckpoint = purpose === 'checkpoint';
     const isPartial = isCheckpoint && this.#partials.areAllowed && !this.#isExportDue(index);
@@ -381,12 +384,16 @@ export class Checkpoint {
     const bytesMax = Math.min(snapshotBytesMax, limits.storeBytesMax ?? snapshotBytesMax);
     const partial = isPartial ? machine.partialSnapshot(bytesMax) : undefined;
     // A disk that is short of room gets no old changes.
-    const snapshot = partial ?? machine.snapshot(sink && this.isShortOfDisk ? 0 : bytesMax);
+    const room = sink && this.isShortOfDisk ? 0 : bytesMax;
+    const pieces = {
+      pieceBytes: raft.transfer ? gentlePieceBytes(this.snapshotBytes) : pieceBytes,
+    };
+    const snapshot = partial ?? machine.snapshot(room, pieces);
     const { byteLength, size } = machine.records;
     const expectedBytes =
       this.snapshotBytes - (isPartial ? byteLength + keyPaddingBytes * size : 0);
     const sizes = { bytesBefore: this.#bytesSince, logBytes, expectedBytes, byteLength: 0 };
-    this.#saving = { index, term, sink, snapshot, partial, jobs, ...sizes };
+    this.#saving = { index, term, sink, snapshot, partial, jobs, ...pieces, ...sizes };
     for (const job of jobs) job.begin({ index, term });
   }
 
@@ -405,8 +412,8 @@ export class Checkpoint {
         if (saving.jobs.length === 0) return this.#end();
       }
       for (const job of saving.jobs) job.write(piece);
-      if (saving.byteLength >= savedPerAppliedByte * appliedBytes || pieces === piecesMax)
-        return true;
+      const keepsPace = saving.byteLength >= savedPerAppliedByte * appliedBytes;
+      if (keepsPace || pieces * saving.pieceBytes >= turnBytesMax) return true;
     }
     const { index, term, jobs, sink, partial } = saving;
     if (partial && !this.#partials.admit(partial, saving.byteLength)) sink?.abandon();

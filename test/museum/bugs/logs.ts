@@ -188,8 +188,8 @@ export const logs: readonly Exhibit[] = [
     edits: [
       {
         file: 'replica/replica.js',
-        find: 'this.#storage.sync(() => {\n            this.#send(messagesAfterDurable);',
-        replace: 'this.#send(messagesAfterDurable);\n        this.#storage.sync(() => {',
+        find: 'this.#storage.sync(() => {\n            this.#sender.send(messagesAfterDurable);',
+        replace: 'this.#sender.send(messagesAfterDurable);\n        this.#storage.sync(() => {',
       },
     ],
   },
