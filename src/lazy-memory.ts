@@ -64,26 +64,3 @@ export function addressSpaceLeft(): number {
     return Number.POSITIVE_INFINITY;
   }
 }
-
-/** Less than this may wait until the program needs a garbage collection anyway. */
-const collectFromBytes = 2 ** 26;
-/** What this thread has let go of since it last prompted one. */
-let uncollectedBytes = 0;
-
-/**
- * Call this after letting go of so much shared memory. V8 does not count that, so it would leave it
- * to a program that allocates little. It does count this buffer, which takes no real memory while
- * nobody touches it.
- */
-export function promptCollection(freedBytes: number): void {
-  uncollectedBytes += freedBytes;
-  // Memory that is hardly used still takes its whole address space.
-  if (uncollectedBytes < collectFromBytes && addressSpaceLeft() === Number.POSITIVE_INFINITY)
-    return;
-  uncollectedBytes = 0;
-  try {
-    for (let count = 0; count < 3; count += 1) Buffer.allocUnsafeSlow(collectFromBytes);
-  } catch {
-    // The process is short of address space. Then V8 has just collected what it could.
-  }
-}

@@ -5,8 +5,8 @@
 
 import { clientName, isGeneratedName } from '../client/client-name.js';
 import { allocateFailures } from '../client/routing/failure-board.js';
+import { collector } from '../collection.js';
 import { RaftError } from '../errors.js';
-import { promptCollection } from '../lazy-memory.js';
 import {
   createMemberTable,
   type MemberRow,
@@ -159,7 +159,7 @@ export class ClusterMembers {
     Atomics.store(new Int32Array(this.shortages), node.slot, 0);
     this.#publish();
     this.stores.vacate(node.slot);
-    promptCollection(releaseMemoryOf(node));
+    collector.atRest(releaseMemoryOf(node));
   }
 
   /** True if the table shows another configuration now. An older report is ignored. */
@@ -201,7 +201,7 @@ export class ClusterMembers {
     let usedBytes = 0;
     for (const node of this.#nodes.values()) usedBytes += releaseMemoryOf(node);
     this.stores.release();
-    promptCollection(usedBytes);
+    collector.now(usedBytes);
   }
 
   /** The actor of each client, by its name. */

@@ -3,7 +3,8 @@
  * most that it may ever need. That costs nothing, unless the process has a limit (`ulimit -v`).
  * Then the defaults shrink until they fit.
  */
-import { addressSpaceLeft, noAddressSpace, promptCollection } from '../lazy-memory.js';
+import { collector } from '../collection.js';
+import { addressSpaceLeft, noAddressSpace } from '../lazy-memory.js';
 import { memoryBytesFor, snapshotBytesFor } from '../store/capacity.js';
 import { memoryBytesMax } from '../store/memory/memory.js';
 
@@ -80,7 +81,7 @@ export function assertSpaceForNodes(options: Sizes, count: number): void {
   const bytes = bytesOf({ ...options, nodes: Array(count).fill(''), threads: count });
   const fits = (): boolean => bytes <= addressSpaceLeft() - threadBytes;
   // Removed nodes may still hold theirs.
-  if (!fits()) promptCollection(0);
+  if (!fits()) collector.now(0);
   if (!fits()) throw noAddressSpace(bytes);
 }
 

@@ -1,6 +1,6 @@
 /** The shared memory of the nodes that exist, as the supervisor has last sent it. */
 
-import { promptCollection } from '../lazy-memory.js';
+import { collector } from '../collection.js';
 import type { NodeId } from '../raft/index.js';
 import { RevisionTimeline } from '../replica/node/revision-timeline.js';
 import { StoreReader } from '../store/reader.js';
@@ -58,6 +58,6 @@ export class NodeMemories {
     }
     this.reader.open(stores);
     // The keys of a removed node are freed only when every thread has let go of them.
-    if (freedBytes > 0) queueMicrotask(() => promptCollection(freedBytes));
+    if (freedBytes > 0) queueMicrotask(() => collector.atRest(freedBytes));
   }
 }

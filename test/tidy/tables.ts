@@ -4,6 +4,7 @@ import type { ImportTable, PackageTable } from './rules.js';
 const leaves = [
   'built-file',
   'clock',
+  'collection',
   'due-heap',
   'errors',
   'events',
@@ -22,6 +23,7 @@ const leaves = [
 export const importTable: ImportTable = {
   'built-file': [],
   clock: [],
+  collection: ['clock', 'lazy-memory'],
   disposal: [],
   'due-heap': [],
   format: [],

@@ -3,7 +3,7 @@
  * list to the port, and then raises the counter (`cluster/store-memories.ts`).
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
-import { promptCollection } from '../../lazy-memory.js';
+import { collector } from '../../collection.js';
 import type { MemorySource } from '../../store/reader.js';
 
 export interface MemoryList {
@@ -62,6 +62,6 @@ export class MemoryFeed implements MemorySource {
     const freedBytes = list.vacatedBytes - this.#list.vacatedBytes;
     this.#list = list;
     // The reader still has the old list now.
-    if (freedBytes > 0) queueMicrotask(() => promptCollection(freedBytes));
+    if (freedBytes > 0) queueMicrotask(() => collector.atRest(freedBytes));
   }
 }

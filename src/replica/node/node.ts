@@ -10,8 +10,8 @@ import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { actorRef } from '../../actor/messages/message.js';
 import { supervisorId } from '../../actor/space.js';
 import { nextTurn, systemClock } from '../../clock.js';
+import { collector } from '../../collection.js';
 import { type ErrorRecord, isRaftError, RaftError } from '../../errors.js';
-import { promptCollection } from '../../lazy-memory.js';
 import { MemberTable } from '../../member-table.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import type { MemberChange, Raft, RaftMembership, Ready } from '../../raft/index.js';
@@ -348,7 +348,7 @@ class Node implements Behavior {
     this.#opened.storage.abandon?.();
     for (const queue of queues) await queue?.settled();
     // This thread may still keep the stores of nodes that were removed before this one.
-    promptCollection(this.#context.data.memory?.byteLength ?? 0);
+    collector.atRest(this.#context.data.memory?.byteLength ?? 0);
   }
 
   /** A large state is read a piece at a time, between the turns. */
