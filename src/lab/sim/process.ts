@@ -23,6 +23,8 @@ export class HistoryWriter {
   readonly named: Map<string, Request> = new Map();
   readonly #isObserved: boolean;
   #processes = 0;
+  /** The time of the last event, in ns. */
+  #time = -1;
 
   /** If nobody watches all keys, revisions are left out: then each key is judged by itself. */
   constructor(world: World, { isObserved = false, settleAfterMs, safetyMs }: Scenario) {
@@ -41,7 +43,9 @@ export class HistoryWriter {
     const { world } = this;
     const { revision, entries, ...others } = untimed;
     const told = this.#isObserved ? untimed : others;
-    const event = { ...told, time: Math.round(world.time.nowMs() * 1e6) };
+    // A checker takes events with equal times as concurrent. Here their order is known.
+    this.#time = Math.max(this.#time + 1, Math.round(world.time.nowMs() * 1e6));
+    const event = { ...told, time: this.#time };
     this.history.push(event);
     if (event.type !== 'invoke') this.ended[event.type] += 1;
     world.note(JSON.stringify(event));

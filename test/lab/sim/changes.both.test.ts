@@ -30,7 +30,7 @@ test('one ordinary seed in twelve changes its members, and every seed of --chang
 });
 
 test.serial('a seed with changes goes the same way twice, also while it is recorded', async (t) => {
-  const { violation, digest, counts } = await runScenario(changing(1));
+  const { violation, digest, counts, history } = await runScenario(changing(1));
   const recorded = await recordScenario(1, JSON.parse(JSON.stringify(changing(1))));
   const seen = recorded.recording.events.flatMap((event) =>
     event.kind === 'node' ? event.id : [],
@@ -39,6 +39,12 @@ test.serial('a seed with changes goes the same way twice, also while it is recor
   t.is(violation, undefined);
   t.true(counts.reached['change committed'] > 0);
   t.is(recorded.digest, digest);
+  // Otherwise the checker would take a read and the write before it as concurrent.
+  t.is(
+    new Set(history.map(({ time }) => time)).size,
+    history.length,
+    'no two events have one time',
+  );
   t.true(seen.includes(`n${changing(1).nodes + 1}`));
 });
 
