@@ -52,7 +52,10 @@ export const changes: Benchmark = benchmark({
     }
     failedSeeds.sort((one, other) => one - other);
     const seedsPerSecond = (1_000 * sums.seeds) / elapsed().ms;
-    return { ...sums, failures: failedSeeds.length, failedSeeds, seedsPerSecond };
+    const [first] = failedSeeds;
+    const problem = first && `seed ${first} failed; run balsa sim replay ${first} --changes`;
+    const failures = { failures: failedSeeds.length, failedSeeds };
+    return { ...sums, ...failures, seedsPerSecond, ...(problem && { problem }) };
   },
   columns: [
     { head: 'seeds', of: ({ seeds }) => seeds },

@@ -15,6 +15,8 @@ import { Subject } from './harness/subject.js';
 
 /** The load runs for this share of the measured time first, so that its code is compiled. */
 const warmUpShare = 0.5;
+/** It goes on for this share afterwards, while the process frees the memory of the old node. */
+const afterShare = 0.2;
 
 export const replace: Benchmark = benchmark({
   name: 'replace',
@@ -22,7 +24,8 @@ export const replace: Benchmark = benchmark({
   method:
     'Fills a store, puts a steady load on it, and calls `replaceNode` for a follower. p99 is ' +
     'that of the writes before the call and during it, each timed from when it was due. ' +
-    '`ratio` divides the second by the first. `failed` and `elections` count from the call on.',
+    '`ratio` divides the second by the first. `failed` and `elections` count from the call on. ' +
+    '`max after` is the slowest write just after the call, while the old node is freed.',
   options: {
     nodes: settings.survivors,
     keys: { ...settings.keys, default: 1_000_000 },
@@ -59,9 +62,15 @@ export const replace: Benchmark = benchmark({
     await cluster.replaceNode('random follower', { signal, timeoutMs: 600_000 });
     const replacedMs = elapsed().ms;
     await load.nextAcknowledged();
+    load.begin('after');
+    await pause(1_000 * afterShare * seconds, signal);
     const { ledger, errors } = await load.end();
     const { elections } = await cluster.metrics();
-    const stages = { before: load.figures('before'), during: load.figures('during') };
+    const stages = {
+      before: load.figures('before'),
+      during: load.figures('during'),
+      after: load.figures('after'),
+    };
     return {
       ...{ replacedMs, stages, errors, disk: subject.disk },
       ratio: stages.during.latencyMicros.p99 / Math.max(1, stages.before.latencyMicros.p99),
@@ -76,6 +85,7 @@ export const replace: Benchmark = benchmark({
     { head: 'during', show: micros, of: ({ stages }) => stages.during.latencyMicros.p99 },
     { head: 'ratio', show: ratioText, hasRange: true, of: ({ ratio }) => ratio },
     { head: 'max during', show: micros, of: ({ stages }) => stages.during.latencyMicros.max },
+    { head: 'max after', show: micros, of: ({ stages }) => stages.after.latencyMicros.max },
     { head: 'writes meanwhile', of: ({ stages }) => stages.during.writes },
     { head: 'failed', of: ({ failed }) => failed },
     { head: 'elections', of: ({ elections }) => elections },

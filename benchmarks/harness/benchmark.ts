@@ -42,6 +42,8 @@ export interface Context {
 export interface Result {
   /** What reading all writes back came to. If anything is wrong, the command fails. */
   readonly verified?: LoadVerdict;
+  /** Anything else that was found wrong. The command fails then, too. */
+  readonly problem?: string | undefined;
   /** The disk by itself, if the cluster was on one. */
   readonly disk?: DiskFigures | undefined;
   /** Calls that failed, by code. */

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { Piscina } from 'piscina';
 import { benchmarks, commandOf } from '../../../benchmarks/catalogue.js';
 import { directoryOf } from '../../directory.js';
 import { soak } from '../../soak.js';
@@ -181,6 +182,20 @@ test.serial('balsa bench report finds out first that its file cannot be written'
 
   t.is(ended.exitCode, 2);
   t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: --out cannot be written: ENOENT/);
+});
+
+test.serial('balsa bench changes fails if a seed does, and names the first', async (t) => {
+  const { run } = Piscina.prototype;
+  t.teardown(() => void Object.assign(Piscina.prototype, { run }));
+  Piscina.prototype.run = async ({ firstSeed: seed }) => [
+    { seed, verdict: seed < 2 ? 'linearizable' : 'unknown', counts: { reached: {} } },
+  ];
+
+  const ended = await bench('changes', '--seeds', '3', '--json');
+
+  t.is(ended.exitCode, 1);
+  t.is(ended.stderr, 'balsa: seed 2 failed; run balsa sim replay 2 --changes\n');
+  t.deepEqual(JSON.parse(ended.stdout).failedSeeds, [2, 3]);
 });
 
 soak('what the cluster forgets is found, and the run has failed', async (t) => {

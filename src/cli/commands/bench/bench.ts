@@ -87,7 +87,7 @@ async function run(benchmark: Benchmark, given: Options, terminal: Terminal): Pr
     const report = await reportOf(withAliases(benchmark.name, config, result));
     stdout.write(`${JSON.stringify(report, rounded)}\n`);
   } else stdout.write(textOf(benchmark, { config, ...result }, stdout));
-  const problem = result.verified?.problem;
+  const problem = result.verified?.problem ?? result.problem;
   if (problem === undefined) return exitCode.ok;
   stderr.write(`balsa: ${problem}\n`);
   return exitCode.failed;
