@@ -21,6 +21,7 @@ import {
   type Symbol as TypeSymbol,
 } from 'typescript/unstable/sync';
 import { entryFiles } from '../../build/reference/types/library.js';
+import { docBefore } from '../../build/reference/types/syntax.js';
 
 /** Programs pass these on, and do not look inside. */
 const opaque = ['ClientPort', 'GuestPort', 'Layout'];
@@ -67,10 +68,12 @@ class TypeWalk {
   readonly #exported: ReadonlySet<TypeSymbol | Type | undefined>;
   /** Paths below which something is listed, for a type that was exported only later. */
   readonly #followed: ReadonlySet<string>;
+  readonly #listed: ReadonlySet<string>;
 
   constructor(checker: Checker, known: { exported: readonly Type[]; listed: readonly string[] }) {
     this.#checker = checker;
     this.#exported = new Set(known.exported.map(identityOf));
+    this.#listed = new Set(known.listed);
     this.#followed = new Set(known.listed.flatMap(pathsAbove));
   }
 
@@ -91,7 +94,7 @@ class TypeWalk {
       // A promise, a list or a map stands for what it holds.
       for (const part of checker.getTypeArguments(type)) visit(part);
     } else if (type.isObjectType() || type.isIntersectionType()) {
-      for (const [step, member] of this.#membersOf(type)) {
+      for (const [step, member] of this.#membersOf(type, path)) {
         if (member === undefined || step !== '()') this.names.add(`member ${path}${step}`);
         visit(member, step);
       }
@@ -99,7 +102,10 @@ class TypeWalk {
     }
   }
 
-  *#membersOf(type: Type): Generator<readonly [step: string, type: Type | undefined]> {
+  *#membersOf(
+    type: Type,
+    path: string,
+  ): Generator<readonly [step: string, type: Type | undefined]> {
     const checker = this.#checker;
     for (const kind of [SignatureKind.Call, SignatureKind.Construct]) {
       for (const signature of checker.getSignaturesOfType(type, kind)) {
@@ -110,6 +116,8 @@ class TypeWalk {
       }
     }
     for (const member of checker.getPropertiesOfType(type).filter(isPublic)) {
+      // A member that a release offered stays listed, even if it is internal now.
+      if (isInternal(member) && !this.#listed.has(`member ${path}.${member.name}`)) continue;
       // The compiler calls `Symbol.dispose` `__@dispose@123`.
       yield [`.${member.name.replace(/^__(@\w+)@\d+$/, '$1')}`, checker.getTypeOfSymbol(member)];
     }
@@ -140,6 +148,11 @@ function isOwn(symbol: TypeSymbol | undefined): boolean {
 
 function isOwnClass(symbol: TypeSymbol | undefined): boolean {
   return symbol !== undefined && (symbol.flags & SymbolFlags.Class) !== 0 && isOwn(symbol);
+}
+
+function isInternal({ valueDeclaration }: TypeSymbol): boolean {
+  const node = valueDeclaration?.resolve();
+  return node !== undefined && docBefore(node).includes('@internal');
 }
 
 function isPublic(member: TypeSymbol): boolean {
