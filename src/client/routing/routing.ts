@@ -121,8 +121,8 @@ export class Routing {
   }
 
   /**
-   * The node for the next attempt: the leader, else one that answers, else one that lives. Voters
-   * come first, because a node that has just joined may have no keys yet.
+   * Picks the node for the next attempt. The leader comes first, then a node that answers, then one
+   * that lives. Voters come before learners, because a new node may have no keys yet.
    */
   pick(nowMs: number): NodeId | undefined {
     const leader = this.#leader;

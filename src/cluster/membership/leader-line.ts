@@ -2,8 +2,8 @@
  * Questions and orders to whichever node leads.
  *
  * An order names the term of its leader, and calls to one node keep their order. A view counts only
- * if its term is at least that of every earlier view. So a stable view shows what became of every
- * order before it, even of one that got no answer.
+ * if its term is at least that of every earlier view. So a stable view shows the result of every
+ * earlier order, even if that order got no answer.
  */
 import { sleep } from '../../clock.js';
 import { isRaftError } from '../../errors.js';
