@@ -193,7 +193,8 @@ async function speed(run: Run): Promise<Ratio[]> {
   const { seconds, rounds, seed, signal } = run;
   const outstanding = [1_024, 64, 1];
   const input = { outstanding, keys: smallKeys, seconds: seconds / rounds, seed };
-  const whats = outstanding.map((calls) => `sets a second, ${count(calls)} outstanding`);
+  const sets = outstanding.map((calls) => `sets a second, ${count(calls)} outstanding`);
+  const whats = [...sets, 'gets a second, 1 outstanding'];
   const measure = (build?: OtherBuild) => runJob('speeds', input, { signal, entry: build?.entry });
   return await inTurns({ whats, unit: 'perSecond', measure }, run);
 }

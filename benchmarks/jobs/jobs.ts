@@ -63,7 +63,7 @@ async function tail(
   return { loop, store: await latenciesAtRate(cluster, input) };
 }
 
-/** Sets a second, for each number of outstanding calls. */
+/** Sets a second, for each number of outstanding calls. The last figure is gets a second. */
 async function speeds(
   balsa: PublicEntry,
   { outstanding: counts, ...input }: LoadInput & { readonly outstanding: readonly number[] },
@@ -76,7 +76,8 @@ async function speeds(
   for (const outstanding of counts) {
     found.push(await setsPerSecond(cluster, { ...input, outstanding }));
   }
-  return found;
+  const { get } = await timeCalls(cluster, { ...input, names: ['get'] });
+  return [...found, 1e6 / get];
 }
 
 export interface Jobs {

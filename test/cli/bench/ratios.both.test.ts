@@ -75,6 +75,7 @@ soak('without another build, speed and opening have figures, and the rest ratios
       'sets a second, 1,024 outstanding',
       'sets a second, 64 outstanding',
       'sets a second, 1 outstanding',
+      'gets a second, 1 outstanding',
       'opening 1,000 keys',
     ],
   );
@@ -88,7 +89,7 @@ soak('balsa bench report passes the other build on, and does not show its folder
   t.like(await balsa(['bench', 'report', ...words]), { exitCode: 0, stderr: '' });
 
   const page = readFileSync(out, 'utf8');
-  t.is(page.match(/\| version 9\.9\.9 \|.* --against \.\.\/other` \|/g)?.length, 4);
+  t.is(page.match(/\| version 9\.9\.9 \|.* --against \.\.\/other` \|/g)?.length, 5);
   t.false(page.includes(folder));
 });
 
