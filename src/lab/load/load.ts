@@ -117,6 +117,8 @@ const unmadeGroupsMax = 1_000;
 /** Drawn in advance, used in turn. */
 const choicesCount = 2 ** 16;
 const choiceIsRead = 2 ** 31;
+/** Names that are made in advance. A million would add 100 ms to each full garbage collection. */
+const keyNamesMax = 2 ** 17;
 
 const sizes: OptionTable<LoadSize> = {
   seconds: decimal({ min: Number.MIN_VALUE, default: Number.POSITIVE_INFINITY }),
@@ -168,7 +170,8 @@ class Load {
     this.store = options.store;
     this.clock = options.clock ?? systemClock;
     this.ledger = emptyLedger(loadId, keyPrefix, keys);
-    this.keyNames = Array.from({ length: keys }, (_, key) => `${keyPrefix}${key}`);
+    const named = keys <= keyNamesMax ? keys : 0;
+    this.keyNames = Array.from({ length: named }, (_, key) => `${keyPrefix}${key}`);
     const memory = new ArrayBuffer(Math.ceil(valueBytes / 4) * 4);
     this.value = new Uint8Array(memory, 0, valueBytes).fill(0x61);
     this.#stamp = new Uint32Array(memory, 0, stampBytes / 4);
@@ -340,8 +343,8 @@ class Slot {
   }
 
   call(): void {
-    const { store, keyNames, value } = this.#load;
-    const name = keyNames[this.key] ?? '';
+    const { store, keyNames, ledger, value } = this.#load;
+    const name = keyNames[this.key] ?? `${ledger.keyPrefix}${this.key}`;
     if (this.isRead) store.get(name).then(this.#read, this.#failed);
     else store.set(name, value).then(this.#written, this.#failed);
   }
