@@ -10,6 +10,7 @@ import { hasQuorum } from '../../raft/quorum.js';
 import type { Identity, StoredCodec } from '../../storage/descriptions.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { Footprint } from '../../storage/directory/footprint.js';
+import { GradualRemoval } from '../../storage/directory/gradual-removal.js';
 import {
   checkCodec,
   checkMachines,
@@ -84,6 +85,7 @@ export class NodeDirectories {
   readonly #options: NodeDirectoryOptions;
   readonly #layout: Layout;
   readonly #keeper: RosterKeeper;
+  readonly #removal = new GradualRemoval();
   readonly #nodes = new Map<NodeId, NodeDirectory>();
   readonly #locks = new Map<NodeId, Disposable>();
   readonly #taking = new Map<NodeId, Promise<void>>();
@@ -210,9 +212,10 @@ export class NodeDirectories {
     return this.#inTurn(async () => {
       await Promise.allSettled([this.#taking.get(nodeId)]);
       const directory = pathIn(this.directories, nodeId);
-      await inSteps((fs) => this.#keeper.remove(fs, nodeId, roster)).finally(() => {
-        if (directory !== undefined) this.#forget(nodeId, directory);
-      });
+      const remove = (): Promise<void> => inSteps((fs) => this.#keeper.remove(fs, nodeId, roster));
+      if (directory === undefined) await remove();
+      else
+        await this.#removal.run(directory, remove).finally(() => this.#forget(nodeId, directory));
     });
   }
 
@@ -236,6 +239,7 @@ export class NodeDirectories {
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.allSettled([this.#changing, ...this.#taking.values()]);
+    await this.#removal.close();
     const footprint = this.#isRefused ? this.#footprint : undefined;
     if (this.#locks.size === this.#names.length) {
       footprint?.removeFiles(this.#options.isRestored ? 'restoring' : 'founding');

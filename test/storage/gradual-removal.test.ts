@@ -1,0 +1,71 @@
+import {
+  closeSync,
+  fstatSync,
+  linkSync,
+  openSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import test from 'ava';
+import { GradualRemoval } from '../../src/storage/directory/gradual-removal.js';
+import { directoryOf } from '../directory.js';
+
+const mib = 2 ** 20;
+
+function largeFile(directory: string, name: string): string {
+  const path = join(directory, name);
+  writeFileSync(path, '');
+  truncateSync(path, 20 * mib);
+  return path;
+}
+
+test('a removed file is shortened, but not one that stays or has a hard link', async (t) => {
+  const [directory, backup] = [directoryOf(t), join(directoryOf(t), 'backup')];
+  const gone = largeFile(directory, 'gone');
+  const linked = largeFile(directory, 'linked');
+  const stays = largeFile(directory, 'stays');
+  linkSync(linked, backup);
+  const witness = openSync(gone, 'r');
+  t.teardown(() => closeSync(witness));
+
+  const removal = new GradualRemoval();
+
+  await removal.run(directory, async () => {
+    for (const path of [gone, linked]) await rm(path);
+  });
+  await removal.freed;
+
+  const sizes = [fstatSync(witness), statSync(backup), statSync(stays)].map(
+    ({ size }) => size / mib,
+  );
+  t.deepEqual(sizes, [0, 20, 20]);
+});
+
+test('a removal that fails harms no file, and one of a lost directory still runs', async (t) => {
+  const directory = directoryOf(t);
+  const path = largeFile(directory, 'stays');
+  const fail = () => Promise.reject(new Error('no majority'));
+  const removal = new GradualRemoval();
+
+  await t.throwsAsync(removal.run(directory, fail), { message: 'no majority' });
+  await t.throwsAsync(removal.run(join(directory, 'lost'), fail), { message: 'no majority' });
+  await removal.freed;
+
+  t.is(statSync(path).size, 20 * mib);
+});
+
+test('closing does not wait for the steps', async (t) => {
+  const directory = directoryOf(t);
+  const path = largeFile(directory, 'gone');
+  const witness = openSync(path, 'r');
+  t.teardown(() => closeSync(witness));
+  const removal = new GradualRemoval();
+  await removal.run(directory, () => rm(path));
+
+  await removal.close();
+
+  t.is(fstatSync(witness).size, 20 * mib);
+});
