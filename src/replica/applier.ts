@@ -3,11 +3,13 @@
  * node that lags behind the leader's log gets its state in the parts of a snapshot instead (§7).
  */
 import type { SnapshotReader } from '../protocol/snapshot-format.js';
+import { isVoter } from '../raft/configuration.js';
 import type { SnapshotPart } from '../raft/index.js';
 import type { SnapshotSink } from '../storage/storage.js';
-import type { ReplicaParts } from './parts.js';
+import type { ReplicaOptions } from './parts.js';
 import type { Proposals } from './proposals.js';
 import type { Replies } from './replies.js';
+import { BacklogPace } from './snapshots/backlog-pace.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
 import { readerForInstall } from './snapshots/snapshot-reader.js';
 
@@ -21,10 +23,11 @@ interface Coming {
 }
 
 export class Applier {
-  readonly #parts: ReplicaParts;
+  readonly #parts: ReplicaOptions;
   readonly #checkpoint: Checkpoint;
   readonly #proposals: Proposals;
   readonly #replies: Replies;
+  readonly #pace: BacklogPace;
   #coming: Coming | undefined;
   #lastApplied: number;
   /** The length of the entry that is being applied. */
@@ -33,16 +36,28 @@ export class Applier {
   commandsApplied = 0;
   bytesApplied = 0;
 
-  constructor(parts: ReplicaParts, checkpoint: Checkpoint, proposals: Proposals, replies: Replies) {
+  constructor(
+    parts: ReplicaOptions,
+    checkpoint: Checkpoint,
+    proposals: Proposals,
+    replies: Replies,
+  ) {
     this.#parts = parts;
     this.#checkpoint = checkpoint;
     this.#proposals = proposals;
     this.#replies = replies;
+    this.#pace = new BacklogPace(parts.clock.tickMs);
     this.#lastApplied = parts.storage.log.snapshotIndex;
   }
 
   get lastApplied(): number {
     return this.#lastApplied;
+  }
+
+  /** Whether this is a learner that applies only a share of its backlog in each tick. */
+  get isPaced(): boolean {
+    const { raft, self } = this.#parts;
+    return this.#pace.isSpreading(raft.ticks) && !isVoter(raft.configuration, self.id);
   }
 
   /**
@@ -52,19 +67,20 @@ export class Applier {
   apply(mayWait = false): boolean {
     const { raft, machine, limits } = this.#parts;
     const before = this.#lastApplied;
+    const last = this.isPaced ? this.#pace.limit(raft.ticks, raft.commitIndex) : raft.commitIndex;
     machine.budget.left = limits.applyStepsMax ?? stepsMax;
     // Reads and snapshots have waited for a long entry, so they come before the next one.
     if (machine.isBusy) this.#note(machine.resume());
-    else if (!mayWait) this.#applyEntries();
+    else if (!mayWait) this.#applyEntries(last);
     if (this.#lastApplied > before) raft.applied(this.#lastApplied);
     const isUntidy = machine.tidy();
-    return isUntidy || machine.isBusy || (!mayWait && this.#lastApplied < raft.commitIndex);
+    return isUntidy || machine.isBusy || (!mayWait && this.#lastApplied < last);
   }
 
-  #applyEntries(): void {
-    const { raft, storage, machine, limits } = this.#parts;
+  #applyEntries(last: number): void {
+    const { storage, machine, limits } = this.#parts;
     let bytesLeft = limits.applyBytesMax;
-    while (this.#lastApplied < raft.commitIndex && bytesLeft > 0) {
+    while (this.#lastApplied < last && bytesLeft > 0) {
       const index = this.#lastApplied + 1;
       const term = storage.log.termAt(index) ?? 0;
       const { waiting, lost } = this.#proposals.takeCommitted(index, term);
@@ -107,6 +123,7 @@ export class Applier {
   install({ snapshotIndex: index, snapshotTerm: term, offset, bytes, isLast }: SnapshotPart): void {
     const { raft, storage, machine } = this.#parts;
     if (offset === 0) {
+      this.#pace.transferBegan(raft.ticks);
       this.#coming = {
         sink: storage.beginSnapshot({ index, term }),
         reader: readerForInstall(this.#parts),
@@ -126,6 +143,7 @@ export class Applier {
     this.#coming = undefined;
     coming.reader.finish();
     this.#lastApplied = index;
+    this.#pace.transferEnded(raft.ticks, index);
     this.#checkpoint.forget();
     raft.installed(index, term, machine.membership);
   }

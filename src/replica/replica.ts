@@ -131,7 +131,7 @@ export class Replica {
       const { lastApplied: entries, bytesApplied: bytes } = this.#applier;
       return { ticks: raft.ticks, entries, bytes };
     };
-    this.#pace = new TransferPace(activity, options.clock.tickMs);
+    this.#pace = new TransferPace(activity, options.clock.tickMs, this.#checkpoint);
     this.#sender = new PeerSender(options, this.#wakes, this.#pace);
   }
 
@@ -180,8 +180,8 @@ export class Replica {
   /** After how many ticks this node needs a turn without a frame. Infinity: it is quiescent. */
   get dueTicks(): number {
     const waiting = this.#forwards.size + this.#reads.pending + this.#replies.size;
-    if (this.#needsMaintenance || waiting > 0 || this.#wakes.areDue || this.#pace.isGentle)
-      return 1;
+    const isPaced = this.#pace.isGentle || this.#applier.isPaced;
+    if (this.#needsMaintenance || waiting > 0 || this.#wakes.areDue || isPaced) return 1;
     const { ticks, dueTicks } = this.#raft;
     return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
   }

@@ -35,6 +35,7 @@ export class RunningChange {
   readonly #assembly: Assembly;
   readonly #line: LeaderLine;
   readonly #plan: Plan;
+  readonly #indexesToApply = new Map<NodeId, number>();
   #wasProposed = false;
 
   constructor(assembly: Assembly, line: LeaderLine, plan: Plan) {
@@ -100,17 +101,29 @@ export class RunningChange {
   }
 
   /** Whether the new voters have caught up, and a majority of all next voters has, too. */
-  #isReady({ caughtUp, configuration }: LeaderView): boolean {
+  #isReady(view: LeaderView): boolean {
     const { promote } = this.#plan;
     for (const id of promote) {
       const failure = this.#assembly.failures.get(id);
       if (failure !== undefined) throw failure.error;
     }
-    const voters = votersAfter(this.#plan, configuration);
-    const late = voters.filter((id) => !caughtUp.includes(id));
+    const voters = votersAfter(this.#plan, view.configuration);
+    const late = voters.filter((id) => {
+      return !view.caughtUp.includes(id) || (promote.includes(id) && !this.#hasApplied(id, view));
+    });
     const lateLearners = late.filter((id) => promote.includes(id));
     this.awaited = `${(lateLearners.length > 0 ? lateLearners : late).join(', ')} to catch up`;
     return lateLearners.length === 0 && voters.length - late.length >= majorityOf(voters.length);
+  }
+
+  /**
+   * Whether a learner has applied what the leader had applied when its log first caught up. A voter
+   * with a long backlog could win an election, and would then serve nobody for a while.
+   */
+  #hasApplied(id: NodeId, { leaderId }: LeaderView): boolean {
+    const index = this.#indexesToApply.get(id) ?? this.#line.appliedBy(leaderId);
+    this.#indexesToApply.set(id, index);
+    return this.#line.appliedBy(id) >= index;
   }
 
   async #propose(

@@ -66,6 +66,11 @@ export class LeaderLine {
     return this.#call(leaderId, ['proposeChange', steps, { term, expectedIndex: index }], signal);
   }
 
+  /** The last index that a node has applied. */
+  appliedBy(nodeId: NodeId): number {
+    return this.#observer.status().nodes.find(({ id }) => id === nodeId)?.lastApplied ?? 0;
+  }
+
   /** Rejects with the reason of the signal. */
   async pause(ms: number, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();

@@ -11,19 +11,24 @@ import type { NodeId } from '../../raft/index.js';
 const busyFrom = 200;
 /** The entries are counted for so long. */
 const countMs = 100;
-/** The bytes of a part. A follower reads the smallest one in less than half a ms. */
-const partBytes = { min: 2 ** 15, max: 2 ** 20 } as const;
+const partBytesMax = 2 ** 20;
+/** The smallest part. It grows with the state, so that a large one is not sent much longer. */
+const piecesPerPart = 2;
 /** Bytes sent for each byte that is applied meanwhile, so that the log cannot outrun a transfer. */
 const sentPerAppliedByte = 16;
-const pieceBytesMin = 2 ** 14;
+const pieceBytesMin = 2 ** 13;
 /** Each piece may wait for a write. So a large state has larger pieces, and not more of them. */
-const piecesWanted = 2 ** 13;
+const piecesWanted = 2 ** 14;
 
 /** What a node has done so far. Each number only grows. */
 export interface Activity {
   readonly ticks: number;
   readonly entries: number;
   readonly bytes: number;
+}
+
+interface Sized {
+  readonly snapshotBytes: number;
 }
 
 /** The length of the pieces in which a leader writes a snapshot that a follower waits for. */
@@ -36,14 +41,16 @@ export class TransferPace {
   isGentle = false;
   readonly #activity: () => Activity;
   readonly #tickMs: number;
+  readonly #state: Sized;
   /** The last part for each follower. */
   readonly #sent = new Map<NodeId, Activity & { readonly byteLength: number }>();
   #counted: Activity;
   #isBusy = false;
 
-  constructor(activity: () => Activity, tickMs: number) {
+  constructor(activity: () => Activity, tickMs: number, state: Sized) {
     this.#activity = activity;
     this.#tickMs = tickMs;
+    this.#state = state;
     this.#counted = activity();
   }
 
@@ -64,13 +71,14 @@ export class TransferPace {
    * on a link that is slow or loses them.
    */
   nextPartBytes(to: NodeId): number {
-    if (!this.#isBusy) return partBytes.max;
+    if (!this.#isBusy) return partBytesMax;
     const now = this.#activity();
     const last = this.#sent.get(to) ?? { ...now, byteLength: 0 };
     const ticks = now.ticks - last.ticks;
     const forLink = ticks === 0 ? Math.floor(last.byteLength / 2) : last.byteLength * (1 + ticks);
     const forLog = sentPerAppliedByte * (now.bytes - last.bytes);
-    const byteLength = Math.min(partBytes.max, Math.max(partBytes.min, forLink, forLog));
+    const least = piecesPerPart * gentlePieceBytes(this.#state.snapshotBytes);
+    const byteLength = Math.min(partBytesMax, Math.max(least, forLink, forLog));
     this.#sent.set(to, { ...now, byteLength });
     return byteLength;
   }

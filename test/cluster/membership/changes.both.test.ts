@@ -74,6 +74,21 @@ test.serial('a learner gets the log, has no vote, and votes after its promotion'
   t.is(await cluster.get('k'), 2);
 });
 
+test.serial('a new node gets its vote only when it has applied the log, too', async (t) => {
+  await using cluster = await createCluster({ ...patient, size: 1 });
+  const pairs = Array.from({ length: 1_000 }, (_, key) => [`k${key}`, key] as const);
+  for (let count = 0; count < 100; count += 1) await cluster.setMany(pairs);
+  const { index } = await cluster.set('last', 1);
+  let applied = 0;
+  cluster.on('node-promoted', () => {
+    applied = cluster.status().nodes[1]?.lastApplied ?? 0;
+  });
+
+  await cluster.addNode();
+
+  t.true(applied >= index, `${applied} of ${index}`);
+});
+
 test.serial('events tell each step of a replacement', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });
   await cluster.waitForLeader();

@@ -243,10 +243,10 @@ export const clients: readonly Exhibit[] = [
     edits: [
       {
         file: 'replica/applier.js',
-        find: 'while (this.#lastApplied < raft.commitIndex && bytesLeft > 0) {',
+        find: 'while (this.#lastApplied < last && bytesLeft > 0) {',
         replace:
-          "const isLeader = raft.role === 'leader';\n" +
-          '        const commitIndex = isLeader ? storage.log.lastIndex : raft.commitIndex;\n' +
+          "const isLeader = this.#parts.raft.role === 'leader';\n" +
+          '        const commitIndex = isLeader ? storage.log.lastIndex : last;\n' +
           'while (this.#lastApplied < commitIndex && bytesLeft > 0) {',
       },
       {

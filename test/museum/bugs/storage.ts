@@ -170,7 +170,7 @@ export const storage: readonly Exhibit[] = [
     edits: [
       {
         file: 'replica/applier.js',
-        find: 'while (this.#lastApplied < raft.commitIndex && bytesLeft > 0) {',
+        find: 'while (this.#lastApplied < last && bytesLeft > 0) {',
         replace: 'while (this.#lastApplied < storage.log.lastIndex && bytesLeft > 0) {',
       },
       {

@@ -6,9 +6,9 @@ import { Fleet } from '../fleet.js';
 const kib = 2 ** 10;
 
 /** A leader with ticks of 10 ms, which has applied so many entries a second so far. */
-function setUp(entriesPerSecond: number) {
+function setUp(entriesPerSecond: number, snapshotBytes = 2 ** 28) {
   const activity = { ticks: 0, entries: 0, bytes: 0 };
-  const pace = new TransferPace(() => ({ ...activity }), 10);
+  const pace = new TransferPace(() => ({ ...activity }), 10, { snapshotBytes });
   const pass = (ticks: number, { rate = entriesPerSecond, hasTransfer = true } = {}): void => {
     for (let tick = 0; tick < ticks; tick += 1) {
       activity.ticks += 1;
@@ -53,10 +53,13 @@ test('parts grow with the writes, so that the log does not outrun the snapshot',
   t.is(pace.nextPartBytes('n2'), 160 * kib);
 });
 
-test('a larger state has larger pieces', (t) => {
-  const pieces = [0, 2 ** 27, 2 ** 29, 2 ** 34].map((bytes) => gentlePieceBytes(bytes) / kib);
+test('a larger state has larger pieces and parts', (t) => {
+  const sizes = [0, 2 ** 27, 2 ** 29, 2 ** 34];
+  const pieces = sizes.map((bytes) => gentlePieceBytes(bytes) / kib);
+  const parts = sizes.map((bytes) => setUp(1_000, bytes).pace.nextPartBytes('n2') / kib);
 
-  t.deepEqual(pieces, [16, 16, 64, 256]);
+  t.deepEqual(pieces, [8, 8, 32, 256]);
+  t.deepEqual(parts, [16, 16, 64, 512]);
 });
 
 /** A fleet in which a follower needs a snapshot of 3 MiB or more. It is still cut off. */
@@ -71,7 +74,7 @@ function fleetWithLaggard() {
   const parts: number[] = [];
   const receive = away.replica.receive.bind(away.replica);
   away.replica.receive = (frame) => {
-    if (frame.end - frame.start > 16 * kib) parts.push(Math.floor((frame.end - frame.start) / kib));
+    if (frame.end - frame.start > 8 * kib) parts.push(Math.floor((frame.end - frame.start) / kib));
     receive(frame);
   };
   const write = (): void => void fleet.set(leader.id, 'small', 1);
@@ -97,7 +100,7 @@ test('a busy leader sends small parts, and an idle one large parts', (t) => {
     return parts.toSorted((a, b) => a - b)[parts.length >> 1];
   });
 
-  t.deepEqual(medians, [32, 256]);
+  t.deepEqual(medians, [16, 256]);
 });
 
 test('a gentle transfer ends, although the writes cease in the middle of it', (t) => {
