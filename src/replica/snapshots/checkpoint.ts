@@ -14,7 +14,7 @@ import { machineIsAbsent } from '../node/absent-machine.js';
 import type { ReplicaParts } from '../parts.js';
 import type { Export } from './export-job.js';
 import { PartialCheckpoints } from './partial-checkpoints.js';
-import { gentlePieceBytes } from './transfer-pace.js';
+import { bytesToKeepUp, gentlePieceBytes, type LogAmount } from './transfer-pace.js';
 
 /**
  * Room that is kept free in the log: in entries of the largest size, in rows, and as a share of the
@@ -29,12 +29,6 @@ const reserves = {
   propose: { entryBytes: 6, entries: 1536, disk: 0.25 },
   store: { entryBytes: 3, entries: 1024, disk: 0.125 },
 } as const;
-
-/** What of the log proposals may fill: all but the reserve. */
-interface Capacity {
-  readonly bytes: number;
-  readonly entries: number;
-}
 
 /** A state that is being saved. */
 interface Saving {
@@ -80,7 +74,7 @@ export class Checkpoint {
   readonly #parts: ReplicaParts;
   readonly #partials: PartialCheckpoints;
   /** A log on disk may grow with its snapshot. */
-  #capacity: Capacity;
+  #capacity: LogAmount;
   #bytesSince = 0;
   #entriesSince = 0;
   #saving: Saving | undefined;
@@ -138,6 +132,11 @@ export class Checkpoint {
     if (saving?.sink === undefined || saving.expectedBytes < this.#capacity.bytes / 2) return false;
     const share = 0.1 + (0.9 * saving.byteLength) / saving.expectedBytes;
     return logBytes - saving.logBytes > share * (this.#capacity.bytes - saving.logBytes);
+  }
+
+  /** What of the log proposals may fill: all but the reserve. */
+  get capacity(): LogAmount {
+    return this.#capacity;
   }
 
   /** About how long a snapshot of the present state would be. */
@@ -400,7 +399,12 @@ export class Checkpoint {
   #write(saving: Saving): boolean {
     const { snapshot } = saving;
     if (saving.sink?.isAbandoned) return this.#giveUp();
-    const appliedBytes = this.#bytesSince - saving.bytesBefore;
+    const applied = {
+      bytes: this.#bytesSince - saving.bytesBefore,
+      entries: this.#entriesSinceTry,
+    };
+    const isGentle = saving.pieceBytes < pieceBytes;
+    const dueBytes = isGentle ? bytesToKeepUp(applied, this) : savedPerAppliedByte * applied.bytes;
     for (let pieces = 1; ; pieces += 1) {
       const piece = snapshot.next();
       if (piece === undefined) break;
@@ -412,8 +416,7 @@ export class Checkpoint {
         if (saving.jobs.length === 0) return this.#end();
       }
       for (const job of saving.jobs) job.write(piece);
-      const keepsPace = saving.byteLength >= savedPerAppliedByte * appliedBytes;
-      if (keepsPace || pieces * saving.pieceBytes >= turnBytesMax) return true;
+      if (saving.byteLength >= dueBytes || pieces * saving.pieceBytes >= turnBytesMax) return true;
     }
     const { index, term, jobs, sink, partial } = saving;
     if (partial && !this.#partials.admit(partial, saving.byteLength)) sink?.abandon();
@@ -453,7 +456,7 @@ export class Checkpoint {
   }
 }
 
-function capacityOf({ storage, limits: { entryBytesMax } }: ReplicaParts): Capacity {
+function capacityOf({ storage, limits: { entryBytesMax } }: ReplicaParts): LogAmount {
   const { logBytesMax, entriesMax } = storage.usage;
   const reserve = reserves.add;
   return {

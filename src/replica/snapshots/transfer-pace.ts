@@ -14,21 +14,36 @@ const countMs = 100;
 const partBytesMax = 2 ** 20;
 /** The smallest part. It grows with the state, so that a large one is not sent much longer. */
 const piecesPerPart = 2;
-/** Bytes sent for each byte that is applied meanwhile, so that the log cannot outrun a transfer. */
-const sentPerAppliedByte = 16;
+const bytesPerAppliedByte = 16;
+/** The share of the log that may fill while a snapshot is written, and again while it is sent. */
+const logShare = 1 / 8;
+/** A snapshot also has about so many bytes of recent changes. */
+const changesBytes = 2 ** 20;
 const pieceBytesMin = 2 ** 13;
 /** Each piece may wait for a write. So a large state has larger pieces, and not more of them. */
 const piecesWanted = 2 ** 14;
 
-/** What a node has done so far. Each number only grows. */
-export interface Activity {
-  readonly ticks: number;
+export interface LogAmount {
   readonly entries: number;
   readonly bytes: number;
 }
 
+/** What a node has applied so far. Each number only grows. */
+export interface Activity extends LogAmount {
+  readonly ticks: number;
+}
+
 interface Sized {
   readonly snapshotBytes: number;
+  /** What the log can hold. */
+  readonly capacity: LogAmount;
+}
+
+/** The bytes of a snapshot that must be done while so much is applied, or the log outruns it. */
+export function bytesToKeepUp(applied: LogAmount, { snapshotBytes, capacity }: Sized): number {
+  const share = Math.max(applied.bytes / capacity.bytes, applied.entries / capacity.entries);
+  const forRoom = Math.ceil((share / logShare) * (snapshotBytes + changesBytes));
+  return Math.max(bytesPerAppliedByte * applied.bytes, forRoom);
 }
 
 /** The length of the pieces in which a leader writes a snapshot that a follower waits for. */
@@ -76,7 +91,8 @@ export class TransferPace {
     const last = this.#sent.get(to) ?? { ...now, byteLength: 0 };
     const ticks = now.ticks - last.ticks;
     const forLink = ticks === 0 ? Math.floor(last.byteLength / 2) : last.byteLength * (1 + ticks);
-    const forLog = sentPerAppliedByte * (now.bytes - last.bytes);
+    const applied = { entries: now.entries - last.entries, bytes: now.bytes - last.bytes };
+    const forLog = bytesToKeepUp(applied, this.#state);
     const least = piecesPerPart * gentlePieceBytes(this.#state.snapshotBytes);
     const byteLength = Math.min(partBytesMax, Math.max(least, forLink, forLog));
     this.#sent.set(to, { ...now, byteLength });

@@ -8,7 +8,8 @@ const kib = 2 ** 10;
 /** A leader with ticks of 10 ms, which has applied so many entries a second so far. */
 function setUp(entriesPerSecond: number, snapshotBytes = 2 ** 28) {
   const activity = { ticks: 0, entries: 0, bytes: 0 };
-  const pace = new TransferPace(() => ({ ...activity }), 10, { snapshotBytes });
+  const capacity = { bytes: 2 ** 28, entries: 2 ** 18 };
+  const pace = new TransferPace(() => ({ ...activity }), 10, { snapshotBytes, capacity });
   const pass = (ticks: number, { rate = entriesPerSecond, hasTransfer = true } = {}): void => {
     for (let tick = 0; tick < ticks; tick += 1) {
       activity.ticks += 1;
@@ -33,7 +34,7 @@ test('the pace is gentle only while a follower waits and clients write often', (
 });
 
 test('parts grow on a slow link, and shrink when it is fast again', (t) => {
-  const { pace, pass } = setUp(1_000);
+  const { pace, pass } = setUp(200);
   const after = (ticks: number): number => {
     pass(ticks);
     return pace.nextPartBytes('n2') / kib;
@@ -45,12 +46,15 @@ test('parts grow on a slow link, and shrink when it is fast again', (t) => {
 });
 
 test('parts grow with the writes, so that the log does not outrun the snapshot', (t) => {
-  const { pace, activity } = setUp(1_000);
+  const { pace, activity } = setUp(1_000, 2 ** 27 - 2 ** 20);
   pace.nextPartBytes('n2');
 
   activity.bytes += 10 * kib;
 
   t.is(pace.nextPartBytes('n2'), 160 * kib);
+  // Many small entries fill the rows of the log first.
+  activity.entries += 100;
+  t.is(pace.nextPartBytes('n2'), 400 * kib);
 });
 
 test('a larger state has larger pieces and parts', (t) => {
