@@ -2,7 +2,6 @@
 import { availableParallelism } from 'node:os';
 import { Piscina } from 'piscina';
 import { builtFile, poolOptions } from '../src/built-file.js';
-import { stopwatch } from '../src/lab/measure/stopwatch.js';
 import type { SeedReport, SeedsTask } from '../src/lab/sim/simulation.js';
 import { whole } from '../src/options.js';
 import { setting } from '../src/setting.js';
@@ -26,7 +25,6 @@ export const changes: Benchmark = benchmark({
     const pool = new Piscina({ ...options, minThreads: threads, maxThreads: threads });
     const sums = { seeds: 0, begun: 0, committed: 0, takenBack: 0 };
     const failedSeeds: number[] = [];
-    const elapsed = stopwatch();
     let next = 1;
     const work = async (): Promise<void> => {
       while (next <= seeds) {
@@ -51,11 +49,10 @@ export const changes: Benchmark = benchmark({
       signal.throwIfAborted();
     }
     failedSeeds.sort((one, other) => one - other);
-    const seedsPerSecond = (1_000 * sums.seeds) / elapsed().ms;
     const [first] = failedSeeds;
     const problem = first && `seed ${first} failed; run balsa sim replay ${first} --changes`;
     const failures = { failures: failedSeeds.length, failedSeeds };
-    return { ...sums, ...failures, seedsPerSecond, ...(problem && { problem }) };
+    return { ...sums, ...failures, ...(problem && { problem }) };
   },
   columns: [
     { head: 'seeds', of: ({ seeds }) => seeds },
@@ -64,6 +61,5 @@ export const changes: Benchmark = benchmark({
     { head: 'taken back', of: ({ takenBack }) => takenBack },
     { head: 'failures', of: ({ failures }) => failures },
     { head: 'first failed seed', show: String, of: ({ failedSeeds }) => failedSeeds[0] },
-    { head: 'seeds/s', digits: 1, of: ({ seedsPerSecond }) => seedsPerSecond },
   ],
 });
