@@ -9,12 +9,13 @@ interface Account {
 const cluster = await createCluster({ size: 3 });
 const accounts = { prefix: 'account/' };
 
-// Every change that begins from now on is printed, in order.
+// Every change that begins from now on is printed, in order, until bob has all ten transfers.
 const watch = cluster.watch<Account>(accounts);
 const watching = (async () => {
   for await (const { revision, changes } of watch) {
     const now = changes.map(({ key, value }) => `${key} = ${value?.credit ?? 'nothing'}`);
     console.log(`revision ${revision}: ${now.join(', ')}`);
+    if (changes.some(({ value }) => value?.owner === 'bob' && value.credit === 70)) break;
   }
 })();
 
@@ -36,6 +37,8 @@ function transfer(from: string, to: string, amount: number): Promise<void> {
 // The leader dies meanwhile. Whatever is sent again on the way is done once.
 const transfers = Array.from({ length: 10 }, () => transfer('account/1', 'account/2', 7));
 await Promise.all([...transfers, cluster.crash('leader')]);
+// A watch may be behind, above all after a crash.
+await watching;
 
 for await (const { value, version } of cluster.entries<Account>(accounts)) {
   console.log(`${value.owner} has ${value.credit}, after ${version - 1} transfers`);
@@ -49,6 +52,4 @@ for await (const { changes } of session) {
 }
 console.log('the session is over:', await cluster.get('session/7'));
 
-await watch.return?.();
-await watching;
 await cluster.close();
