@@ -3,18 +3,11 @@
 import { counted } from '../format/figures.js';
 import { shown } from '../lab/check/event.js';
 import type { HistoryResult, KeyResult } from '../lab/check/history-check.js';
-import { parseJson } from '../lab/check/json.js';
 import { fullLabelOf, labelOf } from '../lab/check/label.js';
 import type { Operation } from '../lab/check/operation.js';
-import {
-  type Band,
-  historyPage,
-  type PageHistory,
-  type PageLeader,
-} from '../lab/check/page/history-page.js';
+import { historyPage, type PageHistory } from '../lab/check/page/history-page.js';
 import type { Verdict } from '../lab/check/search.js';
 import { exitCode, failureOf } from './command.js';
-import { readInput } from './input-file.js';
 import { writeOutput } from './output-file.js';
 import type { Terminal } from './terminal/terminal.js';
 
@@ -56,42 +49,6 @@ export async function attempt(
     stderr.write(`${stderr.colours.red(`${failure.text ?? ''}${about}`)}\n`);
     return exitCode.badInput;
   }
-}
-
-/** What is known of the cluster behind a history. */
-export interface ClusterStory {
-  readonly bands: readonly Band[];
-  readonly leaders: readonly PageLeader[];
-}
-
-/** Where the faults and leaders of a history stand: other checkers need not know of them. */
-export function faultsFile(history: string): string {
-  return `${history}.faults`;
-}
-
-/** What `balsa chaos` has written beside a history. */
-export async function storyOf(file: string): Promise<ClusterStory> {
-  const text = await readInput(faultsFile(file)).catch(() => '');
-  try {
-    const lines = text
-      .split('\n')
-      .filter((line) => line.trim() !== '')
-      .map((line) => parseJson(line) as unknown as Band | PageLeader)
-      .filter(({ at, until = at }) => isInteger(at) && isInteger(until));
-    return {
-      bands: lines.filter((line) => 'name' in line && typeof line.name === 'string') as Band[],
-      leaders: lines.filter((line) => {
-        return 'leader' in line && typeof line.leader === 'string' && Number.isInteger(line.term);
-      }) as PageLeader[],
-    };
-  } catch {
-    // They are for the eye only: what is no list of them changes no verdict.
-    return { bands: [], leaders: [] };
-  }
-}
-
-function isInteger(time: unknown): boolean {
-  return typeof time === 'bigint' || Number.isInteger(time);
 }
 
 /** Rejects with `RAFT_INVALID_OPTION` if the page cannot be written. */

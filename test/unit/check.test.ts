@@ -7,3 +7,4 @@ import '../lab/check/linearizability.test.js';
 import '../lab/check/model.test.js';
 import '../lab/check/repeats.test.js';
 import '../lab/check/store-check.both.test.js';
+import '../lab/text/scanning.test.js';

@@ -15,6 +15,7 @@ import { decimal, type Option, optional, text } from '../../options.js';
 import { setting, type ValuesOf } from '../../setting.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
+import { storyOf } from '../fault-list.js';
 import { refuseEndless } from '../input-file.js';
 import type { Terminal } from '../terminal/terminal.js';
 import {
@@ -22,7 +23,6 @@ import {
   type CheckedHistory,
   exitCodeOf,
   sentence,
-  storyOf,
   worstOf,
   writePage,
 } from '../verdict.js';
@@ -87,7 +87,7 @@ async function run(
       stdout.write(`${sentence(checked)}\n`);
       const { result } = checked;
       if (html !== undefined)
-        histories.push({ name: nameOf(file), result, ...(await storyOf(file)) });
+        histories.push({ name: nameOf(file), result, ...(await storyOf(file, terminal.stderr)) });
       return exitCodeOf[result.verdict];
     });
     codes.push(code);

@@ -5,6 +5,8 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock } from '../../clock.js';
+import { orNothing } from '../../cluster/directories/stored-codec.js';
+import { RaftError } from '../../errors.js';
 import { callEvents, loadEvents } from '../../lab/recording/events.js';
 import type { RecordedEvent } from '../../lab/recording/recording.js';
 import { exitCode } from '../command.js';
@@ -48,5 +50,11 @@ export async function writeEvents(
 export async function readEvents(directory: string): Promise<RecordedEvent[]> {
   const text = await readWritten(join(directory, fileName)).catch(() => '');
   const lines = text.split('\n').slice(0, -1);
-  return lines.map((line) => JSON.parse(line) as RecordedEvent);
+  return lines.flatMap((line, at) => {
+    if (line.trim() === '') return [];
+    const event = orNothing(() => JSON.parse(line.trim()) as RecordedEvent | null);
+    if (typeof event?.kind === 'string') return event;
+    const advice = 'remove the line, or the file';
+    throw new RaftError('RAFT_INVALID_TAPE', `${fileName}: line ${at + 1} is no event; ${advice}`);
+  });
 }

@@ -9,7 +9,7 @@ import type { NemesisName } from '../../lab/faults/fault-plan.js';
 import { runBalsa } from '../../lab/measure/balsa-process.js';
 import { ScratchDirectory } from '../../lab/measure/scratch-directory.js';
 import { exitCode } from '../command.js';
-import { storyOf } from '../verdict.js';
+import { storyOf } from '../fault-list.js';
 import {
   type Chapter,
   figureOf,

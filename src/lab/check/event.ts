@@ -10,6 +10,7 @@
 
 import { RaftError } from '../../errors.js';
 import { describe } from '../../options.js';
+import { withoutStrings } from '../text/scanning.js';
 import { lookalikeIn } from '../text/typography.js';
 import { type StoreFields, wrongField } from './fields.js';
 import { formatJson, type Json, parseJson } from './json.js';
@@ -134,7 +135,7 @@ export function parseLine(text: string, line: number): Json {
   try {
     return parseLargeTime(text) ?? parseJson(text);
   } catch (error) {
-    const lookalike = lookalikeIn(text.replace(/"(?:[^"\\]|\\.)*"/g, ''));
+    const lookalike = lookalikeIn(withoutStrings(text));
     const why = lookalike ? `it has ${lookalike}` : (error as Error).message;
     throw invalidHistory(line, `cannot be read as JSON: ${why}`);
   }

@@ -5,6 +5,7 @@
  * nanoseconds since 1970 wrong. Such numbers become a `bigint` here. A number with an exponent or a
  * fraction that is too large for a double would become infinite, so it is refused.
  */
+import { mapOutsideStrings, withoutStrings } from '../text/scanning.js';
 
 /** Any JSON value; a whole number that a double cannot hold is a `bigint`. */
 export type Json =
@@ -18,12 +19,11 @@ export type Json =
 
 /** Whole numbers of fewer digits are always safe. */
 const mayBeUnsafe = /\d{16}/;
-const stringOrNumber = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
+const anyNumber = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
 const wholeNumber = /^-?\d+$/;
 /** Numbers with a shorter exponent and fewer digits are always finite. */
 const mayBeInfinite = /\d[eE]\+?\d{3}|\d{300}/;
-/** Colons, plain or escaped. */
-const colons = /(?::|\\u003[aA])+/g;
+const escapedColon = /\\u003a/gi;
 
 /** Reads one JSON text. Throws a `SyntaxError` as `JSON.parse` does, and for infinite numbers. */
 export function parseJson(text: string): Json {
@@ -31,20 +31,19 @@ export function parseJson(text: string): Json {
   if (mayBeInfinite.test(text)) refuseInfinite(text);
   if (!mayBeUnsafe.test(text)) return plain;
   // No string of the text begins with so many colons, so this marks a number.
-  const runs = text.match(colons) ?? [];
+  const runs = text.replace(escapedColon, ':').match(/:+/g) ?? [];
   const mark = ':'.repeat(1 + runs.reduce((longest, run) => Math.max(longest, run.length), 0));
-  const marked = text.replace(stringOrNumber, (token) =>
-    wholeNumber.test(token) && !Number.isSafeInteger(Number(token)) ? `"${mark}${token}"` : token,
-  );
+  const withMark = (token: string): string =>
+    wholeNumber.test(token) && !Number.isSafeInteger(Number(token)) ? `"${mark}${token}"` : token;
+  const marked = mapOutsideStrings(text, (piece) => piece.replace(anyNumber, withMark));
   return JSON.parse(marked, (_name, value: unknown) =>
     typeof value === 'string' && value.startsWith(mark) ? BigInt(value.slice(mark.length)) : value,
   ) as Json;
 }
 
 function refuseInfinite(text: string): void {
-  for (const [token] of text.matchAll(stringOrNumber)) {
-    if (token.startsWith('"') || wholeNumber.test(token) || Number.isFinite(Number(token)))
-      continue;
+  for (const [token] of withoutStrings(text).matchAll(anyNumber)) {
+    if (wholeNumber.test(token) || Number.isFinite(Number(token))) continue;
     const number = token.length > 40 ? `${token.slice(0, 40)}…` : token;
     throw new SyntaxError(`the number ${number} is too large`);
   }

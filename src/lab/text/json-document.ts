@@ -1,31 +1,70 @@
 /** A JSON text that a person has written. `JSON.parse` does not say in which line it is wrong. */
 import { TextError } from './line-reader.js';
+import { stringEnd } from './scanning.js';
 import { lookalikeIn } from './typography.js';
 
-const token = /"(?:[^"\\\n]|\\["\\/bfnrtu])*"|[-+.\d][\d.eE+-]*|true|false|null|[{}[\]:,]|(\S)/g;
+interface Token {
+  readonly at: number;
+  readonly word: string;
+  /** It cannot stand anywhere in JSON. */
+  readonly isStray: boolean;
+}
 
-/** Throws a `TextError`. It never quotes the text, which may have a password. */
+/** Throws a `TextError`. It never quotes a value, which may be a password. */
 export function parseDocument(text: string): unknown {
+  let document: unknown;
   try {
-    return JSON.parse(text);
+    document = JSON.parse(text);
   } catch (error) {
     const position = /position (\d+)/.exec(String(error))?.[1];
     const { at, cause } = faultIn(text) ?? { at: Number(position ?? text.trimEnd().length) };
-    const line = text.slice(0, at).split('\n').length;
     const guess = position === undefined ? 'it ends too early' : 'a comma or a bracket is wrong';
-    throw new TextError(line, `is not valid JSON: ${cause ?? guess}`);
+    throw new TextError(lineAt(text, at), `is not valid JSON: ${cause ?? guess}`);
+  }
+  refuseRepeats(text);
+  return document;
+}
+
+function lineAt(text: string, at: number): number {
+  return text.slice(0, at).split('\n').length;
+}
+
+function* tokensOf(text: string): Generator<Token> {
+  const token = /[-+.\d][\d.eE+-]*|true|false|null|[{}[\]:,]|(\S)/g;
+  for (let found = token.exec(text); found !== null; found = token.exec(text)) {
+    const at = found.index;
+    const string = found[0] === '"' ? text.slice(at, stringEnd(text, at) ?? at) : '';
+    const isString = string !== '' && !/[\\\n]/.test(string.replace(/\\["\\/bfnrtu]/g, ''));
+    if (isString) token.lastIndex = at + string.length;
+    yield { at, word: isString ? string : found[0], isStray: !isString && found[1] !== undefined };
+  }
+}
+
+/** `JSON.parse` keeps only the last value of a name. */
+function refuseRepeats(text: string): void {
+  const open: Set<string>[] = [];
+  let previous = '';
+  for (const { at, word } of tokensOf(text)) {
+    if (word === '{') open.push(new Set());
+    if (word === '}') open.pop();
+    if (word === ':') {
+      const name: string = JSON.parse(previous);
+      if (open.at(-1)?.has(name)) throw new TextError(lineAt(text, at), `repeats ${previous}`);
+      open.at(-1)?.add(name);
+    }
+    previous = word;
   }
 }
 
 function faultIn(text: string): { readonly at: number; readonly cause?: string } | undefined {
-  let previous: RegExpMatchArray | undefined;
-  for (const found of text.matchAll(token)) {
-    const [word, stray] = found;
-    if (previous?.[0] === ',' && (word === '}' || word === ']')) {
-      return { at: previous.index ?? 0, cause: 'it has a comma after the last item' };
+  let previous: Token | undefined;
+  for (const token of tokensOf(text)) {
+    const { at, word, isStray } = token;
+    if (previous?.word === ',' && (word === '}' || word === ']')) {
+      return { at: previous.at, cause: 'it has a comma after the last item' };
     }
-    if (stray !== undefined) return { at: found.index, cause: causeOf(stray) };
-    previous = found;
+    if (isStray) return { at, cause: causeOf(word) };
+    previous = token;
   }
   return undefined;
 }

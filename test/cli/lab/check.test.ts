@@ -128,19 +128,22 @@ test('out of time: exit code 3, from threads that search in parallel', async (t)
   t.regex(ended.stdout, /^unknown -: key "a" \(and 1 other key\): out of time with \d+ of 202/);
 });
 
-test('a file beside the history that holds no faults changes no verdict', async (t) => {
+test('a bad line among the faults is named, hides no other, and changes no verdict', async (t) => {
   await withFiles([good, ''], async ([file = '', page = '']) => {
     for (const faults of [
       '[{',
+      '{"name":"x","at":1,"untill":2}',
+      '{"leader":"n1","at":1}',
       'null',
       '{"name":"x","at":1.5}',
       '{"name":"x","at":1,"until":"2"}',
     ]) {
-      await writeFile(`${file}.faults`, `${faults}\n`);
+      await writeFile(`${file}.faults`, `\n${faults}\n{"name":"power cut","at":0}\n`);
 
       const ended = await balsaHere(['check', '--html', page, file]);
 
-      t.is(ended.stderr, '', faults);
+      t.regex(ended.stderr, /^balsa: not shown from .*\.faults: line 2 .*\n$/, faults);
+      t.true((await readFile(page, 'utf8')).includes('power cut'));
       t.is(ended.exitCode, 0);
     }
   });

@@ -3,8 +3,8 @@ import { appendFileSync, closeSync, openSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { formatEvent, type HistoryEvent } from '../../../lab/check/event.js';
 import { exitCode } from '../../command.js';
+import { type ClusterStory, faultsFile } from '../../fault-list.js';
 import { tryFile, writeFor } from '../../output-file.js';
-import { type ClusterStory, faultsFile } from '../../verdict.js';
 
 const option = '--history';
 

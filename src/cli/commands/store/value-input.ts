@@ -2,9 +2,9 @@
 import { isUtf8 } from 'node:buffer';
 import { type CodecName, checkValue, codecs } from '../../../api/codec.js';
 import { orNothing } from '../../../cluster/directories/stored-codec.js';
+import { splitAtStrings } from '../../../lab/text/scanning.js';
 import { invalidOption, invalidValue } from '../../../options.js';
 import { unmarked } from './marked-values.js';
-import { splitAtStrings } from './value-json.js';
 
 export interface ValueInput {
   readonly bytes: Buffer;
@@ -32,6 +32,9 @@ export function storedOfInput({ bytes, isPiped, form }: ValueInput, codec: Codec
 
 function isMeantAsJson(word: string): boolean {
   if (/^\s*["[{]/.test(word)) return true;
+  if (/^[“„‘‚][[{].*[\]}][”“’‘]$/s.test(word)) {
+    throw invalidValue('the value', word, 'straight quotes around JSON, or --text for a text');
+  }
   const value = orNothing(() => JSON.parse(word) as unknown);
   if (value === undefined) return false;
   if (JSON.stringify(value) === word || word === '-0') return true;

@@ -9,6 +9,7 @@
 import { types } from 'node:util';
 import { type CodecName, codecs } from '../../../api/codec.js';
 import { orNothing } from '../../../cluster/directories/stored-codec.js';
+import { mapOutsideStrings } from '../../../lab/text/scanning.js';
 import { bufferOf } from '../../../protocol/bytes.js';
 import { isValueTag } from '../../../protocol/value.js';
 import { printable } from '../../terminal/printable.js';
@@ -42,25 +43,8 @@ export function jsonOfUnreadable(bytes: Uint8Array): string {
   return marked('Unreadable', base64(bytes));
 }
 
-/** The pieces of JSON between its strings, at even places, and the strings at odd ones. */
-export function splitAtStrings(json: string): string[] {
-  const pieces: string[] = [];
-  let start = 0;
-  for (let at = 0; at < json.length; at += 1) {
-    if (json[at] === '\\') at += 1;
-    else if (json[at] === '"') {
-      const end = pieces.length % 2 === 0 ? at : at + 1;
-      pieces.push(json.slice(start, end));
-      start = end;
-    }
-  }
-  return [...pieces, json.slice(start)];
-}
-
 function withoutSpace(json: string): string {
-  return splitAtStrings(json)
-    .map((piece, at) => (at % 2 === 0 ? piece.replace(/\s+/g, '') : piece))
-    .join('');
+  return mapOutsideStrings(json, (piece) => piece.replace(/\s+/g, ''));
 }
 
 class JsonWriter {

@@ -7,10 +7,13 @@
  * The packages for EDN round large numbers and accept text that is cut off. Either could change a
  * verdict.
  */
+
+import { skipAll, stringEnd } from '../../text/scanning.js';
 import { lookalikeIn } from '../../text/typography.js';
 import { canonicalJson, type Json } from '../json.js';
 
-const token = /(?:[\s,]|;.*)*("(?:[^"\\]|\\[\s\S])*"|#[{_]|[()[\]{}"]|\\.\w*|[^\s,;"()[\]{}]+|$)/y;
+const gap = /[\s,]+|;.*/y;
+const token = /#[{_]|[()[\]{}"]|\\.\w*|[^\s,;"()[\]{}]+|$/y;
 const closers: Readonly<Record<string, string>> = { '(': ')', '[': ']', '{': '}', '#{': '}' };
 const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', b: '\b', f: '\f' };
 const depthMax = 500;
@@ -32,10 +35,12 @@ class EdnReader {
 
   /** The next token; empty at the end. */
   next(): string {
-    token.lastIndex = this.at;
-    const [, word = ''] = token.exec(this.#text) ?? [];
-    this.at = token.lastIndex;
-    return word;
+    const text = this.#text;
+    const start = skipAll(gap, text, this.at);
+    token.lastIndex = start;
+    token.test(text);
+    this.at = (text[start] === '"' ? stringEnd(text, start) : undefined) ?? token.lastIndex;
+    return text.slice(start, this.at);
   }
 
   value(word: string, depth: number): Json {
@@ -70,7 +75,9 @@ function mapOf(items: readonly Json[]): Json {
     const isKeyword = typeof key === 'string' && key.startsWith(':');
     entries.push([isKeyword ? key.slice(1) : canonicalJson(key), items[at + 1] as Json]);
   }
-  return Object.fromEntries(entries);
+  const map = Object.fromEntries(entries);
+  if (Object.keys(map).length < entries.length) throw new SyntaxError('a map has a key twice');
+  return map;
 }
 
 function atomOf(word: string): Json {

@@ -2,13 +2,15 @@
  * Cuts lines of JSON or EDN into their outermost maps, wherever the line ends are. The maps may
  * stand in a list, and may have commas between them.
  */
+
+import { skipAll } from '../../text/scanning.js';
 import { invalidHistory, shown } from '../event.js';
 
 /** The longest map, in UTF-16 code units. One that is never closed must not fill the memory. */
 const mapLengthMax = 2 ** 26;
 
 /** What may stand between two maps: also the tag of a record, as in `#jepsen.history.Op{…}`. */
-const between = /(?:[\s,]|#[a-z][\w./-]*|;.*)*/y;
+const between = /[\s,]+|#[a-z][\w./-]*|;.*/y;
 const special = /\\.?|["{};]/g;
 
 export class MapCutter {
@@ -50,9 +52,7 @@ export class MapCutter {
   }
 
   #readBetween(text: string, from: number, line: number): number {
-    between.lastIndex = from;
-    between.test(text);
-    const at = between.lastIndex;
+    const at = skipAll(between, text, from);
     const found = text.charAt(at);
     if (found === '{') {
       [this.#text, this.#firstLine, this.#depth] = ['{', line, 1];

@@ -1,5 +1,6 @@
 /** `send_msg`: a message that a person wrote, straight to the node that it names. */
 import { isRaftError } from '../../../errors.js';
+import { mapOutsideStrings } from '../../text/scanning.js';
 import {
   chistributedException,
   type JsonValue,
@@ -78,9 +79,8 @@ function readJson(text: string): JsonValue {
     // Too large for a double.
     Infinity: '1e999',
   };
-  const standard = text.replace(
-    /"(?:[^"\\]|\\.)*"?|NaN|Infinity/g,
-    (found) => words[found] ?? found,
+  const standard = mapOutsideStrings(text, (piece) =>
+    piece.replace(/NaN|Infinity/g, (found) => words[found] ?? found),
   );
   try {
     return JSON.parse(standard, (_name, value) => (value === notANumber ? Number.NaN : value));

@@ -1,0 +1,70 @@
+/** `HISTORY.faults`: the faults and leaders beside a history, one on each line. */
+import { isRaftError } from '../errors.js';
+import { counted } from '../format/figures.js';
+import { invalidHistory, parseLine, shown } from '../lab/check/event.js';
+import type { Band, PageLeader } from '../lab/check/page/history-page.js';
+import { readInput } from './input-file.js';
+import { printable } from './terminal/printable.js';
+import type { Output } from './terminal/terminal.js';
+
+/** What is known of the cluster behind a history. */
+export interface ClusterStory {
+  readonly bands: readonly Band[];
+  readonly leaders: readonly PageLeader[];
+}
+
+const warningsMax = 10;
+
+/** Where the faults and leaders of a history stand: other checkers need not know of them. */
+export function faultsFile(history: string): string {
+  return `${history}.faults`;
+}
+
+/** Reads the good lines, and warns of the others. They are only shown, and change no verdict. */
+export async function storyOf(history: string, stderr?: Output): Promise<ClusterStory> {
+  const file = faultsFile(history);
+  const warn = (what: string): void => {
+    stderr?.write(`balsa: ${printable(`not shown from ${file}: ${what}`)}\n`);
+  };
+  const text = await readInput(file).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ENOENT') warn(`all lines: ${error.message}`);
+    return '';
+  });
+  const bands: Band[] = [];
+  const leaders: PageLeader[] = [];
+  let skipped = 0;
+  for (const [at, line] of text.split('\n').entries()) {
+    if (line.trim() === '') continue;
+    try {
+      const item = itemOf(line, at + 1);
+      if ('name' in item) bands.push(item);
+      else leaders.push(item);
+    } catch (error) {
+      if (!isRaftError(error)) throw error;
+      skipped += 1;
+      if (skipped <= warningsMax) warn(error.message);
+    }
+  }
+  if (skipped > warningsMax) warn(counted(skipped - warningsMax, 'more line'));
+  return { bands, leaders };
+}
+
+function itemOf(text: string, line: number): Band | PageLeader {
+  const { name, leader, term, at, until, ...others } = Object(parseLine(text, line));
+  const refusal = (expected: string): Error =>
+    invalidHistory(line, `is ${shown(text)}; expected ${expected}`);
+  if (!isInteger(at) || !isInteger(until ?? at) || (until ?? at) < at) {
+    throw refusal('"at" and a later "until" in whole nanoseconds');
+  }
+  // With a misspelt `until`, it would seem to last to the end.
+  const [stranger] = until === undefined ? Object.keys(others) : [];
+  if (stranger !== undefined) throw refusal(`"until" beside or instead of ${shown(stranger)}`);
+  const time = { at, until: until ?? undefined };
+  if (typeof name === 'string') return { name, ...time };
+  if (typeof leader === 'string' && Number.isInteger(term)) return { leader, term, ...time };
+  throw refusal('a "name", or a "leader" and a "term"');
+}
+
+function isInteger(time: unknown): boolean {
+  return typeof time === 'bigint' || Number.isInteger(time);
+}

@@ -1,0 +1,23 @@
+/** The readers of JSON and EDN, with long strings and repeated names. */
+import test from 'ava';
+import { parseEdn } from '../../../src/lab/check/formats/edn.js';
+import { readHistory } from '../../../src/lab/check/history.js';
+import { parseJson } from '../../../src/lab/check/json.js';
+import { parseDocument } from '../../../src/lab/text/json-document.js';
+
+test('millions of characters in a string or a gap overflow no stack', async (t) => {
+  const long = `${'x'.repeat(12e6)}"\\`;
+  const quoted = JSON.stringify(long);
+  const gap = ' '.repeat(12e6);
+
+  t.true(parseEdn(gap + quoted).value === long);
+  t.is(parseJson(`[${quoted},9007199254740993,1e100]`)[1], 9007199254740993n);
+  t.deepEqual(await readHistory([Buffer.from(`[\n${gap}]`)]), []);
+  t.throws(() => parseDocument(`[${quoted},]`), { message: /comma after the last/ });
+});
+
+test('a name that stands twice in options or in a map of EDN is refused', (t) => {
+  t.throws(() => parseDocument('{"a":{"b":1},\n"a":2}'), { message: 'line 2 repeats "a"' });
+  t.throws(() => parseEdn('{:value 1 :value 2}'), { message: /twice/ });
+  t.deepEqual(parseDocument('{"a":{"a":"a","b":":"},"b":1}'), { a: { a: 'a', b: ':' }, b: 1 });
+});
