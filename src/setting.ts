@@ -17,3 +17,8 @@ export function setting<Value>(help: string, option: Option<Value>): Setting<Val
 export type ValuesOf<Settings> = {
   readonly [Name in keyof Settings]: Settings[Name] extends Setting<infer Value> ? Value : never;
 };
+
+/** Whether a dot may stand between thousands, as in `600.000`. */
+export function hasThousandsDot(word: string): boolean {
+  return /^\s*[1-9]\d*\.\d{3}\s*$/.test(word);
+}

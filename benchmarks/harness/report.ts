@@ -81,7 +81,7 @@ export async function measureExamples(
     against !== undefined && 'against' in benchmark.options ? [`--against=${against}`] : [];
   const measured: Measured[] = [];
   for (const [label, words] of Object.entries(examples)) {
-    const command = `${commandOf(benchmark)} ${words} ${common}`.replaceAll(/ +/g, ' ').trimEnd();
+    const command = withLastFlags(`${commandOf(benchmark)} ${words} ${common}`);
     const runs: RunReport[] = [];
     while (runs.length < count) {
       onRun(command);
@@ -92,6 +92,12 @@ export async function measureExamples(
     measured.push({ label, command: shown, runs });
   }
   return measured;
+}
+
+/** A command refuses a flag that is given twice. */
+function withLastFlags(command: string): string {
+  const parts = command.trim().split(/ +(?=--)/);
+  return [...new Map(parts.map((part) => [part.split(/[ =]/)[0], part])).values()].join(' ');
 }
 
 /** The options that all commands of a benchmark get beside their own. */

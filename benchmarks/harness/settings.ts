@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { clusterSize } from '../../src/cluster/options.js';
 import { mebibytes } from '../../src/format/figures.js';
 import { decimal, invalidOption, type Option, oneOf, optional, whole } from '../../src/options.js';
-import { type Setting, setting } from '../../src/setting.js';
+import { hasThousandsDot, type Setting, setting } from '../../src/setting.js';
 
 export const nodes: Setting<number> = setting('nodes of the cluster', clusterSize);
 
@@ -69,9 +69,10 @@ export function listOf<Value>(one: Option<Value>): Option<readonly Value[]> {
   return {
     expected: `${one.expected}, or several with commas`,
     accept: (given, name) => {
-      const values = String(given)
-        .split(',')
-        .map((word) => one.accept(Number(word), name));
+      const words = String(given).split(',');
+      // `1,024` is not 1 and 24.
+      if (/,0\d\d\b/.test(String(given)) || words.some(hasThousandsDot)) return undefined;
+      const values = words.map((word) => one.accept(Number(word), name));
       const accepted = values.filter((value) => value !== undefined);
       return accepted.length === values.length ? accepted : undefined;
     },

@@ -1,6 +1,7 @@
 /** Runs a command to its end, and turns its errors into a message and an exit code. */
 import { type Command, CommanderError } from 'commander';
 import { isRaftError } from '../errors.js';
+import { checkWords } from './command-words.js';
 import { printableLines } from './terminal/printable.js';
 import type { Terminal } from './terminal/terminal.js';
 
@@ -48,6 +49,7 @@ export async function runToEnd(
     ended = code;
   });
   try {
+    checkWords(program, args);
     await program.parseAsync(args, { from: 'user' });
     return interruption.exitCode ?? ended;
   } catch (error) {

@@ -1,7 +1,7 @@
 /** Defines a command by its help, its flags and its action, and parses the values of the flags. */
 import { type Command, Option as Flag } from 'commander';
 import { invalidValue, type Option } from '../options.js';
-import type { Setting, ValuesOf } from '../setting.js';
+import { hasThousandsDot, type Setting, type ValuesOf } from '../setting.js';
 import { type CommandMaker, exitCode } from './command.js';
 import type { Terminal } from './terminal/terminal.js';
 
@@ -98,6 +98,11 @@ export function readWord<T>({ accept, expected }: Option<T>, name: string, word:
   // `1_000` is a number, too; `1e3` is none.
   const isNumber = typeof word === 'string' && /^(?:\d[\d_]*|\d*\.\d+)$/.test(word);
   const number = isNumber ? accept(Number(word.replaceAll('_', '')), name) : undefined;
+  if (isNumber && number !== undefined && hasThousandsDot(word)) {
+    // Where fractions are allowed, a dot is a decimal point.
+    const isWhole = [0.5, -0.5].every((half) => accept(Number(word) + half, name) === undefined);
+    if (isWhole) throw invalidValue(name, word, `${expected}, without a dot`);
+  }
   const value = number ?? accept(word, name);
   if (value !== undefined) return value;
   throw invalidValue(name, word, expected);

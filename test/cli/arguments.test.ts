@@ -111,6 +111,30 @@ const refused: readonly Refusal[] = [
   },
   { args: 'bench report weather', says: /names is 'weather'; expected some of throughput, / },
   { args: 'bench report --runs 0', says: /^RAFT_INVALID_OPTION: --runs is '0'; / },
+  { args: 'delete --prefix a --prefix=b', says: /--prefix is given twice, as 'a' and 'b'/ },
+  { args: 'snapshot export f --data-dir a --data-dir b', says: /--data-dir is given twice/ },
+  { args: 'migrate --from a --to --dry-run', says: /--to has no value before '--dry-run'/ },
+  { args: 'sim --changes replay x', says: /--changes stands before replay/ },
+  { args: 'set k —json', says: /'—json' has a typographic dash/ },
+  { args: 'set k -–if‑absent', says: /has a typographic dash/ },
+  { args: 'delete –prefix=a', says: /has a typographic dash/ },
+  { args: 'set “my key”', says: /key is '“my'; expected straight quotes/ },
+  { args: 'delete --prefix ‘a/’', says: /--prefix is '‘a\/’'; expected straight quotes/ },
+  { args: 'log verify ', says: /directory is empty/ },
+  { args: 'set k v --ttl-ms 600.000', says: /--ttl-ms is '600.000'; .* without a dot$/ },
+  { args: 'sim replay 1.000', says: /seed is '1.000'; .* without a dot$/ },
+  { args: 'bench sizes --sizes 1,003', says: /--sizes is '1,003'/ },
+  { args: 'bench sizes --sizes 1.000,3', says: /--sizes is '1.000,3'/ },
+  // These are understood, and only lack a store or a file.
+  ...[
+    'set k —Ann --ttl-ms 600_000 --ttl-ms=600_000',
+    'set k “yes” --ttl-ms 600.0',
+    'set k -5',
+    'set -- “k” —json',
+    'delete --prefix=--quoted',
+    'lock job -- ls --ttl-ms 1 --ttl-ms 2',
+  ].map((args) => ({ args, says: /--data-dir is missing/ })),
+  { args: 'check --timeout 1.000 /nowhere', says: /cannot be read: ENOENT/ },
 ];
 
 for (const { args, says } of refused) {

@@ -76,6 +76,9 @@ export class Console implements Disposable {
       throw unknown(`there is no '${name}'; the commands are\n${this.#help}`);
     const [word = ''] = /^(?:"(?:[^"\\]|\\.)*"|\S+)/.exec(argumentText) ?? [];
     const rest = argumentText.slice(word.length).trim();
+    if (rest !== '' && ['get', 'delete', 'keys', 'watch'].includes(name)) {
+      throw unknown(`${name} takes one key; put one with spaces in double quotes`);
+    }
     const at = node === undefined ? {} : { node };
     return await command({ at, key: word.startsWith('"') ? parseKey(word) : word, rest });
   }

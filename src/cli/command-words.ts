@@ -1,0 +1,99 @@
+/**
+ * Refuses the words that Commander would drop, or take for something else.
+ *
+ *     --prefix a --prefix b     the first value would be dropped
+ *     --to --dry-run            the flag would be the value
+ *     bench --nodes 5 failover  the subcommand would not get the flag
+ *     —json, “data”             a word processor has changed them
+ *
+ * What follows `--` or `--flag=` is always taken as it is.
+ */
+import type { Command, Option as Flag } from 'commander';
+import { describe, invalidOption, invalidValue } from '../options.js';
+
+const dashes = /[\u2010-\u2015\u2212\ufe58\ufe63\uff0d]/g;
+/** A word with a space had real quotes around it, so its curly ones are meant. */
+const curlyQuoted = /^[“”„‘‚][^ ]*$/;
+
+/** The arguments that are the user's own text. */
+const freeTexts = ['value', 'command'];
+const mayBeEmpty = [...freeTexts, 'key', 'prefix'];
+
+/** Throws `RAFT_INVALID_OPTION`. Leaves the mistakes that Commander finds to Commander. */
+export function checkWords(command: Command, words: readonly string[]): void {
+  const given = new Map<Flag, string | undefined>();
+  let operands = 0;
+  for (let at = 0; at < words.length && words[at] !== '--'; at += 1) {
+    const word = words[at] ?? '';
+    const below = command.commands.find((one) => one.name() === word);
+    if (below !== undefined && operands === 0) {
+      const [early] = given.keys();
+      if (early) throw invalidOption(`${early.long}`, `stands before ${word}`, `it after ${word}`);
+      checkWords(below, words.slice(at + 1));
+      return;
+    }
+    if (['-h', '--help', '-V', '--version'].includes(word)) return;
+    const flag = flagIn(command, word);
+    if (flag === undefined) {
+      checkOperand(command, word, operands);
+      operands += 1;
+      continue;
+    }
+    const next = word.includes('=') ? undefined : valueAfter(command, flag, words[at + 1]);
+    if (next !== undefined) at += 1;
+    noteValue(given, flag, next ?? /=(.*)/s.exec(word)?.[1]);
+  }
+}
+
+function flagIn({ options }: Command, word: string): Flag | undefined {
+  const [name] = word.split('=', 1);
+  return options.find(({ long, short }) => name === long || word === short);
+}
+
+/** The next word, if it is the value of the flag. */
+function valueAfter(command: Command, flag: Flag, word: string | undefined): string | undefined {
+  if (word === undefined || !(flag.required || (flag.optional && !word.startsWith('-')))) return;
+  const name = `${flag.long}`;
+  const literal = `${describe(`${name}=${word}`)} if that is the value`;
+  if (word === '--' || word === '--help' || flagIn(command, word) || isPastedFlag(command, word)) {
+    throw invalidOption(name, `has no value before ${describe(word)}`, `a value, or ${literal}`);
+  }
+  if (curlyQuoted.test(word)) throw invalidValue(name, word, `straight quotes, or ${literal}`);
+  return word;
+}
+
+function noteValue(given: Map<Flag, string | undefined>, flag: Flag, value?: string): void {
+  const earlier = given.get(flag);
+  if (given.has(flag) && earlier !== value && !flag.description.endsWith('repeatable')) {
+    const both = `${describe(earlier ?? '')} and ${describe(value ?? '')}`;
+    throw invalidOption(`${flag.long}`, `is given twice, as ${both}`, 'it once');
+  }
+  given.set(flag, value);
+}
+
+function checkOperand(command: Command, word: string, at: number): void {
+  const literal = 'or -- before the word if it is meant as it is';
+  if (isPastedFlag(command, word)) {
+    throw invalidOption(describe(word), 'has a typographic dash', `plain hyphens, ${literal}`);
+  }
+  const name = (command.registeredArguments[at] ?? command.registeredArguments.at(-1))?.name();
+  if (name === undefined) return;
+  // An empty path would be the working directory.
+  if (word === '' && !mayBeEmpty.includes(name)) throw invalidOption(name, 'is empty', 'a word');
+  if (curlyQuoted.test(word) && !freeTexts.includes(name)) {
+    throw invalidValue(name, word, `straight quotes, ${literal}`);
+  }
+}
+
+/** Only the name of a flag of some command counts, so `—Ann` stays a text. */
+function isPastedFlag(command: Command, word: string): boolean {
+  const [head = ''] = word.replace(/^[\u00a0\u200b]+/, '').split(/[=\u00a0]/, 1);
+  const plain = head.replace(dashes, '-');
+  if (plain === head || !plain.startsWith('-')) return false;
+  const name = plain.replace(/^-+/, '');
+  const has = ({ options, commands }: Command): boolean =>
+    options.some((flag) => flag.name() === name) || commands.some(has);
+  let program = command;
+  while (program.parent !== null) program = program.parent;
+  return name === 'h' || name === 'help' || has(program);
+}
