@@ -1,6 +1,6 @@
 /** One way to open a store, whatever keeps it. So a program can move without changes. */
 import type { Store } from './api/store.js';
-import { createCluster } from './cluster/create-cluster.js';
+import { copyClusterOptions, createCluster } from './cluster/create-cluster.js';
 import type { ClusterOptions } from './cluster/options.js';
 import type { EtcdCredentials, EtcdOptions } from './etcd/options.js';
 import { openEtcdStore } from './etcd/store.js';
@@ -63,11 +63,11 @@ export async function openStore(
   options?: EtcdOptions,
 ): Promise<Store> {
   if (typeof target === 'string') return await openEtcdStore(target, options);
+  if (target instanceof URL) throw invalidOption('target', 'is a URL object', 'its text: url.href');
   if (options !== undefined) {
     throw invalidOption('options', 'are given without a URL', 'them as the only argument');
   }
-  if (!('shared' in Object(target))) return await createCluster(target);
-  const { shared, ...own } = target ?? {};
+  const { shared, ...own } = copyClusterOptions<OpenOptions>(target === undefined ? {} : target);
   const isShared = checkOption(flag(false), 'shared', shared ?? undefined);
   return isShared ? await openShared(own) : await createCluster(own);
 }

@@ -9,7 +9,9 @@
  * way. Whatever a caller hands in, the error is a `RaftError`: no value can break the check.
  */
 import { inspect } from 'node:util';
+import { isStringObject } from 'node:util/types';
 import { RaftError } from './errors.js';
+import { copyFields, isRecord } from './fields.js';
 
 export interface Option<T> {
   /** What a refusal says after 'expected'. */
@@ -69,18 +71,35 @@ export function checkOptions<T>(table: OptionTable<T>, given: unknown, name = ''
   return checkOption(group(table), name, given);
 }
 
+/**
+ * A plain copy of options, which can be spread and taken apart. The original would lose its
+ * inherited fields that way. Throws `RAFT_INVALID_OPTION` if it is no object with options.
+ */
+export function copyOptions<T extends object>(given: T, names: readonly string[]): T {
+  const accept = (): T | undefined =>
+    isRecord(given, names) ? (copyFields(given, names) as T) : undefined;
+  return checkOption({ expected: 'an object with options', accept }, '', given);
+}
+
+/** Refuses options after the last argument. An index or a key, as `forEach` adds it, is none. */
+export function refuseExtra(extra: unknown, expected: string): void {
+  if (typeof extra !== 'object' || extra === null || ArrayBuffer.isView(extra)) return;
+  if (isRecord(extra) && Object.keys(extra).length === 0) return;
+  throw invalidValue('the second argument', extra, expected);
+}
+
 /** Options that belong together, under one name. `standard` is taken when nothing is given. */
 export function group<T>(table: OptionTable<T>, standard?: object): Option<T> {
+  const names = Object.keys(table);
   return {
     expected: 'an object with options',
     table,
     accept: (given = standard, name) => {
-      if (typeof given !== 'object' || given === null || Array.isArray(given)) return undefined;
+      if (!isRecord(given, names)) return undefined;
       const prefix = name === '' ? '' : `${name}.`;
       const stranger = Object.keys(given).find((key) => !Object.hasOwn(table, key));
       if (stranger !== undefined) {
-        const names = Object.keys(table).join(', ');
-        throw invalidOption(prefix + stranger, 'does not exist', `one of ${names}`);
+        throw invalidOption(prefix + stranger, 'does not exist', `one of ${names.join(', ')}`);
       }
       const checked = {} as T;
       for (const key in table) {
@@ -139,7 +158,9 @@ export function anyList<T>(expected: string): Option<readonly T[]> {
     expected: `a list of ${expected}`,
     accept: (list) => {
       const isList = typeof list === 'object' && list !== null && Symbol.iterator in list;
-      return isList ? Array.from(list as Iterable<T>) : undefined;
+      // A text and bytes are iterable, but each is one thing.
+      const isOne = isStringObject(list) || ArrayBuffer.isView(list);
+      return isList && !isOne ? Array.from(list as Iterable<T>) : undefined;
     },
   };
 }

@@ -9,7 +9,7 @@
  */
 import type { Store, StoreEntry } from '../api/store.js';
 import { calendarMs } from '../clock.js';
-import { checkOption, checkOptions, decimal, invalidOption } from '../options.js';
+import { checkOption, checkOptions, decimal, invalidOption, type Option } from '../options.js';
 import { KeyQueues } from './key-queues.js';
 import {
   expiryAfter,
@@ -54,6 +54,12 @@ const counterGraceMs = 10_000;
 
 /** The last moment that a `Date` can have. */
 const dateMsMax = 8.64e15;
+
+/** Clients whose key is `[object Object]` would all share one counter. */
+const idObject: Option<string> = {
+  expected: 'a text, a number, or an id with a toString of its own',
+  accept: (id) => (/^\[object \w+\]$/.test(String(id)) ? undefined : String(id)),
+};
 
 const windowOption = decimal({ min: Number.MIN_VALUE });
 
@@ -210,5 +216,5 @@ export class RateLimitStore {
 
 /** A `keyGenerator` may return the number of a user, or `undefined` for a missing header. */
 function nameOf(key: unknown): string {
-  return storableKey(String(key));
+  return storableKey(typeof key === 'object' ? checkOption(idObject, 'key', key) : String(key));
 }

@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events';
 import type { KeyvStoreAdapter, StoredData } from 'keyv';
 import type { CodecName } from '../api/codec.js';
 import type { Store, Value } from '../api/store.js';
-import { checkOption, invalidValue } from '../options.js';
+import { anyList, checkOption, invalidValue, refuseExtra } from '../options.js';
 import {
   expiryAfter,
   isHashed,
@@ -36,6 +36,9 @@ interface NamedValue {
 /** Writes of one call that are under way together. A store refuses too many. */
 const writesMax = 1_000;
 
+const listOfKeys = anyList<string>('keys');
+const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl }');
+
 /**
  * A storage adapter for Keyv 5. Give each `Keyv` a `KeyvStore` of its own.
  *
@@ -55,6 +58,8 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
   /** Uses a store, and never closes it. Throws `RAFT_INVALID_OPTION`. */
   constructor(store: Store | PromiseLike<Store>) {
     super();
+    // biome-ignore lint/complexity/noArguments: the public signature has only the store.
+    refuseExtra(arguments[1], 'only a store; give namespace and ttl to Keyv');
     this.#opening = whenOpen(store);
   }
 
@@ -77,7 +82,7 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
   /** Reads any number of keys. Resolves to their values, in the order of the keys. */
   async getMany<T>(keys: string[]): Promise<StoredData<T | undefined>[]> {
     const prefix = this.#prefix;
-    const names = keys.map(storableKey);
+    const names = checkOption(listOfKeys, 'keys', keys).map(storableKey);
     const { store, codec } = await this.#opening;
     const values = await readMany(
       store,
@@ -88,16 +93,17 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
 
   /** Sets a key for `ttl` ms. Without a `ttl`, or with 0, it stays. One below 0 deletes it. */
   async set(key: string, value: unknown, ttl?: number): Promise<void> {
-    await this.#write(this.#prefix, { key, value, ttl });
+    await this.#write(this.#prefix, checkWrite({ key, value, ttl }));
   }
 
   /** Sets keys, each by itself. Resolves to `true` for each, or rejects with the first error. */
   // biome-ignore lint/suspicious/noExplicitAny: Keyv declares `void`, and returns it as a list.
   async setMany(writes: KeyvWrite[]): Promise<any> {
     const prefix = this.#prefix;
-    const last = new Map(writes.map((write) => [write.key, write]));
+    const list = checkOption(listOfWrites, 'entries', writes).map(checkWrite);
+    const last = new Map(list.map((write) => [write.key, write]));
     await inGroups([...last.values()], (write) => this.#write(prefix, write));
-    return writes.map(() => true);
+    return list.map(() => true);
   }
 
   /** Deletes a key. Resolves to whether it existed. */
@@ -107,7 +113,8 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
 
   /** Deletes keys, each by itself. Resolves to whether all of them existed. */
   async deleteMany(keys: string[]): Promise<boolean> {
-    const unique = [...new Set(keys)].map((key) => this.#prefix + storableKey(key));
+    const list = checkOption(listOfKeys, 'keys', keys);
+    const unique = [...new Set(list)].map((key) => this.#prefix + storableKey(key));
     const { store } = await this.#opening;
     const results = await inGroups(unique, (key) => store.delete(key));
     return results.every(({ existed }) => existed);
@@ -131,14 +138,20 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
 
   async #write(prefix: string, { key, value, ttl }: KeyvWrite): Promise<void> {
     const ttlMs = ttl ?? 0;
-    if (typeof ttlMs !== 'number' || Number.isNaN(ttlMs)) throw invalidValue('ttl', ttl, 'ms');
-    if (value === undefined) throw invalidValue('value', value, 'a serialized value');
     const name = storableKey(key);
     const { store, codec } = await this.#opening;
     if (ttlMs < 0) return void (await store.delete(prefix + name));
     const stored = jsonToValue(isHashed(name) ? { key, value } : value, codec);
     await store.set(prefix + name, stored, ttlMs === 0 ? undefined : expiryAfter(ttlMs));
   }
+}
+
+function checkWrite(write: KeyvWrite): KeyvWrite {
+  const { key, value, ttl } = Object(write) as KeyvWrite;
+  if (typeof key !== 'string') throw invalidValue('key', key, 'a text');
+  if (typeof (ttl ?? 0) !== 'number' || Number.isNaN(ttl)) throw invalidValue('ttl', ttl, 'ms');
+  if (value === undefined) throw invalidValue('value', value, 'a serialized value');
+  return { key, value, ttl };
 }
 
 function unpack(name: string, stored: Value | undefined, codec: CodecName): NamedValue | undefined {

@@ -5,6 +5,7 @@ import {
   invalidOption,
   invalidValue,
   type Option,
+  refuseExtra,
   whole,
 } from '../options.js';
 import type { MethodOptions } from './call-options.js';
@@ -38,7 +39,7 @@ const listOfPairs = anyList(pairs);
 export function lastValues(entries: unknown, options: KeyOptions): ReadonlyMap<string, Value> {
   const values = new Map<string, Value>();
   for (const entry of checkOption(listOfPairs, 'entries', entries)) {
-    if (!Array.isArray(entry)) throw invalidValue('entries', entry, pairs);
+    if (!Array.isArray(entry) || entry.length > 2) throw invalidValue('entries', entry, pairs);
     const key = entry[0];
     // A key may be given as text and as bytes.
     values.set(typeof key === 'string' ? key : keyText(keyBytes(key, options)), entry[1]);
@@ -62,12 +63,17 @@ export class AtomicWrite implements Atomic {
     this.#commit = commit;
   }
 
-  check(condition: { readonly key: Key; readonly revision?: number | undefined }): this {
+  check(
+    condition: { readonly key: Key; readonly revision?: number | undefined },
+    extra?: never,
+  ): this {
     return this.#collect(() => {
+      refuseExtra(extra, 'one call of check for each key');
       if (typeof condition !== 'object' || condition === null) {
         throw invalidValue('check', condition, 'a key and its revision: { key, revision }');
       }
       const key = keyBytes(condition.key, this.#engine);
+      if (!('revision' in condition)) refuseMisspelt(condition);
       const revision = checkOption(expectedRevision, 'revision', condition.revision);
       this.#checks.push({ kind: 'check', key, revision });
       this.#checkCount('checks', this.#checks.length);
@@ -83,8 +89,11 @@ export class AtomicWrite implements Atomic {
     });
   }
 
-  delete(key: Key): this {
-    return this.#write(key, (bytes) => ({ kind: 'delete', span: spanOfKey(bytes) }));
+  delete(key: Key, extra?: never): this {
+    return this.#write(key, (bytes) => {
+      refuseExtra(extra, 'only a key; a condition needs check({ key, revision })');
+      return { kind: 'delete', span: spanOfKey(bytes) };
+    });
   }
 
   increment(key: Key, by?: number, options?: Pick<SetOptions, 'ttlMs'>): this {
@@ -125,5 +134,14 @@ export class AtomicWrite implements Atomic {
     if (count <= operationsMax) return;
     const expected = `at most ${operationsMax} in one atomic write of this store`;
     throw invalidOption(what, `are more than ${operationsMax}`, expected);
+  }
+}
+
+/** Without a revision, a check demands that the key does not exist. */
+function refuseMisspelt(condition: object): void {
+  for (const [name, value] of Object.entries(condition)) {
+    if (name === 'key' || value === undefined) continue;
+    const expected = '{ key, revision }, or { key } for a key that must not exist';
+    throw invalidOption('check', `has ${name}, but no revision`, expected);
   }
 }

@@ -1,5 +1,6 @@
 /** The options of the methods: checked in the same way whatever the engine is. */
 
+import { isPlain } from '../fields.js';
 import {
   abortSignal,
   checkOption,
@@ -218,7 +219,7 @@ function withDefaults<T>(table: OptionTable<T>): Option<T> {
  */
 function quick<T>(general: Option<T>, usual: (given: object) => T | undefined): Option<T> {
   const accept = (given: unknown, name: string): T | undefined => {
-    const isObject = typeof given === 'object' && given !== null && !Array.isArray(given);
+    const isObject = typeof given === 'object' && given !== null && isPlain(given);
     return (isObject ? usual(given) : undefined) ?? general.accept(given, name);
   };
   return { ...general, accept };

@@ -11,8 +11,10 @@
  * So whatever the store returns as a key is accepted as that key.
  */
 import { isUint8Array } from 'node:util/types';
+import { mainProcess } from '../clock.js';
 import { RaftError } from '../errors.js';
-import { invalidOption, invalidValue } from '../options.js';
+import { copyFields, fieldNames, isPlain, isRecord, isValueObject } from '../fields.js';
+import { checkOption, invalidOption, invalidValue, type Option } from '../options.js';
 import { isWellFormed, readUtf8 } from '../protocol/text.js';
 import type { KeySpan } from './operation.js';
 import type { Key, KeyRange } from './store.js';
@@ -57,13 +59,29 @@ export function spanOfKey(key: Uint8Array): KeySpan {
   return { start: key, end: after(key) };
 }
 
-/** Throws unless the range is an ordinary object. */
+/**
+ * Accepts a range with these fields, as a plain copy. A range without ends stands for all keys, so
+ * an object that hides its content is refused.
+ */
+export function rangeFields(
+  names: readonly string[],
+  expected: string,
+): Option<Record<string, unknown>> {
+  const accept = (range: unknown): Record<string, unknown> | undefined => {
+    if (!isRecord(range, names)) return undefined;
+    if (Object.keys(range).length > 0) return copyFields(range, names);
+    if (isPlain(range) && Reflect.ownKeys(range).length === 0) return {};
+    // An id may have a getter `prefix`, too.
+    const found = isValueObject(range) ? [] : fieldNames(range);
+    const isKnown = found.length > 0 && found.every((name) => names.includes(name));
+    return isKnown ? copyFields(range, found) : undefined;
+  };
+  return { expected, accept };
+}
+
+/** The fields of a range, with those that only reads accept. Throws `RAFT_INVALID_OPTION`. */
 export function fieldsOfRange(range: unknown): Record<string, unknown> {
-  // A list or a map without fields would otherwise stand for all keys.
-  if (Object.prototype.toString.call(range) !== '[object Object]') {
-    throw invalidValue('range', range, expectedRange);
-  }
-  return range as Record<string, unknown>;
+  return checkOption(anyRange, 'range', range);
 }
 
 /** The span of a range. If no key can be in it, it ends where it starts. */
@@ -96,6 +114,24 @@ export function spanOf(target: Key | KeyRange, options: KeyOptions = {}): KeySpa
   return spanOfKey(keyBytes(target, options));
 }
 
+/** ES modules and CommonJS load a copy of this package each. */
+const hasWarned = Symbol.for('balsa has warned of delete({})');
+
+/** The same for a delete. Warns once of `{}`, which may be a filter that has stayed empty. */
+export function deletedSpanOf(target: Key | KeyRange, options: KeyOptions = {}): KeySpan {
+  if (!isRange(target)) return spanOf(target, options);
+  const fields = fieldsOfRange(target);
+  const noted = mainProcess as NodeJS.Process & { [hasWarned]?: boolean };
+  if (Object.keys(fields).length === 0 && !noted[hasWarned]) {
+    noted[hasWarned] = true;
+    process.emitWarning(
+      "delete({}) deletes all keys, and is deprecated. If you mean it, use delete({ prefix: '' })",
+      { type: 'DeprecationWarning', code: 'BALSA_DELETE_ALL' },
+    );
+  }
+  return spanOfRange(fields, options);
+}
+
 /** The same for a watch. Refuses a range that no key can be in, because it would wait for ever. */
 export function watchedSpanOf(target: Key | KeyRange, options: KeyOptions = {}): KeySpan {
   const span = spanOf(target, options);
@@ -121,8 +157,14 @@ const exclusive: readonly (readonly [End, End])[] = [
 const expectedKey = 'a well-formed text or bytes';
 const expectedRange = '{ prefix }, or one of gt and gte, and one of lt and lte';
 
+const ends: readonly string[] = ['prefix', 'gt', 'gte', 'lt', 'lte'];
+const anyRange = rangeFields(
+  [...ends, 'limit', 'reverse', 'revision'],
+  `${expectedRange}; a key is a text or bytes`,
+);
+
 function isEnd(name: string): name is End {
-  return ['prefix', 'gt', 'gte', 'lt', 'lte'].includes(name);
+  return ends.includes(name);
 }
 
 function spanBetween(

@@ -9,7 +9,7 @@
  */
 
 import type { Clock } from '../clock.js';
-import { anyList, checkOption } from '../options.js';
+import { anyList, checkOption, copyOptions } from '../options.js';
 import { AtomicWrite, lastValues } from './atomic.js';
 import { onAbort } from './call-deadline.js';
 import {
@@ -227,11 +227,10 @@ export abstract class StoreMethods implements api.Store {
   #rangeRead(range: api.ReadRange = {}, options?: api.RangeOptions) {
     const { limit, reverse, revision, ...ends } = fieldsOfRange(range);
     const known = this.common.options.range;
-    // Check `options` first: the spread below accepts values that are not objects.
     let call = checkOption(known, '', options);
     if (limit !== undefined || reverse !== undefined || revision !== undefined) {
       call = checkOption(known, '', {
-        ...options,
+        ...copyOptions(options ?? {}, Object.keys(call)),
         limit: options?.limit ?? limit,
         reverse: options?.reverse ?? reverse,
         revision: options?.revision ?? revision,

@@ -20,7 +20,7 @@ export type { Consistency, Settled, Value };
 /** A text stands for its bytes in UTF-8. Keys are ordered by their bytes. */
 export type Key = string | Uint8Array;
 
-/** The keys that begin with a prefix, or those between two ends. `{}` stands for all keys. */
+/** The keys that begin with a prefix, or those between two ends. `{ prefix: '' }` is all keys. */
 export type KeyRange =
   | { readonly prefix: Key }
   | {
@@ -382,7 +382,7 @@ export interface Store extends AsyncDisposable {
    */
   set(key: Key, value: Value, options?: SetOptions): Promise<SetResult>;
 
-  /** Deletes a key, or all keys of a range. Deleting nothing is not an error. */
+  /** Deletes a key or a range, which may have no keys. `{}` is deprecated: use `{ prefix: '' }`. */
   delete(target: Key | KeyRange, options?: DeleteOptions): Promise<DeleteResult>;
 
   /**

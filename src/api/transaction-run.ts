@@ -10,7 +10,7 @@
  */
 
 import { isRaftError } from '../errors.js';
-import { anyList, checkOption, invalidOption } from '../options.js';
+import { anyList, checkOption, invalidOption, refuseExtra } from '../options.js';
 import type { CheckedCall, MethodOptions } from './call-options.js';
 import { type Codec, checkValue } from './codec.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
@@ -94,7 +94,8 @@ export class TransactionRun implements Transaction {
     this.writes.set(nameOf(key, bytes), write);
   }
 
-  delete(key: Key): void {
+  delete(key: Key, extra?: never): void {
+    refuseExtra(extra, 'only a key; for a condition, read the key first');
     const bytes = this.#keyOf(key);
     this.writes.set(nameOf(key, bytes), { kind: 'delete', span: spanOfKey(bytes) });
   }

@@ -14,7 +14,14 @@ import { lastValues, step } from '../api/atomic.js';
 import type { CheckedCall, ReadCall, WriteCall } from '../api/call-options.js';
 import { checkValue } from '../api/codec.js';
 import type { Observation } from '../api/key-locks.js';
-import { isRange, keyBytes, keyText, spanOf, spanOfKey, watchedSpanOf } from '../api/key-range.js';
+import {
+  deletedSpanOf,
+  isRange,
+  keyBytes,
+  keyText,
+  spanOfKey,
+  watchedSpanOf,
+} from '../api/key-range.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from '../api/operation.js';
 import { type Hold, oneEntry } from '../api/pages.js';
 import { notANumber, rejectSoon, stopped, tryGet } from '../api/refusal.js';
@@ -261,7 +268,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     if (ifRevision !== undefined) {
       throw invalidOption('ifRevision', 'is given for a range', 'it for one key only');
     }
-    const span = spanOf(range, this.common);
+    const span = deletedSpanOf(range, this.common);
     return this.#core.writes.addBy(batch, op.deleteSpan, (writer) =>
       writer.addSpan(op.deleteSpan, span),
     );

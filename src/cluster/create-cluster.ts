@@ -1,7 +1,9 @@
 /** The way from the options of a program to its cluster. */
+
+import { copyOptions } from '../options.js';
 import { Cluster } from './cluster.js';
 import { openWith } from './opening.js';
-import type { ClusterOptions } from './options.js';
+import { type ClusterOptions, clusterOptions } from './options.js';
 import { openAfterCommands, refuseShared, warnInClusterWorker } from './other-processes.js';
 
 /**
@@ -19,7 +21,13 @@ import { openAfterCommands, refuseShared, warnInClusterWorker } from './other-pr
  * await cluster.set('answer', 42);
  */
 export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  refuseShared(options);
+  const given = copyClusterOptions(options);
+  refuseShared(given);
   warnInClusterWorker();
-  return openWith(options, (own) => openAfterCommands(own, () => Cluster.open(own)));
+  return openWith(given, (own) => openAfterCommands(own, () => Cluster.open(own)));
+}
+
+/** A plain copy of the options of a cluster, and of `more`. Throws `RAFT_INVALID_OPTION`. */
+export function copyClusterOptions<T extends ClusterOptions>(given: T, ...more: string[]): T {
+  return copyOptions(given, [...Object.keys(clusterOptions), 'shared', ...more]);
 }

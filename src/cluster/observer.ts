@@ -6,7 +6,7 @@ import type { ChildState } from '../actor/supervisor/child.js';
 import type { LeaseId } from '../api/store.js';
 import { nextTurn, systemClock } from '../clock.js';
 import { startsOf } from '../member-table.js';
-import { checkOption, checkOptions, type Option, whole } from '../options.js';
+import { checkOption, checkOptions, copyOptions, type Option, whole } from '../options.js';
 import { votersOf } from '../raft/configuration.js';
 import type { Configuration, NodeId } from '../raft/index.js';
 import { type WaitOptions, waitOptions } from '../waiting.js';
@@ -141,8 +141,9 @@ export class ClusterObserver {
 
   async log(
     node: NodeId,
-    { entriesMax, ...limit }: WaitOptions & { readonly entriesMax?: number } = {},
+    options: WaitOptions & { readonly entriesMax?: number } = {},
   ): Promise<LogTail> {
+    const { entriesMax, ...limit } = copyOptions(options, ['entriesMax', 'timeoutMs', 'signal']);
     const most = checkOption(logLength, 'entriesMax', entriesMax);
     return (await this.#call(node, 'logTail', limit, [most])) as LogTail;
   }

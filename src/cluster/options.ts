@@ -3,6 +3,7 @@
  */
 import { join, resolve } from 'node:path';
 import { type CodecName, codecOption } from '../api/codec.js';
+import { isRecord } from '../fields.js';
 import {
   checkOption,
   checkOptions,
@@ -365,7 +366,7 @@ function machineUrls(): Option<Readonly<Record<string, string>>> {
     expected: 'an object with a URL for each name',
     default: {},
     accept: (machines, name) => {
-      if (typeof machines !== 'object' || machines === null || Array.isArray(machines)) return;
+      if (!isRecord(machines)) return;
       const entries = Object.entries(machines).map(([at, value]) => {
         if (at === '') throw invalidValue(`${name} name`, at, 'a text that is not empty');
         return [at, checkOption(url, `${name}.${at}`, value)] as const;
@@ -381,7 +382,7 @@ function nodeNames(): Option<readonly string[]> {
     accept: (nodes) => {
       const names = clusterSize.accept(nodes, '') === undefined ? nodes : namesOf(nodes as number);
       if (!Array.isArray(names) || clusterSize.accept(names.length, '') === undefined) return;
-      const isList = names.every((name) => typeof name === 'string' && name !== '');
+      const isList = [...names].every((name) => typeof name === 'string' && name !== '');
       return isList && new Set(names).size === names.length ? [...names] : undefined;
     },
   };

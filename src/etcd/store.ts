@@ -4,7 +4,7 @@ import { CallDeadline } from '../api/call-deadline.js';
 import type { CheckedCall, CheckedLease, ReadCall } from '../api/call-options.js';
 import { checkValue, codecs } from '../api/codec.js';
 import { KeyLocker, observationOf } from '../api/key-locks.js';
-import { isRange, keyBytes, keyText, spanOf, watchedSpanOf } from '../api/key-range.js';
+import { deletedSpanOf, isRange, keyBytes, keyText, watchedSpanOf } from '../api/key-range.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from '../api/operation.js';
 import { compacted, notYet, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
@@ -131,7 +131,7 @@ export class EtcdStore extends StoreMethods {
     if (ifRevision !== undefined && isRange(target)) {
       throw invalidOption('ifRevision', 'is given for a range', 'it for one key only');
     }
-    const span = spanOf(target, this.common);
+    const span = deletedSpanOf(target, this.common);
     const inside = this.#space.span(span);
     if (this.#space.hidesLocksIn(inside)) {
       const deletion = new RangeDelete(this.#connection, this.#writer, call);

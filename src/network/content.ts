@@ -1,4 +1,6 @@
 /** How a rule picks messages by what they say. */
+
+import { isRecord } from '../fields.js';
 import type { Option } from '../options.js';
 
 /**
@@ -17,7 +19,7 @@ export const contentOption: Option<ContentTest> = {
   expected: 'an object with fields, or a function',
   accept: (predicate) => {
     if (typeof predicate === 'function') return predicate as ContentTest;
-    if (typeof predicate !== 'object' || predicate === null) return undefined;
+    if (!isRecord(predicate)) return undefined;
     const fields = Object.entries(predicate);
     return (content) => fields.every(([name, value]) => Object.is(Object(content)[name], value));
   },

@@ -42,7 +42,7 @@ export type SelectorRole = (typeof roles)[number];
 export const selectorOption: Option<Selector> = {
   expected: 'a role, the id of a node, or a list of those',
   accept: (who) => {
-    const isList = Array.isArray(who) && who.every((one) => typeof one === 'string');
+    const isList = Array.isArray(who) && [...who].every((one) => typeof one === 'string');
     return isList || typeof who === 'string' ? who : undefined;
   },
 };

@@ -168,3 +168,11 @@ soak('many windows that have ended leave no key, also with late decrements', asy
   t.true((await store.count()) > 0);
   await emptied(store);
 });
+
+onEachStore('objects without a text of their own do not share a counter', async (t, store) => {
+  const limiter = new RateLimitStore(store);
+  limiter.init({ windowMs: 60_000 });
+
+  await t.throwsAsync(limiter.increment({ id: 7 }), { code: 'RAFT_INVALID_OPTION' });
+  t.like(await limiter.increment({ toString: () => '7' }), { totalHits: 1 });
+});

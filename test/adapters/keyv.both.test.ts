@@ -102,3 +102,15 @@ onEachStore('an error reaches Keyv, and disconnect leaves the store open', async
   t.is(await store.count(), 0);
   t.throws(() => keyvOn(store, { namespace: 'n'.repeat(129) }), { code: 'RAFT_INVALID_OPTION' });
 });
+
+onEachStore('a text is no list of keys, and a bad entry stops all of a list', async (t, store) => {
+  const refused = { code: 'RAFT_INVALID_OPTION' };
+  const adapter = new KeyvStore(store);
+  await adapter.set('a', '1');
+
+  await t.throwsAsync(adapter.deleteMany('abc'), refused);
+  await t.throwsAsync(adapter.setMany([{ key: 'a', value: '2' }, { key: 'b' }]), refused);
+  t.throws(() => new KeyvStore(store, { namespace: 'pages' }), refused);
+
+  t.is(await adapter.get('a'), '1');
+});

@@ -3,6 +3,7 @@ import test from 'ava';
 import fc from 'fast-check';
 import { BalsaLevel } from '../../src/adapters/level/index.js';
 import { createCluster, openStore } from '../../src/index.js';
+import { impostors } from '../odd-objects.js';
 import { soak, times } from '../soak.js';
 import { nestedNamespaces, onEachStore } from './stores.js';
 
@@ -168,4 +169,21 @@ soak('a snapshot outlasts more writes than the usual history, until it is closed
     },
     { code: 'RAFT_COMPACTED' },
   );
+});
+
+onEachStore('clear refuses what is no range, also on a sublevel', async (t, store) => {
+  const refused = { code: 'RAFT_INVALID_OPTION' };
+  const root = new BalsaLevel(store);
+
+  for (const db of [root, root.sublevel('one').sublevel('two')]) {
+    await db.put('a', '1');
+    for (const odd of [...impostors, 'b', ['b'], { prefix: 'b' }, { limit: '0' }]) {
+      await t.throwsAsync(db.clear(odd), refused);
+    }
+    await db.clear(Object.create({ gt: 'a' }));
+    t.is(await db.get('a'), '1');
+    await db.clear({});
+    t.is(await store.count(), 0);
+  }
+  t.throws(() => new BalsaLevel(store, 'books'), refused);
 });

@@ -78,7 +78,7 @@ export function onEachStore(
     register(`${title} (${kind})`, async (t) => {
       if (!opened.has(kind)) opened.set(kind, open());
       const store = await opened.get(kind);
-      await store.delete({});
+      await store.delete({ prefix: '' });
       await run(t, store, kind);
     });
   }

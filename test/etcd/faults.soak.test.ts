@@ -60,7 +60,7 @@ for (const workload of ['register', 'cas'] as const) {
   withEtcd(`${workload}: a history is linearizable while members are killed`, async (t) => {
     const members = await etcd();
     const stores = await openStores(members, 6);
-    await stores[0]?.delete({});
+    await stores[0]?.delete({ prefix: '' });
     const events: HistoryEvent[] = [];
     const good = new Count();
     const enough = new AbortController();
@@ -115,7 +115,7 @@ async function writeKeys(store: Store, name: string, good: Count, signal: AbortS
 withEtcd('every write is settled, and every watch complete, when members are killed', async (t) => {
   const members = await etcd();
   const [store, ...writers] = await openExact(members, 5);
-  await store.delete({});
+  await store.delete({ prefix: '' });
   const { revision: since } = await store.set('start', 1);
   const watches = writers.map((writer) => writer.watch({}, { since }));
   const good = new Count();

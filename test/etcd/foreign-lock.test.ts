@@ -25,7 +25,7 @@ withEtcd('our lock and that of another client exclude each other', async (t) => 
     return lock;
   });
   await waitersAre(store, 'door', 1);
-  t.like(await store.delete({}), { deleted: 0 });
+  t.like(await store.delete({ prefix: '' }), { deleted: 0 });
   t.deepEqual(await all(store.keys()), []);
   happened.push('they release it');
   await ask(members, 'lock/unlock', { key });

@@ -66,7 +66,7 @@ withEtcd('keys that only look like lock keys are read, watched and deleted', asy
   t.is((await all(store.entries())).length, 4);
   t.is(await store.count(), 4);
   t.is((await store.locks()).length, 1);
-  t.like(await store.delete({}), { deleted: 4 });
+  t.like(await store.delete({ prefix: '' }), { deleted: 4 });
   t.is(inShort((await watch.next()).value), keys.map((key) => `-${key}`).join(' '));
 });
 
@@ -145,6 +145,6 @@ soakWithEtcd('a delete beside a lock knows its count although its answer is lost
     exchange.fail(14, 'upstream reset');
   });
 
-  t.like(await store.delete({}), { deleted: 2 });
+  t.like(await store.delete({ prefix: '' }), { deleted: 2 });
   t.is((await store.locks()).length, 1);
 });

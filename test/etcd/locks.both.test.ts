@@ -68,7 +68,7 @@ for (const separateLocks of [false, true]) {
     t.true(a.signal.aborted);
     await lost;
     t.true((await next).token > b.token);
-    t.like(await store.delete({}), { deleted: 0 });
+    t.like(await store.delete({ prefix: '' }), { deleted: 0 });
     t.is((await store.locks()).length, 2);
   });
 }

@@ -19,7 +19,7 @@ async function stage(t: ExecutionContext, options: EtcdOptions = {}) {
   const store = await openStore(relay.url, { requestTimeoutMs: 60_000, ...options });
   const direct = await openStore(urlOf(members), { requestTimeoutMs: 60_000 });
   t.teardown(async () => void (await Promise.all([store.close(), direct.close()])));
-  await direct.delete({});
+  await direct.delete({ prefix: '' });
   return { members, relay, store, direct };
 }
 
@@ -291,5 +291,5 @@ withEtcd('an etcd that runs full leaves outcomes unknown, and settle finds them 
     t.like(error, { code: 'RAFT_OVERLOADED', ...unknown });
     t.deepEqual(await error.settle(), { done: revision !== undefined, revision });
   }
-  t.true((await store.delete({})).deleted > 0);
+  t.true((await store.delete({ prefix: '' })).deleted > 0);
 });

@@ -40,7 +40,7 @@ withEtcd('a watch gets a delete of many keys beside a lock in one revision', asy
   const watch = store.watch({});
 
   t.is(await store.count(), count);
-  t.like(await store.delete({}), { deleted: count });
+  t.like(await store.delete({ prefix: '' }), { deleted: count });
 
   t.is(countOf([(await watch.next()).value]), count);
 });
@@ -63,7 +63,7 @@ withEtcd('an etcd that is full can be emptied, as its error says', async (t) => 
   await using other = await openEtcdStore(urlOf(members), patient);
   const count = await other.count();
   t.true(await other.breakLock('b'));
-  const { deleted, revision } = await other.delete({});
+  const { deleted, revision } = await other.delete({ prefix: '' });
   await other.compact(revision);
   await ask(members, 'maintenance/defragment', {});
   const { header } = await ask(members, 'maintenance/status', {});

@@ -8,6 +8,7 @@
  */
 import test from 'ava';
 import type { Store } from '../../src/api/store.js';
+import { testArguments } from './suite/arguments.js';
 import { testAtomic } from './suite/atomic.js';
 import { testCalls } from './suite/calls.js';
 import { testConditions } from './suite/conditions.js';
@@ -44,7 +45,7 @@ export function testStore(name: string, given: StoreUnderTest): void {
       };
       try {
         const store = await openOne();
-        await store.delete({});
+        await store.delete({ prefix: '' });
         await check(t, { store, supports, open: openOne });
       } finally {
         for (const client of clients) await client.close();
@@ -61,4 +62,5 @@ export function testStore(name: string, given: StoreUnderTest): void {
   testLeases(fact);
   testLocks(fact);
   testCalls(fact);
+  testArguments(fact);
 }

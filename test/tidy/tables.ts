@@ -2,6 +2,7 @@
 import type { ImportTable, PackageTable } from './rules.js';
 
 const leaves = [
+  'fields',
   'built-file',
   'clock',
   'collection',
@@ -35,7 +36,8 @@ export const importTable: ImportTable = {
   'shared-copy': [],
   'member-table': ['raft (types)', 'actor (types)', 'errors'],
   permission: [],
-  options: ['errors'],
+  fields: [],
+  options: ['errors', 'fields'],
   prng: [],
   setting: ['options (types)'],
   waiting: ['clock', 'errors', 'options'],
@@ -415,6 +417,7 @@ export const packageTable: PackageTable = {
     'src/lab/test/',
     'src/lab/measure/',
     'src/options.ts',
+    'src/fields.ts',
     'src/api/',
     'src/client/',
     'src/cluster/',

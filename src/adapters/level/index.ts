@@ -1,10 +1,11 @@
 /** `balsa/level`: a database of abstract-level in a store. */
 import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
 import type { KeyRange, Store, Value } from '../../api/store.js';
-import { checkOptions } from '../../options.js';
+import { checkOptions, copyOptions } from '../../options.js';
 import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.js';
 import { type LevelOptions, levelOptions } from '../options.js';
 import { type LevelWrite, lastWrites, writeInParts, writeWhole } from './batch.js';
+import { guardClear } from './clear-guard.js';
 import { LevelIterator, type LevelScan } from './iterator.js';
 import { LevelSpace, rangeBetween } from './level-space.js';
 import { HeldRevision, LevelSnapshot } from './snapshot.js';
@@ -61,12 +62,14 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
     store: Store | PromiseLike<Store>,
     options?: LevelOptions & AbstractDatabaseOptions<K, V>,
   ) {
-    const { namespace, splitBatches, ...others } = options ?? {};
+    const names = [...Object.keys(levelOptions), 'keyEncoding', 'valueEncoding'];
+    const { namespace, splitBatches, ...others } = copyOptions(options ?? {}, names);
     const checked = checkOptions(levelOptions, { namespace, splitBatches });
     const opening = whenOpen(store);
     super(manifest, others);
     this.#options = checked;
     this.#opening = opening;
+    guardClear(this);
   }
 
   /** @internal */

@@ -1,5 +1,6 @@
 /** A fault accepts a client wherever it accepts the id of one. */
 import type { Client } from '../../client/client.js';
+import { copyFields, fieldNames, isRecord } from '../../fields.js';
 import { invalidOption } from '../../options.js';
 
 /** `T`, but a client may stand in the place of its id. */
@@ -53,9 +54,12 @@ export function withIds(given: unknown, ownerOf: OwnerOf, depth = 0): unknown {
     const found = `is ${id}, which is closed or belongs to another cluster`;
     throw invalidOption('client', found, 'an open client of this cluster');
   }
-  const named = fields.filter((field) => field in given);
-  if (named.length === 0) return given;
-  const values = given as Readonly<Record<string, unknown>>;
-  const replaced = named.map((field) => [field, withIds(values[field], ownerOf, depth + 1)]);
-  return { ...given, ...Object.fromEntries(replaced) };
+  const names = [...fields, 'bothWays', 'kinds', 'content'];
+  if (!isRecord(given, names) || !names.some((name) => name in given)) return given;
+  // Later steps spread an object with such fields, which would lose what it inherits.
+  const copy = copyFields(given, [...names, ...fieldNames(given)]);
+  for (const field of fields) {
+    if (field in copy) copy[field] = withIds(copy[field], ownerOf, depth + 1);
+  }
+  return copy;
 }

@@ -2,6 +2,8 @@
  * Turns a fault as a user writes it into one for the network: it replaces roles and clients by ids,
  * and refuses a fault that could do nothing. Live and simulated clusters share it.
  */
+
+import { isRecord } from '../../fields.js';
 import type { Link } from '../../network/link.js';
 import { cutLinks, type PartitionShape } from '../../network/partition.js';
 import type { Direction, Ends, LinkOptions, Participants, Rule } from '../../network/rule.js';
@@ -103,5 +105,5 @@ export class FaultResolver {
 }
 
 function isDirection(between: Rule['between']): between is Direction {
-  return typeof between === 'object' && between !== null && !Array.isArray(between);
+  return isRecord(between);
 }

@@ -9,6 +9,7 @@ import { supervisorId } from '../../actor/space.js';
 import type { Supervisor } from '../../actor/supervisor/supervisor.js';
 import type { Clock } from '../../clock.js';
 import { RaftError } from '../../errors.js';
+import { isRecord } from '../../fields.js';
 import {
   type Installed,
   type PartitionMode,
@@ -93,7 +94,7 @@ export const messageOptions: OptionTable<InjectedMessage> = {
   fields: {
     expected: 'an object with the fields of the message',
     accept: (fields) =>
-      isObject(fields) ? { ...(fields as InjectedMessage['fields']) } : undefined,
+      isRecord(fields) ? { ...(fields as InjectedMessage['fields']) } : undefined,
   },
 };
 

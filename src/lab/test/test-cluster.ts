@@ -2,6 +2,7 @@
 import type { Client } from '../../client/client.js';
 import { connect } from '../../client/open-clusters.js';
 import { Cluster } from '../../cluster/cluster.js';
+import { copyClusterOptions } from '../../cluster/create-cluster.js';
 import { openWith } from '../../cluster/opening.js';
 import type { ClusterOptions } from '../../cluster/options.js';
 import { openAfterCommands, refuseShared } from '../../cluster/other-processes.js';
@@ -48,12 +49,6 @@ const teardownOption: Option<Teardown> = {
   },
 };
 
-const plainOptions: Option<TestClusterOptions> = {
-  expected: 'an object with options',
-  accept: (given) =>
-    typeof given === 'object' && given !== null && !Array.isArray(given) ? given : undefined,
-};
-
 /**
  * Starts a cluster that no other test can find by accident. Rejects as `createCluster` does.
  *
@@ -63,7 +58,7 @@ const plainOptions: Option<TestClusterOptions> = {
  * cluster.isolate(worker);
  */
 export async function createTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  const { teardown, name = 'test', ...others } = checkOption(plainOptions, 'options', options);
+  const { teardown, name = 'test', ...others } = copyClusterOptions(options, 'teardown');
   const register = checkOption(teardownOption, 'teardown', teardown);
   checkOption(text('a name'), 'name', name);
   refuseShared(others);

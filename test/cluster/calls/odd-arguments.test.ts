@@ -1,8 +1,10 @@
 // Needs threads: what a whole cluster says to arguments that no type allows.
 import test from 'ava';
 import { Supervisor } from '../../../src/actor/index.js';
-import { type Cluster, connect, createCluster } from '../../../src/index.js';
+import { type Cluster, connect, createCluster, openStore } from '../../../src/index.js';
 import { checkCalls, checkHistory, historyPage, registerModel } from '../../../src/lab/index.js';
+import { createTestCluster } from '../../../src/lab/test/test-cluster.js';
+import { impostors, withGetters } from '../../odd-objects.js';
 
 const throwing = (): never => {
   throw new Error('boom');
@@ -88,4 +90,37 @@ test.serial('whatever is handed in, an error of balsa has a code of balsa', asyn
   await Promise.all(pending);
 
   t.deepEqual(wrong, []);
+});
+
+const refused = { code: 'RAFT_INVALID_OPTION' };
+const small = { size: 1, threads: 0 };
+
+test.serial(
+  'a URL, a promise or a map opens no store in memory, and changes no node',
+  async (t) => {
+    await using cluster = await createCluster(small);
+
+    for (const odd of impostors) {
+      await t.throwsAsync(openStore(odd), refused);
+      await t.throwsAsync(createTestCluster(odd), refused);
+      await t.throwsAsync(createCluster({ ...small, machines: odd }), refused);
+      await t.throwsAsync(cluster.addNode('n2', odd), refused);
+      await t.throwsAsync(cluster.crash('n1', odd), refused);
+      await t.throwsAsync(cluster.log('n1', odd), refused);
+      t.throws(() => cluster.link({ lossRate: 1, between: odd }), refused);
+    }
+    await t.throwsAsync(createCluster({ nodes: Array(1) }), refused);
+    await t.throwsAsync(cluster.crash(Array(1)), refused);
+  },
+);
+
+test.serial('options and faults keep the fields that are getters of a class', async (t) => {
+  const options = withGetters({ size: 2, threads: 0, shared: false });
+  await using cluster = (await openStore(options)) as Cluster;
+  const between = { from: 'n1', to: 'n2', bothWays: true };
+
+  const { effect } = cluster.link(withGetters({ lossRate: 1, between: withGetters(between) }));
+
+  t.deepEqual(cluster.nodes, ['n1', 'n2']);
+  t.deepEqual(effect, { kind: 'link', options: { lossRate: 1, between } });
 });

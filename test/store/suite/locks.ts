@@ -86,7 +86,7 @@ export function testLocks(fact: Fact): void {
 
     t.deepEqual(await all(store.keys({ prefix: 'job/' })), ['job/0', 'job/1']);
     t.is(await store.count(), 2);
-    t.like(await store.delete({}), { deleted: 2 });
+    t.like(await store.delete({ prefix: '' }), { deleted: 2 });
 
     t.deepEqual(await store.locks(), [{ name: 'job', token: lock.token, waiters: 0 }]);
     t.false(lock.signal.aborted);

@@ -44,7 +44,7 @@ export function testWatches(fact: Fact): void {
     const first = await store.set('a', 1);
     await store.set('b', 1);
     await store.set('a/b', 2);
-    const last = await store.delete({});
+    const last = await store.delete({ prefix: '' });
 
     const seen = await until(watch, 'a/b');
     seen.push(...(await until(watch, 'a/b')));
