@@ -63,7 +63,9 @@ export async function openStore(
   options?: EtcdOptions,
 ): Promise<Store> {
   if (typeof target === 'string') return await openEtcdStore(target, options);
-  if (target instanceof URL) throw invalidOption('target', 'is a URL object', 'its text: url.href');
+  if (target instanceof URL) {
+    throw invalidOption('target', 'is a URL object', "the text 'etcd://HOST:PORT', or { dataDir }");
+  }
   if (options !== undefined) {
     throw invalidOption('options', 'are given without a URL', 'them as the only argument');
   }
