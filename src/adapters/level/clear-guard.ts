@@ -4,7 +4,7 @@ import { checkOption, invalidOption, invalidValue } from '../../options.js';
 
 interface Database {
   clear(options?: object): Promise<void>;
-  readonly hooks: { readonly newsub: { add(hook: (sublevel: Database) => void): void } };
+  sublevel(name: string, options: object): Database;
 }
 
 const ends = ['gt', 'gte', 'lt', 'lte'];
@@ -13,10 +13,13 @@ const expected = 'a range with gt, gte, lt or lte, or nothing for all keys';
 const range = rangeFields(names, expected);
 
 /** Checks the argument of `clear`, also on all sublevels. `_clear` no longer sees the mistake. */
-export function guardClear(database: Database): void {
+export function guardClear(database: Database): Database {
   const clear = database.clear.bind(database);
   database.clear = async (options) => await clear(options == null ? {} : checked(options));
-  database.hooks.newsub.add(guardClear);
+  // The hook `newsub` must stay empty until the program adds to it.
+  const sublevel = database.sublevel.bind(database);
+  database.sublevel = (name, options) => guardClear(sublevel(name, options));
+  return database;
 }
 
 function checked(options: unknown): object {
