@@ -156,13 +156,14 @@ export function listOf<T>(option: Option<T>, expected: string): Option<readonly 
 export function anyList<T>(expected: string): Option<readonly T[]> {
   return {
     expected: `a list of ${expected}`,
-    accept: (list) => {
-      const isList = typeof list === 'object' && list !== null && Symbol.iterator in list;
-      // A text and bytes are iterable, but each is one thing.
-      const isOne = isStringObject(list) || ArrayBuffer.isView(list);
-      return isList && !isOne ? Array.from(list as Iterable<T>) : undefined;
-    },
+    accept: (list) => (isList(list) ? Array.from(list as Iterable<T>) : undefined),
   };
+}
+
+export function isList(list: unknown): list is Iterable<unknown> {
+  if (typeof list !== 'object' || list === null || !(Symbol.iterator in list)) return false;
+  // A text and bytes are iterable, but each is one thing.
+  return !isStringObject(list) && !ArrayBuffer.isView(list);
 }
 
 /** A whole number. */

@@ -139,9 +139,9 @@ export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
   async #write(prefix: string, { key, value, ttl }: KeyvWrite): Promise<void> {
     const ttlMs = ttl ?? 0;
     const name = storableKey(key);
-    const { store, codec } = await this.#opening;
+    const { store, codec, valueBytesMax } = await this.#opening;
     if (ttlMs < 0) return void (await store.delete(prefix + name));
-    const stored = jsonToValue(isHashed(name) ? { key, value } : value, codec);
+    const stored = jsonToValue(isHashed(name) ? { key, value } : value, codec, valueBytesMax);
     await store.set(prefix + name, stored, ttlMs === 0 ? undefined : expiryAfter(ttlMs));
   }
 }

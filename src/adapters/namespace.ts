@@ -6,14 +6,17 @@
  * A slash in the namespace is escaped. So no prefix is the beginning of another one, and `clear`
  * can delete a range.
  */
+
 import { createHash } from 'node:crypto';
 import type { CodecName } from '../api/codec.js';
 import type { Key, ReadOptions, SetOptions, Store, Value } from '../api/store.js';
+import { type SizeLimits, sizeLimitsOf } from '../api/write-limits.js';
 import { isRaftError } from '../errors.js';
 import { invalidValue, type Option } from '../options.js';
+import { jsonToBytes } from '../protocol/encoding/json-writer.js';
 
 /** A store that is open, and how it keeps values. */
-export interface OpenedStore {
+export interface OpenedStore extends SizeLimits {
   readonly store: Store;
   readonly codec: CodecName;
 }
@@ -69,7 +72,7 @@ export function whenOpen(given: Store | PromiseLike<Store>): Promise<OpenedStore
   if (!hasMethod(given, 'then')) checkStore(given);
   const opening = Promise.resolve(given).then(async (store) => {
     checkStore(store);
-    return { store, codec: await codecOf(store) };
+    return { store, codec: await codecOf(store), ...sizeLimitsOf(store) };
   });
   opening.catch(() => undefined);
   return opening;
@@ -92,8 +95,8 @@ export async function readMany(
 }
 
 /** What JSON can say, as a value that the codec accepts. */
-export function jsonToValue(json: unknown, codec: CodecName): Value {
-  return codec === 'bytes' ? Buffer.from(JSON.stringify(json)) : json;
+export function jsonToValue(json: unknown, codec: CodecName, valueBytesMax?: number): Value {
+  return codec === 'bytes' ? jsonToBytes(json, valueBytesMax) : json;
 }
 
 /** The inverse of `jsonToValue`. A key that does not exist stays `undefined`. */

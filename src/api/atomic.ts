@@ -1,6 +1,6 @@
 /** Collects the operations of one atomic write. */
+
 import {
-  anyList,
   checkOption,
   invalidOption,
   invalidValue,
@@ -9,18 +9,16 @@ import {
   whole,
 } from '../options.js';
 import type { MethodOptions } from './call-options.js';
-import { type Codec, checkValue } from './codec.js';
-import { type KeyOptions, keyBytes, keyText, spanOfKey } from './key-range.js';
+import { checkValue } from './codec.js';
+import { keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { StoreOperation } from './operation.js';
 import type { Atomic, AtomicResult, Key, SetOptions, Value, WriteOptions } from './store.js';
+import { bytesOfWrite, type SizeLimits, tooLarge, type WriteLimits } from './write-limits.js';
 
 /** What an atomic write needs of its store. */
-export interface AtomicEngine {
-  readonly codec: Codec;
+export interface AtomicEngine extends WriteLimits {
   readonly options: MethodOptions;
   readonly keyBytesMax: number;
-  /** The most checks, and the most writes, of one atomic write. */
-  readonly operationsMax: number;
 }
 
 /** What `increment` adds. */
@@ -30,28 +28,17 @@ export const step: Option<number> = {
   accept: (by) => (Number.isFinite(by) ? (by as number) : undefined),
 };
 
+/** While its client is overloaded, an atomic write collects no more than this. */
+const smallBytesMax = 1_024;
+
 const expectedRevision = whole({ min: 0, default: 0 });
-
-const pairs = 'pairs of a key and a value';
-const listOfPairs = anyList(pairs);
-
-/** The entries of a `setMany`: the last value of each key, in the order in which the keys come. */
-export function lastValues(entries: unknown, options: KeyOptions): ReadonlyMap<string, Value> {
-  const values = new Map<string, Value>();
-  for (const entry of checkOption(listOfPairs, 'entries', entries)) {
-    if (!Array.isArray(entry) || entry.length > 2) throw invalidValue('entries', entry, pairs);
-    const key = entry[0];
-    // A key may be given as text and as bytes.
-    values.set(typeof key === 'string' ? key : keyText(keyBytes(key, options)), entry[1]);
-  }
-  return values;
-}
 
 export class AtomicWrite implements Atomic {
   readonly #engine: AtomicEngine;
   readonly #commit: (operations: StoreOperation[], options?: WriteOptions) => Promise<AtomicResult>;
   readonly #checks: StoreOperation[] = [];
   readonly #writes = new Map<string, StoreOperation>();
+  #bytes = 0;
   /** The first error. A chain of calls has one place to catch it: `commit`. */
   #refusal: { readonly reason: unknown } | undefined;
 
@@ -61,6 +48,12 @@ export class AtomicWrite implements Atomic {
   ) {
     this.#engine = engine;
     this.#commit = commit;
+  }
+
+  /** For `sizeLimitsOf`. */
+  get sizeLimits(): SizeLimits {
+    const { valueBytesMax, writeBytesMax } = this.#engine;
+    return { valueBytesMax, writeBytesMax };
   }
 
   check(
@@ -84,7 +77,7 @@ export class AtomicWrite implements Atomic {
     return this.#write(key, (bytes) => {
       checkValue(value);
       const { ttlMs, leaseId } = checkOption(this.#engine.options.expiry, '', options);
-      const encoded = this.#engine.codec.encode(value);
+      const encoded = this.#engine.codec.encode(value, this.#engine.valueBytesMax);
       return { kind: 'set', key: bytes, value: encoded, ttlMs, leaseId };
     });
   }
@@ -115,7 +108,12 @@ export class AtomicWrite implements Atomic {
       if (this.#writes.has(name)) {
         throw invalidOption('key', `'${name}' is written twice`, 'one write for each key');
       }
-      this.#writes.set(name, operationOf(bytes));
+      const operation = operationOf(bytes);
+      const { writeBytesMax, outstanding } = this.#engine;
+      this.#bytes += bytesOfWrite(operation);
+      if (this.#bytes > writeBytesMax) throw tooLarge(writeBytesMax);
+      if (this.#bytes > smallBytesMax) outstanding.admit();
+      this.#writes.set(name, operation);
       this.#checkCount('writes', this.#writes.size);
     });
   }

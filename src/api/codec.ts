@@ -5,16 +5,21 @@
  *     json    what JSON can say; a Date becomes a text, and a Map an empty object
  *     bytes   a Uint8Array as it is
  */
+
 import { isUint8Array } from 'node:util/types';
 import { invalidOption, invalidValue, type Option, oneOf } from '../options.js';
 import { bufferOf } from '../protocol/bytes.js';
-import { notCloneable } from '../protocol/encoding/refusal.js';
+import { jsonToBytes } from '../protocol/encoding/json-writer.js';
+import { checkValueSize } from '../protocol/encoding/refusal.js';
 import { attached, decodeValue, isValueTag, unreadable, valueToBytes } from '../protocol/value.js';
 import type { Value } from './store.js';
 
 export interface Codec {
-  /** The bytes belong to the caller. Throws `RAFT_VALUE_NOT_CLONEABLE`. */
-  readonly encode: (value: Value) => Uint8Array;
+  /**
+   * The bytes belong to the caller. Throws `RAFT_VALUE_NOT_CLONEABLE`, and `RAFT_VALUE_TOO_LARGE`
+   * as soon as `valueBytesMax` is passed. Only a value that a store has returned needs no limit.
+   */
+  readonly encode: (value: Value, valueBytesMax?: number) => Uint8Array;
   /**
    * No bytes at all, which only other programs write, are `null`. Throws `RAFT_INVALID_OPTION` for
    * the bytes of another codec, and `RAFT_VALUE_UNREADABLE` for others that give no value here.
@@ -30,14 +35,8 @@ export type CodecName = 'balsa' | 'json' | 'bytes';
 
 export const codecs: Readonly<Record<CodecName, Codec>> = {
   balsa: { encode: valueToBytes, decode: decodeBalsa },
-  json: { encode: encodeJson, decode: decodeJson },
-  bytes: {
-    encode: (value) => {
-      if (isUint8Array(value)) return new Uint8Array(attached(value));
-      throw invalidValue('value', value, "a Uint8Array, because the codec is 'bytes'");
-    },
-    decode: (bytes) => new Uint8Array(bytes),
-  },
+  json: { encode: jsonToBytes, decode: decodeJson },
+  bytes: { encode: encodeBytes, decode: (bytes) => new Uint8Array(bytes) },
 };
 
 /** The option that chooses the codec of a store. */
@@ -61,15 +60,14 @@ function decodeBalsa(bytes: Uint8Array): Value {
   }
 }
 
-function encodeJson(value: Value): Uint8Array {
-  let text: string | undefined;
-  try {
-    text = JSON.stringify(value);
-  } catch (cause) {
-    throw notCloneable(cause);
+function encodeBytes(value: Value, valueBytesMax = Infinity): Uint8Array {
+  if (!isUint8Array(value)) {
+    // To show the value, all of it might have to be read.
+    const found = `has the type ${typeof value}`;
+    throw invalidOption('value', found, "a Uint8Array, because the codec is 'bytes'");
   }
-  if (text === undefined) throw notCloneable(`JSON has no text for this ${typeof value}`);
-  return Buffer.from(text);
+  checkValueSize({ byteLength: value.length, valueBytesMax });
+  return new Uint8Array(attached(value));
 }
 
 function decodeJson(bytes: Uint8Array): Value {

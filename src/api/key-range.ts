@@ -15,7 +15,7 @@ import { mainProcess } from '../clock.js';
 import { RaftError } from '../errors.js';
 import { copyFields, fieldNames, isPlain, isRecord, isValueObject } from '../fields.js';
 import { checkOption, invalidOption, invalidValue, type Option } from '../options.js';
-import { isWellFormed, readUtf8 } from '../protocol/text.js';
+import { isWellFormed, leastByteLength, readUtf8 } from '../protocol/text.js';
 import type { KeySpan } from './operation.js';
 import type { Key, KeyRange } from './store.js';
 
@@ -210,7 +210,7 @@ function afterPrefix(prefix: Uint8Array): Uint8Array | undefined {
 function bytesOf(key: unknown, { name = 'key', keyBytesMax }: KeyOptions): Uint8Array {
   const most = keyBytesMax ?? keyBytesMaxDefault;
   // A text has at least as many bytes as characters: a huge one is refused without a copy of it.
-  if (typeof key === 'string' && key.length > most) throw tooLong(Buffer.byteLength(key), most);
+  if (typeof key === 'string' && key.length > most) throw tooLong(leastByteLength(key), most);
   const bytes = typeof key === 'string' ? bytesOfText(key) : key;
   if (!isUint8Array(bytes)) throw invalidValue(name, key, expectedKey);
   if (bytes.length > most) throw tooLong(bytes.length, most);

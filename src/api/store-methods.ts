@@ -10,7 +10,7 @@
 
 import type { Clock } from '../clock.js';
 import { anyList, checkOption, copyOptions } from '../options.js';
-import { AtomicWrite, lastValues } from './atomic.js';
+import { AtomicWrite } from './atomic.js';
 import { onAbort } from './call-deadline.js';
 import {
   type CheckedCall,
@@ -20,26 +20,27 @@ import {
   type ReadCall,
   type WriteCall,
 } from './call-options.js';
-import type { Codec } from './codec.js';
 import { KeyLocks, type Observation } from './key-locks.js';
 import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
+import { lastValues } from './last-values.js';
 import { Nesting } from './nesting.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from './operation.js';
 import { type Hold, oneEntry, pagesOf } from './pages.js';
+import type { ReadBudget } from './read-budget.js';
 import type * as api from './store.js';
 import type { Key, KeyRange, Value } from './store.js';
 import { TimeLimits } from './time-limits.js';
 import { runTransaction, type TransactionEngine } from './transaction.js';
+import type { WriteLimits } from './write-limits.js';
 
 /** What the methods have to know of their engine. */
-export interface EngineOptions extends MethodSettings {
+export interface EngineOptions extends MethodSettings, WriteLimits {
   readonly clock: Clock;
   /** A clock that stands still while the process is frozen. Default: `clock` does. */
   readonly limitClock?: Clock;
-  readonly codec: Codec;
   readonly keyBytesMax: number;
-  /** The most checks, and the most writes, of one atomic write. */
-  readonly operationsMax: number;
+  /** For an engine that answers reads from memory. */
+  readonly readBudget?: ReadBudget;
   /** Whether a key may have no bytes. Default false. */
   readonly hasEmptyKey?: boolean;
 }

@@ -322,7 +322,7 @@ export interface BreakLockOptions extends CallOptions {
  *   `RAFT_VALUE_NOT_CLONEABLE`: the call itself is wrong;
  * - `RAFT_COMPACTED`: the revision that was asked for is no longer known;
  * - `RAFT_LEASE_ENDED`: the lease that the call names does not exist;
- * - `RAFT_OVERLOADED`: too many calls are under way (`outstandingMax`), or too many keys stored;
+ * - `RAFT_OVERLOADED`: too many calls or bytes are in flight, or too many keys stored;
  * - `RAFT_TIMEOUT`: not answered within `timeoutMs`; the message tells what was tried, and the
  *   cause what the last node said (`RAFT_NO_LEADER` when there is no leader or no quorum);
  * - `RAFT_LOG_FULL`: the leader's log had no room for it within `timeoutMs`;

@@ -9,20 +9,22 @@
  *     run        |--------|            carl is read at the end of this time
  */
 
-import { isRaftError } from '../errors.js';
+import { isRaftError, type RaftError } from '../errors.js';
 import { anyList, checkOption, invalidOption, refuseExtra } from '../options.js';
 import type { CheckedCall, MethodOptions } from './call-options.js';
-import { type Codec, checkValue } from './codec.js';
+import { checkValue } from './codec.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
 import { keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { StoreOperation } from './operation.js';
 import { type Hold, type Holder, oneEntry, type ReadPage } from './pages.js';
+import type { ReadBudget } from './read-budget.js';
 import type { Key, SetOptions, Transaction, Value } from './store.js';
 import { decodeAt } from './stored-value.js';
+import { bytesOfWrite, tooLarge, type WriteLimits } from './write-limits.js';
 
 /** What a run needs of its store. */
-export interface RunEngine extends Pick<Holder, 'hold'> {
-  readonly codec: Codec;
+export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
+  readonly readBudget?: ReadBudget;
   readonly keyBytesMax: number;
   readonly options: MethodOptions;
   readonly readPage: ReadPage;
@@ -40,6 +42,8 @@ export interface Known {
   readonly isAlone: boolean;
 }
 
+const limitCodes: readonly string[] = ['RAFT_VALUE_TOO_LARGE', 'RAFT_OVERLOADED'];
+
 export class TransactionRun implements Transaction {
   readonly reads: Map<string, Observation> = new Map();
   readonly writes: Map<string, StoreOperation> = new Map();
@@ -47,9 +51,11 @@ export class TransactionRun implements Transaction {
   isProven = true;
   /** The history that the run needs is forgotten. */
   isOutdated = false;
+  /** A limit has refused a write. The others must not commit, even if the code catches this. */
+  refusal: RaftError | undefined;
+  /** Of `writes`. They count as outstanding until `release`. */
+  #bytes = 0;
   #isOver = false;
-  /** The engine has declined a look. It does so now and then, to let the rest of the thread run. */
-  #mustAsk = false;
   /** Keeps the history for the later reads of the run. */
   #hold: Hold | undefined;
   readonly #engine: RunEngine;
@@ -71,11 +77,16 @@ export class TransactionRun implements Transaction {
     const bytes = this.#keyOf(key);
     const name = nameOf(key, bytes);
     const written = this.writes.get(name);
+    const { readBudget } = this.#engine;
+    if (!written) this.#hold ??= this.#engine.hold(0);
+    if (readBudget?.isSpent()) await readBudget.wait();
     if (written) return this.#decode(name, written.kind === 'set' ? written.value : undefined);
     if (!this.reads.has(name)) {
       const observation = this.#lookAtOnce(name) ?? (await this.#look(name, bytes));
       // Another `get` of the same key may have been faster.
       if (!this.reads.has(name)) this.reads.set(name, observation);
+      // All that have waited for one key go on together.
+      if (readBudget?.isSpent()) await readBudget.wait();
     }
     return this.#decode(name, this.reads.get(name)?.value);
   }
@@ -89,21 +100,48 @@ export class TransactionRun implements Transaction {
     const bytes = this.#keyOf(key);
     checkValue(value);
     const { ttlMs, leaseId } = checkOption(this.#engine.options.expiry, '', options);
-    const encoded = this.#engine.codec.encode(value);
-    const write = { kind: 'set', key: bytes, value: encoded, ttlMs, leaseId } as const;
-    this.writes.set(nameOf(key, bytes), write);
+    const { codec, valueBytesMax, outstanding } = this.#engine;
+    this.#write(nameOf(key, bytes), () => {
+      outstanding.admit(this.#bytes);
+      return { kind: 'set', key: bytes, value: codec.encode(value, valueBytesMax), ttlMs, leaseId };
+    });
   }
 
   delete(key: Key, extra?: never): void {
     refuseExtra(extra, 'only a key; for a condition, read the key first');
     const bytes = this.#keyOf(key);
-    this.writes.set(nameOf(key, bytes), { kind: 'delete', span: spanOfKey(bytes) });
+    this.#write(nameOf(key, bytes), () => ({ kind: 'delete', span: spanOfKey(bytes) }));
   }
 
   /** The code has ended, and may make no further call. */
   end(): void {
     this.#isOver = true;
     this.#hold?.[Symbol.dispose]();
+  }
+
+  /** Its writes are dropped, or handed to the engine, which counts them itself. */
+  release(): void {
+    this.#engine.outstanding.count(-this.#bytes);
+    this.#bytes = 0;
+  }
+
+  #write(name: string, operationOf: () => StoreOperation): void {
+    const { writeBytesMax, operationsMax, outstanding } = this.#engine;
+    if (this.writes.size >= operationsMax && !this.writes.has(name)) {
+      this.refusal ??= tooManyKeys('writes', `more than ${operationsMax}`, operationsMax);
+    }
+    if (this.refusal) throw this.refusal;
+    try {
+      const operation = operationOf();
+      const change = bytesOfWrite(operation) - bytesOfWrite(this.writes.get(name));
+      if (this.#bytes + change > writeBytesMax) throw tooLarge(writeBytesMax);
+      this.#bytes += change;
+      outstanding.count(change);
+      this.writes.set(name, operation);
+    } catch (error) {
+      if (isRaftError(error) && limitCodes.includes(error.code)) this.refusal = error;
+      throw error;
+    }
   }
 
   /** The revision of the next read; 0 stands for the present. */
@@ -119,16 +157,15 @@ export class TransactionRun implements Transaction {
   }
 
   #decode<T>(name: string, value: Uint8Array | undefined): T | undefined {
+    this.#engine.readBudget?.countBytes(value?.length ?? 0);
     // Each caller gets a copy of its own, and may change it.
     return value && (decodeAt(this.#engine.codec, value, name) as T);
   }
 
   /** The usual case: no other transaction has the key, and the engine need not ask for it. */
   #lookAtOnce(name: string): Observation | undefined {
-    this.#hold ??= this.#engine.hold(0);
     if (this.#known.observations.has(name) || !this.#locker.takeIfFree(name)) return undefined;
     const observation = this.#engine.observe(name, this.#revision, this.#call);
-    this.#mustAsk ||= observation === undefined;
     return observation && this.#agrees(observation) ? observation : undefined;
   }
 
@@ -142,7 +179,7 @@ export class TransactionRun implements Transaction {
     }
     for (;;) {
       const revision = this.#revision;
-      const seen = this.#mustAsk ? undefined : this.#engine.observe(name, revision, this.#call);
+      const seen = this.#engine.observe(name, revision, this.#call);
       const observation = seen ?? (await this.#ask(key, revision));
       // Of two reads at once, the later one may have seen more. It has to look again.
       if (this.#agrees(observation)) return observation;
@@ -169,6 +206,11 @@ export class TransactionRun implements Transaction {
       throw error;
     }
   }
+}
+
+export function tooManyKeys(what: 'reads' | 'writes', count: string, most: number): RaftError {
+  const expected = `at most ${most} in one transaction of this store`;
+  return invalidOption(what, `are ${count} keys`, expected);
 }
 
 /** A key may be given as text and as bytes. */

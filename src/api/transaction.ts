@@ -15,7 +15,7 @@ import type { Nesting } from './nesting.js';
 import type { CommitResult, StoreOperation } from './operation.js';
 import type { CallOptions, Transaction } from './store.js';
 import type { TimeLimits } from './time-limits.js';
-import { type Known, type RunEngine, TransactionRun } from './transaction-run.js';
+import { type Known, type RunEngine, TransactionRun, tooManyKeys } from './transaction-run.js';
 import { failureOf, outcomeSaidBy } from './write-outcome.js';
 
 /** What a transaction needs of its store. */
@@ -25,7 +25,6 @@ export interface TransactionEngine extends RunEngine {
   readonly closing: AbortSignal;
   readonly keyLocks: KeyLocks;
   readonly nesting: Nesting;
-  readonly operationsMax: number;
   readonly commit: (
     operations: readonly StoreOperation[],
     call: CheckedCall,
@@ -52,6 +51,8 @@ export async function runTransaction<T>(
     throw runs.failure(error);
   } finally {
     runs.end();
+    // A loop of transactions that need no message must let the event loop run.
+    if (engine.readBudget?.isSpent()) await engine.readBudget.wait();
   }
 }
 
@@ -88,11 +89,13 @@ class Runs<T> {
     for (;;) {
       this.#deadline.throwIfReached();
       const run = new TransactionRun(this.#engine, this.#call, this.#locker, known);
+      this.#run?.release();
       this.#run = run;
       this.#progress.runs += 1;
       let result: PromiseSettledResult<T>;
       try {
         const value = await this.#engine.nesting.run(() => this.#code(run), this.#deadline);
+        if (run.refusal) throw run.refusal;
         result = { status: 'fulfilled', value };
       } catch (reason) {
         result = { status: 'rejected', reason };
@@ -121,6 +124,7 @@ class Runs<T> {
 
   end(): void {
     this.#run?.end();
+    this.#run?.release();
     this.#deadline[Symbol.dispose]();
     this.#locker.end();
   }
@@ -162,8 +166,7 @@ class Runs<T> {
     const { codec, commit, operationsMax } = this.#engine;
     // The caller has been told that nothing was written.
     this.#deadline.throwIfReached();
-    checkCount('reads', reads.size, operationsMax);
-    checkCount('writes', writes.size, operationsMax);
+    if (reads.size > operationsMax) throw tooManyKeys('reads', `${reads.size}`, operationsMax);
     const operations: StoreOperation[] = [];
     for (const [name, { revision }] of reads) {
       const write = writes.get(name);
@@ -171,6 +174,7 @@ class Runs<T> {
       operations.push({ kind: 'check', key, revision });
     }
     for (const write of writes.values()) operations.push(write);
+    this.#run?.release();
     const request = commit(operations, this.#call);
     if (writes.size > 0) this.#write = request;
     this.#progress.isCommitting = true;
@@ -212,12 +216,6 @@ class Runs<T> {
 /** Nobody needs to look at anything older. */
 function latestOf(observations: readonly Observation[]): number {
   return Math.max(...observations.map(({ since }) => since));
-}
-
-function checkCount(what: string, count: number, most: number): void {
-  if (count <= most) return;
-  const expected = `at most ${most} in one transaction of this store`;
-  throw invalidOption(what, `are ${count} keys`, expected);
 }
 
 interface Progress {

@@ -1,9 +1,11 @@
 /** Turns the keys, values and options of a call into the parts of its commands. */
+
 import type { CheckedSet } from '../api/call-options.js';
 import { type Codec, codecs } from '../api/codec.js';
 import { type KeyOptions, keyBytes } from '../api/key-range.js';
 import type { StoreOperation } from '../api/operation.js';
 import type { Key } from '../api/store.js';
+import type { WriteLimits } from '../api/write-limits.js';
 import type { BatchWriter } from '../protocol/batch-writer.js';
 import { anyRevision, op } from '../protocol/command.js';
 import { isWellFormed } from '../protocol/text.js';
@@ -13,19 +15,22 @@ type SetOperation = Extract<StoreOperation, { kind: 'set' }> & { readonly ifRevi
 
 /** A key as it can be encoded. Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
 export function encodableKey(key: Key, options: KeyOptions): Key {
-  const isPlain = typeof key === 'string' && isWellFormed(key);
+  // No limit allows a longer key, and `keyBytes` refuses it without reading it.
+  const isPlain = typeof key === 'string' && key.length <= 0xffff && isWellFormed(key);
   return isPlain ? key : keyBytes(key, options);
 }
 
 export class CommandEncoder {
   readonly #codec: Codec;
   readonly #keys: KeyOptions;
+  readonly #valueBytesMax: number;
   readonly #tickMs: number;
 
   /** The time of the store goes on in steps of `tickMs`. */
-  constructor(options: KeyOptions & { readonly codec: Codec }, tickMs: number) {
+  constructor(options: KeyOptions & Pick<WriteLimits, 'codec' | 'valueBytesMax'>, tickMs: number) {
     this.#codec = options.codec;
     this.#keys = options;
+    this.#valueBytesMax = options.valueBytesMax;
     this.#tickMs = tickMs;
   }
 
@@ -37,7 +42,7 @@ export class CommandEncoder {
   value(value: Value | undefined): Value | undefined {
     const codec = this.#codec;
     if (codec === codecs.balsa || value === undefined) return value;
-    return new EncodedValue(codec.encode(value));
+    return new EncodedValue(codec.encode(value, this.#valueBytesMax));
   }
 
   /** A number to add. Other programs write numbers as text. */

@@ -1,5 +1,7 @@
 /** What all handles of one client share: its requests, and its view of the nodes' memory. */
+
 import { codecs } from '../api/codec.js';
+import { ReadBudget } from '../api/read-budget.js';
 import type { EngineOptions } from '../api/store-methods.js';
 import { nextTick } from '../clock.js';
 import { ownerName } from '../protocol/frames.js';
@@ -49,7 +51,11 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const watches = new ClientWatches({ setup, requests, reader, readOptions });
   requests.background = watches;
   const batcher = (own: Batcher['options']): Batcher => new Batcher(requests, whenTickEnds, own);
-  const engine = engineOptionsOf(requests);
+  // A caller with its own ticks wants a run that can be repeated.
+  const readBudget = setup.whenTickEnds
+    ? ReadBudget.simulated(requests.clock)
+    : ReadBudget.ofThread;
+  const engine = { ...engineOptionsOf(requests), readBudget };
   return {
     engine,
     requests,
@@ -67,12 +73,16 @@ export function coreOf(setup: ClientSetup): ClientCore {
   };
 }
 
-function engineOptionsOf({ clock, limits }: Requests): EngineOptions {
+function engineOptionsOf(requests: Requests): EngineOptions {
+  const { clock, limits } = requests;
   return {
     clock,
     codec: codecs[limits.codec],
     requestTimeoutMs: limits.requestTimeoutMs,
     keyBytesMax: limits.keyBytesMax,
+    valueBytesMax: limits.valueBytesMax,
+    writeBytesMax: limits.batchBytesMax,
+    outstanding: requests.outstandingOf({ isRead: false }),
     operationsMax,
     hasEmptyKey: true,
     hasSessions: true,

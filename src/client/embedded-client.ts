@@ -9,21 +9,16 @@
  * A `set` passes `Batcher`, `Requests` and `Sender`, and comes back through `batches/answers.ts`.
  * A client lives in one thread, which can be any thread; `connect` (open-clusters.ts) opens it.
  */
+
 import { inspect } from 'node:util';
-import { lastValues, step } from '../api/atomic.js';
+import { step } from '../api/atomic.js';
 import type { CheckedCall, ReadCall, WriteCall } from '../api/call-options.js';
 import { checkValue } from '../api/codec.js';
 import type { Observation } from '../api/key-locks.js';
-import {
-  deletedSpanOf,
-  isRange,
-  keyBytes,
-  keyText,
-  spanOfKey,
-  watchedSpanOf,
-} from '../api/key-range.js';
+import { deletedSpanOf, isRange, keyBytes, keyText, watchedSpanOf } from '../api/key-range.js';
+import { lastValues } from '../api/last-values.js';
 import type { CommitResult, Page, PageQuery, StoreOperation } from '../api/operation.js';
-import { type Hold, oneEntry } from '../api/pages.js';
+import type { Hold } from '../api/pages.js';
 import { notANumber, rejectSoon, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange } from '../api/store.js';
@@ -50,9 +45,9 @@ import { Tickets } from './leases/tickets.js';
 import { readTimeLeft } from './leases/time-left.js';
 import { machineClient, noMachine } from './machine-client.js';
 import { withManySets } from './many-sets.js';
-import { unlessAborted, unreadable } from './reads/memory-reads.js';
+import { unreadable } from './reads/memory-reads.js';
 import { type Begun, MessageReads } from './reads/message-reads.js';
-import { commitResultOf, deleteResultOf, refuseRevision, unlessEnded, valueAt } from './results.js';
+import { commitResultOf, deleteResultOf, refuseRevision, unlessEnded } from './results.js';
 import type { ClientSetup } from './setup.js';
 import { WatchIterator } from './watches/watch.js';
 
@@ -119,21 +114,19 @@ export class EmbeddedClient extends StoreMethods implements Client {
   get<T = Value>(key: Key, options?: api.ReadOptions): Promise<T | undefined> {
     const { memory, reads } = this.#core;
     try {
-      if (options === undefined) {
+      if (options === undefined && !memory.mustWait()) {
         if (this.isClosed) throw stopped('rejected');
-        const value = memory.mustAsk() ? unreadable : memory.value(key);
+        const value = memory.value(key);
         if (value !== unreadable) return Promise.resolve(value as T | undefined);
         return reads.add(reads.options, op.get, this.#encoder.key(key));
       }
       const call = checkOption(this.common.options.read, '', options);
-      const { revision } = call;
-      const mayLook = this.#mayLook(call) && !this.#messages.isNeededFor(call);
-      const value = mayLook ? memory.value(key, revision) : unreadable;
-      if (value !== unreadable) return unlessAborted(value as T | undefined, call.signal);
-      const numbers = revision === 0 ? undefined : [revision];
-      const batch = this.#optionsOf(call, true);
-      const answer = reads.add<unknown>(batch, op.get, this.#encoder.key(key), undefined, numbers);
-      return (revision === 0 ? answer : valueAt(answer, revision)) as Promise<T | undefined>;
+      const own = this.#encoder.key(key);
+      const ask = (): Promise<unknown> => this.#messages.get(own, call);
+      const mustAsk =
+        !this.#mayLook(call) || (options !== undefined && this.#messages.isNeededFor(call));
+      const value = mustAsk ? ask() : memory.read(call, (past) => memory.value(own, past), ask);
+      return value as Promise<T | undefined>;
     } catch (error) {
       return Promise.reject(error);
     }
@@ -152,11 +145,12 @@ export class EmbeddedClient extends StoreMethods implements Client {
   ): Promise<api.StoreEntry<T> | undefined> {
     try {
       const call = checkOption(this.common.options.read, '', options);
-      const entry = this.#mayLook(call) ? this.#core.memory.entry(key, call.revision) : unreadable;
-      if (entry !== unreadable) return unlessAborted(entry as api.StoreEntry<T>, call.signal);
-      const query = oneEntry(spanOfKey(keyBytes(key, this.common)), call.revision);
-      const page = this.#messages.readPage(query, call);
-      return page.then(({ entries }) => entries[0] as api.StoreEntry<T> | undefined);
+      const { memory } = this.#core;
+      const own = this.#encoder.key(key);
+      const ask = (): Promise<unknown> => this.#messages.entry(own, call);
+      const look = (past: number): unknown => memory.entry(own, past);
+      const entry = this.#mayLook(call) ? memory.read(call, look, ask) : ask();
+      return entry as Promise<api.StoreEntry<T> | undefined>;
     } catch (error) {
       return Promise.reject(error);
     }
@@ -169,12 +163,16 @@ export class EmbeddedClient extends StoreMethods implements Client {
     try {
       const call = checkOption(this.common.options.read, '', options);
       const list = checkOption(listOfKeys, 'keys', keys);
-      if (list.length === 0) return Promise.resolve([]);
+      if (list.length === 0) return this.#core.memory.noValues();
       const mayLook = !this.isClosed && !this.#messages.isNeededFor(call);
-      const values = mayLook ? this.#core.memory.values(list, call.revision) : unreadable;
-      if (values !== unreadable) return unlessAborted(values as T[], call.signal);
-      const own = list.map((key) => this.#encoder.key(key));
-      return this.#messages.getMany(own, call) as Promise<T[]>;
+      // Bytes are copied, because the read may wait.
+      const own = list.map((key) => (typeof key === 'string' ? key : this.#encoder.key(key)));
+      const ask = (): Promise<unknown[]> =>
+        this.#messages.getMany(
+          own.map((key) => this.#encoder.key(key)),
+          call,
+        );
+      return (mayLook ? this.#core.memory.values({ keys: own, call, ask }) : ask()) as Promise<T[]>;
     } catch (error) {
       return Promise.reject(error);
     }
@@ -210,7 +208,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   /** Whether a read may look into shared memory. If not, the way of messages knows what to say. */
   #mayLook({ node, signal }: CheckedCall): boolean {
-    return node === undefined && !signal?.aborted && !this.isClosed && !this.#core.memory.mustAsk();
+    return node === undefined && !signal?.aborted && !this.isClosed;
   }
 
   override hold(revision: number): Hold {

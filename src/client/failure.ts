@@ -146,14 +146,6 @@ export function resultLost(message: string, revision: number): RaftError {
   });
 }
 
-export function tooLarge(byteLengthMax: number): RaftError {
-  return new RaftError(
-    'RAFT_VALUE_TOO_LARGE',
-    `the request takes more than ${byteLengthMax} bytes; divide it, or use smaller values`,
-    { details: { outcome: 'rejected', byteLengthMax } },
-  );
-}
-
 export function overloaded(outstandingMax: number): RaftError {
   return new RaftError(
     'RAFT_OVERLOADED',

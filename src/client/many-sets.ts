@@ -7,11 +7,11 @@
  */
 import { checkValue } from '../api/codec.js';
 import type { Key } from '../api/store.js';
+import { tooLarge } from '../api/write-limits.js';
 import { type BatchLimits, BatchWriter } from '../protocol/batch-writer.js';
 import { op } from '../protocol/command.js';
 import type { Value } from '../protocol/value.js';
 import type { CommandEncoder } from './command-encoder.js';
-import { tooLarge } from './failure.js';
 
 const firstBytes = 2 ** 16;
 /** Larger memory is not kept for the next call. */

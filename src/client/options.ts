@@ -1,6 +1,7 @@
 /**
  * The options of a client and of its calls: documented, defaulted and validated here.
  */
+import { clientLimits } from '../api/client-limits.js';
 import { type CodecName, codecOption } from '../api/codec.js';
 import { checkOptions, type OptionTable, whole } from '../options.js';
 
@@ -10,6 +11,10 @@ export interface ClientOptions {
   readonly requestTimeoutMs?: number;
   /** Calls that may be under way; one more rejects with `RAFT_OVERLOADED`. Default 65,536. */
   readonly outstandingMax?: number;
+  /** Encoded bytes of the writes in flight, and of the reads. From 4 KiB, default 512 MiB. */
+  readonly outstandingBytesMax?: number;
+  /** Watches that may be open. 1 to 8,388,608, default 250,000. */
+  readonly watchesMax?: number;
   /** Calls that travel together at most. 1 to 65,536, default 512. */
   readonly batchMax?: number;
   /**
@@ -39,6 +44,7 @@ const timeLimit = { min: 1, max: 86_400_000 };
 const table: OptionTable<ResolvedClientOptions> = {
   requestTimeoutMs: whole({ ...timeLimit, default: 5_000 }),
   outstandingMax: whole({ min: 1, max: 2 ** 24, default: 65_536 }),
+  ...clientLimits,
   batchMax: whole({ min: 1, max: 65_536, default: 512 }),
   batchBytesMax: whole({ min: 4_096, max: 2 ** 24, default: 2 ** 20 }),
   keyBytesMax: whole({ min: 1, max: 0xffff, default: 1_024 }),

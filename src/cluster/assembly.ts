@@ -391,6 +391,8 @@ export class Assembly implements AsyncDisposable {
       options: {
         requestTimeoutMs: this.options.requestTimeoutMs,
         outstandingMax: this.options.outstandingMax,
+        outstandingBytesMax: this.options.outstandingBytesMax,
+        watchesMax: this.options.watchesMax,
         batchBytesMax: this.options.entryBytesMax,
         valueBytesMax: this.options.valueBytesMax,
         serialWindowMax: serialWindowOf(this.options),

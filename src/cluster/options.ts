@@ -1,7 +1,9 @@
 /**
  * Every option of a cluster: its documentation, its default and its range.
  */
+
 import { join, resolve } from 'node:path';
+import { clientLimits } from '../api/client-limits.js';
 import { type CodecName, codecOption } from '../api/codec.js';
 import { isRecord } from '../fields.js';
 import {
@@ -89,6 +91,13 @@ export interface ClusterOptions {
   readonly requestTimeoutMs?: number;
   /** Operations that one client may have under way. 1 to 1,048,576, default 65,536. */
   readonly outstandingMax?: number;
+  /**
+   * Encoded bytes of the writes that one client may have in flight. Further ones reject with
+   * `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB.
+   */
+  readonly outstandingBytesMax?: number;
+  /** Watches that one client may have open. 1 to 8,388,608, default 250,000. */
+  readonly watchesMax?: number;
   /** Sessions of clients that the nodes remember. 1 to 1,000,000, default 10,000. */
   readonly sessionsMax?: number;
   /** The longest value, encoded, in bytes. 64 to half of `entryBytesMax`; default 512 KiB. */
@@ -274,6 +283,7 @@ export const clusterOptions: OptionTable<CheckedOptions> = {
   leaseDriftMs: (above) => whole({ min: 0, max: above.electionTimeout.minMs, default: 20 }),
   requestTimeoutMs: whole({ min: 1, max: dayMs, default: 5_000 }),
   outstandingMax: whole({ min: 1, max: 2 ** 20, default: 65_536 }),
+  ...clientLimits,
   sessionsMax: whole({ min: 1, max: 1_000_000, default: 10_000 }),
   entryBytesMax: whole({ min: 4_096, max: 16 * mebibyte, default: mebibyte }),
   valueBytesMax: ({ entryBytesMax }) => {

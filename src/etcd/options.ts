@@ -1,4 +1,5 @@
 /** The options of a store on etcd, and its address. */
+import { type ClientLimits, clientLimits } from '../api/client-limits.js';
 import { type CodecName, codecOption } from '../api/codec.js';
 import {
   checkOption,
@@ -40,6 +41,19 @@ export interface EtcdOptions {
   /** Time limit of a call that states none, and of `openStore`. Whole ms > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
   /**
+   * Encoded bytes of a value, or of all values of one write, at which the client stops encoding.
+   * etcd does not tell its own limit, `--max-request-bytes`, so set this to the same. 64 to
+   * 256 MiB; default 10 MiB, the most that etcd recommends.
+   */
+  readonly valueBytesMax?: number;
+  /**
+   * Encoded bytes of the writes that one client may have in flight. Further ones reject with
+   * `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB.
+   */
+  readonly outstandingBytesMax?: number;
+  /** Watches that one client may have open. 1 to 8,388,608, default 250,000. */
+  readonly watchesMax?: number;
+  /**
    * Gives each write an idempotency key, so that it can be repeated without being done twice, and
    * `error.settle()` can find out what happened. Without one, a write has an unknown outcome if its
    * member is lost. With one, it takes longer; docs/benchmarks.md has figures. Default false.
@@ -66,13 +80,14 @@ export interface Certificates {
 }
 
 /** `EtcdOptions`, checked. */
-export interface ResolvedEtcdOptions {
+export interface ResolvedEtcdOptions extends ClientLimits {
   readonly credentials: Certificates | undefined;
   readonly username: string | undefined;
   readonly password: string | undefined;
   readonly prefix: string;
   readonly codec: CodecName;
   readonly requestTimeoutMs: number;
+  readonly valueBytesMax: number;
   readonly exactlyOnce: boolean;
   readonly separateLocks: boolean;
   readonly httpProxy: boolean;
@@ -113,6 +128,8 @@ export const etcdOptions: OptionTable<ResolvedEtcdOptions> = {
   },
   codec: codecOption,
   requestTimeoutMs: whole({ min: 1, max: 86_400_000, default: 5_000 }),
+  valueBytesMax: whole({ min: 64, max: 2 ** 28, default: 10 * 2 ** 20 }),
+  ...clientLimits,
   exactlyOnce: flag(false),
   separateLocks: flag(false),
   httpProxy: flag(false),

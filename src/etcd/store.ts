@@ -1,7 +1,9 @@
 /** The store on a real etcd: what `StoreMethods` asks of an engine. */
+
 import { step } from '../api/atomic.js';
 import { CallDeadline } from '../api/call-deadline.js';
 import type { CheckedCall, CheckedLease, ReadCall } from '../api/call-options.js';
+import { OutstandingBytes, tooManyWatches } from '../api/client-limits.js';
 import { checkValue, codecs } from '../api/codec.js';
 import { KeyLocker, observationOf } from '../api/key-locks.js';
 import { deletedSpanOf, isRange, keyBytes, keyText, watchedSpanOf } from '../api/key-range.js';
@@ -10,6 +12,7 @@ import { compacted, notYet, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange, Value } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
+import { bytesOfWrite } from '../api/write-limits.js';
 import { failureOf } from '../api/write-outcome.js';
 import { limitClock, sleep, systemClock } from '../clock.js';
 import { RaftError } from '../errors.js';
@@ -69,16 +72,21 @@ export class EtcdStore extends StoreMethods {
   readonly #ttlLeases: TtlLeases;
   readonly #locks: EtcdLocks;
   readonly #pages: PageReader;
+  readonly #watchesMax: number;
+  #watches = 0;
   #ended: Promise<void> | undefined;
 
   constructor(connection: Connection, options: ResolvedEtcdOptions) {
-    const { codec, requestTimeoutMs, exactlyOnce } = options;
+    const { codec, requestTimeoutMs, exactlyOnce, valueBytesMax } = options;
     super({
       clock: connection.clock,
       limitClock,
       codec: codecs[codec],
       requestTimeoutMs,
       keyBytesMax,
+      valueBytesMax,
+      writeBytesMax: valueBytesMax,
+      outstanding: new OutstandingBytes(options.outstandingBytesMax),
       // The idempotency key of a write takes one operation in each list.
       operationsMax: exactlyOnce ? operationsMax - 1 : operationsMax,
     });
@@ -93,6 +101,7 @@ export class EtcdStore extends StoreMethods {
       idempotencyKeys,
       ttlLeases,
     });
+    this.#watchesMax = options.watchesMax;
     this.#space = space;
     this.#idempotencyKeys = idempotencyKeys;
     this.#ttlLeases = ttlLeases;
@@ -121,9 +130,9 @@ export class EtcdStore extends StoreMethods {
       options,
     );
     const bytes = keyBytes(key, this.common);
-    const encoded = this.common.codec.encode(value);
+    const encoded = this.#encode(value);
     const set = { kind: 'set', key: bytes, value: encoded, ttlMs, leaseId } as const;
-    return resultOf(await this.#writer.commit([...checkOf(bytes, ifRevision), set], call));
+    return resultOf(await this.#write([...checkOf(bytes, ifRevision), set], call));
   }
 
   async delete(target: Key | KeyRange, options?: api.DeleteOptions): Promise<api.DeleteResult> {
@@ -181,11 +190,13 @@ export class EtcdStore extends StoreMethods {
     const call = checkOption(this.common.options.write, '', options);
     const { codec } = this.common;
     const own = this.#space.inside(keyBytes(key, this.common));
-    const wanted = expected === undefined ? undefined : codec.encode(expected);
-    const encoded = value === undefined ? undefined : codec.encode(value);
+    const wanted = expected === undefined ? undefined : this.#encode(expected);
+    const encoded = value === undefined ? undefined : this.#encode(value);
     const parts = { connection: this.#connection, writer: this.#writer, codec };
     const swap = { key: own, expected: wanted, value: encoded };
-    const { succeeded, revision, found } = await compareAndSwap(parts, swap, call);
+    const bytes = (wanted?.length ?? 0) + (encoded?.length ?? 0);
+    const swapping = this.common.outstanding.during(bytes, () => compareAndSwap(parts, swap, call));
+    const { succeeded, revision, found } = await swapping;
     const entries = [found && foundEntryOf(found, this.#reading)];
     return resultOf({ succeeded, revision, entries });
   }
@@ -198,10 +209,14 @@ export class EtcdStore extends StoreMethods {
     try {
       const span = this.#space.span(watchedSpanOf(target, this.common));
       const call = checkOption(this.common.options.watch, '', options);
+      if (this.#watches >= this.#watchesMax) throw tooManyWatches(this.#watchesMax);
       const watch = new Watch(this.#connection, span, call, {
         changeOf: (event) => changeOf(event, reading),
         filter: this.#space.hidesLocksIn(span) ? new WatchFilter() : undefined,
         closing: this.closing.signal,
+        count: (change) => {
+          this.#watches += change;
+        },
       });
       return watch as AsyncIterableIterator<api.RevisionChanges<T>>;
     } catch (error) {
@@ -265,7 +280,7 @@ export class EtcdStore extends StoreMethods {
     call: CheckedCall,
   ): Promise<CommitResult> {
     if (operations.length > 0) {
-      const written = await this.#writer.commit(operations, call);
+      const written = await this.#write(operations, call);
       const { succeeded, revision, entries } = written;
       return { succeeded, revision, index: revision, ...(succeeded ? {} : { entries }) };
     }
@@ -273,6 +288,17 @@ export class EtcdStore extends StoreMethods {
     const { header } = await this.#connection.call('range', { key }, call);
     const revision = header?.revision ?? 0;
     return { succeeded: true, revision, index: revision };
+  }
+
+  #encode(value: Value): Uint8Array {
+    const { codec, valueBytesMax, outstanding } = this.common;
+    outstanding.admit();
+    return codec.encode(value, valueBytesMax);
+  }
+
+  #write(operations: readonly StoreOperation[], call: CheckedCall): Promise<Written> {
+    const bytes = operations.reduce((sum, one) => sum + bytesOfWrite(one), 0);
+    return this.common.outstanding.during(bytes, () => this.#writer.commit(operations, call));
   }
 
   get #reading(): Reading {

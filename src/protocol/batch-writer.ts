@@ -18,7 +18,7 @@ import {
   stampBatch,
 } from './command.js';
 import { hashOf } from './expected-value.js';
-import { isWellFormed, writeUtf8 } from './text.js';
+import { isWellFormed, leastByteLength, writeUtf8 } from './text.js';
 import { EncodedValue, encodeValue, type Value, valueByteLength, valueToBytes } from './value.js';
 
 /** No key may be longer than the layout can hold. */
@@ -142,7 +142,7 @@ export class BatchWriter {
     if (expected === undefined) flags |= commandFlag.expectsAbsent;
     else if (EncodedValue.bytesOf(expected) === undefined) flags |= commandFlag.isOfBalsa;
     if (argumentsEnd < 0 && valueEnd >= 0) {
-      const bytes = valueToBytes(expected);
+      const bytes = valueToBytes(expected, this.valueBytesMax);
       const aloneBytes = batchHeaderBytes + valueEnd - this.#at + bytes.length;
       if (roundUp(aloneBytes, 8) > this.#batchBytesMax) {
         argumentsEnd = this.#writeBytes(hashOf(bytes), valueEnd);
@@ -221,7 +221,7 @@ export class BatchWriter {
       if (key.length > this.keyBytesMax) throw this.#keyTooLong(key.length);
       return this.#writeBytes(key, at);
     }
-    if (key.length > this.keyBytesMax) throw this.#keyTooLong(Buffer.byteLength(key));
+    if (key.length > this.keyBytesMax) throw this.#keyTooLong(leastByteLength(key));
     const keyEnd = writeUtf8(key, this.#bytes, at, this.#end);
     if (keyEnd - at === key.length) return keyEnd;
     if (!isWellFormed(key)) {
@@ -250,19 +250,10 @@ export class BatchWriter {
   #writeValue(value: Value, at: number): number {
     if (at < 0 || value === undefined) return at;
     const end = Math.min(this.#end, at + this.valueBytesMax);
-    const valueEnd = encodeValue(value, this.#bytes, at, end);
-    if (valueEnd < 0) this.#refuseTooLarge(value);
+    const valueEnd = encodeValue(value, this.#bytes, at, end, this.valueBytesMax);
+    // This throws if more room would not help.
+    if (valueEnd < 0) valueByteLength(value, this.valueBytesMax);
     return valueEnd;
-  }
-
-  #refuseTooLarge(value: Value): void {
-    const byteLength = valueByteLength(value);
-    if (byteLength <= this.valueBytesMax) return;
-    throw new RaftError(
-      'RAFT_VALUE_TOO_LARGE',
-      `a value of ${byteLength} bytes; at most ${this.valueBytesMax} are allowed`,
-      { details: { outcome: 'rejected', byteLength, valueBytesMax: this.valueBytesMax } },
-    );
   }
 
   #keyTooLong(byteLength: number): RaftError {

@@ -26,6 +26,14 @@ export function isWellFormed(text: string): boolean {
 }
 
 /**
+ * The bytes of `text` in UTF-8, for an error. Of a huge text it counts only the characters: to read
+ * a string that was joined from parts, V8 first copies all of it.
+ */
+export function leastByteLength(text: string): number {
+  return text.length > 2 ** 20 ? text.length : Buffer.byteLength(text);
+}
+
+/**
  * Writes `text` as UTF-8 and returns the offset after it, or -1 if it would end beyond `end`.
  *
  * The text is ASCII exactly if it takes as many bytes as it has characters. A lone surrogate

@@ -16,16 +16,16 @@
  * `undefined` by itself is no value of the store. It stands for a key that is not there.
  */
 import { isUint8Array } from 'node:util/types';
-import { isRaftError, RaftError } from '../errors.js';
+import { RaftError } from '../errors.js';
 import { readV8Value } from '../legacy/v8-value.js';
 import { bufferCopyOf, bufferOf, copyBytes, copyOf } from './bytes.js';
 import { ByteReader } from './encoding/byte-reader.js';
-import { ByteWriter } from './encoding/byte-writer.js';
+import { anyValueBytesMax, ByteWriter } from './encoding/byte-writer.js';
 import { bytesOfView } from './encoding/kind.js';
 import { Pattern } from './encoding/parts.js';
 import { readPlain } from './encoding/plain-reader.js';
 import { writePlain } from './encoding/plain-writer.js';
-import { notCloneable } from './encoding/refusal.js';
+import { checkValueSize, notCloneable } from './encoding/refusal.js';
 import { readStructured } from './encoding/structured-reader.js';
 import { StructuredWriter } from './encoding/structured-writer.js';
 import { isWellFormed, readLatin1, readUtf8, readUtf16, writeUtf8, writeUtf16 } from './text.js';
@@ -71,15 +71,17 @@ export function isNumberTag(byte = 0): boolean {
  * beyond `end`; then some bytes may be written already. Default for `end`: the end of the buffer.
  *
  * Throws `RAFT_VALUE_NOT_CLONEABLE`, with the path of the refused part in `details.path`, and
- * `RAFT_VALUE_TOO_LARGE` for an object of more than 256 MiB.
+ * `RAFT_VALUE_TOO_LARGE` for an object of more than `valueBytesMax` (default 256 MiB).
  */
 export function encodeValue(
   value: Value,
   target: Buffer,
   at: number,
   end: number = target.length,
+  valueBytesMax: number = anyValueBytesMax,
 ): number {
-  if (typeof value === 'string') return at < end ? encodeString(value, target, at, end) : -1;
+  if (typeof value === 'string')
+    return at + value.length < end ? encodeString(value, target, at, end) : -1;
   if (isUint8Array(value)) {
     const valueEnd = copyInto(attached(value), target, at + 1, end);
     if (valueEnd >= 0) target[at] = tagBytes;
@@ -87,29 +89,35 @@ export function encodeValue(
   }
   const encoded = EncodedValue.bytesOf(value);
   if (encoded) return copyInto(encoded, target, at, end);
-  const { bytes, at: length } = formOf(value);
+  const { bytes, at: length } = formOf(value, valueBytesMax);
   if (at + length > end) return -1;
   copyBytes({ bytes, start: 0, end: length }, target, at);
   return at + length;
 }
 
-/** How many bytes `encodeValue` needs. For an object this costs as much as encoding it. */
-export function valueByteLength(value: Value): number {
+/**
+ * How many bytes `encodeValue` needs. For an object this costs as much as encoding it. Throws
+ * `RAFT_VALUE_TOO_LARGE` as soon as it has found more than `valueBytesMax`.
+ */
+export function valueByteLength(value: Value, valueBytesMax: number = Infinity): number {
+  let byteLength: number;
   if (typeof value === 'string') {
-    return 1 + (isWellFormed(value) ? Buffer.byteLength(value) : value.length * 2);
-  }
-  if (isUint8Array(value)) return 1 + attached(value).length;
-  return EncodedValue.bytesOf(value)?.length ?? formOf(value).at;
+    checkValueSize({ byteLength: 1 + value.length, valueBytesMax });
+    byteLength = 1 + (isWellFormed(value) ? Buffer.byteLength(value) : value.length * 2);
+  } else if (isUint8Array(value)) byteLength = 1 + attached(value).length;
+  else byteLength = EncodedValue.bytesOf(value)?.length ?? formOf(value, valueBytesMax).at;
+  checkValueSize({ byteLength, valueBytesMax });
+  return byteLength;
 }
 
-/** The bytes of a value, which belong to the caller. Throws as `encodeValue` does. */
-export function valueToBytes(value: Value): Buffer {
+/** The bytes of a value, which belong to the caller. Throws as `valueByteLength` does. */
+export function valueToBytes(value: Value, valueBytesMax: number = Infinity): Buffer {
   if (typeof value === 'string' || isUint8Array(value) || EncodedValue.bytesOf(value)) {
-    const bytes = Buffer.allocUnsafe(valueByteLength(value));
+    const bytes = Buffer.allocUnsafe(valueByteLength(value, valueBytesMax));
     encodeValue(value, bytes, 0);
     return bytes;
   }
-  const { bytes, at } = formOf(value);
+  const { bytes, at } = formOf(value, valueBytesMax);
   return bufferCopyOf({ bytes, start: 0, end: at });
 }
 
@@ -240,27 +248,25 @@ export function attached(bytes: Uint8Array): Uint8Array {
   }
 }
 
-/** Absent while it is in use, because a getter may encode another value. */
-let spare: ByteWriter | undefined;
-const spareBytesMax = 2 ** 21;
-
 /** The tag and the bytes of anything but a string or bytes, valid until the next call. */
-function formOf(value: Value): ByteWriter {
-  const out = spare ?? new ByteWriter();
-  spare = undefined;
-  if (!triesPlain(out, value)) writeStructured(out, value);
-  if (out.bytes.length <= spareBytesMax) spare = out;
+function formOf(value: Value, valueBytesMax: number): ByteWriter {
+  const out = ByteWriter.take(Math.min(valueBytesMax, anyValueBytesMax));
+  if (!triesPlain(out, value)) {
+    writeStructured(out, value);
+    checkValueSize({ byteLength: out.at, valueBytesMax });
+  }
+  out.release();
   return out;
 }
 
 function triesPlain(out: ByteWriter, value: Value): boolean {
   try {
-    out.at = 0;
     out.uint8(tagPlain);
     return writePlain(out, value);
   } catch (error) {
-    if (isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
-    // The other writer meets the same part, and knows the path to it.
+    if (out.hasHugePart) throw error;
+    // The other writer meets the same part, and knows the path to it. Or the limit was passed, but
+    // a later part is not plain, and the other form is shorter.
     return false;
   }
 }
@@ -274,6 +280,8 @@ function writeStructured(out: ByteWriter, value: Value): void {
   // A getter may have given plain data this time, or the stack was too short the first time.
   // Plain data has one form only, or the value would not match itself after it was read.
   const { at } = out;
+  // The copy is within the limit, so its plain form is at most a few times as long.
+  out.limitTo(anyValueBytesMax);
   try {
     const copy = readStructured(new ByteReader(out.bytes, 1, at));
     out.uint8(tagPlain);

@@ -24,6 +24,7 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
     ...(layout.stored && { size: layout.stored.founders.length, nodes: layout.stored.founders }),
   };
   const { nodes, codec: _, ...settings } = settingsOf(options);
+  const { outstandingBytesMax, watchesMax } = options;
   const hasNodes = given.size != null || given.nodes != null;
   const peer = await Peer.open({
     founders: layout.founders,
@@ -35,7 +36,7 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
       ...(hasNodes && { nodes }),
       ...(statedCodec && { codec: statedCodec }),
     },
-    options: { requestTimeoutMs, seed },
+    options: { requestTimeoutMs, seed, outstandingBytesMax, watchesMax },
     requestTimeoutMs,
     startTimeoutMs,
     graceMs: 0,

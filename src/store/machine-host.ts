@@ -2,7 +2,7 @@
  * Runs a custom machine beside the store: it decodes commands and questions, and encodes results.
  * The sessions make every command exactly-once (`state-machine.ts`).
  */
-import { RaftError } from '../errors.js';
+import { isRaftError, RaftError } from '../errors.js';
 import { Prng } from '../prng.js';
 import type { AnswerWriter } from '../protocol/answer.js';
 import type { BatchReader } from '../protocol/command.js';
@@ -14,7 +14,13 @@ import {
   type StateSnapshot,
   valuePieces,
 } from '../protocol/snapshot-format.js';
-import { decodeValue, encodeValue, type Value, valueByteLength } from '../protocol/value.js';
+import {
+  decodeValue,
+  encodeValue,
+  type Value,
+  valueByteLength,
+  valueToBytes,
+} from '../protocol/value.js';
 import { type Digest, digestBytes } from './digest/digest.js';
 
 /** The custom machines of a store, by name. */
@@ -66,9 +72,8 @@ export class MachineHost {
   /** Answers the question at the reader. */
   read(question: BatchReader, answer: AnswerWriter): void {
     try {
-      const value = this.#machine.query(valueAt(question));
-      const end = this.#encode(value, answerBytesMax);
-      answer.push(outcome.done, this.#scratch, 0, end);
+      const bytes = answerToBytes(this.#machine.query(valueAt(question)));
+      answer.push(outcome.done, bytes, 0, bytes.length);
     } catch (error) {
       this.pushMessage(answer, outcome.failed, error);
     }
@@ -211,4 +216,14 @@ function messageOf(error: unknown): string {
 function machineFailed(method: string, cause: unknown): RaftError {
   const message = `the ${method} of the state machine failed: ${messageOf(cause)}`;
   return new RaftError('RAFT_MACHINE_FAILED', message, { cause });
+}
+
+function answerToBytes(value: Value): Buffer {
+  try {
+    return valueToBytes(value, answerBytesMax);
+  } catch (error) {
+    if (!isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
+    const found = `it has at least ${error.details['byteLength']} encoded bytes`;
+    throw new Error(`${found}; at most ${answerBytesMax} are sent`);
+  }
 }

@@ -129,8 +129,17 @@ export const importTable: ImportTable = {
     'errors',
     'waiting',
   ],
-  // An adapter knows only the interface of a store, and the bytes of the keys that it returns.
-  adapters: ['api (types)', 'api/key-range', 'clock', 'errors', 'options'],
+  // An adapter knows only the interface of a store, the bytes of its keys, and its limits.
+  adapters: [
+    'api (types)',
+    'api/key-range',
+    'api/write-limits',
+    'protocol/encoding/json-writer',
+    'protocol/encoding/refusal',
+    'clock',
+    'errors',
+    'options',
+  ],
   // The laboratory imports the database, never the reverse.
   'lab/faults': ['raft/quorum', 'storage (types)', 'api', 'network', 'lab/check', ...leaves],
   'lab/text': [],

@@ -5,6 +5,7 @@ import '../client/failure.test.js';
 import '../client/members.test.js';
 import '../client/reads/holds.test.js';
 import '../client/reads/long-reads.both.test.js';
+import '../client/reads/read-budget.test.js';
 import '../client/reads/reads.test.js';
 import '../client/reads/short-cuts.test.js';
 import '../client/reads/watches.both.test.js';

@@ -11,3 +11,4 @@ import '../protocol/value-bytes.both.test.js';
 import '../protocol/value-clone.both.test.js';
 import '../protocol/value.test.js';
 import '../socket/frames.test.js';
+import '../protocol/value-limit.test.js';

@@ -1,13 +1,29 @@
 /** A batch of Level as an atomic write. */
+
 import type { Store, Value } from '../../api/store.js';
+import { tooLarge } from '../../api/write-limits.js';
 import { isRaftError, RaftError } from '../../errors.js';
+import type { LevelSpace } from './level-space.js';
 
 /** Without a value, it deletes the key. */
-export type LevelWrite = readonly [key: Buffer, value: Value | undefined];
+type LevelWrite = readonly [key: Buffer, value: Value | undefined];
 
-/** Level lets a batch write a key twice, and a store does not. */
-export function lastWrites(writes: readonly LevelWrite[]): LevelWrite[] {
-  return [...new Map(writes.map((write) => [write[0].toString('latin1'), write])).values()];
+/** Copies a batch for the store. Throws before that if it is too large, and may not be split. */
+export function storeWrites(
+  space: LevelSpace,
+  writes: readonly (readonly [key: Buffer, value: Buffer | undefined])[],
+  { splitBatches }: { readonly splitBatches: boolean },
+): LevelWrite[] {
+  // Level lets a batch write a key twice, and a store does not.
+  const last = [...new Map(writes.map((write) => [write[0].toString('latin1'), write])).values()];
+  const { writeBytesMax } = space.limits;
+  let bytes = 0;
+  return last.map(([key, value]) => {
+    const own = value && space.storeValue(value);
+    bytes += value?.length ?? 0;
+    if (bytes > writeBytesMax && !splitBatches) throw refused(last.length, tooLarge(writeBytesMax));
+    return [key, own];
+  });
 }
 
 /** All or nothing. */
@@ -16,10 +32,14 @@ export async function writeWhole(store: Store, writes: readonly LevelWrite[]): P
     await commit(store, writes);
   } catch (cause) {
     if (!isTooLarge(cause) || writes.length === 1) throw cause;
-    const advice = 'write smaller batches, or set the option splitBatches';
-    const message = `a batch of ${writes.length} keys was refused: ${cause.message}; ${advice}`;
-    throw new RaftError(cause.code, message, { cause, details: cause.details });
+    throw refused(writes.length, cause);
   }
+}
+
+function refused(keys: number, cause: RaftError): RaftError {
+  const advice = 'write smaller batches, or set the option splitBatches';
+  const message = `a batch of ${keys} keys was refused: ${cause.message}; ${advice}`;
+  return new RaftError(cause.code, message, { cause, details: cause.details });
 }
 
 /** The limits differ between stores. So it halves what is refused. */

@@ -4,7 +4,7 @@ import type { KeyRange, Store, Value } from '../../api/store.js';
 import { checkOptions, copyOptions } from '../../options.js';
 import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.js';
 import { type LevelOptions, levelOptions } from '../options.js';
-import { type LevelWrite, lastWrites, writeInParts, writeWhole } from './batch.js';
+import { storeWrites, writeInParts, writeWhole } from './batch.js';
 import { guardClear } from './clear-guard.js';
 import { LevelIterator, type LevelScan } from './iterator.js';
 import { LevelSpace, rangeBetween } from './level-space.js';
@@ -122,12 +122,12 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   /** @internal */
   protected async _batch(operations: readonly Operation[]): Promise<void> {
     const space = this.#space;
-    const writes = operations.map((one): LevelWrite => {
-      const value = one.type === 'put' ? space.storeValue(one.value) : undefined;
-      return [space.storeKey(one.key), value];
+    const given = operations.map((one) => {
+      return [space.storeKey(one.key), one.type === 'put' ? one.value : undefined] as const;
     });
+    const writes = storeWrites(space, given, this.#options);
     const write = this.#options.splitBatches ? writeInParts : writeWhole;
-    await this.#write(() => write(space.store, lastWrites(writes)));
+    await this.#write(() => write(space.store, writes));
   }
 
   /** @internal */

@@ -4,11 +4,14 @@
  * A key is its bytes behind the prefix, so the order stays. A value is a text if it is UTF-8, so
  * that people and other programs can read it.
  */
+
 import { isUtf8 } from 'node:buffer';
 import type { CodecName } from '../../api/codec.js';
 import { anyKey, keyBytes } from '../../api/key-range.js';
 import type { KeyRange, Store, Value } from '../../api/store.js';
+import type { SizeLimits } from '../../api/write-limits.js';
 import { invalidValue } from '../../options.js';
+import { checkValueSize } from '../../protocol/encoding/refusal.js';
 import type { OpenedStore } from '../namespace.js';
 
 /** The range options of Level. */
@@ -32,13 +35,15 @@ export interface LevelBounds {
 
 export class LevelSpace {
   readonly store: Store;
+  readonly limits: SizeLimits;
   readonly #codec: CodecName;
   readonly #prefix: Buffer;
   /** The first key behind all that have the prefix. */
   readonly #end: Buffer;
 
-  constructor({ store, codec }: OpenedStore, prefix: string) {
+  constructor({ store, codec, ...limits }: OpenedStore, prefix: string) {
     this.store = store;
+    this.limits = limits;
     this.#codec = codec;
     this.#prefix = Buffer.from(prefix);
     // The prefix ends with a slash, and 0 is the next character.
@@ -46,6 +51,8 @@ export class LevelSpace {
   }
 
   storeKey(key: Buffer): Buffer {
+    // No store takes such a key. This refuses it without a copy.
+    if (key.length > 0xffff) keyBytes(key);
     return Buffer.concat([this.#prefix, key]);
   }
 
@@ -55,6 +62,7 @@ export class LevelSpace {
 
   /** A copy, because the program may use its buffer again while the write waits. */
   storeValue(value: Buffer): Value {
+    checkValueSize({ byteLength: value.length, valueBytesMax: this.limits.valueBytesMax });
     if (this.#codec !== 'bytes' && isUtf8(value)) return value.toString();
     return this.#codec === 'json' ? { base64: value.toString('base64') } : Buffer.from(value);
   }

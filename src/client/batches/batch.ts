@@ -58,6 +58,8 @@ export class Batch {
   memory: Buffer;
   /** Length of the body: what is sent. */
   byteLength = 0;
+  /** What it has added to the outstanding bytes of its client. */
+  countedBytes = 0;
   /** Commands or keys in the body. */
   commands = 0;
   isSettled = false;

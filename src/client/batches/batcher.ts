@@ -6,10 +6,12 @@
  * follow from the answers of one turn travel together. The batch goes earlier when it is full, or
  * when a call has other options. So batches leave in the order of their calls.
  */
+
 import { tracingChannel } from 'node:diagnostics_channel';
 import { keyText } from '../../api/key-range.js';
 import { stopped } from '../../api/refusal.js';
 import type { Key } from '../../api/store.js';
+import { tooLarge } from '../../api/write-limits.js';
 import { failureOf } from '../../api/write-outcome.js';
 import type { RaftError } from '../../errors.js';
 import { invalidOption } from '../../options.js';
@@ -18,7 +20,7 @@ import { batchHeaderBytes, op, opName } from '../../protocol/command.js';
 import { commandsMaxOf } from '../../protocol/custom-machine.js';
 import { consistencyCode, readHeaderBytes } from '../../protocol/frames.js';
 import type { Value } from '../../protocol/value.js';
-import { overloaded, tooLarge } from '../failure.js';
+import { overloaded } from '../failure.js';
 import { Batch, type BatchOptions, type Reject, type Resolve, unstamped } from './batch.js';
 import { pooledBytes } from './batch-pool.js';
 import type { Requests } from './requests.js';
@@ -79,7 +81,7 @@ export class Batcher {
     value?: Value,
     numbers?: readonly number[],
   ): Promise<T> {
-    this.#open(options);
+    this.#open(options, code);
     this.#isEncoding = true;
     try {
       while (!this.#writer.add(code, key, value, numbers)) this.#grow();
@@ -95,7 +97,7 @@ export class Batcher {
     code: number,
     encode: (writer: BatchWriter) => boolean,
   ): Promise<T> {
-    this.#open(options);
+    this.#open(options, code);
     this.#isEncoding = true;
     try {
       while (!encode(this.#writer)) this.#grow();
@@ -114,7 +116,7 @@ export class Batcher {
     encode: (writer: BatchWriter) => boolean,
     byteLength = 0,
   ): Promise<T> {
-    this.#admit();
+    this.#admit(op.atomic);
     this.seal();
     this.#begin(options, this.#requests.pool.take(byteLength));
     this.#isEncoding = true;
@@ -161,12 +163,13 @@ export class Batcher {
     for (const reject of batch.rejects) reject(failureOf(reason, batch.failedOutcome));
   }
 
-  #admit(): void {
+  #admit(code: number): void {
     const { pendingCalls, limits } = this.#requests;
     if (this.#isEncoding) {
       throw invalidOption('value', 'called the client while it was read', 'one that does not');
     }
     if (pendingCalls >= limits.outstandingMax) throw this.#overloaded();
+    if (mayBeLong(code)) this.#requests.outstandingOf(this.options).admit();
   }
 
   /**
@@ -184,8 +187,8 @@ export class Batcher {
   }
 
   /** Opens a batch that this call may join. */
-  #open(options: BatchOptions): void {
-    this.#admit();
+  #open(options: BatchOptions, code: number): void {
+    this.#admit(code);
     const batch = this.#batch;
     if (batch !== undefined && (batch.options === options || areEqual(batch.options, options)))
       return;
@@ -234,6 +237,17 @@ export class Batcher {
     this.#requests.countCalls(1);
     return promise;
   }
+}
+
+/** The others have little more than a key. So a lock can be released in the middle of a burst. */
+function mayBeLong(code: number): boolean {
+  return (
+    code === op.set ||
+    code === op.cas ||
+    code === op.atomic ||
+    code === op.command ||
+    code === op.query
+  );
 }
 
 /** This is not a closure in the calls themselves, which would cost each call an allocation. */

@@ -11,6 +11,7 @@
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { onAbort } from '../../api/call-deadline.js';
+import { OutstandingBytes } from '../../api/client-limits.js';
 import { type Codec, codecs } from '../../api/codec.js';
 import { stopped } from '../../api/refusal.js';
 import { failureOf, outcomeSaidBy, type Settle } from '../../api/write-outcome.js';
@@ -80,6 +81,7 @@ export class Requests {
   /** Called when a node has named a new leader, or a new term of the same leader. */
   onLeaderChange: (() => void) | undefined;
   background: Background | undefined;
+  readonly #outstanding: { readonly reads: OutstandingBytes; readonly writes: OutstandingBytes };
   readonly #actor: ClientActor;
   readonly #failures: FailureBoard | undefined;
   readonly #sender: Sender;
@@ -99,6 +101,11 @@ export class Requests {
 
   constructor({ actor, members, options, clock = systemClock, failures }: ClientSetup) {
     this.limits = resolveClientOptions(options);
+    const bytesMax = this.limits.outstandingBytesMax;
+    this.#outstanding = {
+      reads: new OutstandingBytes(bytesMax),
+      writes: new OutstandingBytes(bytesMax),
+    };
     this.clock = clock;
     this.routing = new Routing(members, actor.space, (peer) => actor.link(peer) !== undefined);
     this.#codec = codecs[this.limits.codec];
@@ -141,6 +148,11 @@ export class Requests {
     this.#pendingCalls += count;
   }
 
+  /** Reads are counted apart, so that a burst of writes does not make them fail. */
+  outstandingOf({ isRead }: { readonly isRead: boolean }): OutstandingBytes {
+    return isRead ? this.#outstanding.reads : this.#outstanding.writes;
+  }
+
   /** Adds a route to one node, or to the leader. */
   addRoute(pin: NodeId | undefined, sessionName?: string): ClientRoute {
     const route = new ClientRoute(pin, this.limits.serialWindowMax, sessionName);
@@ -152,6 +164,8 @@ export class Requests {
   submit(batch: Batch): void {
     const { signal } = batch.options;
     this.#unsettled.add(batch);
+    batch.countedBytes = batch.byteLength;
+    this.outstandingOf(batch.options).count(batch.countedBytes);
     if (this.#isClosed || signal?.aborted) {
       this.#fail(batch, this.#isClosed ? stopped('rejected') : signal?.reason);
       return;
@@ -430,6 +444,7 @@ export class Requests {
     this.#unsettled.delete(batch);
     this.#sender.forget(batch);
     this.#pendingCalls -= batch.codes.length;
+    this.outstandingOf(batch.options).count(-batch.countedBytes);
     batch.abortListener?.[Symbol.dispose]();
     this.pool.give(batch.memory);
     batch.dropBytes();

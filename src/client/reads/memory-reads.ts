@@ -1,7 +1,10 @@
 /** Reads of single keys without a message: a look into the memory of the leader. */
+
+import type { CheckedRead } from '../../api/call-options.js';
 import type { Codec } from '../../api/codec.js';
 import { type Observation, observationOf } from '../../api/key-locks.js';
 import { type KeyOptions, keyBytes, keyText } from '../../api/key-range.js';
+import type { ReadBudget } from '../../api/read-budget.js';
 import type { Key, StoreEntry } from '../../api/store.js';
 import { writeUtf8 } from '../../protocol/text.js';
 import { isAbsent, isOutdated, isUnreadable, type StoreReader } from '../../store/reader.js';
@@ -10,16 +13,30 @@ import { encodableKey } from '../command-encoder.js';
 
 /** What a read returns if the memory of the leader cannot be read now. */
 export const unreadable: unique symbol = Symbol('unreadable');
-/** One read in this many asks the leader. The reads in between take a few ms in total. */
-const looksMax = 5_000;
-/** Copying a KiB counts as a look. */
-const lookBits = 10;
+/** A longer list must fit into a request, because it may have to be asked for. */
+const shortListMax = 5_000;
+/** In a request, each key has at least so many bytes before it. */
+const keyHeadBytes = 8;
+/** Beyond so many waiting reads, only the results wait. That takes a third of the memory. */
+const deferredMax = 16_384;
 /** So often a list is begun again if the history has moved past its revision. */
 const triesMax = 3;
 
 interface MemoryOptions extends KeyOptions {
   readonly codec: Codec;
   readonly keyBytesMax: number;
+  readonly writeBytesMax: number;
+  readonly readBudget: ReadBudget;
+}
+
+/** Reads after the revision `past`, or at present if that is 0. */
+type Look<T> = (past: number) => T | Promise<T> | typeof unreadable;
+
+/** A `getMany`. `ask` sends it as a message. */
+interface ListRead {
+  readonly keys: readonly Key[];
+  readonly call: CheckedRead;
+  readonly ask: () => Promise<unknown[]>;
 }
 
 export class MemoryReads {
@@ -28,25 +45,42 @@ export class MemoryReads {
   readonly #options: MemoryOptions;
   /** The bytes of the key that is looked at. */
   readonly #probe: { readonly bytes: Buffer; readonly view: DataView };
-  /** Looks since the last read that asked the leader. */
-  #looks = 0;
+  readonly #budget: ReadBudget;
+  #isClosed = false;
 
   constructor(reader: StoreReader | undefined, options: MemoryOptions) {
     this.#reader = reader;
     this.#options = options;
+    this.#budget = options.readBudget;
     const bytes = Buffer.allocUnsafeSlow(options.keyBytesMax);
     this.#probe = { bytes, view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length) };
   }
 
+  /** Whether the event loop has to run before the next read. */
+  mustWait(): boolean {
+    return this.#budget.isSpent() && !this.#isClosed && this.#reader?.isOpen === true;
+  }
+
   /**
-   * A program may read in a loop until a value changes. If no read ever waited, nothing else on
-   * this thread would run, not even what changes the value. So now and then one asks the leader.
+   * Looks as soon as the budget allows, and asks if that fails. A read that waits still sees the
+   * revision of its call, and so no write that the program has made after it.
    */
-  mustAsk(looks = 1): boolean {
-    this.#looks += looks;
-    if (this.#looks < looksMax) return false;
-    this.#looks = 0;
-    return true;
+  read<T>(call: CheckedRead, look: Look<T>, ask: () => Promise<T>): Promise<T> {
+    const { revision, signal } = call;
+    const mustWait = this.mustWait();
+    if (!mustWait || this.#budget.waiting >= deferredMax) {
+      const found = look(revision);
+      if (found === unreadable) return ask();
+      // A list that is not complete waits already.
+      const isEarly = mustWait && !(found instanceof Promise);
+      return unlessAborted(isEarly ? this.#budget.wait(found) : found, signal);
+    }
+    const past = revision || (this.provenRevision(0) ?? 0);
+    return this.#later(signal, () => {
+      let found = look(past);
+      if (found === unreadable && past !== revision) found = look(revision);
+      return found === unreadable ? ask() : found;
+    });
   }
 
   /** Why a read has returned `unreadable`. */
@@ -85,21 +119,67 @@ export class MemoryReads {
     return observationOf(value, reader.head.revision, reader.revision);
   }
 
-  /** The values of keys at one revision. Gives up if it would hold up its thread for long. */
-  values(keys: readonly Key[], past: number): unknown[] | typeof unreadable {
+  /** The values of keys at one revision. */
+  values(list: ListRead): Promise<unknown[]> {
     const reader = this.#reader;
-    if (reader === undefined || this.mustAsk(keys.length)) return unreadable;
-    for (let tries = 0; tries < triesMax && reader.begin(past); tries += 1) {
-      const values: unknown[] = [];
-      for (const key of keys) {
-        const length = reader.copy(this.#probe, 0, this.#write(key));
-        if (length === isOutdated) break;
-        if (length === isUnreadable || this.mustAsk(0)) return unreadable;
-        values.push(this.#decode(reader, key, length));
+    if (reader === undefined || this.#isTooLong(list.keys)) return list.ask();
+    const look: Look<unknown[]> = (past) => {
+      for (let tries = 0; tries < triesMax && reader.begin(past); tries += 1) {
+        const values = this.#fill(reader, list, []);
+        if (values !== undefined) return values;
       }
+      return unreadable;
+    };
+    return this.read(list.call, look, list.ask);
+  }
+
+  /** The values of no keys. */
+  noValues(): Promise<never[]> {
+    return this.#budget.isSpent() ? this.#budget.wait([]) : Promise.resolve([]);
+  }
+
+  #isTooLong(keys: readonly Key[]): boolean {
+    if (keys.length <= shortListMax) return false;
+    const bytes = keys.reduce((sum, key) => sum + keyHeadBytes + key.length, 0);
+    return bytes > this.#options.writeBytesMax;
+  }
+
+  /** Adds the missing values, in several turns if need be. `undefined` if the revision is gone. */
+  #fill(
+    reader: StoreReader,
+    list: ListRead,
+    values: unknown[],
+  ): ReturnType<Look<unknown[]>> | undefined {
+    const { keys, call, ask } = list;
+    const { revision } = reader;
+    do {
+      const key = keys[values.length] as Key;
+      const length = reader.copy(this.#probe, 0, this.#write(key));
+      if (length === isOutdated) return undefined;
+      if (length === isUnreadable) return unreadable;
+      values.push(this.#decode(reader, key, length));
       if (values.length === keys.length) return values;
-    }
-    return unreadable;
+      // Revision 0 cannot be named later.
+    } while (revision === 0 || !this.mustWait());
+    // As a part of the past, such a key would count as alive.
+    if (reader.hasOverdueKey) return unreadable;
+    return this.#later(call.signal, () => {
+      const all = reader.begin(revision) ? this.#fill(reader, list, values) : undefined;
+      return all === undefined || all === unreadable ? ask() : all;
+    });
+  }
+
+  #later<T>(signal: AbortSignal | undefined, read: () => T | Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#budget.defer(() => {
+        try {
+          signal?.throwIfAborted();
+          resolve(read());
+        } catch (error) {
+          reject(error);
+        }
+      }, this);
+    });
   }
 
   /**
@@ -111,7 +191,10 @@ export class MemoryReads {
     return reader?.begin(past) && !reader.hasOverdueKey ? reader.present : undefined;
   }
 
+  /** The reads that wait are answered first. */
   close(): void {
+    this.#isClosed = true;
+    this.#budget.flush(this);
     this.#reader?.close();
   }
 
@@ -130,18 +213,16 @@ export class MemoryReads {
 
   #decode({ bytes }: StoreReader, key: Key, length: number): unknown {
     if (length === isAbsent) return undefined;
-    this.#looks += length >> lookBits;
+    this.#budget.countBytes(length);
     return decode(this.#options.codec, key, { bytes, start: 0, end: length });
   }
 }
 
 /** A signal that is aborted right after the call ends it, as it ends a read that is sent. */
-export function unlessAborted<T>(result: T, signal: AbortSignal | undefined): Promise<T> {
+function unlessAborted<T>(result: T | Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return Promise.resolve(result);
-  return settled.then(() => {
+  return Promise.resolve(result).then((found) => {
     if (signal.aborted) throw signal.reason;
-    return result;
+    return found;
   });
 }
-
-const settled = Promise.resolve();

@@ -1,16 +1,18 @@
 /** Reads that ask a node, and may need several requests: many keys, or a page of a range. */
+
 import type { CheckedRead, ReadCall } from '../../api/call-options.js';
 import type { Codec } from '../../api/codec.js';
-import { anyKey, spanOf } from '../../api/key-range.js';
+import { anyKey, keyBytes, spanOf, spanOfKey } from '../../api/key-range.js';
 import type { Page, PageQuery } from '../../api/operation.js';
-import type { Consistency, Key } from '../../api/store.js';
+import { oneEntry } from '../../api/pages.js';
+import type { Consistency, Key, StoreEntry } from '../../api/store.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { commandFlag, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { CommandAnswer, decode, entriesOf, type WholeRead } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { ClientCore } from '../core.js';
-import { refuseRevision } from '../results.js';
+import { refuseRevision, valueAt } from '../results.js';
 
 /** Keys that one part of a long `getMany` asks for. */
 const partKeysMax = 4_096;
@@ -38,6 +40,18 @@ export class MessageReads {
    */
   isNeededFor({ node }: ReadCall): boolean {
     return node !== undefined || !this.#core.hasMajority();
+  }
+
+  get(key: Key, call: CheckedRead): Promise<unknown> {
+    const { revision } = call;
+    const numbers = revision === 0 ? undefined : [revision];
+    const answer = this.#core.reads.add(this.#optionsOf(call), op.get, key, undefined, numbers);
+    return revision === 0 ? answer : valueAt(answer, revision);
+  }
+
+  entry(key: Key, call: CheckedRead): Promise<StoreEntry | undefined> {
+    const query = oneEntry(spanOfKey(keyBytes(key, this.#core.engine)), call.revision);
+    return this.readPage(query, call).then(({ entries }) => entries[0]);
   }
 
   async getMany(list: readonly Key[], call: CheckedRead): Promise<unknown[]> {

@@ -1,6 +1,7 @@
 /** The watches of a client, and the history that its readers hold at the nodes. */
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
+import { tooManyWatches } from '../../api/client-limits.js';
 import { codecs } from '../../api/codec.js';
 import { compacted, stopped } from '../../api/refusal.js';
 import { nextTick } from '../../clock.js';
@@ -103,6 +104,8 @@ export class ClientWatches implements Background {
   /** Begins a watch. It ends by itself when `iterator` is garbage. */
   open({ span, since, pin, signals }: WatchTarget, iterator: object): ClientWatch {
     for (const signal of signals) signal.throwIfAborted();
+    const { watchesMax } = this.#parts.requests.limits;
+    if (this.#watches.size >= watchesMax) throw tooManyWatches(watchesMax);
     const table = this.#tables.get(pin) ?? new WatchTable(this.#tableParts, pin);
     this.#tables.set(pin, table);
     const watch = new ClientWatch({

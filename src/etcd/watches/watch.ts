@@ -32,6 +32,8 @@ export interface WatchView {
   readonly filter?: WatchFilter | undefined;
   /** Aborted when the store is closed. */
   readonly closing?: AbortSignal;
+  /** The watch has begun, or ended. */
+  readonly count?: (change: 1 | -1) => void;
 }
 
 /** A stream that catches up gets so many revisions at once. The rest is a new start for etcd. */
@@ -78,6 +80,8 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
       throw restored(timeline.revision);
     }
     const endsWith = (one: AbortSignal): Disposable => onAbort(one, () => this.#abort(one.reason));
+    view.count?.(1);
+    this.#held.push({ [Symbol.dispose]: () => view.count?.(-1) });
     this.#starting = timeline.starts.begin();
     this.#held.push(this.#starting, connection.restores.watch(), endsWith(timeline.end.signal));
     for (const one of [signal, view.closing]) if (one) this.#held.push(endsWith(one));

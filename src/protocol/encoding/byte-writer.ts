@@ -1,19 +1,60 @@
-/** Memory that grows while a value is written into it. Numbers are big endian. */
-import { RaftError } from '../../errors.js';
+/** Memory that grows while a value is written into it, up to a limit. Numbers are big endian. */
+import { valueTooLarge } from './refusal.js';
 
 const firstBytes = 8_192;
-/** Far more than a store accepts. A small array that repeats a long string could need gigabytes. */
-const bytesMax = 2 ** 28;
+/** The limit for a value that has no other one. */
+export const anyValueBytesMax: number = 1 << 28;
+const spareBytesMax = 2 ** 21;
 
+/** Absent while it is in use, because a getter may encode another value. */
+let spare: ByteWriter | undefined;
+
+/** Each method that would pass the limit throws `RAFT_VALUE_TOO_LARGE`. */
 export class ByteWriter {
   bytes: Buffer = Buffer.allocUnsafeSlow(firstBytes);
   view: DataView = new DataView(this.bytes.buffer);
   /** Where the next byte goes. */
   at = 0;
+  /** Up to here there is memory, within the limit. */
+  end: number = firstBytes;
+  /** One part alone is above the limit, in any encoding. */
+  hasHugePart = false;
+  #bytesMax = anyValueBytesMax;
+
+  /** An empty writer. */
+  static take(bytesMax: number): ByteWriter {
+    const out = spare ?? new ByteWriter();
+    spare = undefined;
+    out.at = 0;
+    out.hasHugePart = false;
+    out.limitTo(bytesMax);
+    return out;
+  }
+
+  /** Its bytes stay valid until the next `take`. */
+  release(): void {
+    if (this.bytes.length <= spareBytesMax) spare = this;
+  }
+
+  get bytesMax(): number {
+    return this.#bytesMax;
+  }
+
+  limitTo(bytesMax: number): void {
+    this.#bytesMax = bytesMax;
+    this.end = Math.min(this.bytes.length, bytesMax);
+  }
+
+  /** Refuses a part before any work is spent on it. No encoding has fewer bytes than `count`. */
+  expect(count: number): void {
+    if (this.at + count <= this.#bytesMax) return;
+    this.hasHugePart = count > this.#bytesMax;
+    throw valueTooLarge({ byteLength: this.at + count, valueBytesMax: this.#bytesMax });
+  }
 
   /** Makes room for `count` more bytes. It may replace `bytes` and `view`. */
   reserve(count: number): void {
-    if (this.at + count > this.bytes.length) this.#grow(this.at + count);
+    if (this.at + count > this.end) this.#grow(this.at + count);
   }
 
   uint8(value: number): void {
@@ -64,12 +105,10 @@ export class ByteWriter {
   }
 
   #grow(wanted: number): void {
-    if (wanted > bytesMax) {
-      throw new RaftError('RAFT_VALUE_TOO_LARGE', `a value of more than ${bytesMax} bytes`, {
-        details: { outcome: 'rejected' },
-      });
-    }
-    const bytes = Buffer.allocUnsafeSlow(Math.min(2 * wanted, bytesMax));
+    const valueBytesMax = this.#bytesMax;
+    if (wanted > valueBytesMax) throw valueTooLarge({ byteLength: wanted, valueBytesMax });
+    const bytes = Buffer.allocUnsafeSlow(Math.min(2 * wanted, valueBytesMax));
+    this.end = bytes.length;
     this.bytes.copy(bytes, 0, 0, this.at);
     this.bytes = bytes;
     this.view = new DataView(bytes.buffer);

@@ -8,8 +8,10 @@
  * `cas` compares these bytes with stored ones, so neither the bytes nor what counts as plain may
  * change. Each property is read once, so a getter cannot pass a check and then give something else.
  */
+
 import { isUint8Array } from 'node:util/types';
 import { writeWellFormed } from '../text.js';
+import { keysOfArray } from './array-keys.js';
 import type { ByteWriter } from './byte-writer.js';
 import { isDense, kindOf } from './kind.js';
 
@@ -85,6 +87,7 @@ function writeProperties(
   level: number,
 ): boolean {
   const keys = Object.keys(object);
+  out.expect(2 * keys.length);
   if (keys.length < 16) out.uint8(0x80 | keys.length);
   else writeLength(out, keys.length, 0xde);
   for (const key of keys) {
@@ -104,7 +107,7 @@ function writeElements(
   level: number,
 ): boolean {
   const { length } = array;
-  if (!isDense(Object.keys(array), length)) return false;
+  if (!isDense(keysOfArray(out, array), length)) return false;
   if (length < 16) out.uint8(0x90 | length);
   else writeLength(out, length, 0xdc);
   for (let i = 0; i < length; i++) {
@@ -123,8 +126,12 @@ function writeLength(out: ByteWriter, length: number, mark: number): void {
 }
 
 function writeString(out: ByteWriter, text: string): boolean {
+  if (out.at + 5 + 3 * text.length > out.end) {
+    out.expect(text.length);
+    const byteLength = Buffer.byteLength(text);
+    out.reserve(headBytesOf(byteLength) + byteLength);
+  }
   // The head depends on the number of bytes. Most strings have one byte for each character.
-  out.reserve(5 + (text.length < 0x1_0000 ? 3 * text.length : Buffer.byteLength(text)));
   const { bytes, at } = out;
   const start = at + headBytesOf(text.length);
   const length = writeWellFormed(text, bytes, start) - start;

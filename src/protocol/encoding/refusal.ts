@@ -1,4 +1,4 @@
-/** The error for a value that cannot be stored, with the path to the part that is to blame. */
+/** The errors for a value that cannot be stored: it is too large, or a part of it is to blame. */
 import { isMap, isSet } from 'node:util/types';
 import { RaftError } from '../../errors.js';
 
@@ -25,6 +25,21 @@ export function notCloneable(cause: unknown, steps: readonly PathStep[] = []): R
     ...(typeof cause === 'string' ? {} : { cause }),
     details: { outcome: 'rejected', path },
   });
+}
+
+/** Encoding stops at the limit, so the value may have more than `byteLength` bytes. */
+export function valueTooLarge(size: { byteLength: number; valueBytesMax: number }): RaftError {
+  const { byteLength, valueBytesMax } = size;
+  return new RaftError(
+    'RAFT_VALUE_TOO_LARGE',
+    `a value of at least ${byteLength} bytes; at most ${valueBytesMax} are allowed (valueBytesMax)`,
+    { details: { outcome: 'rejected', byteLength, valueBytesMax } },
+  );
+}
+
+/** Throws `RAFT_VALUE_TOO_LARGE` if a value with at least `byteLength` bytes is above the limit. */
+export function checkValueSize(size: { byteLength: number; valueBytesMax: number }): void {
+  if (size.byteLength > size.valueBytesMax) throw valueTooLarge(size);
 }
 
 function textOf({ parent, key }: PathStep): string {

@@ -3,8 +3,10 @@
  * structured clone keeps. The one difference: a view is stored with its own bytes only, never with
  * the rest of a pool around it. So two views of one buffer do not share it afterwards.
  */
+
 import * as types from 'node:util/types';
 import { isRaftError } from '../../errors.js';
+import { keysOfArray } from './array-keys.js';
 import { levelsMax } from './byte-reader.js';
 import type { ByteWriter } from './byte-writer.js';
 import { bytesOfView, hasElements, kindOf, type ObjectKind, viewNameOf } from './kind.js';
@@ -70,7 +72,7 @@ export class StructuredWriter {
 
   #array(array: unknown[]): void {
     const { length } = array;
-    const [keys, parts] = this.#read(array, Object.keys(array));
+    const [keys, parts] = this.#read(array, keysOfArray(this.#out, array));
     const elements = hasElements(keys, length) ? length : 0;
     this.#out.uint8(elements === length ? mark.array : mark.sparseArray);
     this.#out.varint(length);
@@ -80,6 +82,7 @@ export class StructuredWriter {
 
   /** Reads all properties before their count is written, because a getter may delete others. */
   #read(parent: object, wanted: readonly string[]): Properties {
+    this.#out.expect(wanted.length);
     const step: PathStep = { parent, key: undefined };
     const [keys, parts]: Properties = [[], []];
     this.#path.push(step);
@@ -102,6 +105,7 @@ export class StructuredWriter {
   }
 
   #map(map: object): void {
+    this.#out.expect(2 * Reflect.get(Map.prototype, 'size', map));
     const entries = [...Map.prototype.entries.call(map)];
     this.#out.uint8(mark.map);
     this.#out.varint(entries.length);
@@ -112,6 +116,7 @@ export class StructuredWriter {
   }
 
   #set(set: object): void {
+    this.#out.expect(Reflect.get(Set.prototype, 'size', set));
     const members = [...Set.prototype.values.call(set)];
     this.#out.uint8(mark.set);
     this.#out.varint(members.length);
@@ -155,6 +160,7 @@ function ownValueOf(error: Error, key: string): PropertyDescriptor | undefined {
 
 function writePrimitive(out: ByteWriter, value: unknown): void {
   if (typeof value === 'string') {
+    out.expect(value.length);
     const isLatin1 = fitsLatin1(value);
     out.uint8(isLatin1 ? mark.latin1 : mark.utf16);
     out.varint(value.length);
@@ -166,13 +172,18 @@ function writePrimitive(out: ByteWriter, value: unknown): void {
     if (isInteger) out.varint(value < 0 ? -2 * value - 1 : 2 * value);
     else out.float64(value);
   } else if (typeof value === 'bigint') {
-    const hex = value === 0n ? '' : (value < 0n ? -value : value).toString(16);
-    out.uint8(value < 0n ? mark.negativeBigint : mark.bigint);
-    writeBytes(out, Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex'));
+    writeBigint(out, value);
   } else if (typeof value === 'boolean') out.uint8(value ? mark.true : mark.false);
   else if (value === undefined) out.uint8(mark.undefined);
   else if (value === null) out.uint8(mark.null);
   else throw new TypeError(`a ${typeof value} cannot be copied`);
+}
+
+function writeBigint(out: ByteWriter, value: bigint): void {
+  if (BigInt.asIntN(8 * out.bytesMax, value) !== value) out.expect(out.bytesMax);
+  const hex = value === 0n ? '' : (value < 0n ? -value : value).toString(16);
+  out.uint8(value < 0n ? mark.negativeBigint : mark.bigint);
+  writeBytes(out, Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex'));
 }
 
 /** V8 ends the process if the stack runs out while it compiles a regular expression. So none. */

@@ -69,16 +69,18 @@ test('a signal ends a read of shared memory, also if it is aborted right after t
   }
 });
 
-test('a list that would hold up its thread for long is asked for', async (t) => {
+test('a list that would hold up its thread for long is read in several turns', async (t) => {
   using cluster = await written();
   const { reader, writer } = cluster;
   await cluster.run(writer.set('large', new Uint8Array(mebi / 4)));
 
-  for (const keys of [Array(6_000).fill('a'), Array(24).fill('large')]) {
+  for (const keys of [Array(9_000).fill('a'), Array(24).fill('large')]) {
+    const beganMs = cluster.time.nowMs();
     const [values, requests] = await sent(cluster, () => reader.getMany(keys));
 
     t.deepEqual(values, Array(keys.length).fill(reader.peek(keys[0])));
-    t.true(requests > 0);
+    t.is(requests, 0);
+    t.true(cluster.time.nowMs() > beganMs);
   }
 });
 

@@ -1,7 +1,9 @@
 /** `balsa set`: gives a key a value. */
+
 import { addAbortSignal } from 'node:stream';
 import type { CodecName } from '../../../api/codec.js';
 import type { SetOptions } from '../../../api/store.js';
+import { sizeLimitsOf } from '../../../api/write-limits.js';
 import { flag, invalidOption, invalidValue, optional, whole } from '../../../options.js';
 import { setting, type ValuesOf } from '../../../setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
@@ -59,13 +61,17 @@ async function run(
   const key = keyOfWord('the key', keyWord, flags);
   // Whoever writes to the pipe may need the directory first.
   const input = await inputOf(valueWord, flags, signal);
+  const valueFor = async (opened: OpenedTarget): Promise<Uint8Array> => {
+    const { valueBytesMax } = sizeLimitsOf(opened.store);
+    return storedOfInput(input, await codecOf(opened, key, signal), valueBytesMax);
+  };
   // An upgrade cannot be taken back, so a wrong value or codec must be found before it.
   if (flags.upgrade) {
     await using copy = await openTarget(flags, 'look', signal);
-    storedOfInput(input, await codecOf(copy, key, signal));
+    await valueFor(copy);
   }
   await using target = await openTarget(flags, 'stay', signal);
-  const value = storedOfInput(input, await codecOf(target, key, signal));
+  const value = await valueFor(target);
   const { ttlMs, ifRevision, ifAbsent } = flags;
   const conditions = { ttlMs, ifRevision, ...(ifAbsent && { ifAbsent }) } as SetOptions;
   const writing = target.store.set(key, value, { ...conditions, signal });

@@ -1,9 +1,12 @@
 /** What `balsa set` stores for a word, or for its standard input. In doubt it refuses. */
+
 import { isUtf8 } from 'node:buffer';
 import { type CodecName, checkValue, codecs } from '../../../api/codec.js';
 import { orNothing } from '../../../cluster/directories/stored-codec.js';
 import { splitAtStrings } from '../../../lab/text/scanning.js';
 import { invalidOption, invalidValue } from '../../../options.js';
+import { checkValueSize } from '../../../protocol/encoding/refusal.js';
+import { leastBytesOfInput } from './input-size.js';
 import { unmarked } from './marked-values.js';
 
 export interface ValueInput {
@@ -14,20 +17,26 @@ export interface ValueInput {
   readonly form: 'json' | 'text' | 'bytes' | undefined;
 }
 
-/** The bytes to store. Throws `RAFT_INVALID_OPTION` and `RAFT_VALUE_NOT_CLONEABLE`. */
-export function storedOfInput({ bytes, isPiped, form }: ValueInput, codec: CodecName): Uint8Array {
-  if (codec === 'bytes' && form !== 'json') return bytes;
+/** The bytes to store. Throws `RAFT_INVALID_OPTION`, and as the codec does. */
+export function storedOfInput(
+  { bytes, isPiped, form }: ValueInput,
+  codec: CodecName,
+  valueBytesMax: number = Infinity,
+): Uint8Array {
+  const encode = (value: unknown): Uint8Array => codecs[codec].encode(value, valueBytesMax);
+  if (codec === 'bytes' && form !== 'json') return encode(bytes);
+  checkValueSize({ byteLength: leastBytesOfInput(bytes, form), valueBytesMax });
   if (form === 'bytes') {
-    if (codec === 'balsa') return codecs.balsa.encode(bytes);
+    if (codec === 'balsa') return encode(bytes);
     throw invalidOption('--bytes', 'is given for the codec json', 'JSON or a text');
   }
   if (!isUtf8(bytes)) throw invalidOption('the value', 'is not UTF-8', 'a text, or --bytes');
   const text = bytes.toString();
-  if (form === 'text') return codecs[codec].encode(text);
+  if (form === 'text') return encode(text);
   // Some editors put this character first.
   const word = isPiped ? text.replace(/^\ufeff|\r?\n$/g, '') : text;
-  if (form === undefined && !isMeantAsJson(word)) return codecs[codec].encode(word);
-  return codecs[codec].encode(parse(word, codec));
+  if (form === undefined && !isMeantAsJson(word)) return encode(word);
+  return encode(parse(word, codec));
 }
 
 function isMeantAsJson(word: string): boolean {

@@ -1,0 +1,58 @@
+/** Collects the entries of a `setMany`, and stops where they cannot fit into one write. */
+import { isMap } from 'node:util/types';
+import { isRaftError } from '../errors.js';
+import { checkOption, invalidValue, isList } from '../options.js';
+import { type KeyOptions, keyBytes, keyText } from './key-range.js';
+import type { Value } from './store.js';
+import { tooLarge, type WriteLimits } from './write-limits.js';
+
+type Limits = KeyOptions & WriteLimits;
+
+const pairs = 'pairs of a key and a value';
+/** No engine needs fewer bytes around a key and its value. */
+const entryBytesMin = 8;
+
+/** The last value of each key, in the order in which the keys come. */
+export function lastValues(entries: unknown, limits: Limits): ReadonlyMap<string, Value> {
+  const accept = (): Map<string, Value> | undefined =>
+    isList(entries) ? collect(entries, limits) : undefined;
+  return checkOption({ expected: `a list of ${pairs}`, accept }, 'entries', entries);
+}
+
+function collect(entries: Iterable<unknown>, limits: Limits): Map<string, Value> {
+  const values = new Map<string, Value>();
+  // A generator may make each value when it is asked, and only this map would keep it alive.
+  const sizes = Array.isArray(entries) || isMap(entries) ? undefined : new Map<string, number>();
+  let keysBytes = 0;
+  let valuesBytes = 0;
+  for (const entry of entries) {
+    if (!Array.isArray(entry) || entry.length > 2) throw invalidValue('entries', entry, pairs);
+    const name = nameOf(entry[0], limits);
+    const { size } = values;
+    if (values.set(name, entry[1]).size > size) keysBytes += entryBytesMin + name.length;
+    if (sizes) {
+      const bytes = sizeOf(entry[1], limits);
+      valuesBytes += bytes - (sizes.get(name) ?? 0);
+      sizes.set(name, bytes);
+    }
+    if (Math.max(keysBytes, valuesBytes) > limits.writeBytesMax)
+      throw tooLarge(limits.writeBytesMax);
+  }
+  return values;
+}
+
+/** A key may be given as text and as bytes. */
+function nameOf(key: unknown, limits: Limits): string {
+  const isShort = typeof key === 'string' && key.length <= (limits.keyBytesMax ?? 0);
+  return isShort ? key : keyText(keyBytes(key, limits));
+}
+
+function sizeOf(value: Value, { codec, valueBytesMax }: Limits): number {
+  try {
+    return codec.encode(value, valueBytesMax).length;
+  } catch (error) {
+    if (isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
+    // The write refuses it, unless a later value of its key replaces it.
+    return 0;
+  }
+}

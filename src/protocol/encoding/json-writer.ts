@@ -1,0 +1,149 @@
+/**
+ * Writes the text of `JSON.stringify` as UTF-8, and stops at a limit (ECMA-262, §25.5.2).
+ *
+ * `JSON.stringify` itself cannot be stopped in time, not even by a replacer: before it calls one,
+ * `toJSON` has turned a Buffer into an array that takes eight times its size on the heap.
+ */
+import * as types from 'node:util/types';
+import { isRaftError } from '../../errors.js';
+import { bufferCopyOf } from '../bytes.js';
+import { writeWellFormed } from '../text.js';
+import { anyValueBytesMax, ByteWriter } from './byte-writer.js';
+import { notCloneable } from './refusal.js';
+
+const { isRawJSON } = JSON as { isRawJSON?: (value: unknown) => boolean };
+/** Up to this length, a loop over the characters is faster than calls into the runtime. */
+const loopCharsMax = 128;
+const quote = 0x22;
+const comma = 0x2c;
+const backslash = 0x5c;
+
+/** The bytes belong to the caller. Throws `RAFT_VALUE_NOT_CLONEABLE` or `RAFT_VALUE_TOO_LARGE`. */
+export function jsonToBytes(value: unknown, bytesMax: number = anyValueBytesMax): Buffer {
+  const out = ByteWriter.take(bytesMax);
+  try {
+    const json = jsonOf(value, '');
+    if (json !== undefined) writePart(out, json, []);
+  } catch (cause) {
+    throw isRaftError(cause, 'RAFT_VALUE_TOO_LARGE') ? cause : notCloneable(cause);
+  }
+  out.release();
+  if (out.at === 0) throw notCloneable(`JSON has no text for this ${typeof value}`);
+  return bufferCopyOf({ bytes: out.bytes, start: 0, end: out.at });
+}
+
+/** Stands for the array that `toJSON` would make of a Buffer. */
+class Elements {
+  readonly bytes: Uint8Array;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+  }
+}
+
+/** What is written for a value; `undefined` if it is left out. */
+function jsonOf(value: unknown, key: string | number): unknown {
+  if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') {
+    return value;
+  }
+  const toJSON = (value as { toJSON?: unknown } | undefined)?.toJSON;
+  let json = value;
+  if (typeof toJSON === 'function') {
+    const isBuffer = toJSON === Buffer.prototype.toJSON && types.isUint8Array(value);
+    json = isBuffer ? { type: 'Buffer', data: new Elements(value) } : toJSON.call(value, `${key}`);
+  }
+  return typeof json === 'function' || typeof json === 'symbol' ? undefined : json;
+}
+
+function writePart(out: ByteWriter, json: unknown, parents: object[]): void {
+  if (typeof json === 'string') writeString(out, json);
+  else if (typeof json === 'number') writeAscii(out, Number.isFinite(json) ? `${json}` : 'null');
+  else if (typeof json === 'bigint') throw new TypeError('JSON has no text for a BigInt');
+  else if (typeof json !== 'object' || json === null) writeAscii(out, `${json ?? null}`);
+  else {
+    if (parents.includes(json)) throw new TypeError('JSON has no text for a circular structure');
+    parents.push(json);
+    if (Array.isArray(json)) writeElements(out, json, parents);
+    else if (Object.getPrototypeOf(json) === Object.prototype) writeProperties(out, json, parents);
+    else writeInstance(out, json, parents);
+    parents.pop();
+  }
+}
+
+function writeInstance(out: ByteWriter, json: object, parents: object[]): void {
+  if (json instanceof Elements) writeElements(out, json.bytes, parents);
+  else if (isRawJSON?.(json)) writeText(out, (json as { rawJSON: string }).rawJSON);
+  else if (types.isBoxedPrimitive(json) && !types.isSymbolObject(json)) {
+    writePart(out, primitiveIn(json), parents);
+  } else {
+    // Listing its keys would make a string for each index.
+    if (types.isTypedArray(json)) out.expect('"0":0,'.length * json.length);
+    writeProperties(out, json, parents);
+  }
+}
+
+function primitiveIn(box: object): unknown {
+  if (types.isNumberObject(box)) return Number(box);
+  if (types.isStringObject(box)) return String(box);
+  return types.isBooleanObject(box) ? Boolean.prototype.valueOf.call(box) : 0n;
+}
+
+function writeElements(out: ByteWriter, array: ArrayLike<unknown>, parents: object[]): void {
+  const { length } = array;
+  out.expect(2 * length);
+  writeAscii(out, '[');
+  for (let i = 0; i < length; i++) {
+    if (i > 0) out.uint8(comma);
+    writePart(out, jsonOf(array[i], i), parents);
+  }
+  writeAscii(out, ']');
+}
+
+function writeProperties(out: ByteWriter, object: object, parents: object[]): void {
+  writeAscii(out, '{');
+  const start = out.at;
+  for (const key of Object.keys(object)) {
+    const json = jsonOf((object as Record<string, unknown>)[key], key);
+    if (json === undefined) continue;
+    if (out.at > start) out.uint8(comma);
+    writeString(out, key);
+    writeAscii(out, ':');
+    writePart(out, json, parents);
+  }
+  writeAscii(out, '}');
+}
+
+function writeString(out: ByteWriter, text: string): void {
+  out.reserve(text.length + 2);
+  if (text.length > loopCharsMax || !triesUnescaped(out, text))
+    writeText(out, JSON.stringify(text));
+}
+
+/** False unless the text is ASCII and needs no escape. The caller has made room for it. */
+function triesUnescaped(out: ByteWriter, text: string): boolean {
+  const { bytes } = out;
+  let { at } = out;
+  bytes[at++] = quote;
+  for (let i = 0; i < text.length; i++) {
+    const code = text.charCodeAt(i);
+    if (code < 0x20 || code > 0x7f || code === quote || code === backslash) return false;
+    bytes[at++] = code;
+  }
+  bytes[at++] = quote;
+  out.at = at;
+  return true;
+}
+
+function writeText(out: ByteWriter, text: string): void {
+  if (out.at + 3 * text.length > out.end) out.reserve(Buffer.byteLength(text));
+  const end = writeWellFormed(text, out.bytes, out.at);
+  // Only raw JSON can have half a character.
+  out.at = end < 0 ? out.at + out.bytes.write(text, out.at) : end;
+}
+
+function writeAscii(out: ByteWriter, text: string): void {
+  out.reserve(text.length);
+  const { bytes, at } = out;
+  for (let i = 0; i < text.length; i++) bytes[at + i] = text.charCodeAt(i);
+  out.at += text.length;
+}

@@ -1,0 +1,67 @@
+/** Reads from memory wait when their budget is spent. Here it is 6,000 reads, and not a time. */
+import test from 'ava';
+import type { Store } from '../../../src/api/store.js';
+import { Simulated } from '../simulated.js';
+
+const large = 'x'.repeat(256_000);
+
+async function written(): Promise<Simulated> {
+  const cluster = new Simulated();
+  await cluster.run(cluster.reader.setMany(Object.entries({ a: 1, large })));
+  return cluster;
+}
+
+const reads: Record<string, (store: Store) => Promise<unknown>> = {
+  get: (store) => store.get('large'),
+  'get with options': (store) => store.get('large', { timeoutMs: 1_000 }),
+  entry: (store) => store.entry('large'),
+  getMany: (store) => store.getMany(['a', 'large']),
+  transaction: (store) => store.transaction((tx) => tx.get('large')),
+};
+
+for (const [name, read] of Object.entries(reads)) {
+  test(`many loops of ${name} share one budget, and each gets its turn`, async (t) => {
+    using cluster = await written();
+    const readsAt = new Map<number, number>();
+    const loop = async (): Promise<void> => {
+      for (let i = 0; i < 3; i += 1) {
+        await read(cluster.reader);
+        const nowMs = cluster.time.nowMs();
+        readsAt.set(nowMs, (readsAt.get(nowMs) ?? 0) + 1);
+      }
+    };
+
+    await cluster.run(Promise.all(Array.from({ length: 40 }, loop)));
+
+    t.true(readsAt.size >= 15, `${[...readsAt.values()]}`);
+  });
+}
+
+test('a read that waits sees the key and the revision of its call, and no message', async (t) => {
+  using cluster = await written();
+  const { reader } = cluster;
+  const { attempts } = reader.counters;
+  const key = Buffer.from('a');
+
+  const list = reader.getMany([...Array(100).fill('large'), key]);
+  const before = Array.from({ length: 100 }, () => reader.get('large'));
+  const waiting = [list.then((values) => values.at(-1)), reader.get(key)];
+  key.fill('b');
+  await cluster.run(reader.set('a', 2));
+
+  t.deepEqual(await cluster.run(Promise.all(waiting)), [1, 1]);
+  t.is((await Promise.all(before)).length, 100);
+  t.is(reader.counters.attempts, attempts + 1);
+});
+
+test('a read that waits can be aborted', async (t) => {
+  using cluster = await written();
+  const controller = new AbortController();
+  const before = cluster.reader.getMany(Array(20).fill('large'));
+
+  const read = cluster.reader.get('a', { signal: controller.signal });
+  controller.abort(new Error('enough'));
+
+  await t.throwsAsync(cluster.run(read), { message: 'enough' });
+  await cluster.run(before);
+});

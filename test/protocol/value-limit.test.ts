@@ -1,0 +1,69 @@
+/** A limit changes no byte of a value, and refuses exactly what is above it. */
+import assert from 'node:assert/strict';
+import test from 'ava';
+import fc from 'fast-check';
+import { type Codec, codecs } from '../../src/api/codec.js';
+
+const anything = fc.anything({
+  withBigInt: true,
+  withBoxedValues: true,
+  withDate: true,
+  withMap: true,
+  withSet: true,
+  withNullPrototype: true,
+  withSparseArray: true,
+  withTypedArray: true,
+  stringUnit: 'binary',
+});
+
+function assertExact({ encode }: Codec, value: unknown, bytes = encode(value)): void {
+  assert.deepEqual(encode(value, bytes.length), bytes);
+  const message = new RegExp(`at most ${bytes.length - 1} are`);
+  assert.throws(() => encode(value, bytes.length - 1), { code: 'RAFT_VALUE_TOO_LARGE', message });
+}
+
+test('a value fits a limit of its size, and no smaller one', (t) => {
+  const examples = [
+    // Their beginning is longer as plain data than all of them in the other form.
+    ['é'.repeat(9_000), new Set()],
+    [...Array(70_000), -0],
+    // Only the plain form is too long.
+    { text: 'é'.repeat(9_000) },
+    Object.assign([], { 0: 1, 4000000000: 2 }),
+    Array.from({ length: 70_000 }, (_, i) => [i % 300, -i, i / 7, 'ab'][i % 4]),
+    -(2n ** 80_000n),
+  ].map((value): [unknown] => [value]);
+
+  const law = fc.property(anything, (value) => assertExact(codecs.balsa, value));
+
+  t.notThrows(() => fc.assert(law, { seed: 1, numRuns: 500, examples }));
+  t.notThrows(() => assertExact(codecs.bytes, new Uint8Array(9)));
+});
+
+test('the codec json writes what JSON.stringify writes, up to its limit', (t) => {
+  const named = { toJSON: (key: unknown) => [typeof key, key] };
+  const cycle: unknown[] = [];
+  cycle.push({ cycle });
+  const examples = [
+    [Buffer.from('abc'), Buffer.alloc(0), named, { named }, Object.assign(() => 1, named)],
+    { a: undefined, b: () => 1, c: Symbol(), d: [Symbol(), () => 1, Object(Symbol())] },
+    ['"', '\\', '\n\x7f', '\ud800', 'é'.repeat(9_000), new URL('a:b'), new Error('e')],
+    [new Proxy([1], {}), new Proxy({ a: 1 }, {}), JSON.parse('{"__proto__":1}'), { toJSON: 1 }],
+    { toJSON: () => Buffer.from('a') },
+    JSON.parse('['.repeat(1_500) + ']'.repeat(1_500)),
+    cycle,
+    Object(1n),
+  ].map((value): [unknown] => [value]);
+
+  const law = fc.property(fc.oneof(anything, fc.jsonValue()), (value) => {
+    let bytes: Buffer;
+    try {
+      bytes = Buffer.from(JSON.stringify(value));
+    } catch {
+      return assert.throws(() => codecs.json.encode(value), { code: 'RAFT_VALUE_NOT_CLONEABLE' });
+    }
+    assertExact(codecs.json, value, bytes);
+  });
+
+  t.notThrows(() => fc.assert(law, { seed: 1, numRuns: 1_000, examples }));
+});
