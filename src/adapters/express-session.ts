@@ -27,6 +27,11 @@ interface SessionRecord {
   readonly session: SessionData;
 }
 
+/** A session as a request has last read or saved it. */
+interface Seen extends Omit<SessionRecord, 'session'> {
+  readonly json: string;
+}
+
 /** The parameters and the result of `createSession`, whose types belong to Express. */
 type CreateSession = BaseStore['createSession'];
 
@@ -45,8 +50,8 @@ export class SessionStore extends BaseStore {
   readonly #ttlMs: number;
   /** A `save` that nobody waits for must not overtake a `destroy`, nor be missed by a `get`. */
   readonly #writes = new KeyQueues();
-  /** What was read, by the session that `get` has returned, and then by the cookie of a request. */
-  readonly #reads = new WeakMap<object, Omit<SessionRecord, 'session'>>();
+  /** By the session, and by its cookie, which a shallow copy of the session shares. */
+  readonly #seen = new WeakMap<object, Seen>();
 
   /** Uses a store, and never closes it. Throws `RAFT_INVALID_OPTION`. */
   constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions = {}) {
@@ -67,27 +72,30 @@ export class SessionStore extends BaseStore {
       const { store, codec } = await this.#opening;
       const record = valueToJson<SessionRecord>(await store.get(this.#keyOf(id)), codec);
       if (!isAlive(record)) return null;
-      this.#reads.set(record.session, { id, expiresAt: record.expiresAt });
+      this.#remember(record.session, seenOf(record));
       return record.session;
     });
   }
 
   /**
-   * Saves a session as JSON. If its cookie has expired, it deletes the session. A request cannot
-   * bring back a session that was destroyed after the request had read it.
+   * Saves a session as JSON. If its cookie has expired, it deletes the session. Of a session that was
+   * read, it saves only the properties that were changed since, and nothing if the session has
+   * been destroyed or has expired meanwhile. So a slow request cannot undo a logout.
    */
   set(id: string, session: SessionData, callback?: (error?: unknown) => void): Promise<void> {
     return answer(callback, async () => {
       const key = this.#keyOf(id);
       const record = this.#recordOf(id, session);
-      const endWhenRead = this.#endWhenRead(id, session);
       await this.#writes.add(id, async () => {
+        const seen = this.#lastSeen(id, session);
         const { store, codec } = await this.#opening;
         await store.transaction(async (tx) => {
-          // If the session is gone before its end, somebody has destroyed it.
-          const isGone = endWhenRead !== undefined && (await tx.get(key)) === undefined;
-          if (!isGone || endWhenRead <= calendarMs()) write(tx, key, record, codec);
+          if (seen === undefined) return write(tx, key, record, codec);
+          const stored = valueToJson<SessionRecord>(await tx.get(key), codec);
+          // Nothing tells whether a session has only expired, or was destroyed before that.
+          if (isAlive(stored)) write(tx, key, merged(record, { seen, stored }), codec);
         });
+        if (seen !== undefined || isOfRequest(session)) this.#remember(session, seenOf(record));
       });
     });
   }
@@ -100,18 +108,16 @@ export class SessionStore extends BaseStore {
   ): Promise<void> {
     return answer(callback, async () => {
       const key = this.#keyOf(id);
-      const { expiresAt, session: touched } = this.#recordOf(id, session);
-      const { cookie } = touched;
-      const isEnded = (cookie?.originalMaxAge ?? 1) <= 0;
-      const endWhenRead = isEnded ? undefined : this.#endWhenRead(id, session);
+      const record = this.#recordOf(id, session);
+      const { expiresAt } = record;
+      const { cookie } = record.session;
       await this.#writes.drained(id);
+      const seen = this.#lastSeen(id, session);
       const { store, codec } = await this.#opening;
       await store.transaction(async (tx) => {
         const stored = valueToJson<SessionRecord>(await tx.get(key), codec);
         if (!isAlive(stored) || stored.expiresAt === expiresAt) return;
-        // A slow request must not take back the time that another one has given meanwhile.
-        const isOvertaken = endWhenRead !== undefined && endWhenRead !== stored.expiresAt;
-        if (isOvertaken && expiresAt < stored.expiresAt) return;
+        if (seen !== undefined && isOvertaken(record, { seen, stored })) return;
         write(tx, key, { id, expiresAt, session: { ...stored.session, cookie } }, codec);
       });
     });
@@ -148,22 +154,28 @@ export class SessionStore extends BaseStore {
   /** Deletes all sessions of this namespace. */
   override clear(callback?: (error?: unknown) => void): Promise<void> {
     return answer(callback, async () => {
+      await this.#writes.allDrained();
       await (await this.#opening).store.delete({ prefix: this.#prefix });
     });
   }
 
-  /** @internal express-session copies what it has read. The cookie stays one object. */
+  /** @internal express-session copies what it has read. */
   override createSession(...[request, read]: Parameters<CreateSession>): ReturnType<CreateSession> {
     const session = super.createSession(request, read);
-    const known = this.#reads.get(read);
-    if (known) this.#reads.set(session.cookie, known);
+    const seen = this.#seen.get(read);
+    if (seen) this.#remember(session, seen);
     return session;
   }
 
+  #remember(session: SessionData, seen: Seen): void {
+    this.#seen.set(session, seen).set(Object(session.cookie), seen);
+  }
+
   /** `undefined` for a new session, also one that has got the cookie of the session before it. */
-  #endWhenRead(id: string, { cookie }: SessionData): number | undefined {
-    const read = this.#reads.get(cookie);
-    return read?.id === id ? read.expiresAt : undefined;
+  #lastSeen(id: string, session: SessionData): Seen | undefined {
+    const ofOriginal = isOfRequest(session) ? undefined : this.#seen.get(session.cookie);
+    const seen = this.#seen.get(session) ?? ofOriginal;
+    return seen?.id === id ? seen : undefined;
   }
 
   #keyOf(id: string): string {
@@ -190,7 +202,60 @@ export class SessionStore extends BaseStore {
   }
 }
 
-function copyOf(session: SessionData) {
+/** Not by `instanceof`: the application may have another copy of express-session. */
+function isOfRequest(session: SessionData): boolean {
+  return 'regenerate' in session && typeof session.regenerate === 'function';
+}
+
+function seenOf({ id, expiresAt, session }: SessionRecord): Seen {
+  return { id, expiresAt, json: JSON.stringify(session) };
+}
+
+interface Versions {
+  readonly seen: Seen;
+  readonly stored: SessionRecord;
+}
+
+/** A slow request must not take back the time that another one has given meanwhile. */
+function isOvertaken(own: SessionRecord, { seen, stored }: Versions): boolean {
+  const isEnded = (own.session.cookie?.originalMaxAge ?? 1) <= 0;
+  return !isEnded && seen.expiresAt !== stored.expiresAt && own.expiresAt < stored.expiresAt;
+}
+
+/** The stored session with the changes of one request. Many a logout only removes a property. */
+function merged(own: SessionRecord, { seen, stored }: Versions): SessionRecord {
+  const before = new Map(Object.entries(JSON.parse(seen.json)));
+  const properties = new Map<string, unknown>(Object.entries(stored.session));
+  for (const name of before.keys()) if (!Object.hasOwn(own.session, name)) properties.delete(name);
+  for (const [name, value] of Object.entries(own.session)) {
+    if (isSame(value, before.get(name))) continue;
+    properties.set(name, withoutRemoved(value, before.get(name), properties.get(name)));
+  }
+  const { expiresAt, session } = isOvertaken(own, { seen, stored }) ? stored : own;
+  if (session.cookie !== undefined) properties.set('cookie', session.cookie);
+  return { ...own, expiresAt, session: copyOf(Object.fromEntries(properties)) };
+}
+
+/** A change of `user.lastSeen` must not bring back a `user` that was removed, at any depth. */
+function withoutRemoved(own: unknown, before: unknown, stored: unknown): unknown {
+  if (before && !stored && isSame(own, before)) return stored;
+  if (!isObject(own) || !isObject(before)) return own;
+  if (!stored) return stored;
+  const kept = Object.entries(own).map(([name, value]) => {
+    return [name, withoutRemoved(value, before[name], Object(stored)[name])];
+  });
+  return Object.fromEntries(kept);
+}
+
+function isObject(json: unknown): json is Record<string, unknown> {
+  return typeof json === 'object' && json !== null && !Array.isArray(json);
+}
+
+function isSame(one: unknown, other: unknown): boolean {
+  return JSON.stringify(one) === JSON.stringify(other);
+}
+
+function copyOf(session: object) {
   try {
     return JSON.parse(JSON.stringify(session));
   } catch (cause) {

@@ -18,4 +18,9 @@ export class KeyQueues {
   drained(key: string): Promise<void> {
     return this.#ends.get(key) ?? Promise.resolve();
   }
+
+  /** The same for all keys. */
+  async allDrained(): Promise<void> {
+    await Promise.all(this.#ends.values());
+  }
 }

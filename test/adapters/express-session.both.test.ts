@@ -95,6 +95,84 @@ onEachStore('calls for one session take effect in their order', async (t, store)
   t.is(await sessions.length(), 1);
 });
 
+/** The session of a request, as express-session reads it. */
+function load(sessions: SessionStore, id: string) {
+  return new Promise((resolve) => sessions.load(id, (_error, session) => resolve(session)));
+}
+
+onEachStore('no slow request undoes any kind of logout', async (t, store) => {
+  const pass = holdCalendar(t);
+  const [one, other] = [new SessionStore(store), new SessionStore(store)];
+  const beginnings = {
+    read: () => load(one, 'id'),
+    copied: async () => ({ ...(await one.get('id')) }),
+    'given another cookie': async () => Object.assign(await load(one, 'id'), lasting(hourMs)),
+    'new and saved': async () => {
+      const session = one.createSession({ sessionID: 'id' }, lasting(hourMs, { user: 'ann' }));
+      await one.set('id', session);
+      return session;
+    },
+  };
+  const logouts = {
+    destroy: () => other.destroy('id'),
+    clear: () => other.clear(),
+    'an ended cookie': () => other.touch('id', lasting(0)),
+    'no user': async () => other.set('id', Object.assign(await load(other, 'id'), { user: null })),
+    'a new session': () => other.destroy('id').then(() => other.set('id', lasting(hourMs))),
+  };
+
+  for (const [began, begin] of Object.entries(beginnings)) {
+    for (const [how, logOut] of Object.entries(logouts)) {
+      for (const delayMs of [1, hourMs]) {
+        await other.set('id', lasting(hourMs, { user: 'ann' }));
+        const slow = await begin();
+        await logOut();
+        pass(delayMs);
+        slow.cookie.expires = new Date(Date.now() + hourMs);
+        await one.touch('id', slow);
+        for (const cart of ['tea', 'milk']) await one.set('id', Object.assign(slow, { cart }));
+
+        t.falsy((await other.get('id'))?.user, `${began}, ${how}, ${delayMs} ms`);
+      }
+    }
+  }
+});
+
+onEachStore('each request saves the properties that it has changed', async (t, store) => {
+  const sessions = new SessionStore(store);
+  await sessions.set('id', lasting(hourMs, { a: 0, b: 0, c: 0, d: 0 }));
+  const [first, last] = [await load(sessions, 'id'), await load(sessions, 'id')];
+
+  await sessions.set('id', Object.assign(first, { a: 1, b: 1 }));
+  void sessions.set('id', Object.assign(last, { b: 2, c: undefined, d: 2 }));
+  await sessions.set('id', Object.assign(last, { d: 0 }));
+
+  t.like(await sessions.get('id'), { a: 1, b: 2, c: undefined, d: 0 });
+});
+
+onEachStore('a change within an object brings back nothing that was removed', async (t, store) => {
+  const sessions = new SessionStore(store);
+  await sessions.set('id', lasting(hourMs, { user: { id: 7 }, passport: { user: 7 } }));
+  const slow = await load(sessions, 'id');
+  await sessions.set('id', lasting(hourMs, { passport: {} }));
+
+  for (const visits of [1, 2]) {
+    for (const part of [slow.user, slow.passport]) part.visits = visits;
+    await sessions.set('id', slow);
+  }
+
+  const { cookie: _, ...rest } = await sessions.get('id');
+  t.deepEqual(rest, { passport: { visits: 2 } });
+});
+
+onEachStore('clear deletes a session whose save is under way', async (t, store) => {
+  const sessions = new SessionStore(store);
+
+  await Promise.all([sessions.set('id', lasting(hourMs)), sessions.clear()]);
+
+  t.is(await sessions.get('id'), null);
+});
+
 onEachStore('any text is the id of a session of its own', async (t, store) => {
   const sessions = new SessionStore(store);
 
