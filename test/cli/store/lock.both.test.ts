@@ -1,4 +1,5 @@
 /** `balsa lock`, and the command that it runs. */
+import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import test from 'ava';
@@ -134,4 +135,95 @@ soak('a lock of a command stays while its program starts and stops', async (t) =
   running.process.stdin?.end();
 
   t.like(await running.ended, { exitCode: 0, stderr: '' });
+});
+
+/** Each runs its argument as a child that only one of the signs of a job gives away. */
+const escapes = {
+  'in the background': 'env -i sh -c "$0" 19>&-',
+  'in another group': 'env -i timeout 100 sh -c "$0" 19>&-',
+  'in another session': 'setsid sh -c "$0" 19>&-',
+  'in another session, without the environment': 'env -i setsid sh -c "$0"',
+};
+
+for (const [where, words] of Object.entries(escapes)) {
+  const register = where === 'in the background' ? test.serial : soak;
+  register(`the lock is held while a child works ${where}`, async (t) => {
+    const place = newPlace(t, { threads: 0 });
+    await using cluster = await place.open();
+    const file = join(dirname(place.dataDir), 'work');
+    const child = `echo ready; sleep 0.5; echo done > '${file}'`;
+    const running = start(place.words('lock', 'job', '--', 'bash', '-c', `${words} &`, child));
+    await lineWith(running, 'ready');
+
+    await using _next = await cluster.lock('job');
+
+    t.is(readFileSync(file, 'utf8'), 'done\n');
+    t.like(await running.ended, { exitCode: 0, stderr: '' });
+  });
+}
+
+soak('the lock is held while a child cleans up after a signal that ended its shell', async (t) => {
+  const place = newPlace(t, { threads: 0 });
+  await using cluster = await place.open();
+  const file = join(dirname(place.dataDir), 'work');
+  const child = `trap 'sleep 0.5; echo done > "${file}"; exit' TERM
+    echo ready; while :; do sleep 0.1; done`;
+  const running = start(place.words('lock', 'job', ...shell('sh -c "$0"; echo'), child));
+  await lineWith(running, 'ready');
+
+  running.process.kill('SIGTERM');
+  await using _next = await cluster.lock('job');
+
+  t.is(readFileSync(file, 'utf8'), 'done\n');
+  t.like(await running.ended, { exitCode: 143 });
+});
+
+soak('a child that has left the session ends with the lock, and with balsa', async (t) => {
+  const place = newPlace(t, { threads: 0 });
+  await using cluster = await place.open();
+  const child = 'while kill -0 $0; do :; done; echo ready; sleep 60; echo survived';
+  const words = place.words('lock', 'job', ...shell('setsid sh -c "$0" $$ &'), child);
+
+  for (const [signal, exitCode] of [
+    [undefined, 5],
+    ['SIGTERM', 143],
+    ['SIGKILL', null],
+  ] as const) {
+    const running = start(words);
+    await lineWith(running, 'ready');
+    await (signal ? running.process.kill(signal) : cluster.breakLock('job'));
+
+    t.like(await running.ended, { exitCode, stdout: 'ready\n' });
+  }
+});
+
+soak('--no-wait-children leaves a daemon running', async (t) => {
+  const place = await closedPlace(t, async () => {}, { threads: 0 });
+  const daemon = shell('sleep 100 >&- 2>&- & echo $!');
+
+  const { stdout } = await balsa(place.words('lock', 'job', '--no-wait-children', ...daemon));
+
+  t.regex(stdout, /^\d+\n$/);
+  t.true(process.kill(Number.parseInt(stdout, 10)));
+});
+
+soak('after Ctrl-Z the command goes on only if it still has the lock', async (t) => {
+  const place = newPlace(t, { threads: 0 });
+  await using cluster = await place.open();
+  const script = shell('trap "" TERM; echo ready; read line; echo $line');
+
+  for (const [exitCode, stdout] of [
+    [0, 'ready\nwork\n'],
+    [5, 'ready\n'],
+  ]) {
+    const running = start(place.words('lock', 'job', '--kill-after-ms', '300', ...script));
+    await lineWith(running, 'ready');
+    running.process.kill('SIGTSTP');
+    await until(() => readFileSync(`/proc/${running.process.pid}/stat`, 'utf8').includes(') T '));
+    await once(running.process.stdin.end('work\n'), 'finish');
+    if (exitCode === 5) await cluster.breakLock('job');
+    running.process.kill('SIGCONT');
+
+    t.like(await running.ended, { exitCode, stdout });
+  }
 });

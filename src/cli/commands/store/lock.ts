@@ -1,7 +1,7 @@
 /** `balsa lock`: runs a command while it holds a lock. */
 import type { Lock } from '../../../api/store.js';
 import { isRaftError } from '../../../errors.js';
-import { invalidValue, optional, whole } from '../../../options.js';
+import { flag, invalidValue, optional, whole } from '../../../options.js';
 import { setting, type ValuesOf } from '../../../setting.js';
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
 import { define } from '../../define-command.js';
@@ -26,6 +26,10 @@ const options = {
     'time from SIGTERM to SIGKILL when the lock is lost',
     whole({ min: 0, max: dayMs, default: 2_000 }),
   ),
+  waitChildren: setting(
+    'free the lock when the command ends, even if its children run',
+    flag(true),
+  ),
 };
 
 type Flags = ValuesOf<typeof options>;
@@ -36,7 +40,7 @@ export const lockCommand: CommandMaker = define({
   description:
     'Waits for the lock, runs the command without a shell, and exits as the command does. ' +
     'BALSA_LOCK_TOKEN has the fencing token. Signals are passed on. If the lock is lost, the ' +
-    'command and its children are ended.',
+    'command and its children are ended. It is held until all of them have ended.',
   words: {
     '<name>': 'the name of the lock',
     '<command...>': 'after --: a program and its arguments',
@@ -74,8 +78,15 @@ async function run(
   try {
     signal.throwIfAborted();
     const env = { ...process.env, BALSA_LOCK_TOKEN: `${lock.token}` };
-    const { killAfterMs } = flags;
-    const ended = await runInGroup(program, args, { env, killAfterMs, signal: lock.signal });
+    const ended = await runInGroup(program, args, {
+      ...flags,
+      env,
+      signal: lock.signal,
+      onWaiting: () => {
+        if (stderr.isTerminal) say('waiting for children of the command; see --no-wait-children');
+      },
+      mayResume: () => confirm(target, lock),
+    });
     if (ended.error) say(printable(`cannot run ${program}: ${ended.error.code}`));
     return lock.signal.aborted ? exitCode.lockLost : ended.exitCode;
   } finally {
@@ -83,6 +94,14 @@ async function run(
     // The work is done, and the lock ends by itself. So the exit code stays that of the command.
     await lock.release().catch((error: unknown) => stderr.write(`${failureOf(error).text}\n`));
   }
+}
+
+/** A process that was stopped has not renewed its lock. If in doubt, this gives the lock up. */
+async function confirm({ store }: OpenedTarget, lock: Lock): Promise<boolean> {
+  const held = await store.locks().catch(() => []);
+  if (held.some(({ name, token }) => name === lock.name && token === lock.token)) return true;
+  await lock.release().catch(() => undefined);
+  return false;
 }
 
 /** `undefined` if the time is up. */

@@ -1,20 +1,28 @@
 /**
- * Runs a program in a process group of its own, so that it can be ended with all of its children.
+ * Runs a program in a process group of its own, and waits for all that it starts.
  *
  * Node.js makes a group only together with a session. So the program inherits the standard streams,
  * but has no controlling terminal, and gets Ctrl-C once: from here.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { constants } from 'node:os';
-import { sleep, systemClock } from '../../../clock.js';
+import type { Readable } from 'node:stream';
+import { calendarMs, sleep, systemClock } from '../../../clock.js';
 import { exitCode } from '../../command.js';
 import { divertSignals } from '../../terminal/interruption.js';
+import { hasGroups, JobProcesses } from './job-processes.js';
 
 export interface GroupOptions {
   readonly env: NodeJS.ProcessEnv;
   /** Ends the group: with SIGTERM, and after `killAfterMs` with SIGKILL. */
   readonly signal: AbortSignal;
   readonly killAfterMs: number;
+  /** Whether it waits for the processes that the program leaves behind. */
+  readonly waitChildren: boolean;
+  /** Called once, if that wait is long enough for a person to wonder. */
+  readonly onWaiting: () => void;
+  /** Whether a job that Ctrl-Z has stopped may go on. Never rejects. */
+  readonly mayResume: () => Promise<boolean>;
 }
 
 interface Ended {
@@ -24,38 +32,88 @@ interface Ended {
   readonly error?: NodeJS.ErrnoException;
 }
 
-const hasGroups = process.platform !== 'win32';
 /** Nobody reports when the last process of a group ends. */
 const pollMs = 20;
+const slowPollMs = 250;
+const quietWaitMs = 1_000;
 
-/** Resolves when the program has ended. After the signal, the rest of its group has ended, too. */
+/**
+ * As with flock(1), the job inherits a descriptor, which closes with its last process. That finds
+ * those that `JobProcesses` cannot see. Shell scripts use the numbers up to 9.
+ */
+const inheritedFd = 19;
+
+const endingSignals: readonly NodeJS.Signals[] = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'];
+
+/** Resolves when the program and its descendants have ended. */
 export async function runInGroup(
   program: string,
   args: readonly string[],
-  { env, signal, killAfterMs }: GroupOptions,
+  options: GroupOptions,
 ): Promise<Ended> {
+  const { signal, waitChildren } = options;
   if (signal.aborted) return { exitCode: exitCode.failed };
-  using guard = new Guard();
+  // The name is what differs, so a job within a job has both marks.
+  const mark = `BALSA_JOB_${process.pid}_${Math.floor(calendarMs())}`;
+  using guard = new Guard(mark);
+  let onSignal: ((name: NodeJS.Signals) => void) | undefined;
+  // Before the start, or an early Ctrl-Z would stop only this process.
+  using _signals = divertSignals((name) => onSignal?.(name));
   let child: ChildProcess;
   try {
-    child = spawn(program, args, { env, stdio: 'inherit', detached: hasGroups, ...realUser() });
+    const env = { ...options.env, [mark]: '1' };
+    child = spawn(program, args, { env, stdio: streams(), detached: hasGroups, ...realUser() });
   } catch (error) {
     return notStarted(error as NodeJS.ErrnoException);
   }
   const ended = endOf(child);
-  const { pid } = child;
-  if (pid === undefined) return await ended;
-  guard.watch(pid);
-  using _signals = divertSignals((name) => forward(pid, name));
+  if (child.pid === undefined) return await ended;
+  guard.watch(child.pid);
+  const inherited = child.stdio.at(inheritedFd) as Readable | undefined;
+  inherited?.on('error', () => {}).resume();
+  const job = new JobProcesses(child.pid, mark);
+  const forward = forwarderTo(job, options);
+  let lateSignal: NodeJS.Signals | undefined;
+  onSignal = (name) => {
+    // The program has said that all is well, and cannot know that its children are cut short.
+    if (child.exitCode === 0 && endingSignals.includes(name)) lateSignal ??= name;
+    void forward(name);
+  };
   let ending: Promise<void> | undefined;
   const end = (): void => {
-    ending = endGroup(pid, { killAfterMs });
+    ending = endJob(job, options);
   };
   signal.addEventListener('abort', end);
   const result = await ended;
+  const isRunning = (): boolean => {
+    const isSeen = job.isRunning();
+    guard.watch(job.leader);
+    return isSeen || inherited?.readable === true;
+  };
+  if (waitChildren) await waitWhile(isRunning, options);
   signal.removeEventListener('abort', end);
   await ending;
-  return result;
+  inherited?.destroy();
+  return lateSignal ? { exitCode: 128 + constants.signals[lateSignal] } : result;
+}
+
+function streams(): StdioOptions {
+  if (!hasGroups) return 'inherit';
+  const below = Array.from({ length: inheritedFd }, (_, fd) => (fd < 3 ? 'inherit' : 'ignore'));
+  return [...below, 'pipe'];
+}
+
+async function waitWhile(isRunning: () => boolean, options: GroupOptions): Promise<void> {
+  const { signal, onWaiting } = options;
+  const quietEndMs = systemClock.nowMs() + quietWaitMs;
+  let isLong = false;
+  while (!signal.aborted && isRunning()) {
+    if (!isLong && systemClock.nowMs() >= quietEndMs) {
+      isLong = true;
+      onWaiting();
+    }
+    await sleep(systemClock, isLong ? slowPollMs : pollMs, { signal });
+  }
 }
 
 /** Root may be acting as the owner of a directory. What it runs is still to run as root. */
@@ -77,39 +135,53 @@ function notStarted(error: NodeJS.ErrnoException): Ended {
   return { exitCode: error.code === 'ENOENT' ? exitCode.notFound : exitCode.cannotRun, error };
 }
 
-function forward(pid: number, name: NodeJS.Signals): void {
-  // The kernel drops SIGTSTP for a group that is alone in its session.
-  tell(pid, name === 'SIGTSTP' ? 'SIGSTOP' : name);
-  if (name === 'SIGTSTP') process.kill(process.pid, 'SIGSTOP');
+function forwarderTo(
+  job: JobProcesses,
+  { mayResume }: GroupOptions,
+): (name: NodeJS.Signals) => Promise<void> {
+  let stop: symbol | undefined;
+  return async (name) => {
+    if (name === 'SIGTSTP') {
+      stop = Symbol();
+      // The kernel drops SIGTSTP for a group that is alone in its session.
+      job.signal('SIGSTOP');
+      process.kill(process.pid, 'SIGSTOP');
+    } else if (name === 'SIGCONT' && stop !== undefined) {
+      const asked = stop;
+      if (!(await mayResume()) || stop !== asked) return;
+      stop = undefined;
+      job.signal(name);
+    } else {
+      job.signal(name, 'outermost');
+    }
+  };
 }
 
-async function endGroup(pid: number, limit: { readonly killAfterMs: number }): Promise<void> {
-  const endMs = systemClock.nowMs() + limit.killAfterMs;
-  tell(pid, 'SIGTERM');
-  while (tell(pid, 0) && systemClock.nowMs() < endMs) await sleep(systemClock, pollMs);
-  tell(pid, 'SIGKILL');
+async function endJob(job: JobProcesses, { killAfterMs }: GroupOptions): Promise<void> {
+  const endMs = systemClock.nowMs() + killAfterMs;
+  job.signal('SIGTERM', 'outermost');
+  while (job.isRunning() && systemClock.nowMs() < endMs) await sleep(systemClock, pollMs);
+  job.signal('SIGKILL');
 }
 
-/** Whether a process of the group has got the signal. */
-function tell(pid: number, signal: NodeJS.Signals | 0): boolean {
-  try {
-    return process.kill(hasGroups ? -pid : pid, signal);
-  } catch {
-    return false;
-  }
-}
+const guardScript = `
+  while read line; do [ "$line" = done ] && exit; group=$line; done
+  [ -n "$group" ] && kill -s KILL -- "-$group"
+  for file in $(grep -l "$0" /proc/[0-9]*/environ); do
+    pid=\${file#/proc/}; pid=\${pid%/*}
+    kill -s KILL -- "-$pid" "$pid"
+  done`;
 
 /**
- * Kills the group if this process dies first, even by SIGKILL. It is a shell that reads the number
- * of the group, and then waits for a second line. If its input ends before that, nobody is left.
+ * Kills the job if this process dies first, even by SIGKILL. It is a shell that reads the number
+ * of the group, and then waits for `done`. If its input ends before that, nobody is left.
  */
 class Guard implements Disposable {
   readonly #shell: ChildProcess | undefined;
 
-  constructor() {
+  constructor(mark: string) {
     if (!hasGroups) return;
-    const script = 'read group && [ -n "$group" ] && { read done || kill -s KILL -- "-$group"; }';
-    this.#shell = spawn('/bin/sh', ['-c', script], {
+    this.#shell = spawn('/bin/sh', ['-c', guardScript, mark], {
       stdio: ['pipe', 'ignore', 'ignore'],
       detached: true,
       env: {},
@@ -119,11 +191,11 @@ class Guard implements Disposable {
     this.#shell.on('error', () => {}).stdin?.on('error', () => {});
   }
 
-  watch(group: number): void {
-    this.#shell?.stdin?.write(`${group}\n`);
+  watch(group: number | undefined): void {
+    this.#shell?.stdin?.write(`${group ?? ''}\n`);
   }
 
   [Symbol.dispose](): void {
-    this.#shell?.stdin?.end('\n');
+    this.#shell?.stdin?.end('done\n');
   }
 }
