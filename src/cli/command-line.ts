@@ -2,7 +2,7 @@
 import { Command } from 'commander';
 import { chiCommand } from './chi/chi.js';
 import { runCommand } from './chi/run.js';
-import { type CommandContext, type CommandMaker, oneLine, runToEnd } from './command.js';
+import { type CommandContext, type CommandMaker, exitCode, oneLine, runToEnd } from './command.js';
 import { benchCommand } from './commands/bench/bench.js';
 import { chaosCommand } from './commands/chaos/chaos.js';
 import { checkCommand } from './commands/check.js';
@@ -29,9 +29,17 @@ import { version } from './version.js';
 /** What a newcomer who types nothing but `balsa` gets to see. */
 const defaultCommand = 'start';
 
+/** They are there to show something. `balsa keys | head` has read what it wanted. */
+const viewers: readonly unknown[] = ['start', 'dashboard', 'top', 'keys', 'watch'];
+
 /** Runs one command to its end and resolves to its exit code. Never rejects. */
-export function runCommandLine(args: readonly string[], context: CommandContext): Promise<number> {
-  return runToEnd(withCommand(args), context, createProgram);
+export async function runCommandLine(
+  args: readonly string[],
+  context: CommandContext,
+): Promise<number> {
+  const words = withCommand(args);
+  const code = await runToEnd(words, context, createProgram);
+  return code === exitCode.brokenPipe && viewers.includes(words[0]) ? exitCode.ok : code;
 }
 
 /**

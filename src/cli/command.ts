@@ -24,6 +24,8 @@ export const exitCode = {
   notFound: 127,
   /** Ended by Ctrl-C: 128 + 2, as a shell counts. */
   interrupted: 130,
+  /** The reader of the output went away before the work was done: 128 + SIGPIPE. */
+  brokenPipe: 141,
 } as const;
 
 /** Says with which exit code a command ended. */
@@ -51,7 +53,9 @@ export async function runToEnd(
   try {
     checkWords(program, args);
     await program.parseAsync(args, { from: 'user' });
-    return interruption.exitCode ?? ended;
+    // A command that has come to its verdict keeps it, whether or not anybody reads on.
+    const isDone = interruption.exitCode === exitCode.brokenPipe && ended !== exitCode.interrupted;
+    return isDone ? ended : (interruption.exitCode ?? ended);
   } catch (error) {
     // The interruption caused this failure.
     if (interruption.exitCode !== undefined) return interruption.exitCode;

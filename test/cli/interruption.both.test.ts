@@ -1,8 +1,10 @@
+import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { directoryOf } from '../directory.js';
 import { soak } from '../soak.js';
-import { type Ended, lineWith, type Preload, type Running, start } from './balsa.js';
+import { type Ended, lineWith, type Preload, pathOf, type Running, start } from './balsa.js';
+import { closedPlace } from './store/stores.js';
 
 /** Starts the demonstration and waits for a line of its story. */
 async function startedUntil(verb: string, preload: Preload = {}): Promise<Running> {
@@ -109,4 +111,33 @@ soak('a reader that goes away ends the command without a word', async (t) => {
   t.is(ended.exitCode, 0);
   t.is(ended.stderr, '');
   assertGone(t, running);
+});
+
+test.serial('output that a file takes only in part, or not at all, is a failure', (t) => {
+  for (const blocks of [0, 1]) {
+    const script = `ulimit -f ${blocks}; "$0" "$1" --help > help`;
+    const words = ['-c', script, process.execPath, pathOf('main')];
+
+    const { status, stderr } = spawnSync('sh', words, { cwd: directoryOf(t), encoding: 'utf8' });
+
+    t.is(status, 1);
+    t.regex(stderr, /^balsa: cannot write to standard output: EFBIG.*\n$/);
+  }
+});
+
+soak('a reader that goes away turns no failure or unfinished work into success', async (t) => {
+  const place = await closedPlace(t, async () => {}, { threads: 0 });
+  const cases = [
+    [place.words('get', 'missing'), 4],
+    [place.words('set', 'k', 'v'), 0],
+    [['run', 'examples/chistributed/tour.chi'], 141],
+  ] as const;
+
+  for (const [words, exitCode] of cases) {
+    const running = start(words);
+    running.process.stdout?.destroy();
+    running.process.stderr?.destroy();
+
+    t.like(await running.ended, { exitCode });
+  }
 });

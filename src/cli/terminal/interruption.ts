@@ -44,10 +44,10 @@ export class Interruption implements Disposable {
   constructor(clock: Clock = systemClock) {
     this.#clock = clock;
     for (const name of signals) process.on(name, this.#onSignal);
-    for (const stream of [process.stdout, process.stderr]) {
-      // Stays: a write may fail after the command has ended, too.
-      stream.on('error', (error: NodeJS.ErrnoException) => this.#onStreamError(error));
-    }
+    // They stay: a write may fail after the command has ended, too.
+    process.stdout.on('error', (error) => this.#onOutputError(error));
+    // A remark that nobody hears changes neither the work nor its exit code.
+    process.stderr.on('error', () => {});
   }
 
   get signal(): AbortSignal {
@@ -71,12 +71,17 @@ export class Interruption implements Disposable {
     this.#interrupt(code, `ended by ${name}`);
   };
 
-  #onStreamError(error: NodeJS.ErrnoException): void {
-    // The exit code is to be that of the program below, which has the same streams.
-    if (isDiverted) return;
-    // `balsa … | head` has read what it wanted: that is no failure.
-    const code = error.code === 'EPIPE' ? exitCode.ok : exitCode.failed;
-    if (this.#exitCode === undefined) this.#interrupt(code, `cannot write: ${error.message}`);
+  #onOutputError(error: NodeJS.ErrnoException): void {
+    if (this.#exitCode !== undefined) return;
+    const why = `cannot write to standard output: ${error.message}`;
+    const isUnread = error.code === 'EPIPE';
+    this.#interrupt(isUnread ? exitCode.brokenPipe : exitCode.failed, why);
+    if (isUnread) return;
+    process.stderr.write(`balsa: ${why}\n`);
+    // The command may have returned its exit code already.
+    process.once('exit', () => {
+      process.exitCode ||= exitCode.failed;
+    });
   }
 
   #interrupt(code: number, why: string): void {

@@ -2,6 +2,7 @@
  * What a command has around it: two streams, whether a person looks at them, and the signal that
  * ends it.
  */
+import { fstatSync, writeFileSync } from 'node:fs';
 import pc from 'picocolors';
 
 type Colours = ReturnType<typeof pc.createColors>;
@@ -29,7 +30,21 @@ export interface Terminal {
 /** The terminal of this process. */
 export function createTerminal(signal: AbortSignal): Terminal {
   const { stdout, stderr, env } = process;
-  return { stdout: createOutput(stdout, env), stderr: createOutput(stderr, env), signal };
+  const results = fstatSync(stdout.fd).isFile() ? wholeWrites(stdout) : stdout;
+  return { stdout: createOutput(results, env), stderr: createOutput(stderr, env), signal };
+}
+
+/** A disk that fills up takes a part of a write. Node.js drops the rest in silence. */
+function wholeWrites(stream: typeof process.stdout): Stream {
+  return {
+    write: (text) => {
+      try {
+        writeFileSync(stream.fd, text);
+      } catch (error) {
+        stream.emit('error', error);
+      }
+    },
+  };
 }
 
 /** What is needed of a stream of the process. */
