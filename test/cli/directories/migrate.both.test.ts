@@ -105,3 +105,18 @@ soak('an address without etcd:// does not become a directory', async (t) => {
     t.regex(stderr, /expected etcd:\/\/HOST:PORT/);
   }
 });
+
+soak('--replace gives a key with the same value the time that it has in the source', async (t) => {
+  const [from, to] = [directoryOf(t), directoryOf(t)];
+  for (const [dataDir, ttlMs] of [
+    [from, 9e6],
+    [to, 9e5],
+  ] as const) {
+    await using store = await openStore({ dataDir, size: 1, threads: 0 });
+    await store.set('k', 1, { ttlMs });
+  }
+
+  const { stdout } = await balsaHere(['migrate', '--from', from, '--to', to, '--replace']);
+
+  t.regex(stdout, /1 set, 0 deleted, 0 the same/);
+});

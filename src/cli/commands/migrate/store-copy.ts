@@ -161,8 +161,9 @@ function compare(wanted: RawEntry | undefined, found: RawEntry | undefined): num
 function changeOf({ wanted, found }: Pair): 'set' | 'deleted' | 'same' {
   if (wanted === undefined) return 'deleted';
   if (found === undefined) return 'set';
-  const isLeasedAlike = (wanted.leaseId === undefined) === (found.leaseId === undefined);
-  return isLeasedAlike && Buffer.compare(wanted.value, found.value) === 0 ? 'same' : 'set';
+  // Two leases end at different times.
+  const isLasting = wanted.leaseId === undefined && found.leaseId === undefined;
+  return isLasting && Buffer.compare(wanted.value, found.value) === 0 ? 'same' : 'set';
 }
 
 /** The stores have accepted the key, so it has no limit here. */
