@@ -73,20 +73,6 @@ export async function refuseOther(option: Output, file: string): Promise<void> {
   });
 }
 
-/**
- * For a file that gets its name by a rename. Rejects with `RAFT_INVALID_OPTION` for a FIFO or a
- * device: the rename would put the file in its place.
- */
-export function refuseSpecial(option: Output, file: string): Promise<void> {
-  return writeFor(option, async () => {
-    const found = await stat(file).catch(() => undefined);
-    // Standard output may be a regular file, but this is only a link to it.
-    const isStream = /^\/dev\/(?:std(?:in|out|err)|fd\/\d+)$/.test(file);
-    if (!isStream && (found === undefined || found.isFile() || found.isDirectory())) return;
-    throw new Error(`${file} is no regular file; name one`);
-  });
-}
-
 /** Makes the folder. Rejects with `RAFT_INVALID_OPTION` if nothing can be written there. */
 export function tryFolder(option: string, folder: string): Promise<void> {
   return writeFor(option, async () => {

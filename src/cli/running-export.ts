@@ -13,9 +13,12 @@ import { nodeFileSystem } from '../storage/file-system/file-system.js';
 import { BackupWriter, pathsOfBackup } from '../storage/snapshot/backup-file.js';
 import { attempt } from '../storage/storage-error.js';
 import { hasMajority, type Limit } from './running-cluster.js';
+import { refuseOlder } from './stale-export.js';
 
 export interface ExportTarget extends Pick<BackupDescription, 'codec'> {
   readonly file: string;
+  /** Whether the state of one node will do if no majority answers. Default: false. */
+  readonly allowStale?: boolean;
 }
 
 export interface RunningExport {
@@ -29,16 +32,23 @@ export interface RunningExport {
 const deathsMax = 2;
 const retryMs = 100;
 
-/** `timeoutMs` counts for each step, so a large state needs no longer one. */
+/**
+ * `timeoutMs` counts for each step, so a large state needs no longer one. Rejects with
+ * `RAFT_NO_QUORUM` if too few nodes answer.
+ */
 export async function exportRunning(
   operator: Operator,
   target: ExportTarget,
   limit: Limit,
 ): Promise<RunningExport> {
   const minIndex = await confirmedIndex(operator, limit);
+  if (minIndex === undefined && !target.allowStale) {
+    throw new RaftError('RAFT_NO_QUORUM', 'no majority of its nodes answers');
+  }
   const endMs = systemClock.nowMs() + limit.timeoutMs;
   for (let deaths = 0; ; ) {
     const source = sourceAmong(await callGateway(operator, ['nodes'], limit), minIndex ?? Infinity);
+    if (minIndex === undefined) refuseOlder(target.file, source.lastApplied);
     try {
       const wanted = { node: source.id, minIndex: minIndex ?? source.lastApplied };
       const index = await fetchInto(target, { operator, limit, ...wanted });
@@ -55,10 +65,17 @@ export async function exportRunning(
   }
 }
 
-/** `undefined` if so many nodes are down that there is no majority. */
+/** `undefined` if so many nodes are down or cut off that there is no majority. */
 async function confirmedIndex(operator: Operator, limit: Limit): Promise<number | undefined> {
   const members = await callGateway(operator, ['members'], limit);
-  return hasMajority(members) ? await operator.store.readIndex(limit) : undefined;
+  if (!hasMajority(members)) return undefined;
+  try {
+    return await operator.store.readIndex(limit);
+  } catch (error) {
+    const codes = ['RAFT_NO_LEADER', 'RAFT_NO_QUORUM', 'RAFT_TIMEOUT'] as const;
+    if (!codes.some((code) => isRaftError(error, code))) throw error;
+    return undefined;
+  }
 }
 
 /** A follower that has all that is needed spares the leader. Otherwise the node that has most. */

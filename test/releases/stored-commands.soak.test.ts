@@ -57,7 +57,8 @@ test.serial('the export of a machine of format 1 has its snapshot, and says so',
   const { folder, dataDir, expected } = unpack(t, '015d181-machine');
   const file = join(folder, 'new.balsa');
 
-  const { stdout } = await balsaHere(['snapshot', 'export', file, '--data-dir', dataDir]);
+  const words = ['snapshot', 'export', file, '--data-dir', dataDir, '--allow-stale'];
+  const { stdout } = await balsaHere(words);
 
   const index = Number(/after entry (\d+), and nothing later/.exec(stdout)?.[1]);
   const saved = (expected as [string, number][]).filter(([, at]) => at <= index);

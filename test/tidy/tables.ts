@@ -336,6 +336,7 @@ export const packageTable: PackageTable = {
     // Whether the thread of a node is still beside a program that was bundled.
     'src/cluster/node-spec.ts',
     'src/cluster/gateway-thread.ts',
+    'src/cluster/backups/backup-path.ts',
     'src/cluster/other-processes.ts',
     'src/remote/sign.ts',
     'src/socket/socket-folder.ts',
@@ -389,8 +390,7 @@ export const packageTable: PackageTable = {
     'src/lab/chistributed/',
     'src/lab/sim/disk/simulated-disk.ts',
     'src/cli/',
-    'src/cluster/backups/backup.ts',
-    'src/cluster/backups/import.ts',
+    'src/cluster/backups/',
     'src/cluster/options.ts',
     'src/cluster/directories/',
     'src/replica/input-log/input-log-file.ts',
@@ -413,6 +413,7 @@ export const packageTable: PackageTable = {
   ],
   'node:tls': ['src/etcd/connection/dialer.ts', 'test/etcd/wrong-server.both.test.ts'],
   'node:url': [
+    'src/cli/machine-flags.ts',
     'build/reference/',
     'src/lab/measure/',
     'src/actor/supervisor/preloads.ts',

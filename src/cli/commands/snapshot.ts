@@ -1,22 +1,27 @@
 /** `balsa snapshot`: the state of a cluster on disk as a file, and back. */
 import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { checkBackupPath } from '../../cluster/backups/backup-path.js';
 import { foundFrom, openBackup, replaceFrom } from '../../cluster/backups/restore.js';
 import { assertUnchanged } from '../../cluster/directories/changed-cluster.js';
 import { inSteps } from '../../cluster/directories/in-steps.js';
 import type { Layout } from '../../cluster/directories/layout.js';
+import { storedClusterIn } from '../../cluster/directories/stored-cluster.js';
 import { resolveStored } from '../../cluster/directories/stored-nodes.js';
 import { clusterSize } from '../../cluster/options.js';
 import { type ErrorCode, isRaftError, RaftError } from '../../errors.js';
 import { flag, text, whole } from '../../options.js';
-import { setting } from '../../setting.js';
+import { setting, type ValuesOf } from '../../setting.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { actAsOwner, hasOtherOwner } from '../../storage/directory/directory-owner.js';
 import {
   checkCodec,
   checkMachines,
+  identityPath,
   isFounded,
   readIdentity,
 } from '../../storage/directory/identity.js';
+import { hasData } from '../../storage/directory/restore.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { dataFormat } from '../../storage/format.js';
 import {
@@ -27,9 +32,11 @@ import {
 import { openCopy, openInPlace } from '../closed-cluster.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
-import { refuseOther, refuseSpecial } from '../output-file.js';
-import { joinRunning, type Limit, unlessUnknown } from '../running-cluster.js';
+import { flagsFor, machineFlags, modulesFor } from '../machine-flags.js';
+import { refuseOther } from '../output-file.js';
+import { joinRunning, type Limit } from '../running-cluster.js';
 import { exportRunning } from '../running-export.js';
+import { incomplete, refuseOlder, type Shortfall } from '../stale-export.js';
 import { printable } from '../terminal/printable.js';
 import { directoriesIn } from './log/log.js';
 
@@ -41,8 +48,8 @@ const exportCommand = define({
   summary: 'write the state to a file',
   description:
     'Writes the state to a file, with every acknowledged write. The cluster may be running or ' +
-    'closed. If most nodes are down, or their process does not answer, the file has the newest ' +
-    'state that can be had, and the command says so.',
+    'closed. If it cannot get all of them, it fails and leaves the file as it is. A closed ' +
+    'cluster with custom state machines needs their modules.',
   words: { '<file>': 'the file to write or to replace' },
   options: {
     dataDir: setting('where the cluster has its data', text('a directory')),
@@ -50,9 +57,14 @@ const exportCommand = define({
       'time limit of each answer of a running cluster',
       whole({ min: 1, max: 86_400_000, default: 30_000 }),
     ),
+    allowStale: setting(
+      'accept the newest state that can be had, unless the file has a later one',
+      flag(false),
+    ),
+    ...machineFlags,
   },
-  run: async ({ dataDir, timeoutMs }, { stdout, signal }, file: string) => {
-    stdout.write(`${printable(await exportFrom(dataDir, file, { timeoutMs, signal }))}\n`);
+  run: async ({ timeoutMs, ...flags }, { stdout, signal }, file: string) => {
+    stdout.write(`${printable(await exportFrom({ ...flags, file }, { timeoutMs, signal }))}\n`);
   },
 });
 
@@ -73,7 +85,8 @@ const importCommand = define({
     ),
   },
   run: async ({ dataDir, nodes, replace }, { stdout }, file: string) => {
-    const [known] = replace && existsSync(dataDir) ? nodesIn(dataDir) : [];
+    const [known] = existsSync(dataDir) ? nodesIn(dataDir) : [];
+    if (known && !replace) throw hasData(known.directory);
     const done = known ? replaceIn(dataDir, file, known) : importInto(dataDir, file, nodes);
     stdout.write(`${await done}\n`);
   },
@@ -87,86 +100,97 @@ export const snapshotCommand: CommandMaker = define({
   commands: [exportCommand, importCommand],
 });
 
-/** Why an export may lack acknowledged writes. Without an `index`, no file is written yet. */
-interface Shortfall {
-  readonly why: string;
-  readonly index?: number;
+interface ExportPlan extends ValuesOf<typeof machineFlags> {
+  readonly dataDir: string;
+  readonly file: string;
+  readonly allowStale: boolean;
 }
 
-async function exportFrom(dataDir: string, file: string, limit: Limit): Promise<string> {
+/** Without an `index`, no file is written yet. */
+type StaleExport = Shortfall & { readonly index?: number };
+
+async function exportFrom(plan: ExportPlan, limit: Limit): Promise<string> {
+  const { dataDir, file, allowStale } = plan;
   await refuseOther('the backup', file);
-  await refuseSpecial('the backup', file);
-  const known = nodesIn(dataDir);
-  if (known.length === 0)
+  checkBackupPath('the backup', file);
+  // The directory of one node may lead to a cluster that runs.
+  if (!existsSync(identityPath(dataDir)) && nodesIn(dataDir).length === 0) {
     throw invalid(`${dataDir} contains no cluster; expected the directories of its nodes`);
-  const shortfall = await exportWhole({ dataDir, known, file }, limit);
+  }
+  const shortfall = await exportWhole(plan, limit);
   if (shortfall === undefined) return `${file} has all that was acknowledged in ${dataDir}`;
+  if (!allowStale) throw incomplete(dataDir, file, shortfall);
   const reason = `${dataDir} ${shortfall.why}`;
   try {
-    const index = shortfall.index ?? exportStoredSnapshot(known, pathsOfBackup(file)).index;
+    const check = (index: number): void => refuseOlder(file, index);
+    const index =
+      shortfall.index ?? exportStoredSnapshot(nodesIn(dataDir), pathsOfBackup(file), check).index;
     return `${file} has the state after entry ${index}, and nothing later: ${reason}`;
   } catch (error) {
     throw isRaftError(error, 'RAFT_INVALID_OPTION')
-      ? invalid(`${reason}; ${error.message}`)
+      ? invalid(`${reason}; ${error.message}. ${shortfall.advice}`)
       : error;
   }
-}
-
-interface ExportPlan {
-  readonly dataDir: string;
-  readonly known: readonly KnownDirectory[];
-  readonly file: string;
 }
 
 /** How often the process of the cluster may end, or begin, under an export. */
 const triesMax = 3;
 
-async function exportWhole(plan: ExportPlan, limit: Limit): Promise<Shortfall | undefined> {
-  const { dataDir, known, file } = plan;
+async function exportWhole(plan: ExportPlan, limit: Limit): Promise<StaleExport | undefined> {
   for (let tries = 1; ; tries += 1) {
-    let isJoining = true;
+    let shortfalls = unreachable;
     try {
-      await using operator = await joinRunning(dataDir, limit).catch(unlessUnknown);
-      isJoining = false;
-      if (operator === undefined) return await exportClosed(plan);
-      const codec = known.find(({ identity }) => identity.codec)?.identity.codec;
-      const { index, isWhole } = await exportRunning(operator, { file, codec }, limit);
-      return isWhole ? undefined : { why: 'runs without a majority of its nodes', index };
+      await using operator = await joinRunning(plan.dataDir, limit);
+      shortfalls = operator ? unable : {};
+      if (operator === undefined) return await exportClosed(plan, limit);
+      const { codec } = storedClusterIn(plan.dataDir);
+      const { index, isWhole } = await exportRunning(operator, { ...plan, codec }, limit);
+      return isWhole ? undefined : { ...noMajority, index };
     } catch (error) {
       if (!isRaftError(error)) throw error;
-      const why = (isJoining ? unreachable : unable)[error.code];
-      if (why !== undefined) return { why };
+      const shortfall = shortfalls[error.code];
+      if (shortfall !== undefined) return shortfall;
       if (tries === triesMax && error.code === 'RAFT_STORAGE_LOCKED') {
-        return { why: 'is in use by another process' };
+        return usedBy('another process');
       }
       if (tries === triesMax || !passing.includes(error.code)) throw error;
     }
   }
 }
 
+function usedBy(whom: string, advice = 'End that process'): Shortfall {
+  return { why: `is in use by ${whom}`, advice };
+}
+
+const noMajority = { why: 'runs without a majority of its nodes', advice: 'Bring its nodes back' };
+
 /** After these errors, the newest snapshot that a node has saved is all that can be had. */
-const unreachable: Partial<Record<ErrorCode, string>> = {
-  RAFT_STORAGE_LOCKED: 'is in use by another process, which offers no socket',
-  RAFT_TIMEOUT: 'is in use by another process, which does not answer',
-  RAFT_WRONG_SERVER: 'is in use by another release of balsa',
-  RAFT_ACCESS_DENIED: 'is in use by another user',
+const unreachable: Partial<Record<ErrorCode, Shortfall>> = {
+  RAFT_STORAGE_LOCKED: usedBy('another process, which offers no socket'),
+  RAFT_TIMEOUT: usedBy('another process, which does not answer', 'Resume or end that process'),
+  RAFT_WRONG_SERVER: usedBy('another release of balsa', 'Export with that release'),
+  RAFT_ACCESS_DENIED: usedBy('another user', 'Export as that user'),
 };
-const unable: Partial<Record<ErrorCode, string>> = {
-  RAFT_NO_QUORUM: 'is in use by a process in which no node runs',
-  RAFT_WRONG_MACHINE: 'has a custom state machine',
-  RAFT_INVALID_OPTION: 'is in use by a process that makes input logs',
+const unable: typeof unreachable = {
+  RAFT_NO_QUORUM: noMajority,
+  RAFT_WRONG_MACHINE: usedBy('a command that lacks its custom state machine', 'Start its program'),
 };
 const passing: readonly ErrorCode[] = ['RAFT_NODE_DOWN', 'RAFT_STOPPED', 'RAFT_STORAGE_LOCKED'];
 
-async function exportClosed({ dataDir, known, file }: ExportPlan): Promise<Shortfall | undefined> {
-  const { nodes = [], machines = {} } = known[0]?.identity ?? {};
-  if (Object.keys(machines).length > 0) return { why: 'has a custom state machine' };
-  // A backup before an upgrade must leave the directories to the earlier release.
-  // And a file that root makes in them would lock their owner out.
+async function exportClosed(plan: ExportPlan, limit: Limit): Promise<Shortfall | undefined> {
+  const known = nodesIn(plan.dataDir);
+  const { options, hasMachines } = storedClusterIn(plan.dataDir);
+  const modules = modulesFor(options, plan);
+  if (modules === undefined) {
+    const advice = `Start its program, or give the code with ${flagsFor(options)}`;
+    return { why: 'is closed and has a custom state machine', advice };
+  }
+  // A backup before an upgrade must leave the directories to the earlier release. A file that root
+  // makes in them would lock their owner out. And a wrong module must not save its state there.
   const isForeign = known.some(({ directory }) => hasOtherOwner(directory));
-  const open = isOld(known) || isForeign ? openCopy : openInPlace;
-  await using opened = await open({ dataDir, nodes, snapshotBytesMax });
-  await opened.cluster.exportSnapshot(file);
+  const open = isOld(known) || isForeign || hasMachines ? openCopy : openInPlace;
+  await using opened = await open({ ...options, ...modules, snapshotBytesMax });
+  await opened.cluster.exportSnapshot(plan.file, { signal: limit.signal });
   return undefined;
 }
 
@@ -217,9 +241,13 @@ async function importInto(dataDir: string, file: string, size: number): Promise<
 
 /**
  * The nodes of the cluster in a directory, without those whose identity cannot be read. Throws if
- * no identity can be read, and if the nodes belong to several clusters.
+ * no identity can be read, if the nodes belong to several clusters, and if opening the directory
+ * would miss them.
  */
 export function nodesIn(dataDir: string): KnownDirectory[] {
+  if (existsSync(identityPath(dataDir))) {
+    throw invalid(`${dataDir} is the directory of one node; expected the dataDir of a cluster`);
+  }
   const known: KnownDirectory[] = [];
   let damage: unknown;
   for (const directory of directoriesIn(dataDir)) {
@@ -235,9 +263,30 @@ export function nodesIn(dataDir: string): KnownDirectory[] {
   const formerIds = known.map(({ identity }) => identity.formerClusterId);
   const present = known.filter(({ identity }) => !formerIds.includes(identity.clusterId));
   const clusters = new Set(present.map(({ identity }) => identity.clusterId));
-  if (clusters.size <= 1) return present;
+  if (clusters.size <= 1) return inTheirPlaces(dataDir, present);
   const found = known.map(({ directory, identity }) => `${directory} is of ${identity.clusterId}`);
   throw invalid(`${dataDir} holds nodes of ${clusters.size} clusters: ${found.join(', ')}`);
+}
+
+/**
+ * Opening looks for each node under its name, and founds an empty cluster if it finds none. A
+ * minority may be elsewhere, such as a damaged node that was set aside.
+ */
+function inTheirPlaces(dataDir: string, known: KnownDirectory[]): KnownDirectory[] {
+  const nodes = known[0]?.identity.nodes;
+  if (nodes === undefined) return known;
+  const places = Object.entries(resolveStored({ dataDir, nodes }).dataDir ?? {});
+  const misplaced = places.flatMap(([nodeId, place]) => {
+    const own = known.filter(({ identity }) => identity.nodeId === nodeId);
+    const isThere = own.some(({ directory }) => resolve(directory) === place);
+    return own[0] && !isThere ? [`${nodeId} in ${own[0].directory}`] : [];
+  });
+  if (misplaced.length < Math.min(known.length, places.length / 2)) return known;
+  throw invalid(
+    `${dataDir} has ${misplaced.join(', ')}; expected each node under its name. ` +
+      'Give a directory that has a symbolic link of that name to each node. To export a cluster ' +
+      'that runs, give the directory of its first node',
+  );
 }
 
 /** Whether opening these nodes would upgrade them. */

@@ -10,6 +10,7 @@ import { nodeFileSystem } from '../../storage/file-system/file-system.js';
 import { pathsOfBackup } from '../../storage/snapshot/backup-file.js';
 import { type WaitOptions, waitOptions } from '../../waiting.js';
 import type { Assembly } from '../assembly.js';
+import { checkBackupPath } from './backup-path.js';
 
 export type { ExportedSnapshot };
 
@@ -47,6 +48,7 @@ export async function exportSnapshot(
   // The working directory may change while the file is written.
   const target = resolve(checkOption(path, 'path', file));
   const { timeoutMs, signal } = checkOptions(exportOptions, options);
+  checkBackupPath('path', target);
   const limit = limitOf(timeoutMs, signal);
   const paths = pathsOfBackup(target);
   for (;;) {

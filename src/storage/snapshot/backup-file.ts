@@ -100,7 +100,7 @@ interface Found extends KnownDirectory {
 /**
  * Copies the newest undamaged snapshot in the directories of a cluster, which may keep running, and
  * returns its name and length. It contains everything that was committed up to its index, and
- * nothing later.
+ * nothing later. `check` hears that index first, and may throw.
  *
  * Throws `RAFT_INVALID_OPTION` if there is none yet, the error of the newest one if all of them are
  * damaged, and `RAFT_STORAGE_FAILED`.
@@ -108,6 +108,7 @@ interface Found extends KnownDirectory {
 export function exportStoredSnapshot(
   nodes: readonly KnownDirectory[],
   paths: FilePaths,
+  check: (index: number) => void,
 ): SnapshotName & { readonly byteLength: number } {
   const found = nodes
     .flatMap((node) => {
@@ -117,6 +118,7 @@ export function exportStoredSnapshot(
     .sort((a, b) => b.name.index - a.name.index);
   let damage: unknown;
   for (const each of found) {
+    check(each.name.index);
     try {
       return { ...each.name, byteLength: copy(each, paths) };
     } catch (error) {

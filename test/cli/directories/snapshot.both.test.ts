@@ -1,10 +1,21 @@
-import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { lockDirectories } from '../../../src/storage/directory/directory-lock.js';
 import { directoryOf } from '../../directory.js';
 import { soak } from '../../soak.js';
+import { until } from '../../until.js';
 import { balsaHere } from '../in-process.js';
 
 /** The directory of a cluster that has `k` and is closed, and a place beside it. */
@@ -51,7 +62,7 @@ soak(
     const words = ['snapshot', 'export', file, '--data-dir', dataDir, '--timeout-ms', '300'];
     const exportLocked = async () => {
       using _lock = await lockDirectories(['n1', 'n2', 'n3'].map((id) => join(dataDir, id)));
-      return await balsaHere(words);
+      return await balsaHere([...words, '--allow-stale']);
     };
     const early = await exportLocked();
     t.is(early.exitCode, 2);
@@ -146,4 +157,81 @@ soak('a custom state machine is restored without its module', async (t) => {
   t.regex(again.stderr, /n1 has data; expected a new directory/);
   await using cluster = await createCluster({ size: 1, dataDir, stateMachine });
   t.like((await cluster.submit({ kind: 'add', by: 1 })).result, { total: 8 });
+});
+
+test.serial('a closed cluster with machines is exported whole, or not at all', async (t) => {
+  const directory = directoryOf(t);
+  const [dataDir, file] = [join(directory, 'data'), join(directory, 'backup')];
+  const url = new URL('../../cluster/fixtures/ledger-machine.js', import.meta.url);
+  const options = { size: 1, threads: 0, stateMachine: url, machines: { books: url } };
+  const run = (...words: string[]) =>
+    balsaHere(['snapshot', 'export', '--data-dir', dataDir, ...words]);
+  // The restore leaves a snapshot in the directory. The second command is only in the log.
+  for (const place of [{}, { dataDir, restoreFrom: file }]) {
+    await using cluster = await createCluster({ ...options, ...place });
+    await cluster.submit({ kind: 'add', by: 7 });
+    await cluster.exportSnapshot(file);
+  }
+  const complete = readFileSync(file);
+  const flags = [
+    '--state-machine',
+    fileURLToPath(url),
+    '--machines',
+    `books=${fileURLToPath(url)}`,
+  ];
+
+  const refused = await run(file);
+
+  t.is(refused.exitCode, 1);
+  t.regex(refused.stderr, /STALE: .* --machines books=FILE --state-machine FILE/);
+  t.regex((await run(file, '--allow-stale')).stderr, /STALE: .* name another file/);
+  t.like(await run(file, ...flags.slice(2)), { exitCode: 2 });
+  t.deepEqual(readFileSync(file), complete);
+  t.regex((await run(`${file}2`, '--allow-stale')).stdout, /and nothing later/);
+  t.like(await run(`${file}2`, ...flags), { exitCode: 0, stderr: '' });
+  await using restored = await createCluster({ ...options, restoreFrom: `${file}2` });
+  t.like((await restored.submit({ kind: 'add', by: 1 })).result, { total: 15 });
+});
+
+test.serial('no command founds an empty cluster beside or within a node', async (t) => {
+  const directory = directoryOf(t);
+  const [disks, links, file] = ['disks', 'links', 'backup'].map((name) => join(directory, name));
+  const node = join(disks, 'first');
+  const run = (verb: string, dataDir: string, ...flags: string[]) =>
+    balsaHere(['snapshot', verb, file, '--data-dir', dataDir, ...flags]);
+  {
+    await using cluster = await createCluster({ nodes: ['a'], threads: 0, dataDir: { a: node } });
+    await cluster.set('k', 'v');
+    await until(() => existsSync(join(node, '.sockets')));
+    t.like(await run('export', node), { exitCode: 0, stderr: '' });
+  }
+  const before = readdirSync(disks, { recursive: true });
+  mkdirSync(links);
+  symlinkSync(node, join(links, 'a'));
+
+  for (const dataDir of [disks, node]) {
+    t.like(await run('export', dataDir), { exitCode: 2 });
+    t.like(await run('import', dataDir), { exitCode: 2 });
+    t.like(await run('import', dataDir, '--replace'), { exitCode: 2 });
+    t.like(await balsaHere(['migrate', '--from', file, '--to', dataDir]), { exitCode: 2 });
+  }
+
+  t.deepEqual(readdirSync(disks, { recursive: true }), before);
+  t.like(await run('import', links), { exitCode: 2 });
+  t.like(await run('export', links), { exitCode: 0, stderr: '' });
+  await using restored = await createCluster({ size: 1, threads: 0, restoreFrom: file });
+  t.is(await restored.get('k'), 'v');
+});
+
+test.serial('exportSnapshot replaces neither a file of a node nor a FIFO', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
+  const log = readdirSync(join(dataDir, 'n1')).find((name) => name.endsWith('.wal'));
+  execFileSync('mkfifo', [join(dataDir, 'fifo')]);
+
+  for (const name of ['fifo', 'n1/identity.json', `n1/${log}`]) {
+    await t.throwsAsync(cluster.exportSnapshot(join(dataDir, name)), {
+      code: 'RAFT_INVALID_OPTION',
+    });
+  }
 });

@@ -14,8 +14,8 @@ import { patient, placeOf, runningCluster, startProgram } from './running.js';
 
 const limit = { timeoutMs: 60_000, signal: new AbortController().signal };
 
-function exportTo(file: string, dataDir: string): Promise<Ended> {
-  return balsaHere(['snapshot', 'export', file, '--data-dir', dataDir, ...patient]);
+function exportTo(file: string, dataDir: string, ...flags: string[]): Promise<Ended> {
+  return balsaHere(['snapshot', 'export', file, '--data-dir', dataDir, ...patient, ...flags]);
 }
 
 async function restore(t: ExecutionContext, file: string, options = {}): Promise<Cluster> {
@@ -152,14 +152,16 @@ soak('exports whose readers have gone take no room from the next one', async (t)
   t.like(await exportTo(join(directory, 'backup'), dataDir), { exitCode: 0, stderr: '' });
 });
 
-soak('without a majority the export has what is left, and says so', async (t) => {
+soak('without a majority only --allow-stale exports what is left', async (t) => {
   const { cluster, directory, dataDir } = await runningCluster(t);
   await cluster.set('k', 'v');
   const followers = cluster.nodes.filter((id) => id !== cluster.leaderId);
   await cluster.crash(followers, { restart: false });
   const file = join(directory, 'backup');
 
-  const { exitCode, stdout } = await exportTo(file, dataDir);
+  t.regex((await exportTo(file, dataDir)).stderr, /RAFT_SNAPSHOT_STALE: .* without a majority/);
+  t.deepEqual(readdirSync(directory), ['data']);
+  const { exitCode, stdout } = await exportTo(file, dataDir, '--allow-stale');
 
   t.is(exitCode, 0);
   t.regex(stdout, /after entry \d+, and nothing later: .* runs without a majority/);
