@@ -78,8 +78,8 @@ export class SessionStore extends BaseStore {
   }
 
   /**
-   * Saves a session as JSON. If its cookie has expired, it deletes the session. Of a session that was
-   * read, it saves only the properties that were changed since, and nothing if the session has
+   * Saves a session as JSON. If its cookie has expired, it deletes the session. Of a session that
+   * was read, it saves only the properties that were changed since, and nothing if the session has
    * been destroyed or has expired meanwhile. So a slow request cannot undo a logout.
    */
   set(id: string, session: SessionData, callback?: (error?: unknown) => void): Promise<void> {
