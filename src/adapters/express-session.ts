@@ -1,13 +1,15 @@
 /** `balsa/express-session`: keeps the sessions of express-session in a store. */
+
 import { Store as BaseStore, type SessionData } from 'express-session';
 import type { CodecName } from '../api/codec.js';
 import type { Store, Transaction } from '../api/store.js';
+import { sizeLimitsOf } from '../api/write-limits.js';
 import { calendarMs } from '../clock.js';
-import { RaftError } from '../errors.js';
 import { checkOptions, invalidValue } from '../options.js';
 import { KeyQueues } from './key-queues.js';
 import {
   expiryAfter,
+  jsonCopyOf,
   jsonToValue,
   type OpenedStore,
   prefixOf,
@@ -48,6 +50,7 @@ export class SessionStore extends BaseStore {
   readonly #opening: Promise<OpenedStore>;
   readonly #prefix: string;
   readonly #ttlMs: number;
+  #valueBytesMax: number;
   /** A `save` that nobody waits for must not overtake a `destroy`, nor be missed by a `get`. */
   readonly #writes = new KeyQueues();
   /** By the session, and by its cookie, which a shallow copy of the session shares. */
@@ -60,6 +63,14 @@ export class SessionStore extends BaseStore {
     this.#prefix = prefixOf('express-session', namespace);
     this.#ttlMs = ttlMs;
     this.#opening = whenOpen(store);
+    // A session is copied within its call, which may come before the store is open.
+    this.#valueBytesMax = sizeLimitsOf(store).valueBytesMax;
+    this.#opening.then(
+      ({ valueBytesMax }) => {
+        this.#valueBytesMax = valueBytesMax;
+      },
+      () => undefined,
+    );
   }
 
   /** Reads a session. The result is `null` if there is none, or if it has expired. */
@@ -187,7 +198,7 @@ export class SessionStore extends BaseStore {
     if (typeof given !== 'object' || given === null) {
       throw invalidValue('session', given, 'an object');
     }
-    const session = copyOf(given);
+    const session = jsonCopyOf(given, this.#valueBytesMax);
     const expires = session.cookie?.expires;
     const end = typeof expires === 'number' ? expires : Date.parse(expires);
     return { id, expiresAt: Number.isNaN(end) ? calendarMs() + this.#ttlMs : end, session };
@@ -233,7 +244,7 @@ function merged(own: SessionRecord, { seen, stored }: Versions): SessionRecord {
   }
   const { expiresAt, session } = isOvertaken(own, { seen, stored }) ? stored : own;
   if (session.cookie !== undefined) properties.set('cookie', session.cookie);
-  return { ...own, expiresAt, session: copyOf(Object.fromEntries(properties)) };
+  return { ...own, expiresAt, session: jsonCopyOf(Object.fromEntries(properties)) };
 }
 
 /** A change of `user.lastSeen` must not bring back a `user` that was removed, at any depth. */
@@ -253,16 +264,6 @@ function isObject(json: unknown): json is Record<string, unknown> {
 
 function isSame(one: unknown, other: unknown): boolean {
   return JSON.stringify(one) === JSON.stringify(other);
-}
-
-function copyOf(session: object) {
-  try {
-    return JSON.parse(JSON.stringify(session));
-  } catch (cause) {
-    const message = `the session cannot be written as JSON: ${Object(cause).message}`;
-    const details = { outcome: 'rejected' } as const;
-    throw new RaftError('RAFT_VALUE_NOT_CLONEABLE', message, { cause, details });
-  }
 }
 
 function write(tx: Transaction, key: string, record: SessionRecord, codec: CodecName): void {

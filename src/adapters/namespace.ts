@@ -14,6 +14,7 @@ import { type SizeLimits, sizeLimitsOf } from '../api/write-limits.js';
 import { isRaftError } from '../errors.js';
 import { invalidValue, type Option } from '../options.js';
 import { jsonToBytes } from '../protocol/encoding/json-writer.js';
+import { valueTooLarge } from '../protocol/encoding/refusal.js';
 
 /** A store that is open, and how it keeps values. */
 export interface OpenedStore extends SizeLimits {
@@ -31,6 +32,9 @@ const ttlMsMax = 100 * 365 * 86_400_000;
 
 /** So many of the longest keys fit into a request of the usual size. */
 export const readKeysMax = 500;
+
+/** `false,` in JSON is one byte for the codec `balsa`, and so is an escape in a string. */
+const jsonBytesPerByteMax = 6;
 
 const loneSurrogate = /\p{Surrogate}/u;
 
@@ -97,6 +101,19 @@ export async function readMany(
 /** What JSON can say, as a value that the codec accepts. */
 export function jsonToValue(json: unknown, codec: CodecName, valueBytesMax?: number): Value {
   return codec === 'bytes' ? jsonToBytes(json, valueBytesMax) : json;
+}
+
+/** What JSON keeps of an object. It stops where no codec could stay within `valueBytesMax`. */
+export function jsonCopyOf(
+  object: object,
+  valueBytesMax: number = Infinity,
+): ReturnType<JSON['parse']> {
+  try {
+    return JSON.parse(jsonToBytes(object, jsonBytesPerByteMax * valueBytesMax).toString());
+  } catch (error) {
+    if (!isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
+    throw valueTooLarge({ byteLength: valueBytesMax + 1, valueBytesMax });
+  }
 }
 
 /** The inverse of `jsonToValue`. A key that does not exist stays `undefined`. */

@@ -128,7 +128,7 @@ test('a request that cannot be served is answered with the reason', async (t) =>
   t.regex(await ask({ a: 1 }, '1'), /^key is .*; expected a well-formed text/);
   t.regex(await ask('k'.repeat(2_000), '1'), /^a key of 2000 bytes/);
   t.regex(await ask('\ud800', '1'), /^key is .*d800.*; expected a well-formed text/);
-  t.regex(await ask('k', 'x'.repeat(2 ** 20)), /^a value of \d+ bytes/);
+  t.regex(await ask('k', 'x'.repeat(2 ** 20)), /^a value of at least \d+ bytes/);
 });
 
 soak(
