@@ -7,9 +7,10 @@ import { runActor } from '../../src/actor/actor.js';
 import type { ActorContext, Behavior } from '../../src/actor/behavior.js';
 import type { Frame } from '../../src/actor/mailbox/mailbox.js';
 import { clientFrame, leaderHintBytes, readHeaderBytes } from '../../src/protocol/frames.js';
+import type { StoreOptions } from '../../src/replica/boot.js';
 import { answerRead } from '../../src/replica/read-answer.js';
 import { originOf, Replies } from '../../src/replica/replies.js';
-import { StateMachine, type StoreOptions } from '../../src/store/state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 
 /** Its links have the rings of the actor runtime's default. */
 const entryBytesMax = 2 ** 20;

@@ -13,7 +13,7 @@ import { calendarOffset } from '../client/calendar.js';
 import type { ClientPort } from '../client/port.js';
 import { FailureBoard } from '../client/routing/failure-board.js';
 import { type Clock, calendarMs, systemClock } from '../clock.js';
-import { type ErrorRecord, RaftError, unpackError } from '../errors.js';
+import { type ErrorRecord, packError, RaftError, unpackError } from '../errors.js';
 import { EventHub } from '../events.js';
 import { atExit } from '../exit.js';
 import type { Access } from '../gateway/record.js';
@@ -21,15 +21,16 @@ import { startsOf } from '../member-table.js';
 import type { NodeId } from '../raft/index.js';
 import { hasQuorum } from '../raft/quorum.js';
 import { prepareInputLogs } from '../replica/input-log/input-log-file.js';
-import type { LeadershipNotice, MembershipNotice } from '../replica/node/node.js';
+import type { NodeNotice } from '../replica/node/node.js';
 import type { StorageNotice } from '../replica/node/refused-node.js';
-import { savingMsMax } from '../replica/node/saving-limit.js';
-import type { UsageNotice } from '../replica/usage-warning.js';
 import { assertSyncAllowed } from '../storage/directory/directory-lock.js';
 import type { DiskFaults } from '../storage/file-system/faulty.js';
 import { withRecovery } from '../storage/storage-error.js';
 import { restoreCluster } from './backups/restore.js';
+import { saveBeforeClose } from './closing-snapshots.js';
+import { CorruptionMonitor } from './corruption-monitor.js';
 import { directoryOptionsOf } from './directories/directory-options.js';
+import { type LogCapacity, logCapacityOf } from './directories/log-capacity.js';
 import { NodeDirectories } from './directories/node-directories.js';
 import { withStoredCodec } from './directories/stored-codec.js';
 import { storedRoster } from './directories/stored-roster.js';
@@ -55,8 +56,6 @@ import { waitForReplay } from './replay-wait.js';
 const actorsMax = 1024;
 /** A process that exits waits so long for the turn of a node to end. */
 const lastTurnMsMax = 500;
-/** A node saves a smaller state in the time that it gets when it stops. */
-const largeStateBytes = 2 ** 23;
 
 /** The error with which the storage of a node gave up. */
 interface StorageFailure {
@@ -66,13 +65,12 @@ interface StorageFailure {
   readonly error: Error;
 }
 
-type NodeNotice = LeadershipNotice | MembershipNotice | StorageNotice | UsageNotice;
-
 export class Assembly implements AsyncDisposable {
   readonly options: ResolvedOptions;
   readonly supervisor: Supervisor;
   readonly members: ClusterMembers;
   readonly networkFaults: NetworkFaults;
+  readonly corruption: CorruptionMonitor;
   readonly events: EventHub<ClusterEvent> = new EventHub(eventKinds);
   readonly startedMs: number = systemClock.nowMs();
   /** Elections won and threads started again since the cluster began. */
@@ -92,6 +90,10 @@ export class Assembly implements AsyncDisposable {
   #data: NodeDirectories | undefined;
   readonly #access: Access | undefined;
   #gateway: GatewayThread | undefined;
+  #isRefused = false;
+  readonly #capacity: LogCapacity;
+  /** Machines of which `#warnUnversioned` has spoken. */
+  readonly #unversioned = new Set<string>();
   #hosts: readonly Host[] = [];
   #shared: SharedParts | undefined;
   #exit: Disposable | undefined;
@@ -101,18 +103,20 @@ export class Assembly implements AsyncDisposable {
   constructor(options: ResolvedOptions, leaderId: () => NodeId | undefined, access?: Access) {
     this.#access = access;
     this.options = withStoredCodec(options);
+    this.#capacity = logCapacityOf(options);
     this.supervisor = new Supervisor({
       strategy: 'one-for-one',
       intensity: options.restart.intensity,
       periodMs: options.restart.periodMs,
       backoff: { initialMs: 10, factor: 2, maxMs: 1000 },
       actorsMax,
-      linkOptions: { bulkBytes: bulkBytesOf(options) },
+      linkOptions: { bulkBytes: bulkBytesOf(this.#capacity) },
     });
     if (options.threads === 0) this.supervisor.space.clock.followFakeTime();
     const allocateActor = (): number => this.supervisor.allocateActor();
     this.members = new ClusterMembers(options, allocateActor, storedRoster(options));
     this.#board = new FailureBoard(this.members.failures, this.members.table);
+    this.corruption = new CorruptionMonitor(this, options.corruptionCheckMs);
     this.networkFaults = new NetworkFaults({
       supervisor: this.supervisor,
       members: this.members,
@@ -142,6 +146,8 @@ export class Assembly implements AsyncDisposable {
       if (notice.kind.startsWith('operator-')) this.onOperator?.(delivered);
       else if (notice.kind === 'leadership') this.#elections.hear(notice);
       else if (notice.kind === 'membership') this.noteConfiguration(notice);
+      else if (notice.kind === 'digest') this.corruption.hear(notice);
+      else if (notice.kind === 'unversioned') this.#warnUnversioned(notice.slot);
       else if (notice.kind === 'storage') this.#onStorageFailure(notice);
       else if (notice.kind === 'store-nearly-full')
         this.emit({ ...notice, at: systemClock.nowMs() });
@@ -231,6 +237,8 @@ export class Assembly implements AsyncDisposable {
       calendarOffsetMs,
       gateway: this.#gateway,
       inheritance,
+      capacity: this.#capacity,
+      corruption: this.corruption,
     };
     const connecting = nodes.flatMap((node, at) =>
       nodes.slice(at + 1).map((peer) => this.supervisor.connect(node.actor, peer.actor)),
@@ -260,6 +268,7 @@ export class Assembly implements AsyncDisposable {
 
   /** The start has failed. Closing takes back what it has written to the disk. */
   refuse(error: unknown): void {
+    this.#isRefused = true;
     this.#data?.refuse(error);
   }
 
@@ -355,6 +364,20 @@ export class Assembly implements AsyncDisposable {
     return true;
   }
 
+  #warnUnversioned(slot: string): void {
+    if (this.#unversioned.has(slot)) return;
+    this.#unversioned.add(slot);
+    const which = slot === '' ? 'the stateMachine' : `the state machine '${slot}'`;
+    const message = `${which} replays commands that were logged before it had a version`;
+    process.emitWarning(message, { code: 'RAFT_WRONG_MACHINE' });
+  }
+
+  /** Treats a node as if its storage had failed with this error. */
+  fail(nodeId: NodeId, error: unknown): void {
+    const { incarnation } = this.supervisor.child(nodeId);
+    this.#onStorageFailure({ nodeId, incarnation, error: packError(error) });
+  }
+
   /** Ends a node that cannot rely on its disk. It does not restart by itself. */
   #onStorageFailure(notice: Omit<StorageNotice, 'kind'>): void {
     const { nodeId, incarnation } = notice;
@@ -363,6 +386,7 @@ export class Assembly implements AsyncDisposable {
     const { code = 'RAFT_STORAGE_FAILED', message } = notice.error;
     this.failures.set(nodeId, { incarnation, code, message, error });
     this.#board.set({ nodeId, code, message });
+    if (notice.error.details?.['divergedAt']) this.members.node(nodeId).board.isDiverged = true;
     this.emit({ kind: 'storage-failed', nodeId, code, message, at: systemClock.nowMs() });
     this.#endIfFailed(nodeId);
   }
@@ -416,7 +440,8 @@ export class Assembly implements AsyncDisposable {
     this.#closing.abort(stopped());
     await before?.[Symbol.asyncDispose]();
     await this.onClosing?.();
-    await this.#saveLargeStates();
+    await this.corruption.settled;
+    if (!this.#isRefused) await saveBeforeClose(this);
     this.networkFaults[Symbol.dispose]();
     await this.supervisor[Symbol.asyncDispose]();
     for (const host of this.#hosts) await host.close();
@@ -426,21 +451,6 @@ export class Assembly implements AsyncDisposable {
     this.members.release();
     this.emit({ kind: 'closed', at: systemClock.nowMs() });
     this.events.close(stopped());
-  }
-
-  /** Nodes stop one after the other, each with little time to save. Here they save together. */
-  async #saveLargeStates(): Promise<void> {
-    const { supervisor, members, options } = this;
-    // An input log has no record of this call.
-    if (options.dataDir === undefined || options.recordTo !== undefined) return;
-    const large = members.nodes.filter(({ actor, gauges }) => {
-      return gauges().storeBytes >= largeStateBytes && !supervisor.space.isPaused(actor);
-    });
-    const saving = large.map(async ({ id }) => {
-      await supervisor.child(id).call('saveLargeState', [], { timeoutMs: savingMsMax });
-    });
-    // A node that is down, or does not answer, has it all in its log.
-    await Promise.allSettled(saving);
   }
 
   #onSupervisor(event: SupervisorEvent): void {

@@ -34,6 +34,15 @@ export type ClusterEvent = At &
         readonly code: string;
         readonly message: string;
       }
+    /** The corruption check has found that the state of a node differs from that of others. */
+    | {
+        readonly kind: 'node-diverged';
+        readonly nodeId: NodeId;
+        /** The log index at which the states were compared. */
+        readonly index: number;
+        /** True: a majority has another state, and the node stays down. False: none has one. */
+        readonly isStopped: boolean;
+      }
     /** A resource is 80 % full. It warns again only after it was below 70 %. */
     | ({ readonly kind: 'store-nearly-full'; readonly nodeId: NodeId } & UsageWarning)
     /** A new node exists. It is a learner. */
@@ -65,6 +74,7 @@ const kinds: { readonly [Kind in ClusterEvent['kind']]: true } = {
   'node-resumed': true,
   'node-given-up': true,
   'storage-failed': true,
+  'node-diverged': true,
   'store-nearly-full': true,
   'node-added': true,
   'node-promoted': true,

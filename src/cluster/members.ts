@@ -31,6 +31,7 @@ export interface MemberNode extends MemberRow {
   /** Absent where the node keeps its data on disk. */
   memory: MemoryStorageBuffers | undefined;
   readonly gaugeMemory: SharedArrayBuffer;
+  readonly board: Pick<GaugeBoard, 'isDiverged'>;
   /** The keys of its store. Every thread may read them. */
   storeMemory: SharedArrayBuffer;
   /** The newest gauges that could be read. */
@@ -272,6 +273,7 @@ function createNode(member: MemberRow, table: MemberTable, options: ResolvedOpti
     ...member,
     memory: dataDir ? undefined : createMemory({ logBytesMax, entryBytesMax, snapshotBytesMax }),
     gaugeMemory,
+    board,
     storeMemory: reserveStoreMemory(memoryBytes),
     gauges: () => {
       last = board.read() ?? last;

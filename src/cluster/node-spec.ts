@@ -1,4 +1,5 @@
 /** What the thread of each node is started with, from the options of the cluster. */
+
 import { existsSync, statSync } from 'node:fs';
 import type { StartActor } from '../actor/behavior.js';
 import { type Host, HostThread, hostHere, importHere } from '../actor/host.js';
@@ -12,6 +13,9 @@ import { isAbsentMachine } from '../replica/node/absent-machine.js';
 import type { NodeRecord } from '../replica/node/node.js';
 import { loadNode, scriptPath } from '../replica/node/node-script.js';
 import type { NodeStorage } from '../replica/node/node-storage.js';
+import type { InitialLimits } from '../storage/descriptions.js';
+import type { CorruptionMonitor } from './corruption-monitor.js';
+import type { LogCapacity } from './directories/log-capacity.js';
 import type { NodeDirectories } from './directories/node-directories.js';
 import { limitsToRecord } from './directories/stored-limits.js';
 import type { GatewayThread } from './gateway-thread.js';
@@ -69,7 +73,7 @@ const partialBytesMin = 2 ** 16;
 const forwardsMax = 65_536;
 
 /** Capacity of the bulk ring of a link: room for several of the largest frames. */
-export function bulkBytesOf({ entryBytesMax }: ResolvedOptions): number {
+export function bulkBytesOf({ entryBytesMax }: LogCapacity): number {
   return 2 ** Math.ceil(Math.log2(4 * entryBytesMax));
 }
 
@@ -89,13 +93,16 @@ export interface SharedParts {
   readonly calendarOffsetMs?: number;
   readonly gateway?: GatewayThread | undefined;
   readonly inheritance?: Inheritance;
+  /** Default: that of the options. */
+  readonly capacity?: LogCapacity;
+  /** Default: digests are not compared. */
+  readonly corruption?: Pick<CorruptionMonitor, 'schedule' | 'refusalOf'>;
 }
 
-export function specOf(
-  node: MemberNode,
-  { members, data, hosts, worker, calendarOffsetMs = 0, gateway, inheritance }: SharedParts,
-  options: ResolvedOptions,
-): ChildSpec {
+export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedOptions): ChildSpec {
+  const { members, data, hosts, worker, calendarOffsetMs = 0, gateway, inheritance } = shared;
+  const isIncomplete = Object.values(options.machines).some(isAbsentMachine);
+  const corruptionCheck = isIncomplete ? undefined : shared.corruption?.schedule;
   const host = hosts[node.slot % hosts.length];
   const { recordTo, newClusterId } = options;
   const record: Omit<NodeRecord, 'storage' | 'startedAtMs'> = {
@@ -117,12 +124,11 @@ export function specOf(
     ...(recordTo === undefined ? {} : { recordTo: { directory: recordTo, run: newClusterId } }),
     raft: raftOptionsOf(options),
     store: {
-      sessionsMax: options.sessionsMax,
-      serialWindowMax: serialWindowOf(options),
-      sessionTtlMs: options.sessionTtlMs,
+      ...sessionLimitsOf(options),
       historyBytes: options.historyBytes,
       historyBytesMax: options.historyBytesMax,
     },
+    initialLimits: data && initialLimitsIn(data, options),
     limits: {
       entryBytesMax: options.entryBytesMax,
       applyBytesMax,
@@ -130,7 +136,8 @@ export function specOf(
       // An input log must not depend on memory that its playback does not have.
       ...(node.memory && recordTo === undefined && { partialBytesMin }),
       storeBytesMax: options.storeBytesMax,
-      ...(Object.values(options.machines).some(isAbsentMachine) && { isIncomplete: true }),
+      ...(isIncomplete && { isIncomplete }),
+      ...(corruptionCheck && { corruptionCheck }),
       forwardsMax,
       patienceTicks: 2 * Math.ceil(options.electionTimeout.maxMs / options.tickMs),
     },
@@ -145,7 +152,7 @@ export function specOf(
     // Somebody may repair the directory of a node that is down before its next start.
     data: (): NodeRecord => ({
       ...record,
-      storage: storageOf(node, data, options),
+      storage: storageOf(node, shared, options),
       startedAtMs: calendarMs(),
     }),
     // A thread with a large heap takes longer to end, and a new election starts only after that.
@@ -155,18 +162,35 @@ export function specOf(
   };
 }
 
+function sessionLimitsOf(options: ResolvedOptions): InitialLimits {
+  const { sessionsMax, sessionTtlMs } = options;
+  return { sessionsMax, serialWindowMax: serialWindowOf(options), sessionTtlMs };
+}
+
+/** Data formats 1 and 2 record no limits. So those of the first start count, for ever. */
+function initialLimitsIn(data: NodeDirectories, options: ResolvedOptions): InitialLimits {
+  return data.initialLimits ?? sessionLimitsOf(options);
+}
+
 function storageOf(
-  { id, memory }: MemberNode,
-  data: NodeDirectories | undefined,
+  node: MemberNode,
+  { data, capacity, corruption }: SharedParts,
   options: ResolvedOptions,
 ): NodeStorage {
-  if (memory !== undefined) return { kind: 'memory', buffers: memory };
+  const { id, memory } = node;
   const own = data?.of(id);
-  if (own?.refusal !== undefined) return { kind: 'refused', error: packError(own.refusal) };
-  const { logBytesMax, entryBytesMax, syncPolicy, syncIntervalMs } = options;
+  const refusal = corruption?.refusalOf(node) ?? own?.refusal;
+  if (refusal !== undefined) return { kind: 'refused', error: packError(refusal) };
+  if (memory !== undefined) return { kind: 'memory', buffers: memory };
+  const { syncPolicy, syncIntervalMs } = options;
+  const { logBytesMax, entryBytesMax } = capacity ?? options;
   return {
     kind: 'file',
-    limits: limitsToRecord(options),
+    recorded: {
+      limits: limitsToRecord(options),
+      initialLimits: data && initialLimitsIn(data, options),
+      capacity: { entryBytesMax, logBytesMax },
+    },
     options: {
       directory: own?.directory ?? '',
       directoryId: own?.directoryId ?? 0,

@@ -48,6 +48,7 @@ export class ClusterObserver {
         isLearner: configuration.learners.includes(node.id),
         incarnation: startsOf(node, incarnation),
         ...(failure && { failure: { code: failure.code, message: failure.message } }),
+        ...(node.board.isDiverged && { isDiverged: true }),
         ...(diskFaults && { diskFaults }),
         state: isNew && !failure ? 'starting' : stateOf(state, isPaused),
       };
@@ -91,6 +92,8 @@ export class ClusterObserver {
       uptimeMs: systemClock.nowMs() - this.#assembly.startedMs,
       elections: this.#assembly.counts.elections,
       restarts: this.#assembly.counts.restarts,
+      corruptionChecks: this.#assembly.corruption.checks,
+      divergedNodes: this.#assembly.members.nodes.filter(({ board }) => board.isDiverged).length,
       voters: votersOf(configuration).length,
       learners: configuration.learners.length,
       nodes: Object.fromEntries(await Promise.all(nodes)),

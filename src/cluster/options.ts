@@ -190,6 +190,12 @@ export interface ClusterOptions {
   /** A session of a client ends after this time without a write. Default: a day. */
   readonly sessionTtlMs?: number;
   /**
+   * How often the nodes compare their states while clients write, in ms. A node that differs from
+   * the majority is stopped. Above 2 MiB the time doubles whenever the store does. 0 turns the
+   * check off. Default 5,000.
+   */
+  readonly corruptionCheckMs?: number;
+  /**
    * Number of worker threads for the nodes, 0 to `size`. If there are fewer threads than nodes,
    * nodes share them. Single calls are quicker with `1`. They are quickest with `0`: the nodes run
    * on the thread of the caller, and stand still while it is busy. docs/guide/cluster.md says
@@ -323,6 +329,7 @@ export const clusterOptions: OptionTable<CheckedOptions> = {
   stateMachine: optional(urlSuchAs('./counter-machine.js')),
   codec: codecOption,
   sessionTtlMs: whole({ min: 1, max: 365 * dayMs, default: dayMs }),
+  corruptionCheckMs: whole({ min: 0, max: dayMs, default: 5_000 }),
   worker: optional(urlSuchAs('./balsa-worker.js')),
   recordTo: ({ dataDir, machines, stateMachine }) =>
     optional(

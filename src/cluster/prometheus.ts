@@ -1,7 +1,7 @@
 /** The metrics of a cluster in the text format of Prometheus. */
 import type { ClusterMetrics, ClusterStatus, NodeMetrics, NodeStatus } from './status.js';
 
-type Node = NodeMetrics & Pick<NodeStatus, 'state' | 'id' | 'isLearner'>;
+type Node = NodeMetrics & Pick<NodeStatus, 'state' | 'id' | 'isLearner' | 'isDiverged'>;
 
 /** Name, help and value. A name that ends in `_total` is a counter, any other one a gauge. */
 type Figure<Subject> = readonly [
@@ -13,6 +13,7 @@ type Figure<Subject> = readonly [
 const nodeFigures: readonly Figure<Node>[] = [
   ['up', 'Whether the node runs: 1 or 0.', ({ state }) => Number(state === 'running')],
   ['is_learner', 'Whether the node has no vote: 1 or 0.', (node) => Number(node.isLearner)],
+  ['diverged', 'Whether its state differs: 1 or 0.', (node) => Number(node.isDiverged === true)],
   ['threads_started_total', 'How often the node was started.', (node) => node.incarnation],
   ['term', 'Newest term that the node knows.', (node) => node.currentTerm],
   ['commit_index', 'Last log index that is committed.', (node) => node.commitIndex],
@@ -42,6 +43,7 @@ const clusterFigures: readonly Figure<ClusterMetrics & Omit<ClusterStatus, 'node
     ({ configuration }) => Number(configuration.outgoing !== undefined),
   ],
   ['elections_total', 'Elections won.', ({ elections }) => elections],
+  ['corruption_checks_total', 'Comparisons of the states.', (all) => all.corruptionChecks],
   ['restarts_total', 'Nodes that were started again.', ({ restarts }) => restarts],
 ];
 

@@ -23,6 +23,8 @@ export interface NodeStatus extends Gauges {
   readonly incarnation: number;
   /** Why the node's storage keeps it down, if it does. */
   readonly failure?: { readonly code: string; readonly message: string };
+  /** Present if the corruption check has found that its state differs from that of others. */
+  readonly isDiverged?: true;
   /** How its disk was told to fail, until the node starts again. Absent for a sound disk. */
   readonly diskFaults?: DiskFaults;
 }
@@ -63,6 +65,10 @@ export interface ClusterMetrics {
   readonly elections: number;
   /** Starts of nodes after their first one. */
   readonly restarts: number;
+  /** How often the states of the nodes were compared. */
+  readonly corruptionChecks: number;
+  /** Nodes whose state differs from that of others. */
+  readonly divergedNodes: number;
   /** Nodes that vote now, in a joint phase the old ones and the new ones. */
   readonly voters: number;
   /** Nodes that get the log now, and have no vote. */

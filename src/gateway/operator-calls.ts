@@ -149,6 +149,7 @@ export class OperatorCalls {
         isLearner: this.#members.configuration.learners.includes(id),
         incarnation: startsOf(row, incarnation),
         state: incarnation === 0 ? 'down' : space.isPaused(actor) ? 'paused' : 'running',
+        ...(board.isDiverged && { isDiverged: true as const }),
         ...(failure && { failure: { code: failure.code, message: failure.message } }),
       };
     });

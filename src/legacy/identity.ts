@@ -1,5 +1,5 @@
 /**
- * Reads the `identity.json` of data formats 1 and 2. Both say `"format": 1`.
+ * Reads the `identity.json` of earlier data formats. Formats 1 and 2 both say `"format": 1`.
  *
  *     format 1   no checksum; `machine` is a sentence about the one state machine
  *     format 2   `checksum`, and `machines`
@@ -32,6 +32,14 @@ export function oldIdentityOf(
   if (!before.some((earlier) => checksumOf(earlier) === checksum)) return undefined;
   const machines = { ...own, ...identity.machines };
   return { ...identity, machines, format1Log: { isStore, isMixed: true } };
+}
+
+/** Format 3 applied its log with the limits of the last start, and had these defaults. */
+export function format3IdentityOf(identity: Identity): Identity {
+  const { limits = {} } = identity;
+  const { sessionsMax = 10_000, outstandingMax = 65_536, sessionTtlMs = 86_400_000 } = limits;
+  const initialLimits = { sessionsMax, serialWindowMax: outstandingMax, sessionTtlMs };
+  return identity.format1Log ? identity : { ...identity, initialLimits };
 }
 
 function nameIn(sentence: string): string {

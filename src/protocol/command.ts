@@ -88,8 +88,9 @@ export const op = {
   /** Ends an import. Arguments: the bytes of all parts. With another number, it is given up. */
   adopt: 20,
   /**
-   * The first command of a leader. The key names the run of the cluster. Arguments: the monotonic
-   * clock, and the calendar minus that clock. Its batch has no time.
+   * The first command of a leader. The key names the run of the cluster. From data format 4 on,
+   * the value has the settings (`store/settings.ts`). Arguments: the monotonic clock, and the
+   * calendar minus that clock. Its batch has no time.
    */
   clock: 21,
   /** The calendar has jumped. Arguments: the calendar minus the monotonic clock. */

@@ -21,11 +21,23 @@ import type { Value } from './value.js';
  */
 export interface Machine {
   /**
-   * The name of the machine, such as `counter 2`; not empty. A `dataDir` is opened only by a
-   * machine of the same name; others are refused with `RAFT_WRONG_MACHINE`. So a version that
-   * treats old commands differently needs another name. Default: none; a name may be added later.
+   * The name of the machine, such as `counter`; not empty. A `dataDir` is opened only by a
+   * machine of the same name; others are refused with `RAFT_WRONG_MACHINE`. Default: none; a name
+   * may be added later.
    */
   readonly name?: string;
+  /**
+   * The version of the code. Change it whenever a command may get another result. The log records
+   * it as a string, and a node refuses to replay the commands of another version with
+   * `RAFT_WRONG_MACHINE`. `close` saves the state of a machine that has one, so the next version
+   * begins with `restore`. Default: none, and changed code is not noticed.
+   */
+  readonly version?: string | number;
+  /**
+   * Other versions whose commands this code applies as they did. `context.version` tells them
+   * apart. Default: none.
+   */
+  readonly replays?: readonly (string | number)[];
   /**
    * Changes the state and returns the result of the command, which `submit` resolves to.
    *
@@ -42,7 +54,7 @@ export interface Machine {
   query(question: Value): Value;
   /**
    * Returns the whole state, as bytes or as pieces of them. Equal states should give equal bytes,
-   * because `waitForConverged` compares them.
+   * because the corruption check and `waitForConverged` compare them.
    *
    * Bytes are made in one call, and the node does nothing else meanwhile. For a large state, return
    * pieces: the node takes the first one at once, and then one in each turn. It applies commands in
@@ -61,15 +73,18 @@ export interface Machine {
   snapshot(): Uint8Array | Iterable<Uint8Array>;
   /**
    * Replaces the state by that of a snapshot: when a node starts, and when it was away for so long
-   * that the leader sends it a whole snapshot. `snapshot` has all bytes in one piece.
+   * that the leader sends it a whole snapshot. `snapshot` has all bytes in one piece. `version`
+   * is that of the machine that wrote it, if it had one.
    */
-  restore(snapshot: Uint8Array): void;
+  restore(snapshot: Uint8Array, version?: string): void;
 }
 
 /** What a machine may know besides the command. It is the same on every node. */
 export interface MachineContext {
   /** The time of the leader, in ms since 1970. It never goes back, whatever happens to clocks. */
   readonly nowMs: number;
+  /** The version of the machine when the command was submitted, if it had one. */
+  readonly version?: string | undefined;
   /** A random number from 0 up to 1, another one at each call. */
   random(): number;
 }

@@ -2,6 +2,7 @@
  * A client for the command line. It joins the cluster that runs in a directory, shared or not. If
  * none does, it opens the directory itself, until a program wants it.
  */
+
 import type { CodecName } from '../api/codec.js';
 import type { EmbeddedClient } from '../client/embedded-client.js';
 import { Cluster } from '../cluster/cluster.js';
@@ -13,6 +14,7 @@ import { invalidOption } from '../options.js';
 import { scriptPath } from '../replica/node/node-script.js';
 import { SocketFolder, socketFolderOf, yieldName } from '../socket/socket-folder.js';
 import { actAsOwner } from '../storage/directory/directory-owner.js';
+import { dataFormat, sharedFormat } from '../storage/format.js';
 import type { WaitOptions } from '../waiting.js';
 import type { Hosted } from './host-search.js';
 import { Peer } from './peer.js';
@@ -93,6 +95,10 @@ async function open(
     // A program may have run meanwhile, with other limits or more machines.
     const present = storedClusterIn(dataDir);
     checkUpgrade(dataDir, present, options);
+    if (peer !== undefined && present.format < dataFormat && !options.mayUpgrade) {
+      // The program that it had joined may only be restarting, and an upgrade would lock it out.
+      throw new RaftError('RAFT_NODE_DOWN', `no program runs ${dataDir}`);
+    }
     return await hostUntilAsked({ ...present.options, ...limit }, () => peer?.yield());
   };
   const plan = {
@@ -125,10 +131,11 @@ async function open(
 /** The earlier release cannot open an upgraded directory, and an upgrade needs the machines. */
 function checkUpgrade(
   dataDir: string,
-  { isOld, hasMachines }: StoredCluster,
+  { format, hasMachines }: StoredCluster,
   { mayUpgrade = false }: OperatorOptions,
 ): void {
-  if (!isOld) return;
+  // Scripts that write to such a directory have never needed `--upgrade`.
+  if (format >= sharedFormat) return;
   if (hasMachines) {
     const message =
       `${dataDir} is of an earlier release, and has a custom state machine; ` +

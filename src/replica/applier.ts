@@ -2,10 +2,12 @@
  * From committed to applied: entries go to the state machine in order, and outcomes to who asked. A
  * node that lags behind the leader's log gets its state in the parts of a snapshot instead (§7).
  */
+
 import type { SnapshotReader } from '../protocol/snapshot-format.js';
 import { isVoter } from '../raft/configuration.js';
 import type { SnapshotPart } from '../raft/index.js';
 import type { SnapshotSink } from '../storage/storage.js';
+import { DigestCheck } from './corruption/digest-check.js';
 import type { ReplicaOptions } from './parts.js';
 import type { Proposals } from './proposals.js';
 import type { Replies } from './replies.js';
@@ -28,6 +30,7 @@ export class Applier {
   readonly #proposals: Proposals;
   readonly #replies: Replies;
   readonly #pace: BacklogPace;
+  readonly #check: DigestCheck;
   #coming: Coming | undefined;
   #lastApplied: number;
   /** The length of the entry that is being applied. */
@@ -47,6 +50,7 @@ export class Applier {
     this.#proposals = proposals;
     this.#replies = replies;
     this.#pace = new BacklogPace(parts.clock.tickMs);
+    this.#check = new DigestCheck(parts);
     this.#lastApplied = parts.storage.log.snapshotIndex;
   }
 
@@ -54,8 +58,13 @@ export class Applier {
     return this.#lastApplied;
   }
 
-  /** Whether this is a learner that applies only a share of its backlog in each tick. */
+  /** Whether it has work for each tick. */
   get isPaced(): boolean {
+    return this.#check.isRunning || this.#isSpreading;
+  }
+
+  /** Whether this is a learner that applies only a share of its backlog in each tick. */
+  get #isSpreading(): boolean {
     const { raft, self } = this.#parts;
     return this.#pace.isSpreading(raft.ticks) && !isVoter(raft.configuration, self.id);
   }
@@ -67,14 +76,17 @@ export class Applier {
   apply(mayWait = false): boolean {
     const { raft, machine, limits } = this.#parts;
     const before = this.#lastApplied;
-    const last = this.isPaced ? this.#pace.limit(raft.ticks, raft.commitIndex) : raft.commitIndex;
+    const last = this.#isSpreading
+      ? this.#pace.limit(raft.ticks, raft.commitIndex)
+      : raft.commitIndex;
     machine.budget.left = limits.applyStepsMax ?? stepsMax;
     // Reads and snapshots have waited for a long entry, so they come before the next one.
     if (machine.isBusy) this.#note(machine.resume());
     else if (!mayWait) this.#applyEntries(last);
     if (this.#lastApplied > before) raft.applied(this.#lastApplied);
+    const isChecking = !machine.isBusy && this.#check.step();
     const isUntidy = machine.tidy();
-    return isUntidy || machine.isBusy || (!mayWait && this.#lastApplied < last);
+    return isChecking || isUntidy || machine.isBusy || (!mayWait && this.#lastApplied < last);
   }
 
   #applyEntries(last: number): void {
@@ -112,6 +124,7 @@ export class Applier {
     this.bytesApplied += this.#entryBytes;
     this.#lastApplied += 1;
     this.#checkpoint.note(this.#entryBytes);
+    this.#check.applied(this.#lastApplied);
   }
 
   /**

@@ -9,12 +9,18 @@ import { Prng } from '../prng.js';
 import { decodeConfiguration, encodeConfiguration } from '../protocol/configuration-entry.js';
 import { type NodeId, Raft, type RaftMembership, type RaftOptions } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
-import { StateMachine, type StoreOptions, type StoreParts } from '../store/state-machine.js';
+import { type HistoryLimits, historyLimitsOf } from '../store/keys/history.js';
+import type { StoreLimits } from '../store/settings.js';
+import { StateMachine, type StoreParts } from '../store/state-machine.js';
 import type { Exchange } from './channel.js';
+import { checkReplay, ownSettings, trimEarlierVersions } from './own-settings.js';
 import type { ReplicaLimits, ReplicaOptions } from './parts.js';
 import { Replica } from './replica.js';
 import { completeSnapshot, restoreSnapshot } from './snapshots/snapshot-reader.js';
 import type { UsageOptions } from './usage-warning.js';
+
+/** The limits that a node logs when it leads, and those of its own history. */
+export type StoreOptions = Partial<StoreLimits & HistoryLimits>;
 
 /** What stays the same in all incarnations of a node. Structured-cloneable. */
 export interface ReplicaRecord {
@@ -27,6 +33,8 @@ export interface ReplicaRecord {
   readonly seed: number | string;
   readonly raft: Omit<RaftOptions, 'id' | 'configuration' | 'drawElectionTicks'>;
   readonly store: StoreOptions;
+  /** See `Identity.initialLimits`. Default: the log has settings from its first command on. */
+  readonly initialLimits?: Partial<StoreLimits> | undefined;
   readonly limits: ReplicaLimits;
   readonly shortages?: UsageOptions['shortages'];
   /** The unit of the core's timers, in ms. */
@@ -47,8 +55,10 @@ export interface ReplicaRecord {
 
 /** What belongs to one incarnation. */
 export interface Incarnation
-  extends Pick<ReplicaOptions, 'onLeadership' | 'onDurable' | 'onMembership'> {
+  extends Pick<ReplicaOptions, 'onLeadership' | 'onDurable' | 'onMembership' | 'onDigest'> {
   readonly onWarning?: UsageOptions['onWarning'];
+  /** Hears of a machine with a version that will replay commands without one. */
+  readonly onUnversioned?: (slot: string) => void;
   /** From 1. */
   readonly incarnation: number;
   /** Reads that clock. If it is given, the incarnation begins when the state has been restored. */
@@ -76,11 +86,14 @@ export interface BootedReplica {
 export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedReplica {
   const { self, limits, gateway } = record;
   const { members, storage, exchange, onLeadership, onDurable } = own;
-  const { machines, memory } = own;
+  const { machines = new Map(), memory } = own;
   // A new machine writes over the keys that the last one has left.
   completeSnapshot(storage, memory);
-  const machine = new StateMachine(record.store, { memory, ...(machines && { machines }) });
+  const history = historyLimitsOf(record.store);
+  const machine = new StateMachine(record.initialLimits, { memory, machines, history });
   if (storage.log.snapshotIndex > 0) restoreSnapshot(storage, machine);
+  for (const slot of checkReplay(storage.log, machine)) own.onUnversioned?.(slot);
+  if (own.incarnation === 1) trimEarlierVersions(storage, machines);
   machine.promisedTerm = storage.log.hardState.currentTerm;
   const raft = createCore(record, own, machine.membership);
   const startedAtMs = own.nowMs?.() ?? record.startedAtMs;
@@ -92,12 +105,14 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
     machine,
     exchange,
     limits,
+    settings: ownSettings(record.store, machines, limits.entryBytesMax),
     gateway: gateway?.actor,
     clock: { ...record, startedAtMs },
     usage: { shortages: record.shortages, onWarning: own.onWarning },
     onLeadership,
     onDurable,
     onMembership: own.onMembership,
+    onDigest: own.onDigest,
   });
   // Clients may have begun to read before this node restarted or joined.
   const isLate = own.incarnation > 1 || record.founders?.includes(self.id) === false;

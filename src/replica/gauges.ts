@@ -81,10 +81,19 @@ export class GaugeBoard {
   readonly #members: MemberTable;
 
   constructor(memory: SharedArrayBuffer, members: MemberTable) {
-    this.#sequence = new Int32Array(memory, 0, 1);
+    this.#sequence = new Int32Array(memory, 0, 2);
     this.#even = new Float64Array(memory, sequenceBytes, copyLength);
     this.#odd = new Float64Array(memory, sequenceBytes + copyLength * f64, copyLength);
     this.#members = members;
+  }
+
+  /** The verdict of the corruption check, after the sequence word. The supervisor sets it. */
+  get isDiverged(): boolean {
+    return Atomics.load(this.#sequence, 1) === 1;
+  }
+
+  set isDiverged(isDiverged: boolean) {
+    Atomics.store(this.#sequence, 1, Number(isDiverged));
   }
 
   write(gauges: Gauges): void {

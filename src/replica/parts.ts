@@ -1,10 +1,13 @@
 /** What a replica is made of, and its limits. */
+
 import type { ActorId } from '../actor/space.js';
 import type { Member, MemberTable } from '../member-table.js';
 import type { Raft, RaftMembership, Ready } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
+import type { StoreSettings } from '../store/settings.js';
 import type { StateMachine } from '../store/state-machine.js';
 import type { Exchange } from './channel.js';
+import type { DigestReport } from './corruption/digest-tally.js';
 import type { LeaseExpiryOptions } from './leases/lease-expiry.js';
 import type { UsageOptions } from './usage-warning.js';
 
@@ -26,6 +29,8 @@ export interface ReplicaLimits {
   readonly storeBytesMax?: number;
   /** The state lacks a custom machine, so it is never saved. Default: false. */
   readonly isIncomplete?: boolean;
+  /** How often digests are compared, from which time of the nodes' clock on. Default: never. */
+  readonly corruptionCheck?: { readonly intervalMs: number; readonly sinceMs: number };
   /** Client batches that may be on their way to the leader through this node. */
   readonly forwardsMax: number;
   /** Ticks after which a forwarded request or a read that got no word is given up. */
@@ -41,6 +46,8 @@ export interface ReplicaParts {
 
 export interface ReplicaOptions extends ReplicaParts {
   readonly self: Member;
+  /** What it logs when it leads. Its state machine gets them only from the log. */
+  readonly settings: StoreSettings;
   readonly members: MemberTable;
   readonly exchange: Exchange;
   /** The actor through which other processes come. Default: there is none. */
@@ -51,6 +58,8 @@ export interface ReplicaOptions extends ReplicaParts {
   readonly onLeadership: (leadership: NonNullable<Ready['leadership']>) => void;
   /** Called when this leader has made a change of members, or taken it a step further. */
   readonly onMembership?: ((membership: RaftMembership) => void) | undefined;
+  /** Called with each result of the corruption check. */
+  readonly onDigest?: ((report: DigestReport) => void) | undefined;
   /** Called when durability came later than the call that asked for it: flush again. */
   readonly onDurable: () => void;
 }

@@ -1,7 +1,9 @@
 /** The leader's side of writes: batches of clients and its own become entries of the log. */
+
 import { isOneBatch } from '../protocol/batch-check.js';
 import { type ByteRange, viewOf } from '../protocol/bytes.js';
 import type { RefusalReason } from '../protocol/frames.js';
+import type { StoreSettings } from '../store/settings.js';
 import type { Admission } from './admission.js';
 import type { LeaseExpiry } from './leases/lease-expiry.js';
 import type { ReplicaParts } from './parts.js';
@@ -10,6 +12,7 @@ import { nobody, type Origin, type Replies } from './replies.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
 
 export interface ProposerParts extends ReplicaParts {
+  readonly settings: StoreSettings;
   readonly proposals: Proposals;
   readonly replies: Replies;
   readonly checkpoint: Checkpoint;
@@ -27,6 +30,8 @@ export class Proposer {
   proposed = 0;
   /** Whether a batch of the leader itself found no room in this term. */
   wasRefused = false;
+  /** The cluster closes. Clients of other processes repeat their writes at the next host. */
+  isSealed = false;
   readonly #parts: ProposerParts;
   /** Whether the time in the next batch will be understood (`LeaseExpiry.clockBatch`). */
   #hasClock = false;
@@ -51,7 +56,7 @@ export class Proposer {
       replies.refuse(origin, 'malformed');
       return;
     }
-    const admitted = admission.admit(batch, proposals.unstoredBytes);
+    const admitted = this.isSealed ? 'no-leader' : admission.admit(batch, proposals.unstoredBytes);
     if (typeof admitted === 'string') {
       replies.refuse(origin, admitted);
       return;
@@ -104,8 +109,8 @@ export class Proposer {
 
   /** Nothing is gathered at this point: the term is new, or the last entry was refused. */
   #addClock(): void {
-    const { proposals, expiry, raft } = this.#parts;
-    const batch = expiry.clockBatch(raft.ticks);
+    const { proposals, expiry, raft, settings } = this.#parts;
+    const batch = expiry.clockBatch(raft.ticks, settings);
     this.#makeSpace(batch.end - batch.start);
     this.#hasClock = proposals.add(batch, nobody, 0);
     this.#parts.admission.forgetLimit();

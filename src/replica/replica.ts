@@ -271,6 +271,12 @@ export class Replica {
     return this.#checkpoint.closingShare;
   }
 
+  /** Takes no more writes of clients, and lets `prepareClose` save all that is applied. */
+  seal(): void {
+    this.#proposer.isSealed = true;
+    this.#checkpoint.mustSaveAtClose = true;
+  }
+
   /** Does a piece of what makes the next start short; true when there is more. */
   prepareClose(): boolean {
     if (this.#options.machine.isBusy) return false;

@@ -78,7 +78,7 @@ export class UsageMonitor {
     const disk = storage.disk === undefined ? 0 : this.#diskRatio(storage.disk);
     this.storeBytes = machine.byteLength;
     const bytes = this.storeBytes / this.storeBytesMax;
-    const keys = machine.size / machine.keysMax;
+    const keys = machine.size / machine.settings.keysMax;
     this.usedRatio = Math.max(memory, disk, bytes, keys);
     this.#checkpoint.isShortOfDisk = disk >= 1;
     const ofDisk = this.#diskShortage(disk);

@@ -15,6 +15,15 @@ export interface Identity {
   readonly codec?: StoredCodec | undefined;
   /** The limits of the last start that differ from the defaults. Absent: none does. */
   readonly limits?: StoredLimits | undefined;
+  /**
+   * The limits with which the log begins, until an entry has settings (`store/settings.ts`). They
+   * never change. Absent: they are not known yet.
+   */
+  readonly initialLimits?: InitialLimits | undefined;
+  /** `entryBytesMax` and `logBytesMax` of the storage at the last start. */
+  readonly capacity?: StoredLimits | undefined;
+  /** The index at which the state of this node differed from that of the majority. */
+  readonly divergedAt?: number;
   /** The id that the cluster had before its files were replaced. */
   readonly formerClusterId?: string;
   /** Earlier ids of the cluster. Directories that still have one of them never count again. */
@@ -28,6 +37,12 @@ export interface Format1Log {
   readonly isStore: boolean;
   /** Whether it has commands of format 2 as well. */
   readonly isMixed: boolean;
+}
+
+export interface InitialLimits {
+  readonly sessionsMax: number;
+  readonly serialWindowMax: number;
+  readonly sessionTtlMs: number;
 }
 
 /** Options of a cluster by their names. */

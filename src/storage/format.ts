@@ -4,10 +4,13 @@ import { RaftError } from '../errors.js';
 import type { EntryKind } from '../raft/index.js';
 
 /** Every identity, segment, snapshot and export that is written says this number. */
-export const dataFormat = 3;
+export const dataFormat = 4;
+
+/** From this format on, a cluster has a socket, and its directories record their limits. */
+export const sharedFormat = 3;
 
 /** The numbers that files of balsa have. Those of format 2 say 1. */
-const writtenVersions: readonly number[] = [1, dataFormat];
+export const writtenVersions: readonly number[] = [1, 3, dataFormat];
 
 export function isKnownVersion(version: number): boolean {
   return writtenVersions.includes(version);

@@ -23,6 +23,12 @@ export function removed(file: string): RaftError {
   );
 }
 
+/** The corruption check has found that this node is wrong. */
+export function diverged(nodeId: string, index: number): RaftError {
+  const message = `${nodeId} has diverged: its state at index ${index} is not that of the majority`;
+  return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { nodeId, divergedAt: index } });
+}
+
 const replacing =
   'Replace the node (`replaceNode`, `balsa member replace`), or close the cluster and';
 

@@ -34,7 +34,8 @@ export class Contents {
   staged: StagedImport | undefined;
   /** What the last command has to say besides its outcome. */
   result: Buffer | undefined;
-  readonly keysMax: number;
+  /** That of the settings. */
+  keysMax: number;
 
   constructor(memory: Pages, keysMax: number) {
     this.keysMax = keysMax;

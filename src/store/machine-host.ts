@@ -2,6 +2,7 @@
  * Runs a custom machine beside the store: it decodes commands and questions, and encodes results.
  * The sessions make every command exactly-once (`state-machine.ts`).
  */
+import { crc32 } from 'node:zlib';
 import { isRaftError, RaftError } from '../errors.js';
 import { Prng } from '../prng.js';
 import type { AnswerWriter } from '../protocol/answer.js';
@@ -22,6 +23,7 @@ import {
   valueToBytes,
 } from '../protocol/value.js';
 import { type Digest, digestBytes } from './digest/digest.js';
+import type { Work } from './work.js';
 
 /** The custom machines of a store, by name. */
 export type Machines = ReadonlyMap<string, MachineHost>;
@@ -38,25 +40,55 @@ export interface MachineReader {
   finish(): void;
 }
 
+/** What the log says about a command. `nowMs` is the time of the leader. */
+interface LoggedCommand {
+  readonly index: number;
+  readonly nowMs: number;
+  readonly version: string;
+}
+
 export class MachineHost {
   /** The length of the state when it was last saved or restored, and of the commands since. */
   measuredBytes = 0;
   unmeasuredBytes = 0;
+  /** Empty if the machine states none. */
+  readonly name: string;
+  readonly version: string;
+  /** The version that wrote the snapshot which it has restored last. */
+  restoredVersion = '';
+  /** `undefined`: all versions. */
+  readonly #replays: readonly string[] | undefined;
+  /** Snapshots that are being read for a checkpoint or an export, and one for a checksum. */
+  #openSnapshots = 0;
+  #checked: Iterator<Uint8Array> | undefined;
   readonly #machine: Machine;
   #scratch: Buffer = Buffer.allocUnsafeSlow(2 ** 16);
 
-  constructor(machine: Machine) {
+  /** A stand-in skips the commands of a machine whose code is not at hand. */
+  constructor(machine: Machine, { isStandIn = false }: { readonly isStandIn?: boolean } = {}) {
+    const { name = '', version, replays } = machine;
     this.#machine = machine;
+    this.name = name;
+    // A machine of an earlier release may use these members for something else.
+    this.version = ['string', 'number'].includes(typeof version) ? String(version) : '';
+    const others = Array.isArray(replays) ? replays.map(String) : [];
+    this.#replays = isStandIn ? undefined : [this.version, '', ...others];
   }
 
-  /** Does the command at the reader. `nowMs` is the time of the leader. */
-  do(command: BatchReader, index: number, nowMs: number, answer: AnswerWriter): void {
+  /** Whether it may apply the commands of this version. A first version takes over from none. */
+  canReplay(version: string): boolean {
+    return this.#replays?.includes(version) ?? true;
+  }
+
+  /** Does the command at the reader. */
+  do(command: BatchReader, logged: LoggedCommand, answer: AnswerWriter): void {
+    const { index } = logged;
     const value = commandAt(command, index);
     this.unmeasuredBytes += 1 + command.valueEnd - command.keyEnd;
     let result: Value;
     try {
       const seed = `${index} ${command.clientId} ${command.firstSerial} ${answer.count}`;
-      result = this.#machine.apply(value, index, new Context(nowMs, seed));
+      result = this.#machine.apply(value, index, new Context(logged, seed));
     } catch (error) {
       this.pushMessage(answer, outcome.failed, error);
       return;
@@ -100,8 +132,8 @@ export class MachineHost {
     };
   }
 
-  /** Reads what `contents` wrote. */
-  snapshotReader(): MachineReader {
+  /** Reads what `contents` of this version wrote. */
+  snapshotReader(version: string): MachineReader {
     const pieces: Uint8Array[] = [];
     return {
       read: (cursor) => {
@@ -111,7 +143,7 @@ export class MachineHost {
         }
         return false;
       },
-      finish: () => this.restore(Buffer.concat(pieces)),
+      finish: () => this.restore(Buffer.concat(pieces), version),
     };
   }
 
@@ -119,8 +151,30 @@ export class MachineHost {
     digest.text(digestBytes(bytesOf(this.contents())));
   }
 
-  get name(): string | undefined {
-    return this.#machine.name;
+  /**
+   * The checksum of the state at the first step, a piece in each step. A machine need not be able
+   * to make two snapshots at once, so this gives way to any other, and returns `undefined`.
+   */
+  *checksum(): Work<number | undefined> {
+    if (this.#openSnapshots > 0) return undefined;
+    const pieces = this.#ownPieces();
+    this.#checked = pieces;
+    let sum = 0;
+    try {
+      for (const piece of pieces) {
+        if (piece.length > 0) sum = crc32(piece, sum);
+        yield;
+      }
+    } catch {
+      // A checkpoint reports this. Until then the keys are still compared.
+      return 0;
+    }
+    return this.#checked === pieces ? sum : undefined;
+  }
+
+  #endChecksum(): void {
+    this.#checked?.return?.();
+    this.#checked = undefined;
   }
 
   /** The whole state of this moment, as `restore` accepts it. */
@@ -129,9 +183,11 @@ export class MachineHost {
   }
 
   /** Throws `RAFT_MACHINE_FAILED`. */
-  restore(snapshot: Uint8Array): void {
+  restore(snapshot: Uint8Array, version: string): void {
+    this.#endChecksum();
     try {
-      this.#machine.restore(snapshot);
+      this.#machine.restore(snapshot, version || undefined);
+      this.restoredVersion = version;
       this.measuredBytes = snapshot.length;
     } catch (cause) {
       throw machineFailed('restore', cause);
@@ -160,11 +216,21 @@ export class MachineHost {
     answer.push(code, this.#scratch, 0, end);
   }
 
-  /** The pieces of the machine's snapshot. Any failure becomes `RAFT_MACHINE_FAILED`. */
   *#pieces(): Generator<Uint8Array, undefined> {
+    this.#endChecksum();
+    this.unmeasuredBytes = 0;
+    this.#openSnapshots += 1;
+    try {
+      yield* this.#ownPieces();
+    } finally {
+      this.#openSnapshots -= 1;
+    }
+  }
+
+  /** The pieces of the machine's snapshot. Any failure becomes `RAFT_MACHINE_FAILED`. */
+  *#ownPieces(): Generator<Uint8Array, undefined> {
     let piece: unknown;
     let byteLength = 0;
-    this.unmeasuredBytes = 0;
     try {
       const snapshot: unknown = this.#machine.snapshot();
       const pieces = snapshot instanceof Uint8Array ? [snapshot] : (snapshot as Iterable<unknown>);
@@ -182,10 +248,12 @@ export class MachineHost {
 
 class Context implements MachineContext {
   readonly nowMs: number;
+  readonly version: string | undefined;
   readonly #seed: string;
   #prng: Prng | undefined;
 
-  constructor(nowMs: number, seed: string) {
+  constructor({ nowMs, version }: LoggedCommand, seed: string) {
+    this.version = version || undefined;
     this.nowMs = nowMs;
     this.#seed = seed;
   }

@@ -11,7 +11,6 @@
  * because that is shared and used again. Readers see each batch whole or not at all.
  */
 import type { SlotConfiguration } from '../member-table.js';
-import { checkOption, whole } from '../options.js';
 import type { ByteRange } from '../protocol/bytes.js';
 import type { SnapshotReader, StateSnapshot } from '../protocol/snapshot-format.js';
 import { readUtf8 } from '../protocol/text.js';
@@ -19,7 +18,7 @@ import { decodeValue, type Value } from '../protocol/value.js';
 import type { RaftMembership } from '../raft/index.js';
 import { leaseBytes } from './commands/quota.js';
 import { Contents } from './contents.js';
-import { digestState } from './digest/state-digest.js';
+import { backgroundDigest, digestState } from './digest/state-digest.js';
 import { EntryApplier, type EntryPosition } from './entry-applier.js';
 import { nextEndMs } from './expiry.js';
 import { type HistoryLimits, historyLimitsOf } from './keys/history.js';
@@ -38,7 +37,8 @@ import {
 import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
 import { Queries } from './queries/query.js';
-import { type SessionLimits, SessionTable } from './sessions/session.js';
+import { SessionTable } from './sessions/session.js';
+import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
 import { entriesInPiecesOf } from './snapshot/contents-snapshot.js';
 import { type PartialSnapshot, partialSnapshotOf } from './snapshot/partial-snapshot.js';
 import { snapshotOf, snapshotReaderOf } from './snapshot/state-snapshot.js';
@@ -46,30 +46,22 @@ import type { State } from './state.js';
 import { StoreTime } from './store-time.js';
 import { Budget, finish, type Work } from './work.js';
 
-/** Limits that every member of a cluster must have alike, for ever. */
-export interface StoreOptions extends SessionLimits, Partial<HistoryLimits> {
-  /** The most keys, 1 to 8,388,608 (the default). A `set` of one more ends as `full`. */
-  readonly keysMax?: number;
-}
-
 /** What belongs to one incarnation of a node. */
 export interface StoreParts {
   /** Shared with readers in other threads. Default: new memory. */
   readonly memory?: SharedArrayBuffer | undefined;
   /** By name. Default: none. */
   readonly machines?: Machines;
+  /** How far back this node can be read. No command depends on it. */
+  readonly history?: Partial<HistoryLimits>;
 }
-
-const keysLimit = 2 ** 23;
-const keysOption = whole({ min: 1, max: keysLimit, default: keysLimit });
 
 export class StateMachine {
   /** Hears when a ticket gets its lock after a wait, or loses it by force. */
   onLockUpdate: LeaseTable['onUpdate'];
   /** Work pauses when this is used up. Without a limit, `apply` does all of it at once. */
   readonly budget: Budget = new Budget();
-  readonly keysMax: number;
-  readonly #limits: SessionLimits;
+  readonly #initial: StoreSettings;
   readonly #memory: Pages;
   readonly #state: State;
   readonly #publisher: Publisher;
@@ -78,18 +70,23 @@ export class StateMachine {
   /** What is being restored, in the same memory. */
   #coming: Contents | undefined;
 
-  constructor(options: StoreOptions = {}, { memory, machines = new Map() }: StoreParts = {}) {
-    const sessions = new SessionTable(options);
-    this.#limits = options;
-    this.keysMax = checkOption(keysOption, 'keysMax', options.keysMax);
+  /**
+   * `initial` is a part of the log, and no option: the limits of entries and snapshots that were
+   * written before settings were logged (`settings.ts`).
+   */
+  constructor(initial?: Partial<StoreLimits>, parts: StoreParts = {}) {
+    const { memory, machines = new Map(), history = {} } = parts;
+    const settings = storeLimitsOf(initial);
+    const sessions = new SessionTable(settings);
+    this.#initial = settings;
     this.#memory = new Pages(memory ?? reserveStoreMemory());
     // Readers may still look at what an earlier incarnation of the node has left.
     publishTerm(this.#memory, undefined);
     const contents = this.#newContents();
-    contents.records.history.limits = historyLimitsOf(options);
+    contents.records.history.limits = historyLimitsOf(history);
     contents.records.publishAll();
     const time = new StoreTime();
-    this.#state = { sessions, time, term: 0, contents, machines, budget: this.budget };
+    this.#state = { settings, sessions, time, term: 0, contents, machines, budget: this.budget };
     this.#publisher = new Publisher(this.#state);
     this.#applier = new EntryApplier(this.#state, this.#publisher);
     this.#queries = new Queries(this.#state);
@@ -163,8 +160,8 @@ export class StateMachine {
     this.#coming?.records.clear();
     const contents = this.#newContents();
     this.#coming = contents;
-    const sessions = new SessionTable(this.#limits);
-    return snapshotReaderOf({ sessions, contents, machines: state.machines }, (restored) => {
+    const settings = this.#initial;
+    return snapshotReaderOf({ settings, contents, machines: state.machines }, (restored) => {
       const old = state.contents;
       this.#coming = undefined;
       Object.assign(state, restored);
@@ -186,6 +183,19 @@ export class StateMachine {
    */
   digesting(): Work<string | undefined> {
     return digestState(this.#state);
+  }
+
+  /** As `digesting`, for a check that nobody has asked for. See `backgroundDigest`. */
+  digestingInBackground(): Work<string | undefined> {
+    return backgroundDigest(this.#state);
+  }
+
+  get settings(): StoreSettings {
+    return this.#state.settings;
+  }
+
+  get machines(): Machines {
+    return this.#state.machines;
   }
 
   get time(): StoreTime {
@@ -303,7 +313,7 @@ export class StateMachine {
   }
 
   #newContents(): Contents {
-    const contents = new Contents(this.#memory, this.keysMax);
+    const contents = new Contents(this.#memory, this.#initial.keysMax);
     contents.leases.onUpdate = (ticket, state) => this.onLockUpdate?.(ticket, state);
     return contents;
   }

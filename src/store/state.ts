@@ -1,8 +1,10 @@
 /** What the parts of the state machine work on. A snapshot replaces all that is not readonly. */
+
 import type { RaftMembership } from '../raft/index.js';
 import type { Contents } from './contents.js';
 import type { Machines } from './machine-host.js';
 import type { SessionTable } from './sessions/session.js';
+import type { StoreSettings } from './settings.js';
 import type { StoreTime } from './store-time.js';
 import type { Budget } from './work.js';
 
@@ -14,6 +16,7 @@ export interface EndedRun {
 }
 
 export interface State {
+  settings: StoreSettings;
   sessions: SessionTable;
   time: StoreTime;
   /** The term of the newest batch that was applied. */

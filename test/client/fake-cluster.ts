@@ -36,7 +36,8 @@ import {
   refusalBytes,
   refusalCode,
 } from '../../src/protocol/frames.js';
-import { StateMachine, type StoreOptions } from '../../src/store/state-machine.js';
+import type { StoreOptions } from '../../src/replica/boot.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { ManualClock } from './manual-clock.js';
 
 /** What becomes of a request at a node. */

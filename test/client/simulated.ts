@@ -2,7 +2,7 @@
 import type { Client } from '../../src/client/client.js';
 import { SimulatedCluster } from '../../src/lab/sim/cluster.js';
 import type { ScenarioOptions } from '../../src/lab/sim/scenario.js';
-import type { StoreOptions } from '../../src/store/state-machine.js';
+import type { StoreOptions } from '../../src/replica/boot.js';
 
 export const kibi: number = 2 ** 10;
 export const mebi: number = 2 ** 20;

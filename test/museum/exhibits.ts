@@ -1,4 +1,5 @@
 /** Everything that the museum shows. */
+
 import { clients } from './bugs/clients.js';
 import { disks } from './bugs/disks.js';
 import { elections } from './bugs/elections.js';
@@ -7,6 +8,7 @@ import { logs } from './bugs/logs.js';
 import { members } from './bugs/members.js';
 import { memory } from './bugs/memory.js';
 import { outcomes } from './bugs/outcomes.js';
+import { settings } from './bugs/settings.js';
 import { storage } from './bugs/storage.js';
 import { store } from './bugs/store.js';
 import type { Exhibit } from './exhibit.js';
@@ -22,4 +24,5 @@ export const exhibits: readonly Exhibit[] = [
   ...store,
   ...outcomes,
   ...everyday,
+  ...settings,
 ];

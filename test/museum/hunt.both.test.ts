@@ -16,6 +16,7 @@ const early = [
   'acknowledged-before-disk',
   'leader-counts-unstored',
   'no-noop',
+  'replay-under-own-options',
 ];
 const pinned = exhibits.filter(({ scenario }) => scenario !== undefined);
 const seedsMax = 32;

@@ -80,4 +80,5 @@ export const pitfalls: readonly Pitfall[] = [
   { title: 'a turn grows with the data' },
   { title: 'history that a reader needs is forgotten' },
   { title: 'what is full cannot be emptied' },
+  { title: 'the state depends on something that is not in the log' },
 ];

@@ -3,7 +3,7 @@
  * for each client the answers that it was given.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { StoreOptions } from '../../src/store/state-machine.js';
+import type { StoreOptions } from '../../src/replica/boot.js';
 import type { Answer, Batch, Command } from '../protocol/batches.js';
 import { LeaseModel } from './lease-model.js';
 

@@ -2,16 +2,17 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { bytesOf } from '../../src/protocol/snapshot-format.js';
+import type { StoreOptions } from '../../src/replica/boot.js';
 import { sortKeys } from '../../src/store/keys/key-sort.js';
 import { keysOfTable } from '../../src/store/keys/key-table.js';
 import { wholeSnapshotOf } from '../../src/store/snapshot/partial-snapshot.js';
-import { StateMachine, type StoreOptions } from '../../src/store/state-machine.js';
+import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, type Command, del, set } from '../protocol/batches.js';
 import { snapshotOf } from '../protocol/snapshots.js';
 
 function store(options: StoreOptions = { historyBytes: 1_000 }) {
   const memory = new SharedArrayBuffer(2 ** 23);
-  const machine = new StateMachine(options, { memory });
+  const machine = new StateMachine({}, { memory, history: options });
   let index = 0;
   const write = (commands: Command[]): void => {
     if (commands.length > 0) apply(machine, ++index, { commands });

@@ -145,7 +145,7 @@ test('the order in which keys came does not count, what stands at which key does
 });
 
 test('a snapshot has the state, and no more changes than the history keeps', (t) => {
-  const machine = new StateMachine({ historyBytes: 2 ** 20 });
+  const machine = new StateMachine({}, { history: { historyBytes: 2 ** 20 } });
   for (let index = 1; index <= 300; index += 1) {
     const commands = Array.from({ length: 100 }, () => set('key', 'v'.repeat(100)));
     apply(machine, index, { commands });
@@ -180,7 +180,7 @@ test('keys that come and go between the pieces of a snapshot are not in it twice
 });
 
 test('a restored store has the history, and knows where that ends', (t) => {
-  const machine = new StateMachine({ historyBytes: 2 ** 20 });
+  const machine = new StateMachine({}, { history: { historyBytes: 2 ** 20 } });
   const commands = Array.from({ length: 3000 }, (_, at) =>
     set(`key${at % 7}`, `${at}`.repeat(250)),
   );

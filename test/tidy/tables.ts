@@ -460,6 +460,7 @@ export const packageTable: PackageTable = {
     'test/',
   ],
   'node:zlib': [
+    'src/store/machine-host.ts',
     'test/lab/test/ambient.test.ts',
     'benchmarks/harness/recovery-steps.ts',
     'src/replica/node/node-script.ts',

@@ -20,3 +20,5 @@ import '../store/sessions/session.test.js';
 import '../store/snapshot.both.test.js';
 import '../store/snapshot-header.test.js';
 import '../store/state-machine.test.js';
+import '../store/rules.test.js';
+import '../store/settings.test.js';

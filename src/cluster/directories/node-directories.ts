@@ -23,7 +23,7 @@ import { refuseNewerFiles } from '../../storage/directory/newer-files.js';
 import { removeIfEmpty } from '../../storage/directory/real-directories.js';
 import { discardStaged } from '../../storage/directory/replacement.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { dataFormat } from '../../storage/format.js';
+import { dataFormat, sharedFormat } from '../../storage/format.js';
 import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import { storageFailure, withRecovery } from '../../storage/storage-error.js';
@@ -43,6 +43,7 @@ import { type Directories, type Layout, pathIn } from './layout.js';
 import { assertUnused, newDirectoryOf } from './member-files.js';
 import { RosterKeeper } from './roster-keeper.js';
 import { isCodecOf, orNothing, recordedCodec } from './stored-codec.js';
+import { initialLimitsOf } from './stored-limits.js';
 import {
   catchUp,
   failureOf,
@@ -82,6 +83,8 @@ export interface NodeDirectoryOptions {
 
 /** All directories of one cluster, held by this process until `close`. */
 export class NodeDirectories {
+  /** What the directories record, once they are open. */
+  initialLimits: Identity['initialLimits'];
   readonly #options: NodeDirectoryOptions;
   readonly #layout: Layout;
   readonly #keeper: RosterKeeper;
@@ -219,6 +222,16 @@ export class NodeDirectories {
     });
   }
 
+  /** No later start uses the files of this node, which has ended. Rejects if its disk fails. */
+  markDiverged(nodeId: NodeId, divergedAt: number): Promise<void> {
+    const mark = function* (fs: FileSystem, directory: string | undefined): Generator<void> {
+      const identity = directory && readIdentity(fs, directory);
+      if (identity) writeIdentity(fs, directory, { ...identity, divergedAt });
+      yield;
+    };
+    return this.#inTurn(() => inSteps((fs) => mark(fs, this.of(nodeId)?.directory)));
+  }
+
   #forget(nodeId: NodeId, directory: string): void {
     this.#locks.get(nodeId)?.[Symbol.dispose]();
     for (const known of [this.#locks, this.#nodes, this.#failures]) known.delete(nodeId);
@@ -286,6 +299,7 @@ export class NodeDirectories {
       nodes = leadingNodes(this.#lookAtAll(fs).filter(isKnown));
     }
     this.#keeper.clusterId = nodes[0]?.identity.clusterId ?? '';
+    this.initialLimits = initialLimitsOf(nodes.map(({ identity }) => identity));
     this.#codec = recordedCodec(nodes) ?? this.#provenCodec(fs, nodes);
     for (const nodeId of this.#names) yield* this.#catchUp(fs, nodeId);
     const candidates = this.#lookAtAll(fs).map((candidate) => this.#judge(candidate));
@@ -300,6 +314,8 @@ export class NodeDirectories {
     }
     for (const candidate of candidates) yield* this.#admit(fs, candidate);
     yield* this.#keeper.refresh(fs);
+    const isUpgrade = nodes.some(({ identity }) => identity.format === sharedFormat);
+    if (isUpgrade) yield* this.#keeper.showFounders(fs);
   }
 
   *#admitAgain(fs: FileSystem, nodeId: NodeId): Generator<void> {

@@ -79,6 +79,18 @@ export class RosterKeeper {
     yield* failureOf(this.#write(fs, roster));
   }
 
+  /**
+   * Release 0.2.0 cannot read the names of the nodes in a later identity. Unless one is `n1`, it
+   * would found an empty cluster beside them. A roster leads it to this one.
+   */
+  *showFounders(fs: FileSystem): Generator<void> {
+    const { founders } = this;
+    if (this.#layout.stored || this.#layout.isPerNode || founders.includes('n1')) return;
+    const names = { founders, nodes: founders, tentative: [], former: [] };
+    const configuration = { voters: founders, learners: [] };
+    yield* failureOf(this.#write(fs, { ...names, configuration, isSettled: true }));
+  }
+
   *#write(fs: FileSystem, roster: Roster): Generator<void> {
     const record = this.#recordOf(roster);
     this.#version = record.version;

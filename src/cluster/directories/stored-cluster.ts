@@ -23,8 +23,8 @@ export interface StoredCluster {
   readonly options: ClusterOptions;
   /** Absent: the directory does not record it. */
   readonly codec: CodecName | undefined;
-  /** Whether opening it would upgrade it. */
-  readonly isOld: boolean;
+  /** The newest data format of its nodes. Opening an earlier one upgrades it. */
+  readonly format: number;
   readonly hasMachines: boolean;
   /** The directory of one of its nodes. */
   readonly directory: string;
@@ -59,7 +59,7 @@ export function storedClusterIn(dataDir: string): StoredCluster {
   return {
     options: { dataDir, nodes: names, ...limits, ...standInsFor(machines) },
     codec: recordedCodec(nodes),
-    isOld: nodes.every(({ identity }) => identity.format < dataFormat),
+    format: Math.max(...nodes.map(({ identity }) => identity.format)),
     hasMachines: recorded.length > 0,
     directory: first.directory,
     isPartial: false,
@@ -79,7 +79,7 @@ function runningAt(directory: string): StoredCluster | undefined {
   if (dirname(folder) !== resolve(directory) || !fs.exists(folder)) return undefined;
   const hasMachines = Object.keys(machines).length > 0;
   const options = { dataDir, nodes };
-  return { options, codec, isOld: false, hasMachines, directory, isPartial: true };
+  return { options, codec, format: dataFormat, hasMachines, directory, isPartial: true };
 }
 
 /** The first founder may be gone. Its directory still has the roster, and the sockets. */
@@ -95,7 +95,14 @@ function changedAt(
   const { codec, machines = {} } = node.identity;
   const hasMachines = Object.keys(machines).length > 0;
   const options = { dataDir: changed.founders, nodes: founders };
-  return { options, codec, isOld: false, hasMachines, directory: node.directory, isPartial: true };
+  return {
+    options,
+    codec,
+    format: dataFormat,
+    hasMachines,
+    directory: node.directory,
+    isPartial: true,
+  };
 }
 
 function standInsFor({ '': unnamed, ...named }: MachineNames): ClusterOptions {

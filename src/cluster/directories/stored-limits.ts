@@ -1,13 +1,10 @@
-/**
- * The limits that a directory records, so that a command can open it as its program would.
- *
- * Those of sessions decide which writes in the log are repeats, so other limits could replay it to
- * another state. The others say what may be written, and how long the entries of the log are.
- */
+/** The limits that a directory records: those of its last start, and those of its first entries. */
+
 import { checkOptions } from '../../options.js';
-import type { StoredLimits } from '../../storage/descriptions.js';
+import type { Identity, InitialLimits, StoredLimits } from '../../storage/descriptions.js';
 import { leadingNodes, readIdentity } from '../../storage/directory/identity.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
+import { dataFormat } from '../../storage/format.js';
 import { storeBytesDefault } from '../../store/capacity.js';
 import { clusterOptions, type ResolvedOptions } from '../options.js';
 import { orNothing } from './stored-codec.js';
@@ -19,6 +16,7 @@ const names: readonly (keyof ResolvedOptions & string)[] = [
   'outstandingMax',
   'sessionsMax',
   'sessionTtlMs',
+  'corruptionCheckMs',
 ];
 
 /** Those that differ from the defaults; `undefined` if none does. */
@@ -31,17 +29,28 @@ export function limitsToRecord(options: ResolvedOptions): StoredLimits | undefin
   return Object.fromEntries(changed.map((name) => [name, own[name] as number]));
 }
 
-/** What the directories of these nodes record, as options. It only looks, and checks nothing. */
+/** The options with which a command opens these directories. It only looks, and checks nothing. */
 export function recordedLimits(directories: readonly string[]): StoredLimits {
   const nodes = directories.flatMap((directory) => {
     const identity = orNothing(() => readIdentity(readOnlyFileSystem, directory));
     return identity === undefined ? [] : [{ identity }];
   });
-  const records = leadingNodes(nodes).map(({ identity }) => JSON.stringify(identity.limits ?? {}));
-  // A node that has missed the last start has the limits of an earlier one.
-  const count = (record: string): number => records.filter((other) => other === record).length;
-  const [leading = '{}'] = records.toSorted((a, b) => count(b) - count(a));
-  const limits = Object.entries(JSON.parse(leading) as StoredLimits);
+  const records = leadingNodes(nodes).map(({ identity }) => identity.limits ?? {});
+  const limits = Object.entries(mostCommon(records) ?? {});
   // A later release may record more.
   return Object.fromEntries(limits.filter(([name]) => names.some((known) => known === name)));
+}
+
+/** One answer for all nodes. A node that was upgraded has it already. */
+export function initialLimitsOf(identities: readonly Identity[]): InitialLimits | undefined {
+  const among = (some: readonly Identity[]): InitialLimits | undefined =>
+    mostCommon(some.flatMap(({ initialLimits }) => initialLimits ?? []));
+  return among(identities.filter(({ format }) => format === dataFormat)) ?? among(identities);
+}
+
+/** A node that has missed the last start has the limits of an earlier one. */
+function mostCommon<T>(records: readonly T[]): T | undefined {
+  const count = (record: T): number =>
+    records.filter((other) => JSON.stringify(other) === JSON.stringify(record)).length;
+  return records.toSorted((a, b) => count(b) - count(a))[0];
 }

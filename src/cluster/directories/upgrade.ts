@@ -23,7 +23,7 @@ import {
   stage,
 } from '../../storage/directory/replacement.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
-import { dataFormat } from '../../storage/format.js';
+import { dataFormat, sharedFormat } from '../../storage/format.js';
 import { mostUpToDate, type NodeContents, readContents } from '../../storage/node-contents.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import { storageFailure, withRepair } from '../../storage/storage-error.js';
@@ -111,7 +111,7 @@ export function* upgradeNodes(
 
 /** Whether a node was away or damaged while the cluster of `upgraded` was upgraded. */
 export function hasMissedUpgrade(identity: Identity, upgraded: Identity): boolean {
-  const isOld = identity.format < dataFormat || identity.format1Log !== undefined;
+  const isOld = identity.format < sharedFormat || identity.format1Log !== undefined;
   return isOld && identity.clusterId === upgraded.formerClusterId;
 }
 

@@ -9,6 +9,7 @@ import type { MemberRow, MemberTable } from '../../member-table.js';
 import type { Prng } from '../../prng.js';
 import type { RaftMembership } from '../../raft/index.js';
 import { type BootedReplica, bootReplica, type ReplicaRecord } from '../../replica/boot.js';
+import type { DigestReport } from '../../replica/corruption/digest-tally.js';
 import { isStorageFailure } from '../../replica/node/node-storage.js';
 import { Timekeeper } from '../../replica/node/timekeeper.js';
 import type { Storage } from '../../storage/storage.js';
@@ -36,6 +37,7 @@ export interface NodeWorld extends SimEnvironment {
     report(membership: RaftMembership): void;
   };
   turned(node: SimNode): void;
+  digested(node: SimNode, report: DigestReport): void;
   refused(node: SimNode, error: unknown): void;
   failed(node: SimNode, error: unknown): void;
   tellDeath(endedTerm: number | undefined): void;
@@ -56,7 +58,6 @@ export class SimNode {
   isRefused = false;
   readonly #firstBytes = this.memory.byteLength;
   readonly #world: NodeWorld;
-  readonly #record: ReplicaRecord;
   /** Draws how long it takes until a node that was woken runs. */
   readonly #prng: Prng;
   readonly #inbox = new Inbox();
@@ -73,8 +74,6 @@ export class SimNode {
   /** `clockRate` says how fast its clock runs, 1 being right. */
   constructor(world: NodeWorld, self: MemberRow, disk: Disk, clockRate: number) {
     this.#world = world;
-    const { setup, slots } = world;
-    this.#record = { ...recordOf(self, setup), founders: setup.nodes, shortages: slots.shortages };
     this.row = self;
     this.incarnation = self.incarnationsBefore ?? 0;
     this.#prng = world.prng.fork(self.id).fork('wake');
@@ -122,7 +121,12 @@ export class SimNode {
       const storage = this.disk.open();
       this.#storage = storage;
       const { run, calendarOffsetMs } = host;
-      const record = { ...this.#record, startedAtMs: this.clock.nowMs(), run, calendarOffsetMs };
+      const record = {
+        ...this.#nextRecord(),
+        startedAtMs: this.clock.nowMs(),
+        run,
+        calendarOffsetMs,
+      };
       const machines = [...(setup.machines ?? [])];
       const booted = bootReplica(record, {
         members,
@@ -143,11 +147,12 @@ export class SimNode {
           .filter(([, known]) => known > 0),
         onLeadership: () => {},
         onMembership: (membership) => slots.report(membership),
+        onDigest: (report) => this.#world.digested(this, report),
         onDurable: () => this.wake(),
       });
       this.#booted = booted;
       this.#time = new Timekeeper({
-        ...this.#record,
+        ...record,
         members,
         replica: booted.replica,
         clock: this.clock,
@@ -156,6 +161,18 @@ export class SimNode {
       });
     });
     this.wake();
+  }
+
+  /** What this incarnation is started with. */
+  #nextRecord(): ReplicaRecord {
+    const { setup, slots, prng } = this.#world;
+    const { seed, nodes: founders } = setup;
+    const { restarts = [] } = setup.options;
+    const isChanged = restarts.length > 0 && (this.incarnation > 1 || !founders.includes(this.id));
+    const changes = isChanged && prng.fork(`options ${this.id} ${this.incarnation}`).pick(restarts);
+    if (isChanged) this.#world.reach('other options');
+    const options = { ...setup.options, ...changes };
+    return { ...recordOf(this.row, { seed, options }), founders, shortages: slots.shortages };
   }
 
   /** Gives the memory back. The node never runs again. */

@@ -4,9 +4,8 @@
  */
 
 import type { Consistency } from '../../protocol/frames.js';
-import type { ReplicaRecord } from '../../replica/boot.js';
+import type { ReplicaRecord, StoreOptions } from '../../replica/boot.js';
 import { snapshotBytesFor } from '../../store/capacity.js';
-import type { StoreOptions } from '../../store/state-machine.js';
 import type { OperationName } from '../check/event.js';
 import type { EarlyEnd } from '../faults/early-end.js';
 import type { PlannedFault } from '../faults/fault.js';
@@ -70,6 +69,10 @@ export interface ScenarioOptions {
   readonly applyStepsMax?: number;
   readonly sessionsMax: number;
   readonly serialWindowMax: number;
+  /** A node that restarts or joins picks one of these in place of its options. Default: none. */
+  readonly restarts?: readonly RestartOptions[];
+  /** How often the nodes compare their digests. Default: never. */
+  readonly corruptionCheckMs?: number;
   readonly forwardsMax: number;
   readonly requestTimeoutMs: number;
   /** Bytes under way on one link, in either lane, and in the control lane to a client. */
@@ -87,6 +90,11 @@ export interface ScenarioOptions {
     readonly freeBytes?: number;
   };
 }
+
+/** Options that may differ between nodes, and between two starts of one. */
+type RestartOptions = Partial<
+  Pick<ScenarioOptions, 'sessionsMax' | 'serialWindowMax' | 'checkpointBytes' | 'store'>
+>;
 
 /**
  * One call of a client. A process makes its calls one after the other: this one not before `at`.
@@ -146,7 +154,7 @@ export function recordOf(
   self: End,
   { options, seed }: Pick<Scenario, 'options' | 'seed'>,
 ): ReplicaRecord {
-  const { partialBytesMin } = options;
+  const { partialBytesMin, corruptionCheckMs: intervalMs } = options;
   return {
     self,
     seed,
@@ -177,6 +185,7 @@ export function recordOf(
       ...(options.storeBytesMax && { storeBytesMax: options.storeBytesMax }),
       checkpointBytes: options.checkpointBytes,
       ...(partialBytesMin && !options.disk && !options.syncMs && { partialBytesMin }),
+      ...(intervalMs && { corruptionCheck: { intervalMs, sinceMs: 0 } }),
       forwardsMax: options.forwardsMax,
       patienceTicks: 2 * options.electionTicksMax,
     },

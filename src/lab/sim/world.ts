@@ -5,10 +5,12 @@
  * It does one thing at a time and lets promises settle after each that may have settled one; no
  * other work of the thread can come in between.
  */
+
 import { nextTick } from '../../clock.js';
 import type { MemberRow, MemberTable } from '../../member-table.js';
 import { Prng } from '../../prng.js';
 import type { Machine } from '../../protocol/custom-machine.js';
+import { type DigestReport, DigestTally } from '../../replica/corruption/digest-tally.js';
 import { failoverCandidate } from '../../replica/failover.js';
 import { Invariants } from './checks/invariants.js';
 import type { Report } from './checks/ledger.js';
@@ -84,6 +86,7 @@ export class World implements NodeWorld, ClientWorld {
   readonly ends: { readonly clients: End[] };
   /** Hears of each frame that a client sends, before the network judges it. */
   onClientFrame: ((frame: SimFrame) => void) | undefined;
+  readonly #digests = new DigestTally();
   #deliveries = 0;
   #violation: Violation | undefined;
   #isStirred = false;
@@ -284,6 +287,18 @@ export class World implements NodeWorld, ClientWorld {
     this.invariants.turned(node);
     this.operators.turned(node);
     for (const look of this.#afterTurns) look();
+  }
+
+  /** A node has finished a digest of the corruption check. */
+  digested({ id }: SimNode, report: DigestReport): void {
+    const { agreeing, outvoted, disputed } = this.#digests.add(
+      id,
+      report,
+      this.members.configuration,
+    );
+    if (agreeing.length > 1) this.reach('corruption check');
+    const found = [...outvoted, ...disputed].join(', ');
+    if (found) this.report('the corruption check finds nothing', `${found} at ${report.index}`);
   }
 
   /** Calls `look` between any two turns of nodes, until the result is disposed. */

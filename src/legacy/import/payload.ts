@@ -38,11 +38,11 @@ const headerBytesMax = 128;
 export async function payloadOf(state: ExportedState, check: () => void): Promise<ImportPayload> {
   const commands: Command[] = [];
   const hosts = Object.entries(state.machines).map(([slot, name]) => {
-    const key = Buffer.from(JSON.stringify([slot, name]));
-    return [
-      slot,
-      capturingHost((value) => commands.push({ code: op.command, key, value })),
-    ] as const;
+    const host = capturingHost((value, version = '') => {
+      const key = Buffer.from(JSON.stringify([slot, name, version]));
+      commands.push({ code: op.command, key, value });
+    });
+    return [slot, host] as const;
   });
   const store = new StateMachine({}, { machines: new Map(hosts) });
   const reader = store.restore();
@@ -62,7 +62,7 @@ export async function payloadOf(state: ExportedState, check: () => void): Promis
 }
 
 /** Stands in for a custom machine, whose module only the nodes load. */
-function capturingHost(restore: (state: Uint8Array) => void): MachineHost {
+function capturingHost(restore: (state: Uint8Array, version?: string) => void): MachineHost {
   const nothing = (): undefined => undefined;
   return new MachineHost({ apply: nothing, query: nothing, snapshot: () => [], restore });
 }

@@ -80,7 +80,7 @@ export type InputRecord =
   | { readonly kind: 'end'; readonly atMs: number };
 
 /** The format of the records. Input logs of another format are refused. */
-export const inputLogFormat = 5;
+export const inputLogFormat = 6;
 
 export type BeginRecord = Extract<InputRecord, { kind: 'begin' }>;
 

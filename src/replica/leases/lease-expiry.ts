@@ -2,18 +2,21 @@
  * What a leader does for the time and the leases of its store. It writes its clock into every
  * batch, and so all nodes agree on when a lease or a key ends (`store/store-time.ts`).
  *
- *     it begins to lead                    its first batch says which run it is, and the calendar
+ *     it begins to lead                    its first batch has the run, the calendar and settings
  *     something ends while nobody writes   the leader proposes a batch without commands
  *     a thread has ended                   the leader ends the leases and locks of that thread
  *     a peer has ended                     the same, when the gateway says so
  *     a fault has made a client silent     the leader ends each of its leases after its `ttlMs`
  */
+
 import type { ActorId } from '../../actor/space.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import type { ByteRange } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
 import { overdueMs } from '../../protocol/entry.js';
 import { isPeerOwner, ownerOf, ownerState } from '../../protocol/frames.js';
+import { valueByteLength } from '../../protocol/value.js';
+import type { StoreSettings } from '../../store/settings.js';
 import type { StateMachine } from '../../store/state-machine.js';
 import type { PeerOwners } from './peer-owners.js';
 import { SilentLeases } from './silent-leases.js';
@@ -96,9 +99,12 @@ export class LeaseExpiry {
   }
 
   /** What has to come before all other batches of a leader. */
-  clockBatch(ticks: number): ByteRange {
+  clockBatch(ticks: number, settings: StoreSettings): ByteRange {
     const { run, calendarOffsetMs = 0 } = this.#options;
-    return this.#batchOf(op.clock, [run], () => [this.timeMs(ticks), calendarOffsetMs]);
+    const bytes = Buffer.alloc(commandBytes + Buffer.byteLength(run) + valueByteLength(settings));
+    this.#writer.reset(bytes);
+    this.#writer.add(op.clock, run, settings, [this.timeMs(ticks), calendarOffsetMs]);
+    return this.#finish(bytes);
   }
 
   clientCame(actor: ActorId, incarnation: number): void {
@@ -183,6 +189,10 @@ export class LeaseExpiry {
     this.#writer.reset(bytes);
     for (const [at, key] of keys.entries())
       this.#writer.add(code, key, undefined, argsOf?.(key, at));
+    return this.#finish(bytes);
+  }
+
+  #finish(bytes: Buffer): ByteRange {
     const end = this.#writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
     return { bytes, start: 0, end };
   }

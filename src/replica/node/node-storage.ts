@@ -2,7 +2,7 @@
 
 import { systemClock } from '../../clock.js';
 import { type ErrorRecord, isRaftError, unpackError } from '../../errors.js';
-import type { MachineNames, StoredLimits } from '../../storage/descriptions.js';
+import type { Identity, MachineNames } from '../../storage/descriptions.js';
 import { claimDirectory } from '../../storage/directory/identity.js';
 import { draftNames, makeSpaceToOpen } from '../../storage/disk-space.js';
 import { FaultyFileSystem } from '../../storage/file-system/faulty.js';
@@ -23,7 +23,7 @@ export type NodeStorage =
       readonly kind: 'file';
       readonly options: Omit<FileStorageOptions, 'nowMs' | 'fileSystem' | 'whenDone'>;
       /** What the directory is to record. */
-      readonly limits?: StoredLimits | undefined;
+      readonly recorded?: Pick<Identity, 'limits' | 'initialLimits' | 'capacity'>;
     }
   /** The data of the node cannot be opened. */
   | { readonly kind: 'refused'; readonly error: ErrorRecord };
@@ -57,7 +57,7 @@ export function openNodeStorage(
       const stall = queue ? (ms: number) => queue.stall(ms, systemClock.setTimer) : block;
       const disk = new FaultyFileSystem(queue ?? nodeFileSystem, stall);
       makeSpaceToOpen(disk, options);
-      claimDirectory(disk, options.directory, machines, storage.limits);
+      claimDirectory(disk, options.directory, machines, storage.recorded);
       const opened = openFileStorage({
         ...options,
         nowMs: () => systemClock.nowMs(),

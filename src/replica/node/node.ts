@@ -25,6 +25,7 @@ import { MachineHost } from '../../store/machine-host.js';
 import type { Work } from '../../store/work.js';
 import { bootReplica, type Incarnation, type ReplicaRecord } from '../boot.js';
 import type { Exchange } from '../channel.js';
+import type { DigestReport } from '../corruption/digest-tally.js';
 import { GaugeBoard } from '../gauges.js';
 import {
   bootWithInputLog,
@@ -40,6 +41,8 @@ import {
   type ExportJobOptions,
 } from '../snapshots/export-job.js';
 import type { UsageNotice } from '../usage-warning.js';
+import { isAbsentMachine } from './absent-machine.js';
+import { type ClosingNode, saveBriefly, saveLargeState, saveThrough } from './closing-save.js';
 import { loadMachine } from './machine-module.js';
 import { NodeQuestions } from './node-questions.js';
 import {
@@ -50,7 +53,6 @@ import {
 } from './node-storage.js';
 import { packRefusal, RefusedNode, type StorageNotice } from './refused-node.js';
 import { RevisionTimeline } from './revision-timeline.js';
-import { SavingLimit, stoppingMsMax } from './saving-limit.js';
 import { Timekeeper } from './timekeeper.js';
 import { TurnMeter, type TurnReport } from './turn-meter.js';
 
@@ -83,13 +85,29 @@ export interface MembershipNotice extends RaftMembership {
   readonly term: number;
 }
 
+/** A result of the corruption check. */
+export interface DigestNotice extends DigestReport {
+  readonly kind: 'digest';
+  readonly nodeId: string;
+}
+
+/** See `Incarnation.onUnversioned`. */
+export interface UnversionedNotice {
+  readonly kind: 'unversioned';
+  readonly slot: string;
+}
+
 /** What the supervisor's side understands. */
 export type ClusterHandlers = {
   readonly leadership: (notice: LeadershipNotice) => void;
   readonly membership: (notice: MembershipNotice) => void;
+  readonly digest: (notice: DigestNotice) => void;
+  readonly unversioned: (notice: UnversionedNotice) => void;
   readonly storage: (notice: StorageNotice) => void;
   readonly 'store-nearly-full': (notice: UsageNotice) => void;
 };
+
+export type NodeNotice = Parameters<ClusterHandlers[keyof ClusterHandlers]>[0];
 
 /** What the cluster can call in a node. */
 export interface NodeControl {
@@ -115,6 +133,10 @@ export interface NodeControl {
   cancelExport(partPath: string): void;
   /** The cluster is about to close. Saves the state if a long log follows the last snapshot. */
   saveLargeState(): Promise<void>;
+  /** If a custom machine has a version: takes no more writes, and returns the end of its log. */
+  seal(): number | undefined;
+  /** After `seal`: saves a state that has this entry. */
+  saveThrough(index: number): Promise<void>;
   /** Makes the disk of this node fail like this from now on; false if it has none. */
   failDisk(faults: DiskFaults): boolean;
 }
@@ -157,7 +179,8 @@ function openNode(context: ActorContext<NodeRecord>, machines: Machines): Behavi
 
 /** True for an error that starting the thread again would not mend. */
 function mustRefuse(error: unknown): boolean {
-  return isStorageFailure(error) || isRaftError(error, 'RAFT_MACHINE_FAILED');
+  const codes = ['RAFT_MACHINE_FAILED', 'RAFT_INVALID_OPTION'] as const;
+  return isStorageFailure(error) || codes.some((code) => isRaftError(error, code));
 }
 
 class Node implements Behavior {
@@ -189,7 +212,13 @@ class Node implements Behavior {
       context.wake();
     });
     this.#opened = opened;
-    this.#booted = this.#boot(opened.storage, members, machines);
+    try {
+      this.#booted = this.#boot(opened.storage, members, machines);
+    } catch (error) {
+      // A shared thread outlives this node, and would keep its files open.
+      opened.storage.abandon?.();
+      throw error;
+    }
     this.#board = new GaugeBoard(gauges, members);
     // Until now the gauges show the previous incarnation, which may have led.
     this.#board.write(this.#booted.replica.gauges);
@@ -276,7 +305,14 @@ class Node implements Behavior {
       return this.#meter.take();
     },
     refusal: () => undefined,
-    saveLargeState: () => this.#saveLargeState(),
+    saveLargeState: () => this.#save(saveLargeState),
+    seal: () => {
+      const { machine, replica, raft } = this.#booted;
+      if (![...machine.machines.values()].some(({ version }) => version)) return undefined;
+      replica.seal();
+      return raft.lastLogIndex;
+    },
+    saveThrough: (index: number) => this.#save((node) => saveThrough(node, index)),
     failDisk: (faults: DiskFaults) => {
       if (this.#opened.disk === undefined) return false;
       this.#opened.disk.faults = faults;
@@ -323,7 +359,7 @@ class Node implements Behavior {
     this.#meter?.close();
     this.#questions.close();
     if (this.#refused !== undefined) return;
-    if (this.#opened.disk !== undefined) await this.#saveState();
+    if (this.#opened.disk !== undefined) await this.#save(saveBriefly);
     if (this.#isAbandoned) return;
     try {
       this.#booted.replica.close();
@@ -383,34 +419,14 @@ class Node implements Behavior {
     this.#booted.replica.cancelExport(partPath, reason);
   }
 
-  /** The next incarnation reads a saved state; what is only in the log it has to apply again. */
-  async #saveState(): Promise<void> {
-    const endMs = systemClock.nowMs() + stoppingMsMax;
+  async #save(save: (node: ClosingNode) => Promise<void>): Promise<void> {
     try {
-      while (this.#booted.replica.prepareClose() && systemClock.nowMs() < endMs) {
-        // The thread does other work until the disk has caught up.
-        await this.#opened.queue?.settled();
-        if (this.#isAbandoned) return;
-      }
-    } catch (error) {
-      // Nothing is lost: the log has all of it.
-      if (!mustRefuse(error)) throw error;
-    }
-  }
-
-  /** The node has its turns meanwhile, so the others do not miss it. */
-  async #saveLargeState(): Promise<void> {
-    const { replica } = this.#booted;
-    const limit = new SavingLimit(systemClock.nowMs());
-    try {
-      while (!this.#isAbandoned && !this.#refused) {
-        const share = replica.closingShare;
-        if (share === undefined || !limit.allows({ nowMs: systemClock.nowMs(), share })) return;
-        replica.prepareClose();
-        this.#context.wake();
-        await this.#opened.queue?.settled();
-        await nextTurn();
-      }
+      await save({
+        replica: this.#booted.replica,
+        hasEnded: () => this.#isAbandoned || this.#refused !== undefined,
+        settled: () => this.#opened.queue?.settled(),
+        wake: () => this.#context.wake(),
+      });
     } catch (error) {
       // Nothing is lost: the log has all of it.
       if (!mustRefuse(error)) throw error;
@@ -436,6 +452,11 @@ class Node implements Behavior {
       unhold: (source) => mailbox.unhold(source),
       wake: (to) => this.#context.space.ring(to),
     };
+    const hosts = Array.from(machines, ([slot, machine]) => {
+      const isStandIn = isAbsentMachine(data.machines[slot] ?? '');
+      return [slot, new MachineHost(machine, { isStandIn })] as const;
+    });
+    const nodeId = data.self.id;
     const own: Incarnation = {
       members,
       incarnation,
@@ -443,11 +464,13 @@ class Node implements Behavior {
       storage,
       exchange,
       clients,
-      onLeadership: (leadership) => this.#announce(leadership),
+      onLeadership: (leadership) => this.#tell({ kind: 'leadership', nodeId, ...leadership }),
       onMembership: (membership) => this.#report(membership),
-      onWarning: (notice) => this.#context.tell(actorRef<ClusterHandlers>(supervisorId), notice),
+      onWarning: (notice) => this.#tell(notice),
+      onDigest: (report) => this.#tell({ kind: 'digest', nodeId, ...report }),
+      onUnversioned: (slot) => this.#tell({ kind: 'unversioned', slot }),
       onDurable: () => this.#context.wake(),
-      machines: new Map(Array.from(machines, ([at, machine]) => [at, new MachineHost(machine)])),
+      machines: new Map(hosts),
       memory: data.memory,
     };
     const { recordTo } = data;
@@ -456,13 +479,10 @@ class Node implements Behavior {
 
   #report(membership: RaftMembership): void {
     const { currentTerm: term } = this.#booted.raft;
-    const notice: MembershipNotice = { kind: 'membership', term, ...membership };
-    this.#context.tell(actorRef<ClusterHandlers>(supervisorId), notice);
+    this.#tell({ kind: 'membership', term, ...membership });
   }
 
-  #announce(leadership: NonNullable<Ready['leadership']>): void {
-    const nodeId = this.#context.data.self.id;
-    const notice: LeadershipNotice = { kind: 'leadership', nodeId, ...leadership };
+  #tell(notice: NodeNotice): void {
     this.#context.tell(actorRef<ClusterHandlers>(supervisorId), notice);
   }
 }

@@ -71,6 +71,8 @@ const shrunkBytesMin = 2 ** 23;
 export class Checkpoint {
   /** While this is true, the state is saved whenever that frees some of the disk. */
   isShortOfDisk = false;
+  /** Whether `stepBeforeClose` saves the state even after a short log. */
+  mustSaveAtClose = false;
   readonly #parts: ReplicaParts;
   readonly #partials: PartialCheckpoints;
   /** A log on disk may grow with its snapshot. */
@@ -248,7 +250,8 @@ export class Checkpoint {
   #isWorthSavingAtClose(): boolean {
     if (this.#parts.limits.isIncomplete) return false;
     if (this.#hasFailed && this.#entriesSinceTry === 0) return false;
-    const isLong = this.#bytesSince >= closingBytesMin && this.#fitsOnDisk();
+    const bytesMin = this.mustSaveAtClose ? 1 : closingBytesMin;
+    const isLong = this.#bytesSince >= bytesMin && this.#fitsOnDisk();
     return isLong || (this.isShortOfDisk && this.#wouldRelieve());
   }
 

@@ -13,11 +13,11 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { RaftError } from '../../errors.js';
-import { oldIdentityOf } from '../../legacy/identity.js';
-import type { Identity, MachineNames, StoredCodec, StoredLimits } from '../descriptions.js';
+import { format3IdentityOf, oldIdentityOf } from '../../legacy/identity.js';
+import type { Identity, MachineNames, StoredCodec } from '../descriptions.js';
 import type { FileSystem } from '../file-system/file-system.js';
-import { dataFormat, mayBeFlipped, refuseNewer } from '../format.js';
-import { attempt } from '../storage-error.js';
+import { dataFormat, mayBeFlipped, refuseNewer, writtenVersions } from '../format.js';
+import { attempt, diverged } from '../storage-error.js';
 import { corrupt } from '../wal/wal-segment.js';
 import { checksumOf, readMembers, writeChecked } from './checked-json.js';
 
@@ -34,8 +34,8 @@ export function identityPath(directory: string): string {
 }
 
 /**
- * `undefined` if there is none. Throws `RAFT_STORAGE_CORRUPT` if the file is damaged,
- * `RAFT_STORAGE_NEWER`, and `RAFT_STORAGE_FAILED` if it cannot be read.
+ * `undefined` if there is none. Throws `RAFT_STORAGE_CORRUPT` if the file is damaged or the node
+ * has diverged, `RAFT_STORAGE_NEWER`, and `RAFT_STORAGE_FAILED` if it cannot be read.
  */
 export function readIdentity(fs: FileSystem, directory: string): Identity | undefined {
   const path = identityPath(directory);
@@ -44,9 +44,16 @@ export function readIdentity(fs: FileSystem, directory: string): Identity | unde
   const { checksum, ...identity } = members;
   const isSoundAs = (format: number): boolean => checksum === checksumOf({ ...identity, format });
   const { format } = identity;
-  if (format === dataFormat && isSoundAs(format)) return identity as unknown as Identity;
+  if (format === dataFormat && isSoundAs(format)) {
+    const { divergedAt, nodeId } = identity as unknown as Identity;
+    // So no start, export or repair takes the state of such a node.
+    if (divergedAt !== undefined) throw diverged(nodeId, divergedAt);
+    return identity as unknown as Identity;
+  }
+  if (format === 3 && isSoundAs(format)) return format3IdentityOf(identity as unknown as Identity);
   // A later format may have another checksum, so the number counts without one.
-  const isDamage = (version: number): boolean => mayBeFlipped(version) && isSoundAs(dataFormat);
+  const isDamage = (version: number): boolean =>
+    mayBeFlipped(version) && writtenVersions.some(isSoundAs);
   if (typeof format === 'number' && !isDamage(format)) refuseNewer(path, format);
   const old = format === 1 ? oldIdentityOf(members, checksumOf) : undefined;
   if (old !== undefined) return old;
@@ -62,7 +69,7 @@ export function writeIdentity(fs: FileSystem, directory: string, identity: Ident
 
 /**
  * Binds the log of a directory to its state machines, because its commands mean nothing to others.
- * More machines may come, and one that had no name may get one. A directory of format 2 gets the
+ * More machines may come, and one that had no name may get one. An older directory gets the
  * present format here, before its node writes anything, so earlier releases refuse it. The
  * limits of this start replace those of the last one.
  *
@@ -73,15 +80,13 @@ export function claimDirectory(
   fs: FileSystem,
   directory: string,
   machines: MachineNames,
-  limits?: StoredLimits,
+  limits: Pick<Identity, 'limits' | 'initialLimits' | 'capacity'> = {},
 ): void {
   const identity = readIdentity(fs, directory);
   if (identity === undefined) return;
   checkMachines(identity.machines, machines, directory);
-  const isSame =
-    JSON.stringify([identity.machines, identity.limits]) === JSON.stringify([machines, limits]);
-  if (isSame && identity.format === dataFormat) return;
-  writeIdentity(fs, directory, { ...identity, machines, limits });
+  const claimed = { ...identity, format: dataFormat, machines, ...limits };
+  if (JSON.stringify(claimed) !== JSON.stringify(identity)) writeIdentity(fs, directory, claimed);
 }
 
 /** Throws `RAFT_WRONG_MACHINE` unless `own` can continue what the `written` machines have done. */

@@ -7,7 +7,7 @@
 import { join } from 'node:path';
 import type { Configuration, NodeId } from '../../raft/index.js';
 import type { FileSystem } from '../file-system/file-system.js';
-import { dataFormat, mayBeFlipped, refuseNewer } from '../format.js';
+import { mayBeFlipped, refuseNewer } from '../format.js';
 import { attempt } from '../storage-error.js';
 import { corrupt } from '../wal/wal-segment.js';
 import { checksumOf, readMembers, writeChecked } from './checked-json.js';
@@ -33,6 +33,9 @@ export interface RosterRecord {
   readonly isSettled: boolean;
 }
 
+/** Data format 4 has not changed this file, and a guest of format 3 must be able to read it. */
+const rosterFormat = 3;
+
 export const rosterName = 'members.json';
 /** The names of former nodes are kept for ever. This is room for a million of them. */
 const bytesMax = 2 ** 26;
@@ -49,14 +52,14 @@ export function readRoster(fs: FileSystem, path: string): RosterRecord | undefin
   if (!fs.exists(path)) return undefined;
   const read = (): Record<string, unknown> => readMembers(fs, path, bytesMax);
   const { checksum, format, ...record } = attempt('reading its members', path, read);
-  const isSound = checksum === checksumOf({ format: dataFormat, ...record });
-  if (isSound && format === dataFormat) return record as unknown as RosterRecord;
+  const isSound = checksum === checksumOf({ format: rosterFormat, ...record });
+  if (isSound && format === rosterFormat) return record as unknown as RosterRecord;
   if (typeof format === 'number' && !(isSound && mayBeFlipped(format))) refuseNewer(path, format);
   throw corrupt(path, 0, 'the file does not say which nodes the cluster has');
 }
 
 /** Replaces the file, completely or not at all; durable on return. */
 export function writeRoster(fs: FileSystem, path: string, record: RosterRecord): void {
-  const members = { format: dataFormat, ...record };
+  const members = { format: rosterFormat, ...record };
   attempt('writing its members', path, () => writeChecked(fs, path, members));
 }

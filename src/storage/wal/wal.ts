@@ -104,7 +104,7 @@ export class Wal implements Disposable {
       wal.#segments.splice(0, 1, ...segments.map((segment) => ({ ...segment })));
       active.bytes.fill(0, offset, zeroFrom);
       file.write(active.bytes.subarray(durableOffset, zeroFrom), durableOffset);
-      // A segment of format 2 is about to get commands of the present format.
+      // A segment of an earlier format is about to get commands of the present format.
       const header = withVersion(active.bytes, dataFormat);
       if (!header.equals(active.bytes.subarray(0, header.length))) file.write(header, 0);
       if (active.isEmpty) wal.#writeHead(recovered.previousEnd);

@@ -1,9 +1,11 @@
 /** What happens when a leader, a run of the cluster or another calendar begins. */
+
 import type { AnswerWriter } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { expire, nextEndMs } from '../expiry.js';
 import { publishShift } from '../memory/published.js';
+import { settingsIn } from '../settings.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
 
@@ -17,8 +19,17 @@ export function* setClock(state: State, command: BatchReader, answer: AnswerWrit
   }
   // The limit was that of the last leader (`quota.ts`).
   contents.bytesMax = Number.POSITIVE_INFINITY;
+  if (command.key() !== time.run) yield* beginRun(state, command);
+  const settings = settingsIn(command);
+  if (settings === undefined) return;
+  state.settings = settings;
+  contents.keysMax = settings.keysMax;
+  yield* state.sessions.limitTo(settings, time.sessionMs, budget);
+}
+
+function* beginRun(state: State, command: BatchReader): Work {
+  const { contents, time, budget } = state;
   const run = command.key();
-  if (run === time.run) return;
   const { run: lastRun, nowMs: lastMs } = time;
   state.lastRun = { endMs: lastMs - time.shiftMs, revision: contents.records.revision };
   time.beginRun({ run, clockMs: command.argument(0), offsetMs: command.argument(1) });

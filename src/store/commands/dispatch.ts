@@ -4,6 +4,7 @@
  * Every command that changes keys takes one revision, however many keys it changes. An atomic batch
  * counts as one command.
  */
+
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
@@ -15,6 +16,7 @@ import { setClock } from './clock-commands.js';
 import { adoptImport, stagePart } from './import-commands.js';
 import { changeKey, deleteSpan, isForKeys, problemWith } from './key-commands.js';
 import { doForLeases, isForLeases } from './lease-commands.js';
+import { loggedMachine } from './logged-machine.js';
 import { exceeds } from './quota.js';
 
 /**
@@ -58,16 +60,31 @@ function doOther(
   if (command.op === op.deleteSpan) return doForSpan(state, command, answer);
   if (command.op === op.clock || command.op === op.calendar)
     return setClock(state, command, answer);
-  if (command.op === op.adopt) return adoptImport(state, command, answer);
-  const { contents, machines, time } = state;
-  const machine = command.op === op.command ? machines.get(command.key()) : undefined;
-  if (machine !== undefined) machine.do(command, index, time.calendarMs, answer);
+  if (command.op === op.adopt) return adoptImport(state, command, index, answer);
+  const { contents, time } = state;
+  if (command.op === op.command) doForMachine(state, command, index, answer);
   else if (command.op === op.register && command.clientId === 0) register(state, command, answer);
   else if (command.op === op.claim) answer.push(outcome.claimed);
   else if (command.op === op.stage) answer.push(stagePart(contents, command, time.nowMs));
   else if (command.op === op.limit) setLimit(state, command, answer);
   else answer.push(outcome.refused);
   return undefined;
+}
+
+function doForMachine(
+  state: State,
+  command: BatchReader,
+  index: number,
+  answer: AnswerWriter,
+): void {
+  const logged = loggedMachine(state, command.key(), index);
+  if (logged === undefined) answer.push(outcome.refused);
+  else
+    logged.host.do(
+      command,
+      { index, nowMs: state.time.calendarMs, version: logged.version },
+      answer,
+    );
 }
 
 function* doForSpan({ contents, budget }: State, command: BatchReader, answer: AnswerWriter): Work {

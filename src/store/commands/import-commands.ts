@@ -8,6 +8,8 @@
  * machine, and a `set` for each key. Sessions stay as they are, and so do keys that belong to a
  * living thread, and locks.
  */
+
+import { isRaftError } from '../../errors.js';
 import type { AnswerWriter } from '../../protocol/answer.js';
 import { BatchReader, batchField, op } from '../../protocol/command.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
@@ -17,6 +19,13 @@ import type { MachineHost } from '../machine-host.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
 import { changeKey } from './key-commands.js';
+import { loggedMachine } from './logged-machine.js';
+
+interface MachineState {
+  readonly bytes: Buffer;
+  /** Of the machine that wrote it. */
+  readonly version: string;
+}
 
 /** Does `op.stage`. The first part of an import ends any other import. */
 export function stagePart(contents: Contents, command: BatchReader, nowMs: number): Outcome {
@@ -35,7 +44,12 @@ export function stagePart(contents: Contents, command: BatchReader, nowMs: numbe
 }
 
 /** Does `op.adopt`: replaces all of the state, or nothing. */
-export function* adoptImport(state: State, command: BatchReader, answer: AnswerWriter): Work {
+export function* adoptImport(
+  state: State,
+  command: BatchReader,
+  index: number,
+  answer: AnswerWriter,
+): Work {
   const { contents } = state;
   const staged = contents.staged?.id === command.key() ? contents.staged : undefined;
   if (staged !== undefined) contents.staged = undefined;
@@ -43,7 +57,7 @@ export function* adoptImport(state: State, command: BatchReader, answer: AnswerW
     answer.push(outcome.mismatch);
     return;
   }
-  const states = yield* machineStatesIn(staged.parts, state);
+  const states = yield* machineStatesIn(staged.parts, state, index);
   if (states === undefined) answer.push(outcome.refused);
   else if (replaceMachines(states, answer)) {
     yield* replaceKeys(staged.parts, state);
@@ -75,20 +89,23 @@ function* commandsIn(parts: readonly Uint8Array[]): Generator<BatchReader> {
 /** `undefined` if a state is for another machine, or if the bytes are no payload. */
 function* machineStatesIn(
   parts: readonly Uint8Array[],
-  { machines, budget }: State,
-): Work<Map<MachineHost, Buffer> | undefined> {
-  const states = new Map<MachineHost, Buffer>();
+  state: State,
+  index: number,
+): Work<Map<MachineHost, MachineState> | undefined> {
+  const states = new Map<MachineHost, MachineState>();
   try {
     for (const command of commandsIn(parts)) {
-      if (budget.spend(stepsOf(command))) yield;
+      if (state.budget.spend(stepsOf(command))) yield;
       if (command.op !== op.command) continue;
-      const [slot, name] = JSON.parse(command.key()) as [string, string];
-      const machine = machines.get(slot);
+      const [slot, name, version = ''] = JSON.parse(command.key()) as [string, string, string?];
+      const machine = loggedMachine(state, slot, index);
       if (machine === undefined || (name !== '' && name !== machine.name)) return undefined;
-      states.set(machine, Buffer.from(command.bytes.subarray(command.keyEnd, command.valueEnd)));
+      const bytes = Buffer.from(command.bytes.subarray(command.keyEnd, command.valueEnd));
+      states.set(machine.host, { bytes, version });
     }
-  } catch {
-    // An error would stop every node at this entry, for ever.
+  } catch (error) {
+    if (isRaftError(error, 'RAFT_WRONG_MACHINE')) throw error;
+    // Any other error would stop every node at this entry, for ever.
     return undefined;
   }
   return states;
@@ -100,14 +117,17 @@ function stepsOf({ keyEnd, valueEnd }: BatchReader): number {
 }
 
 /** If one machine fails, all get their old state back, and the answer says why. */
-function replaceMachines(states: ReadonlyMap<MachineHost, Buffer>, answer: AnswerWriter): boolean {
+function replaceMachines(
+  states: ReadonlyMap<MachineHost, MachineState>,
+  answer: AnswerWriter,
+): boolean {
   const before = new Map<MachineHost, Uint8Array>();
   for (const [machine, state] of states) {
     try {
       before.set(machine, machine.state());
-      machine.restore(state);
+      machine.restore(state.bytes, state.version);
     } catch (error) {
-      for (const [changed, old] of before) changed.restore(old);
+      for (const [changed, old] of before) changed.restore(old, changed.version);
       machine.pushMessage(answer, outcome.failed, error);
       return false;
     }

@@ -1,4 +1,4 @@
-/** The digest of the whole state: its time, its sessions and its contents. */
+/** The digest of the whole state: its settings, its time, its sessions and its contents. */
 import type { SessionTable } from '../sessions/session.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
@@ -9,12 +9,47 @@ import { Digest } from './digest.js';
 const turnBytes = 2 ** 17;
 
 /** See `StateMachine.digesting`. */
-export function* digestState(state: State): Work<string | undefined> {
+export function digestState(state: State): Work<string | undefined> {
+  return digestParts(state, { hasMachines: true });
+}
+
+/**
+ * A digest that reads custom machines in pieces, too. It leaves out the answers that sessions keep:
+ * the message of a machine's error may differ between two versions of Node.js. `undefined` if a
+ * snapshot came in between.
+ */
+export function* backgroundDigest(state: State): Work<string | undefined> {
+  const machines = [...state.machines].sort(([a], [b]) => (a < b ? -1 : 1));
+  const parts: Work<string | number | undefined>[] = [
+    digestParts(state, { hasMachines: false }),
+    ...machines.map(([, machine]) => machine.checksum()),
+  ];
+  try {
+    // Each part shows the moment of its first step.
+    let steps = parts.map((part) => part.next());
+    while (steps.some(({ done }) => !done)) {
+      yield;
+      steps = parts.map((part, at) => (steps[at]?.done ? steps[at] : part.next()));
+    }
+    const results = steps.map(({ value }) => value);
+    return results.includes(undefined) ? undefined : results.join('-');
+  } finally {
+    for (const part of parts) part.return(undefined);
+  }
+}
+
+/** Whether a digest has the states of custom machines, and the answers with their results. */
+interface Scope {
+  readonly hasMachines: boolean;
+}
+
+function* digestParts(state: State, scope: Scope): Work<string | undefined> {
   const { time } = state;
   const digest = new Digest();
+  digest.text(JSON.stringify(state.settings));
   for (const ms of [time.nowMs, time.sessionMs, time.calendarMs]) digest.number(Math.floor(ms));
-  const sessions = digestSessions(state.sessions, digest);
-  const contents = digestContents(state.contents, state.machines);
+  const sessions = digestSessions(state.sessions, digest, scope);
+  const contents = digestContents(state.contents, scope.hasMachines ? state.machines : new Map());
   try {
     for (; state.time === time; yield) {
       const step = contents.next();
@@ -31,7 +66,7 @@ export function* digestState(state: State): Work<string | undefined> {
 /**
  * Returns the work of adding the sessions of this moment. The order counts: they are evicted in it.
  */
-function digestSessions(sessions: SessionTable, digest: Digest): Work {
+function digestSessions(sessions: SessionTable, digest: Digest, { hasMachines }: Scope): Work {
   const { snapshot, evicted } = sessions;
   const shards = evicted.snapshot;
   digest.number(sessions.lastClientId);
@@ -41,7 +76,7 @@ function digestSessions(sessions: SessionTable, digest: Digest): Work {
       for (const number of [clientId, Math.floor(usedAtMs), floor, highest]) digest.number(number);
       for (const [firstSerial, answer] of answers) {
         digest.number(firstSerial);
-        digest.all(answer);
+        if (hasMachines) digest.all(answer);
         bytes += answer.length;
       }
       if (bytes < turnBytes) continue;

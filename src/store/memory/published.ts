@@ -205,3 +205,9 @@ export function readableRevision(memory: MemoryView): number {
   const near = newestRevision(memory);
   return near + ((word - near) | 0);
 }
+
+/** The node has ended with a wrong state. Nobody may read it, or wait for its revisions. */
+export function withdrawState(memory: MemoryView): void {
+  publishTerm(memory, undefined);
+  memory.floats[revisionFloat] = 0;
+}

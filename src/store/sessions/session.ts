@@ -21,31 +21,16 @@
  * leaves its highest number behind until its time is over (`evicted-names.ts`). So its repeats are
  * refused, and not done again.
  */
-import { checkOption, whole } from '../../options.js';
+import { type StoreLimits, storeLimitsOf } from '../settings.js';
+import type { Budget, Work } from '../work.js';
 import { EvictedNames } from './evicted-names.js';
-
-export interface SessionLimits {
-  /** Clients that are remembered, whole number > 0. Default 10,000. */
-  readonly sessionsMax?: number;
-  /**
-   * Serial numbers that a client may have under way. Whole number > 0, default 8,192. A number this
-   * far below the newest counts as answered long ago, even if the client still waits for it.
-   */
-  readonly serialWindowMax?: number;
-  /** A session ends after this time without a batch. Whole ms > 0. Default: a day. */
-  readonly sessionTtlMs?: number;
-  /** Evicted names that are remembered. No new name is accepted then. Default 8,388,608. */
-  readonly evictedNamesMax?: number;
-}
 
 /** Bytes of all answers that are kept for repeats. */
 const answerBytesMax = 2 ** 26;
 /** Answers in one row of a snapshot. */
 const rowAnswersMax = 512;
-const sessions = whole({ min: 1, default: 10_000 });
-const serials = whole({ min: 1, default: 8_192 });
-const evictedNames = whole({ min: 1, default: 2 ** 23 });
-const ttl = whole({ min: 1, default: 86_400_000 });
+/** Sessions that a lower limit evicts between two looks at the budget. */
+const evictedAtOnce = 1_024;
 
 /** The serial numbers of a batch, as its header gives them. */
 export interface BatchSerials {
@@ -204,16 +189,22 @@ class Group {
     this.#byteLength += answer.length;
   }
 
-  /** Forgets the sessions that were not used since `sinceMs`, and those above a limit. */
-  forget(sinceMs: number, sizeMax: number): void {
+  /**
+   * Forgets the sessions that were not used since `sinceMs`, and those above a limit. False if more
+   * than `countMax` have to go.
+   */
+  forget(sinceMs: number, sizeMax: number, countMax: number = this.sessions.size): boolean {
     // A Map that has lost many entries at its front takes long to find the first one.
-    if (!this.#mustForget(sinceMs, sizeMax)) return;
+    if (!this.#mustForget(sinceMs, sizeMax)) return true;
+    const sizeMin = this.sessions.size - countMax;
     for (const session of this.sessions.values()) {
       this.#oldestMs = session.usedAtMs;
-      if (!this.#mustForget(sinceMs, sizeMax)) return;
+      if (!this.#mustForget(sinceMs, sizeMax)) return true;
+      if (this.sessions.size === sizeMin) return false;
       this.remove(session);
       if (session.usedAtMs >= sinceMs) this.#onEvicted?.(session);
     }
+    return true;
   }
 
   #mustForget(sinceMs: number, sizeMax: number): boolean {
@@ -223,10 +214,7 @@ class Group {
 }
 
 export class SessionTable {
-  readonly #sessionsMax: number;
-  readonly #serialWindowMax: number;
-  readonly #ttlMs: number;
-  readonly #evictedMax: number;
+  #limits: StoreLimits;
   readonly evicted: EvictedNames = new EvictedNames();
   /** Ids are given in order, from 1, and never twice. */
   lastClientId = 0;
@@ -236,12 +224,19 @@ export class SessionTable {
     if (serial > 0) this.evicted.add(name, { serial, usedAtMs });
   });
 
-  constructor(limits: SessionLimits = {}) {
-    const { sessionsMax, serialWindowMax, sessionTtlMs, evictedNamesMax } = limits;
-    this.#evictedMax = checkOption(evictedNames, 'evictedNamesMax', evictedNamesMax);
-    this.#sessionsMax = checkOption(sessions, 'sessionsMax', sessionsMax);
-    this.#serialWindowMax = checkOption(serials, 'serialWindowMax', serialWindowMax);
-    this.#ttlMs = checkOption(ttl, 'sessionTtlMs', sessionTtlMs);
+  constructor(limits?: Partial<StoreLimits>) {
+    this.#limits = storeLimitsOf(limits);
+  }
+
+  /** The log has new limits. A lower one may evict many sessions, so this work may pause. */
+  *limitTo(limits: StoreLimits, nowMs: number, budget: Budget): Work {
+    this.#limits = limits;
+    const sinceMs = nowMs - limits.sessionTtlMs;
+    for (const group of [this.#unnamed, this.#named]) {
+      while (!group.forget(sinceMs, limits.sessionsMax, evictedAtOnce)) {
+        if (budget.spend(evictedAtOnce)) yield;
+      }
+    }
   }
 
   get size(): number {
@@ -257,10 +252,10 @@ export class SessionTable {
    */
   register(name: string, nowMs: number): Session {
     const group = this.#groupOf(name);
-    group.forget(nowMs - this.#ttlMs, this.#sessionsMax);
+    group.forget(nowMs - this.#limits.sessionTtlMs, this.#limits.sessionsMax);
     const known = group.named.get(name);
     if (known !== undefined) return group.use(known, nowMs);
-    group.forget(nowMs - this.#ttlMs, this.#sessionsMax - 1);
+    group.forget(nowMs - this.#limits.sessionTtlMs, this.#limits.sessionsMax - 1);
     this.lastClientId += 1;
     return group.add(new Session({ clientId: this.lastClientId, name, usedAtMs: nowMs }), nowMs);
   }
@@ -270,11 +265,11 @@ export class SessionTable {
    * `undefined`: the name is new, and no more names can be remembered.
    */
   resume(name: string, nowMs: number): Session | undefined {
-    const sinceMs = nowMs - this.#ttlMs;
-    this.#named.forget(sinceMs, this.#sessionsMax);
+    const sinceMs = nowMs - this.#limits.sessionTtlMs;
+    this.#named.forget(sinceMs, this.#limits.sessionsMax);
     if (name === '' || this.#named.named.has(name)) return this.register(name, nowMs);
     const before = this.evicted.take(name);
-    if (before === undefined && this.evicted.size >= this.#evictedMax) return undefined;
+    if (before === undefined && this.evicted.size >= this.#limits.evictedNamesMax) return undefined;
     const session = this.register(name, nowMs);
     if (before === undefined || before.usedAtMs < sinceMs) return session;
     return Object.assign(session, { floor: before.serial + 1, highest: before.serial });
@@ -282,7 +277,7 @@ export class SessionTable {
 
   /** Forgets some evicted names whose time is over. Call it for each entry of the log. */
   sweep(index: number, nowMs: number): void {
-    if (this.evicted.size > 0) this.evicted.sweep(index, nowMs - this.#ttlMs);
+    if (this.evicted.size > 0) this.evicted.sweep(index, nowMs - this.#limits.sessionTtlMs);
   }
 
   /**
@@ -290,10 +285,10 @@ export class SessionTable {
    */
   open(clientId: number, batch: BatchSerials, nowMs: number): Session | undefined {
     for (const group of [this.#unnamed, this.#named]) {
-      group.forget(nowMs - this.#ttlMs, this.#sessionsMax);
+      group.forget(nowMs - this.#limits.sessionTtlMs, this.#limits.sessionsMax);
       const session = group.sessions.get(clientId);
       if (session === undefined) continue;
-      group.open(session, batch, this.#serialWindowMax);
+      group.open(session, batch, this.#limits.serialWindowMax);
       return group.use(session, nowMs);
     }
     return undefined;

@@ -62,6 +62,8 @@ interface Numbers {
   readonly leases: number;
   /** The names of the machines, in the order of their parts. */
   readonly machines: readonly string[];
+  /** The versions that wrote these parts. Absent if no machine has one. */
+  readonly versions?: readonly string[];
   /** An import that is under way, and the number of its parts. Absent if there is none. */
   readonly staged?: Omit<StagedImport, 'parts'> & { readonly parts: number };
 }
@@ -97,7 +99,9 @@ export function contentsSnapshotOf(
     ? { ...numbers, staged: { ...staged, parts: staged.parts.length } }
     : numbers;
   const limit = Number.isFinite(contents.bytesMax) && { bytesMax: contents.bytesMax };
-  const values = valuePieces([{ ...head, ...limit }], rows, [...(staged?.parts ?? [])]);
+  const versions = Array.from(machines.values(), ({ version }) => version);
+  const writers = versions.some(Boolean) && { versions };
+  const values = valuePieces([{ ...head, ...limit, ...writers }], rows, [...(staged?.parts ?? [])]);
   const parts = Array.from(machines.values(), (machine) => machine.contents());
   const owner = {};
   records.history.pin(owner, from);
@@ -202,7 +206,10 @@ export function contentsReaderOf(contents: Contents, machines: Machines): Conten
     if (numbers === undefined) {
       numbers = cursor.value() as Numbers | undefined;
       if (numbers === undefined) return false;
-      parts = numbers.machines.map((name) => machineNamed(name, machines).snapshotReader());
+      const { versions = [] } = numbers;
+      parts = numbers.machines.map((name, at) =>
+        machineNamed(name, machines).snapshotReader(versions[at] ?? ''),
+      );
       partsLeft = parts.length;
       leases.lastLeaseId = numbers.lastLeaseId;
       leasesLeft = numbers.leases;

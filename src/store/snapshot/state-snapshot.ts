@@ -14,13 +14,14 @@ import {
 } from '../../protocol/snapshot-format.js';
 import type { RaftMembership } from '../../raft/index.js';
 import type { ShardSnapshot } from '../sessions/evicted-names.js';
-import type { SessionRow } from '../sessions/session.js';
+import { type SessionRow, SessionTable } from '../sessions/session.js';
+import type { StoreSettings } from '../settings.js';
 import type { State } from '../state.js';
 import { StoreTime, type TimeRow } from '../store-time.js';
 import { contentsReaderOf, contentsSnapshotOf, type EntriesWriter } from './contents-snapshot.js';
 
 /** The version of a snapshot. Earlier ones from 6 on differ only by what they cannot have. */
-const version = 8;
+const version = 9;
 const versionMin = 6;
 
 /** The beginning of a snapshot. */
@@ -32,6 +33,8 @@ interface Header extends TimeRow {
   readonly shards?: number;
   readonly lastClientId: number;
   readonly term: number;
+  /** Absent before version 9. */
+  readonly settings?: StoreSettings;
   /** Absent: the members have never changed. */
   readonly membership?: RaftMembership;
 }
@@ -43,9 +46,9 @@ export function snapshotOf(state: State, bytesMax: number, entries?: EntriesWrit
   const time = { ...state.time.row, term: state.term };
   const { snapshot: shards } = state.sessions.evicted;
   const counts = { sessions: rows.rowCount, shards: shards.length };
-  const { membership } = state;
+  const { membership, settings } = state;
   const members = membership && { membership };
-  const header: Header = { version, ...counts, lastClientId, ...time, ...members };
+  const header: Header = { version, ...counts, lastClientId, ...time, settings, ...members };
   const before = valuePieces([header], rows, shards);
   return {
     next: () => before.next().value ?? contents.next(),
@@ -56,12 +59,16 @@ export function snapshotOf(state: State, bytesMax: number, entries?: EntriesWrit
   };
 }
 
-/** Fills empty sessions and contents. `done` gets the new state when all of it has arrived. */
+/**
+ * Fills empty contents. `done` gets the new state when all of it has arrived. The given settings
+ * count only if the snapshot has none.
+ */
 export function snapshotReaderOf(
-  empty: Pick<State, 'sessions' | 'contents' | 'machines'>,
+  empty: Pick<State, 'settings' | 'contents' | 'machines'>,
   done: (restored: Omit<State, 'machines' | 'budget'>) => void,
 ): SnapshotReader {
-  const { sessions } = empty;
+  let { settings } = empty;
+  let sessions: SessionTable;
   const cursor = new PieceCursor();
   const contents = contentsReaderOf(empty.contents, empty.machines);
   let header: Header | undefined;
@@ -71,6 +78,9 @@ export function snapshotReaderOf(
     if (header === undefined) {
       header = readHeader(cursor);
       if (header === undefined) return;
+      settings = header.settings ?? settings;
+      empty.contents.keysMax = settings.keysMax;
+      sessions = new SessionTable(settings);
       sessions.lastClientId = header.lastClientId;
       sessionsLeft = header.sessions;
       shardsLeft = header.shards ?? 0;
@@ -95,7 +105,8 @@ export function snapshotReaderOf(
       }
       contents.finish();
       const { term, membership } = header;
-      done({ sessions, time: new StoreTime(header), term, membership, contents: empty.contents });
+      const time = new StoreTime(header);
+      done({ settings, sessions, time, term, membership, contents: empty.contents });
     },
   };
 }

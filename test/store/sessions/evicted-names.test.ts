@@ -2,8 +2,9 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { bytesOf } from '../../../src/protocol/snapshot-format.js';
+import type { StoreOptions } from '../../../src/replica/boot.js';
 import { EvictedNames } from '../../../src/store/sessions/evicted-names.js';
-import { StateMachine, type StoreOptions } from '../../../src/store/state-machine.js';
+import { StateMachine } from '../../../src/store/state-machine.js';
 import { apply, type Command } from '../../protocol/batches.js';
 import { restore, snapshotOf } from '../../protocol/snapshots.js';
 

@@ -1,4 +1,5 @@
 /** `balsa migrate`: copies a store to another place, such as a real etcd, and verifies the copy. */
+
 import { existsSync, statSync } from 'node:fs';
 import type { CodecName } from '../../../api/codec.js';
 import type { LeaseId, Store } from '../../../api/store.js';
@@ -10,6 +11,7 @@ import { flag, invalidOption, optional, text } from '../../../options.js';
 import { type Operator, openAsOperator } from '../../../remote/operator.js';
 import { setting, type ValuesOf } from '../../../setting.js';
 import { hasOtherOwner, otherOwner } from '../../../storage/directory/directory-owner.js';
+import { sharedFormat } from '../../../storage/format.js';
 import { type OpenedCluster, openCopy, openInPlace, openRaw } from '../../closed-cluster.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
@@ -151,7 +153,8 @@ async function openSource(flags: Flags, given: object, signal: AbortSignal): Pro
   const found = statSync(from, { throwIfNoEntry: false });
   if (found === undefined) throw invalidOption('--from', `names ${from}`, 'something that exists');
   const known = found.isDirectory() ? nodesIn(from) : [];
-  const running = known.length === 0 || isOld(known) ? undefined : await joinSource(from, signal);
+  const hasSocket = known.some(({ identity }) => identity.format >= sharedFormat);
+  const running = hasSocket ? await joinSource(from, signal) : undefined;
   if (running !== undefined) return running;
   // The earlier release, or the owner, must still be able to open the source.
   const mustStay =

@@ -59,7 +59,7 @@ async function runningNodes(
     const at = before.nodes.findIndex(({ id }) => id === node.id);
     // A node that comes or goes at this moment says nothing of the health of the cluster.
     if (standing === 'outside' || at === -1) return [];
-    const row = rowOf(node, problems[at] ?? absenceOf(node) ?? fullnessOf(node));
+    const row = rowOf(node, problems[at] ?? absenceOf(node) ?? disputeOf(node) ?? fullnessOf(node));
     return standing === 'learner' ? { ...row, role: 'learner' } : row;
   });
 }
@@ -78,6 +78,14 @@ async function probe(operator: Operator, node: string, limit: Limit): Promise<Pr
 
 function absenceOf({ id, state }: NodeStatus): Problem | undefined {
   return state === 'running' ? undefined : { code: 'RAFT_NODE_DOWN', message: `${id} is ${state}` };
+}
+
+function disputeOf({ id, isDiverged }: NodeStatus): Problem | undefined {
+  if (!isDiverged) return undefined;
+  const message =
+    `${id} has diverged from other nodes, and no state has a majority. Check that the state ` +
+    'machines are deterministic. Then export the store, and restore it from that file';
+  return { code: 'RAFT_STORAGE_CORRUPT', message };
 }
 
 function fullnessOf({ id, usedRatio }: NodeStatus): Problem | undefined {

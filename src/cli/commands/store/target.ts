@@ -1,4 +1,5 @@
 /** Which store a command works on: the flags that name it, and how it is opened. */
+
 import { type CodecName, codecOption } from '../../../api/codec.js';
 import type { Store } from '../../../api/store.js';
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
@@ -8,6 +9,7 @@ import { checkOption, flag, invalidOption, optional, text, whole } from '../../.
 import { openAsOperator, untilServing } from '../../../remote/operator.js';
 import { type Setting, setting, type ValuesOf } from '../../../setting.js';
 import { checkCodec } from '../../../storage/directory/identity.js';
+import { dataFormat, sharedFormat } from '../../../storage/format.js';
 import { openCopy } from '../../closed-cluster.js';
 import { readOptionsFile } from '../../options-file.js';
 
@@ -87,18 +89,22 @@ async function openDirectory(
   const stored = storedClusterIn(dataDir);
   checkCodec(stored.codec, flags.codec, dataDir);
   const codec = stored.codec ?? flags.codec;
-  if (!stored.isOld || use === 'stay') {
+  if (stored.format >= sharedFormat || use === 'stay') {
+    // A look must not upgrade the directory.
+    const mayHost = stored.format === dataFormat || use === 'stay';
     try {
       const { store, close } = await openAsOperator(dataDir, {
         timeoutMs,
         isRaw: true,
+        mayHost,
         mayUpgrade,
         signal,
       });
       return { store, codec, [Symbol.asyncDispose]: close };
     } catch (error) {
       // Root cannot act as an owner who may not read balsa itself. It can still copy the files.
-      if (use === 'stay' || !isRaftError(error, 'RAFT_ACCESS_DENIED')) throw error;
+      const isDenied = use === 'look' && isRaftError(error, 'RAFT_ACCESS_DENIED');
+      if (!isDenied && (mayHost || !isRaftError(error, 'RAFT_NODE_DOWN'))) throw error;
     }
   }
   const copy = await openCopy({ ...stored.options, requestTimeoutMs: timeoutMs });

@@ -1,4 +1,5 @@
 /** `balsa watch`: prints the changes of keys as they happen. */
+
 import type { CodecName } from '../../../api/codec.js';
 import type { Change } from '../../../api/store.js';
 import { sleep, systemClock } from '../../../clock.js';
@@ -6,8 +7,10 @@ import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js'
 import { orNothing } from '../../../cluster/directories/stored-codec.js';
 import { optional, whole } from '../../../options.js';
 import { setting } from '../../../setting.js';
+import { dataFormat, sharedFormat } from '../../../storage/format.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
+import { joinRunning, type Limit } from '../../running-cluster.js';
 import { printable } from '../../terminal/printable.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { jsonOfEntry } from './get.js';
@@ -58,25 +61,33 @@ Examples:
 });
 
 /**
- * An earlier release has no socket, and a watch must not upgrade its directory. Resolves to the
+ * A watch must not upgrade a directory, so it waits for a program to join. Resolves to the
  * revision that such a directory had, and to `undefined` for any other store.
  */
 async function waitForUpgrade(
   flags: TargetFlags,
   { stderr, signal }: Pick<Terminal, 'stderr' | 'signal'>,
 ): Promise<number | undefined> {
-  const { dataDir } = flags;
-  if (dataDir === undefined || !storedClusterIn(dataDir).isOld) return undefined;
+  const { dataDir, timeoutMs } = flags;
+  const limit = { timeoutMs, signal };
+  if (dataDir === undefined || (await isWatchable(dataDir, limit))) return undefined;
   const copy = await openTarget(flags, 'look', signal);
   const reading = copy.store.atomic().commit({ signal });
   const { revision } = await reading.finally(copy[Symbol.asyncDispose]);
   stderr.write('waiting until a program has upgraded the directory of an earlier release\n');
   // While the upgrade runs, the directory may seem to hold anything.
-  while (orNothing(() => storedClusterIn(dataDir).isOld) ?? true) {
+  while (!(await isWatchable(dataDir, limit).catch(() => false))) {
     await sleep(systemClock, upgradePollMs, { signal });
     signal.throwIfAborted();
   }
   return revision;
+}
+
+async function isWatchable(dataDir: string, limit: Limit): Promise<boolean> {
+  const { format } = storedClusterIn(dataDir);
+  if (format === dataFormat || format < sharedFormat) return format === dataFormat;
+  await using operator = await joinRunning(dataDir, limit);
+  return operator !== undefined;
 }
 
 function lineOf(change: Change<Uint8Array>, codec: CodecName | undefined): string {

@@ -12,6 +12,7 @@ import type { PlannedFault } from '../../faults/fault.js';
 import type { PlannedOperation, Scenario } from '../scenario.js';
 import { drawChanges, drawChangingScenario } from './change-swarm.js';
 import { drawAbsences, drawDiskFaults, drawStorage, hasSmallLog } from './disk-swarm.js';
+import { drawRestartOptions } from './option-swarm.js';
 import { drawOutcomes } from './outcome-swarm.js';
 import { type Draft, drawFamilyFaults, drawOptions, familiesOf } from './plain-swarm.js';
 import { drawPrograms } from './program-swarm.js';
@@ -32,7 +33,12 @@ export interface SwarmKind {
 }
 
 /** The scenario of a seed, a safe integer. */
-export function drawScenario(seed: number, { changes }: SwarmKind = {}): Scenario {
+export function drawScenario(seed: number, kind: SwarmKind = {}): Scenario {
+  return drawRestartOptions(new Prng(seed).fork('restarts'), drawSteadyScenario(seed, kind));
+}
+
+/** The same with options that never change. */
+function drawSteadyScenario(seed: number, { changes }: SwarmKind): Scenario {
   if (changes) return drawChangingScenario(seed);
   const fixed = drawFixedScenario(seed);
   if (seed % changing.every !== changing.remainder) return fixed;

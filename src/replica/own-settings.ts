@@ -1,0 +1,86 @@
+/** The settings that a node logs when it leads, and whether its code fits the log that it has. */
+import { invalidOption } from '../options.js';
+import { BatchReader, op } from '../protocol/command.js';
+import { valueByteLength } from '../protocol/value.js';
+import type { Storage, StoredLog } from '../storage/storage.js';
+import { loggedMachine } from '../store/commands/logged-machine.js';
+import type { Machines } from '../store/machine-host.js';
+import {
+  type MachineStamp,
+  presentRules,
+  type StoreLimits,
+  type StoreSettings,
+  settingsIn,
+  storeLimitsOf,
+} from '../store/settings.js';
+import type { StateMachine } from '../store/state-machine.js';
+
+/** Room in an entry for the rest of the batch that has the settings. */
+const headBytes = 256;
+
+/** Throws `RAFT_INVALID_OPTION` if they do not fit into an entry. */
+export function ownSettings(
+  limits: Partial<StoreLimits>,
+  hosts: Machines,
+  entryBytesMax: number,
+): StoreSettings {
+  const machines = Array.from(
+    hosts,
+    ([slot, host]): MachineStamp => [slot, host.name, host.version],
+  );
+  const settings = { ...storeLimitsOf(limits), rules: presentRules, machines };
+  const byteLength = headBytes + valueByteLength(settings);
+  if (byteLength <= entryBytesMax) return settings;
+  const expected = `at least ${byteLength}, for the names and versions of the state machines`;
+  throw invalidOption('entryBytesMax', `is ${entryBytesMax}`, expected);
+}
+
+/**
+ * Throws `RAFT_WRONG_MACHINE` if the log after the snapshot has a command that this code may not
+ * replay. Applying it would throw, too, but only after the cluster has opened.
+ *
+ * Returns the slots of machines that have a version, and will replay commands that have none.
+ */
+export function checkReplay(log: StoredLog, machine: StateMachine): string[] {
+  const { machines } = machine;
+  if (machines.size === 0) return [];
+  let { settings } = machine;
+  const unversioned = new Set<string>();
+  const reader = new BatchReader();
+  const check = (slot: string, index: number): void => {
+    const logged = loggedMachine({ settings, machines }, slot, index);
+    if (logged?.version === '' && logged.host.version !== '') unversioned.add(slot);
+  };
+  // A term has one leader, and so the settings of its first entry.
+  let ownTerm = 0;
+  for (const { index, term, kind } of log.headers()) {
+    if (index <= log.snapshotIndex || kind !== 'command' || term === ownTerm) continue;
+    reader.reset(log.payload(index));
+    for (const code of opsOf(reader)) {
+      if (code === op.clock) settings = settingsIn(reader) ?? settings;
+      if (code === op.command) check(reader.key(), index);
+      if (code === op.adopt) for (const slot of machines.keys()) check(slot, index);
+    }
+    if (hasVersionsOf(settings, machines)) ownTerm = term;
+  }
+  return [...unversioned];
+}
+
+function* opsOf(reader: BatchReader): Generator<number> {
+  while (reader.nextBatch()) while (reader.nextCommand()) yield reader.op;
+}
+
+function hasVersionsOf({ machines: stamps = [] }: StoreSettings, machines: Machines): boolean {
+  const logged = new Map(stamps.map(([slot, , version]) => [slot, version]));
+  return [...machines].every(([slot, { version }]) => version === (logged.get(slot) ?? ''));
+}
+
+/**
+ * The entries before the snapshot may be for another version of a machine. Without them, a node
+ * that lags or joins gets the snapshot.
+ */
+export function trimEarlierVersions(storage: Storage, machines: Machines): void {
+  const hasVersions = [...machines.values()].some((host) => host.version || host.restoredVersion);
+  const { snapshotIndex, firstIndex } = storage.log;
+  if (hasVersions && snapshotIndex >= firstIndex) storage.trim(snapshotIndex);
+}

@@ -1,0 +1,122 @@
+/** Replicas that differ are noticed while the cluster runs. */
+import { join } from 'node:path';
+import test from 'ava';
+import { type Cluster, createCluster } from '../../src/index.js';
+import { balsaHere } from '../cli/in-process.js';
+import { directoryOf } from '../directory.js';
+import { until } from '../until.js';
+
+let modules = 0;
+
+function optionsOf(others: object = {}) {
+  const url = `./fixtures/sum-machine.js?version=1&module=${++modules}`;
+  return {
+    stateMachine: new URL(url, import.meta.url),
+    threads: 0,
+    corruptionCheckMs: 20,
+    ...others,
+  };
+}
+
+/** Makes some nodes wrong, the leader first. Writes until there are so many events. */
+async function damage(cluster: Cluster, { wrong, events }) {
+  const seen = [];
+  cluster.on('node-diverged', (event) => seen.push(event));
+  await cluster.submit({ wrong });
+  while (seen.length < events) await cluster.increment('writes');
+  return seen;
+}
+
+test.serial('a leader that differs serves nothing, until it is replaced', async (t) => {
+  await using cluster = await createCluster(optionsOf());
+  const node = await cluster.waitForLeader();
+
+  const [event] = await damage(cluster, { wrong: 1, events: 1 });
+
+  t.like(event, { nodeId: node, isStopped: true });
+  t.is(await cluster.query('sum'), 0);
+  await t.throwsAsync(cluster.get('writes', { node, consistency: 'stale', timeoutMs: 100 }));
+  await t.throwsAsync(cluster.restart(node), { code: 'RAFT_STORAGE_CORRUPT' });
+  t.true((await cluster.prometheus()).includes(`balsa_node_diverged{node="${node}"} 1`));
+  await cluster.replaceNode(node);
+  await cluster.waitForConverged();
+  t.is((await cluster.metrics()).divergedNodes, 0);
+});
+
+test.serial('two of five nodes that differ are both stopped', async (t) => {
+  await using cluster = await createCluster(optionsOf({ size: 5 }));
+
+  await damage(cluster, { wrong: 2, events: 2 });
+
+  t.is(cluster.status().nodes.filter(({ state }) => state === 'running').length, 3);
+  t.is(await cluster.query('sum'), 0);
+});
+
+test.serial(
+  'a start finds a stored difference, and the node stays out until a rebuild',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const options = optionsOf({ dataDir, corruptionCheckMs: 0 });
+    const status = async () => (await balsaHere(['status', '--data-dir', dataDir])).stdout;
+    {
+      await using unchecked = await createCluster(options);
+      await unchecked.submit({ wrong: 1 });
+    }
+    const checked = await createCluster({ ...options, threads: 3, corruptionCheckMs: 86_400_000 });
+    await until(() => checked.status().nodes.some(({ isDiverged }) => isDiverged));
+    const { id } = checked.status().nodes.find(({ isDiverged }) => isDiverged);
+    t.regex(await status(), new RegExp(`runs, and is not healthy.*${id} has diverged`, 's'));
+    await checked.close();
+    t.regex(await status(), new RegExp(`closed, and not healthy.*${id} has diverged`, 's'));
+    {
+      await using later = await createCluster(options);
+      t.like(
+        later.status().nodes.find((node) => node.id === id),
+        { state: 'down', isDiverged: true },
+      );
+    }
+
+    const paths = [...new Set([id, 'n1', 'n2', 'n3'])].map((name) => join(dataDir, name));
+    t.is((await balsaHere(['log', 'rebuild', ...paths])).stderr, '');
+
+    await using repaired = await createCluster(options);
+    t.is(await repaired.query('sum', { node: id }), 0);
+  },
+);
+
+test.serial('without a majority for one state all nodes are reported, and go on', async (t) => {
+  const [dataDir, file] = [directoryOf(t), join(directoryOf(t), 'export')];
+  await using cluster = await createCluster(optionsOf({ dataDir }));
+
+  const events = await damage(cluster, { wrong: 3, events: 3 });
+
+  t.deepEqual(
+    events.map(({ isStopped }) => isStopped),
+    [false, false, false],
+  );
+  t.regex((await balsaHere(['status', '--data-dir', dataDir])).stdout, /no state has a majority/);
+  await cluster.exportSnapshot(file);
+  await using restored = await createCluster(optionsOf({ restoreFrom: file }));
+  await restored.waitForConverged();
+});
+
+test.serial('compaction, restarts, snapshots and a new node cause no alarm', async (t) => {
+  await using cluster = await createCluster(
+    optionsOf({ entryBytesMax: 2 ** 17, checkpointBytes: 2 ** 19 }),
+  );
+  let writes = 0;
+  const steps = [() => cluster.restart('n2'), () => cluster.addNode(), () => cluster.restart('n1')];
+
+  for (const step of [() => {}, ...steps]) {
+    await step();
+    const { corruptionChecks } = await cluster.metrics();
+    while ((await cluster.metrics()).corruptionChecks < corruptionChecks + 3) {
+      const { revision } = await cluster.set(`${++writes % 50}`, 'x'.repeat(20_000), {
+        ttlMs: 200,
+      });
+      await cluster.compact(revision);
+    }
+  }
+
+  t.is((await cluster.metrics()).divergedNodes, 0);
+});

@@ -1,0 +1,112 @@
+/** The commands of a custom machine are never replayed by another version in silence. */
+import { once } from 'node:events';
+import { join } from 'node:path';
+import test from 'ava';
+import { createCluster } from '../../../src/index.js';
+import { balsaHere } from '../../cli/in-process.js';
+import { directoryOf } from '../../directory.js';
+
+function open(dataDir: string | undefined, query: string, options: object = {}) {
+  const stateMachine = new URL(`../fixtures/sum-machine.js?${query}`, import.meta.url);
+  return createCluster({ dataDir, stateMachine, threads: 0, ...options });
+}
+
+/** Leaves the command 5 in the logs, and in no snapshot. */
+async function killed(dataDir: string, query: string): Promise<void> {
+  await using cluster = await open(dataDir, query);
+  await cluster.submit(5);
+  await cluster.waitForConverged();
+  for (const id of cluster.nodes) await cluster.crash(id, { restart: false });
+}
+
+test.serial('after a close the next version restores the state, also on a new node', async (t) => {
+  const dataDir = directoryOf(t);
+  {
+    await using first = await open(dataDir, 'version=1', { threads: 3 });
+    await first.crash('n3', { restart: false });
+    await first.submit(5);
+  }
+
+  await using second = await open(dataDir, 'version=2');
+  await second.submit(10);
+  await second.addNode();
+
+  t.is(await second.query('restored from', { node: 'n1' }), '1');
+  for (const node of second.nodes) t.is(await second.query('sum', { node }), 25);
+});
+
+test.serial('after a kill another version is refused, until the old one has closed', async (t) => {
+  const dataDir = directoryOf(t);
+  await killed(dataDir, 'version=1');
+
+  for (const query of ['version=2', '']) {
+    await t.throwsAsync(open(dataDir, query), {
+      code: 'RAFT_WRONG_MACHINE',
+      message: /version .1/,
+    });
+  }
+  t.is((await balsaHere(['set', 'key', 'value', '--data-dir', dataDir])).stderr, '');
+  await (await open(dataDir, 'version=1')).close();
+
+  await using cluster = await open(dataDir, 'version=2');
+  t.deepEqual([await cluster.query('sum'), await cluster.get('key')], [5, 'value']);
+});
+
+test.serial(
+  'a version replays those that it lists, and is told whose command it has',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await killed(dataDir, 'version=2');
+
+    await using cluster = await open(dataDir, 'version=3&replays=2');
+    await cluster.submit(100);
+
+    t.is(await cluster.query('sum'), 310);
+  },
+);
+
+test.serial('a first version replays the commands before it, with a warning', async (t) => {
+  const dataDir = directoryOf(t);
+  await killed(dataDir, '');
+  const warned = once(process, 'warning');
+
+  await using cluster = await open(dataDir, 'version=2');
+
+  t.is(await cluster.query('sum'), 5);
+  t.is((await warned)[0].code, 'RAFT_WRONG_MACHINE');
+});
+
+test.serial('a node that has missed the close of the old version can be replaced', async (t) => {
+  const dataDir = directoryOf(t);
+  {
+    await using first = await open(dataDir, 'version=1');
+    await first.submit(5);
+    await first.waitForConverged();
+    await first.crash('n3', { restart: false });
+  }
+
+  await using second = await open(dataDir, 'version=2');
+  t.is(second.status().nodes[2].failure?.code, 'RAFT_WRONG_MACHINE');
+  await second.replaceNode('n3');
+
+  t.is(await second.query('sum', { node: 'n4' }), 5);
+});
+
+test.serial('an export tells the next version who wrote it', async (t) => {
+  const file = join(directoryOf(t), 'export');
+  await using first = await open(undefined, 'version=1');
+  await first.submit(5);
+  await first.exportSnapshot(file);
+
+  await using restored = await open(undefined, 'version=2', { restoreFrom: file });
+  await using imported = await open(undefined, 'version=2');
+  await imported.importSnapshot(file);
+
+  for (const cluster of [restored, imported]) t.is(await cluster.query('restored from'), '1');
+});
+
+test.serial('names and versions that fit into no entry are refused at the start', async (t) => {
+  const opening = open(undefined, `version=${'1'.repeat(4_000)}`, { entryBytesMax: 4_096 });
+
+  await t.throwsAsync(opening, { code: 'RAFT_INVALID_OPTION', message: /entryBytesMax/ });
+});
