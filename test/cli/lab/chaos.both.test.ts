@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { LiveChanges } from '../../../src/cli/commands/chaos/chaos-changes.js';
-import { storyOf } from '../../../src/cli/verdict.js';
+import { storyOf } from '../../../src/cli/fault-list.js';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { readHistory } from '../../../src/lab/check/history.js';
 import type { ChangeFault } from '../../../src/lab/faults/change.js';
