@@ -15,13 +15,7 @@ import {
   type StateSnapshot,
   valuePieces,
 } from '../protocol/snapshot-format.js';
-import {
-  decodeValue,
-  encodeValue,
-  type Value,
-  valueByteLength,
-  valueToBytes,
-} from '../protocol/value.js';
+import { decodeValue, encodeValue, type Value, valueToBytes } from '../protocol/value.js';
 import { type Digest, digestBytes } from './digest/digest.js';
 import type { Work } from './work.js';
 
@@ -62,7 +56,7 @@ export class MachineHost {
   #openSnapshots = 0;
   #checked: Iterator<Uint8Array> | undefined;
   readonly #machine: Machine;
-  #scratch: Buffer = Buffer.allocUnsafeSlow(2 ** 16);
+  readonly #scratch: Buffer = Buffer.allocUnsafeSlow(resultBytesMax);
 
   /** A stand-in skips the commands of a machine whose code is not at hand. */
   constructor(machine: Machine, { isStandIn = false }: { readonly isStandIn?: boolean } = {}) {
@@ -94,7 +88,7 @@ export class MachineHost {
       return;
     }
     try {
-      const end = this.#encode(result, resultBytesMax, '; ask for more by a query');
+      const end = this.#encode(result);
       answer.push(outcome.done, this.#scratch, 0, end);
     } catch (error) {
       this.pushMessage(answer, outcome.resultLost, error);
@@ -194,25 +188,20 @@ export class MachineHost {
     }
   }
 
-  /** Writes a value to the scratch, and returns its length. Throws if that is above `bytesMax`. */
-  #encode(value: Value, bytesMax: number, advice = ''): number {
-    let end = encodeValue(value, this.#scratch, 0, Math.min(bytesMax, this.#scratch.length));
-    if (end < 0) {
-      const byteLength = valueByteLength(value);
-      if (byteLength > bytesMax) {
-        throw new Error(
-          `it has ${byteLength} encoded bytes; at most ${bytesMax} are sent${advice}`,
-        );
-      }
-      this.#scratch = Buffer.allocUnsafeSlow(byteLength);
-      end = encodeValue(value, this.#scratch, 0);
-    }
-    return end;
+  /** Writes a result to the scratch, and returns its length. Throws if it is too long. */
+  #encode(value: Value): number {
+    const end = encodeValue(value, this.#scratch, 0, resultBytesMax);
+    if (end >= 0) return end;
+    // Sessions keep this message, so it has the exact length as far as that is cheap.
+    const limit = `at most ${resultBytesMax} are sent; ask for more by a query`;
+    const bytes = answerToBytes(value, limit);
+    if (bytes.length <= resultBytesMax) return bytes.copy(this.#scratch);
+    throw new Error(`it has ${bytes.length} encoded bytes; ${limit}`);
   }
 
   /** Adds an outcome with the message of an error. */
   pushMessage(answer: AnswerWriter, code: Outcome, error: unknown): void {
-    const end = this.#encode(messageOf(error).slice(0, messageMax), resultBytesMax);
+    const end = this.#encode(messageOf(error).slice(0, messageMax));
     answer.push(code, this.#scratch, 0, end);
   }
 
@@ -286,12 +275,12 @@ function machineFailed(method: string, cause: unknown): RaftError {
   return new RaftError('RAFT_MACHINE_FAILED', message, { cause });
 }
 
-function answerToBytes(value: Value): Buffer {
+function answerToBytes(value: Value, limit = `at most ${answerBytesMax} are sent`): Buffer {
   try {
     return valueToBytes(value, answerBytesMax);
   } catch (error) {
     if (!isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
     const found = `it has at least ${error.details['byteLength']} encoded bytes`;
-    throw new Error(`${found}; at most ${answerBytesMax} are sent`);
+    throw new Error(`${found}; ${limit}`);
   }
 }

@@ -333,3 +333,14 @@ test('a command that this Node.js cannot decode stops the node, and is not skipp
     message: /cannot be decoded/,
   });
 });
+
+test('a huge result is not encoded to its end, and its error names the limit of results', (t) => {
+  const result = Array(200).fill('x'.repeat(2 ** 20));
+  const machines = new Map([['', new MachineHost({ apply: () => result })]]);
+
+  const [answer] = apply(new StateMachine({}, { machines }), 1, {
+    commands: [{ kind: 'command', key: '', value: 1 }],
+  });
+
+  t.regex(String(answer.result), /at least 1\d{7} encoded bytes; at most 4096 are sent/);
+});

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
 import { isRaftError } from '../../../src/errors.js';
-import { Session, type SessionLimits, SessionTable } from '../../../src/store/sessions/session.js';
+import { Session, SessionTable } from '../../../src/store/sessions/session.js';
+import type { StoreLimits } from '../../../src/store/settings.js';
 
 const windowMax = 8;
 const answer = Uint8Array.of(1);
@@ -54,7 +55,7 @@ test('only one answer is kept for a client that has no other call under way', (t
 const batch = { firstSerial: 1, count: 1, lowestSerial: 0 };
 
 /** A table with this many sessions, which have no names. */
-function tableOf(sessions: number, limits: SessionLimits): SessionTable {
+function tableOf(sessions: number, limits: Partial<StoreLimits>): SessionTable {
   const table = new SessionTable({ serialWindowMax: windowMax, ...limits });
   for (let left = sessions; left > 0; left -= 1) table.register('', 0);
   return table;
