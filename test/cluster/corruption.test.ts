@@ -19,9 +19,10 @@ function optionsOf(others: object = {}) {
 }
 
 /** Makes some nodes wrong, the leader first. Writes until there are so many events. */
-async function damage(cluster: Cluster, { wrong, events }) {
+async function damage(cluster: Cluster, { wrong, events, isStopped = true }) {
   const seen = [];
-  cluster.on('node-diverged', (event) => seen.push(event));
+  // While the digests of sound nodes are late, a difference is first reported without a majority.
+  cluster.on('node-diverged', (event) => event.isStopped === isStopped && seen.push(event));
   await cluster.submit({ wrong });
   while (seen.length < events) await cluster.increment('writes');
   return seen;
@@ -63,7 +64,7 @@ test.serial(
       await unchecked.submit({ wrong: 1 });
     }
     const checked = await createCluster({ ...options, threads: 3, corruptionCheckMs: 86_400_000 });
-    await until(() => checked.status().nodes.some(({ isDiverged }) => isDiverged));
+    await until(() => checked.status().nodes.some(({ failure }) => failure));
     const { id } = checked.status().nodes.find(({ isDiverged }) => isDiverged);
     t.regex(await status(), new RegExp(`runs, and is not healthy.*${id} has diverged`, 's'));
     await checked.close();
@@ -88,12 +89,10 @@ test.serial('without a majority for one state all nodes are reported, and go on'
   const [dataDir, file] = [directoryOf(t), join(directoryOf(t), 'export')];
   await using cluster = await createCluster(optionsOf({ dataDir }));
 
-  const events = await damage(cluster, { wrong: 3, events: 3 });
+  const events = await damage(cluster, { wrong: 3, events: 3, isStopped: false });
 
-  t.deepEqual(
-    events.map(({ isStopped }) => isStopped),
-    [false, false, false],
-  );
+  t.deepEqual(events.map(({ nodeId }) => nodeId).sort(), cluster.nodes);
+  t.true(cluster.status().nodes.every(({ state }) => state === 'running'));
   t.regex((await balsaHere(['status', '--data-dir', dataDir])).stdout, /no state has a majority/);
   await cluster.exportSnapshot(file);
   await using restored = await createCluster(optionsOf({ restoreFrom: file }));
