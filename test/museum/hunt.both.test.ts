@@ -22,12 +22,13 @@ const pinned = exhibits.filter(({ scenario }) => scenario !== undefined);
 const seedsMax = 32;
 const changingSeedsMax = 120;
 
-const pool = new Piscina({
-  minThreads: 1,
-  maxThreads: 1,
-  resourceLimits: { maxOldGenerationSizeMb: 1024 },
+// A thread keeps every copy of the sources that it has loaded, so each test gets a new one.
+let pool: Piscina;
+test.beforeEach(() => {
+  const resourceLimits = { maxOldGenerationSizeMb: 1024 };
+  pool = new Piscina({ minThreads: 1, maxThreads: 1, resourceLimits });
 });
-test.after.always(() => pool.destroy());
+test.afterEach.always(() => pool.destroy());
 
 test.serial('the check of the score notices a seed that no longer catches its bug', async (t) => {
   const exhibit = exhibits.find(({ id }) => id === 'one-node-too-few');
