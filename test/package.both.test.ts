@@ -9,10 +9,6 @@ import { directoryOf } from './directory.js';
 import { addPackages, apps, filesIn, installed, root, run, unpacked } from './package/project.js';
 import { soak } from './soak.js';
 
-const bundlers = ['esbuild@0.28.2', 'vite@8.3.4', 'webpack@5.113.0', 'webpack-cli@7.2.3'];
-
-const jest = 'jest@30.5.2';
-
 const files = {
   ...apps,
   'machine.js': `export const createStateMachine = () =>
@@ -168,7 +164,7 @@ soak('every command of the README, and some more, works where balsa is installed
 soak('Jest tests a program in its default mode', async (t) => {
   t.timeout(600_000);
   const cwd = await installed(t, files);
-  await addPackages(cwd, jest);
+  await addPackages(cwd, 'tools');
 
   await t.notThrowsAsync(run(cwd, 'npx', '--no', 'jest'));
 });
@@ -176,7 +172,7 @@ soak('Jest tests a program in its default mode', async (t) => {
 soak('a program that a bundler has made needs nothing but what it made', async (t) => {
   t.timeout(600_000);
   const cwd = await installed(t, files);
-  await addPackages(cwd, ...bundlers);
+  await addPackages(cwd, 'tools');
 
   for (const [command, made] of [
     ['esbuild app.js --bundle --platform=node --format=esm --outfile=dist/app.js', 'app.js'],

@@ -1,24 +1,12 @@
 /**
  * The suites of Keyv and abstract-level, on the package as users install it.
  *
- * They are installed here, and are no devDependencies: the suite of Keyv brings a native database
+ * They are in test/projects/suites, and are no devDependencies: the suite of Keyv brings a native database
  * with an install script, which it does not use.
  */
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../etcd/members.js';
-import { addPackages, pack, run } from '../package/project.js';
-
-const suites = [
-  '@grpc/grpc-js@1.14.7',
-  '@keyv/test-suite@2.1.2',
-  'keyv@5.6.0',
-  'vitest@4.1.12',
-  'abstract-level@3.1.1',
-  'tape@5.11.0',
-];
+import { addPackages, installed, run } from '../package/project.js';
 
 const opening = `
 const { url, splitBatches } = require('./store.json');
@@ -53,19 +41,11 @@ const files = {
 };
 
 const etcd = etcdOfFile(quickEtcd);
-const project = new ScratchDirectory();
-const cwd = project.path;
-
-test.before(async (t) => {
-  t.timeout(600_000);
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text);
-  await addPackages(cwd, '--ignore-scripts', await pack(cwd), ...suites);
-});
-
-test.after.always(() => project[Symbol.dispose]());
 
 async function runSuites(t: ExecutionContext, store: object): Promise<void> {
-  writeFileSync(join(cwd, 'store.json'), JSON.stringify(store));
+  t.timeout(600_000);
+  const cwd = await installed(t, { ...files, 'store.json': JSON.stringify(store) });
+  await addPackages(cwd, 'suites');
   const vitest = 'node_modules/vitest/vitest.mjs run --reporter=json --testTimeout=60000';
 
   const keyv = await run(cwd, process.execPath, ...vitest.split(' '), '--hookTimeout=60000');

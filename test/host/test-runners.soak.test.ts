@@ -59,7 +59,7 @@ test.before(async (t) => {
       ...Object.assign({}, ...runners.map(suiteOf)),
     },
   );
-  await addPackages(project, 'vitest@3', 'jest@29', 'sinon@22.1.0');
+  await addPackages(project, 'runners');
   link(project, 'ava');
 });
 
@@ -139,7 +139,7 @@ test.serial('a custom machine in TypeScript loads under tsx', async (t) => {
       console.log((await cluster.submit(1)).result);
       await cluster.close();`,
   });
-  await addPackages(cwd, 'tsx@4');
+  await addPackages(cwd, 'runners');
 
   t.is((await run(cwd, 'npx', 'tsx', 'app.ts')).stdout, 'yes\n');
   t.is((await run(cwd, 'node', '--import', 'tsx', 'app.ts')).stdout, 'yes\n');

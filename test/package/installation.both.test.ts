@@ -1,5 +1,5 @@
 /** The two ways to install balsa, as the docs show them, and what an installation contains. */
-import { cpSync, existsSync, readFileSync, statSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { soak } from '../soak.js';
@@ -59,8 +59,11 @@ for (const extension of ['js', 'cjs']) {
 }
 
 test('the lock file names no registry', (t) => {
+  const projects = join(root, 'test/projects');
+  const folders = [root, ...readdirSync(projects).map((name) => join(projects, name))];
+
   t.deepEqual(
-    lockOf(root).filter(([, { resolved }]) => resolved !== undefined),
+    folders.flatMap(lockOf).filter(([, { resolved }]) => resolved !== undefined),
     [],
   );
 });

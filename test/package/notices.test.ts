@@ -1,7 +1,7 @@
 /** What the package contains of other packages, and their licences. */
 import { readdirSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import test from 'ava';
 import { webPage } from '../../src/lab/check/page/web-page.js';
 import { emptyProject, filesIn, root } from './project.js';
@@ -11,7 +11,7 @@ const read = (...path: string[]): string => readFileSync(join(root, ...path), 'u
 const notices: {
   packagesIn(outputs: { inputs: Record<string, { bytesInOutput: number }> }[]): string[];
   noticeComment(folders: string[]): string;
-} = await import(pathToFileURL(join(root, 'build/notices.js')).href);
+} = createRequire(import.meta.url)(join(root, 'build/notices.js'));
 
 const scripts = filesIn(join(root, 'lib')).filter((path) => /(?<!\/page)\.c?js$/.test(path));
 

@@ -1,15 +1,29 @@
 /** A project of a user, outside the checkout, with balsa in it. */
 import { execFile } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { cp } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { crc32 } from 'node:zlib';
 import { directoryOf, type Lifetime } from '../directory.js';
 
 export const root: string = fileURLToPath(new URL('../../../', import.meta.url));
 
 export const manifest: {
   readonly version: string;
+  readonly bin: Readonly<Record<string, string>>;
   readonly dependencies: Readonly<Record<string, string>>;
 } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 
@@ -56,29 +70,82 @@ export function emptyProject(t: Lifetime, files: ProjectFiles = {}): string {
   return cwd;
 }
 
-/** Packs what is built. Resolves to the path of the archive. */
-export async function pack(folder: string): Promise<string> {
-  await run(root, 'npm', 'pack', '--ignore-scripts', '--pack-destination', folder);
-  return join(folder, `balsa-${manifest.version}.tgz`);
+/**
+ * Fills a folder, unless an earlier call of any process has. The folder appears whole or not at all.
+ */
+async function cached(folder: string, fill: (draft: string) => Promise<unknown>): Promise<string> {
+  if (existsSync(folder)) return folder;
+  mkdirSync(dirname(folder), { recursive: true });
+  const draft = mkdtempSync(`${folder}-draft-`);
+  try {
+    await fill(draft);
+    if (!existsSync(folder)) renameSync(draft, folder);
+  } catch (error) {
+    // Another process may have been a moment faster.
+    if (!existsSync(folder)) throw error;
+  } finally {
+    rmSync(draft, { recursive: true, force: true });
+  }
+  return folder;
 }
 
-export async function addPackages(cwd: string, ...names: readonly string[]): Promise<Printed> {
-  return await run(cwd, 'npm', 'install', '--no-audit', '--no-fund', ...names);
+/** Unpacks the archive of `npm pack`, which is made once for each build. */
+async function addBalsa(cwd: string): Promise<string> {
+  const packed = await cached(join(root, 'dist/test/archive'), (draft) =>
+    run(
+      root,
+      'npm',
+      'pack',
+      '--ignore-scripts',
+      '--no-update-notifier',
+      '--pack-destination',
+      draft,
+    ),
+  );
+  const folder = join(cwd, 'node_modules/balsa');
+  mkdirSync(folder, { recursive: true });
+  const archive = join(packed, `balsa-${manifest.version}.tgz`);
+  await run(folder, 'tar', '-xzf', archive, '--strip-components=1');
+  return folder;
 }
 
-/** A project in which npm has installed the archive. This needs the registry. */
+/** A folder of test/projects/: packages of others, with a lock file. */
+export type LockedProject = 'runners' | 'suites' | 'tools';
+
+/** Gives a project the packages of a locked one. Only its first use needs the registry. */
+export async function addPackages(cwd: string, project: LockedProject): Promise<void> {
+  const source = join(root, 'test/projects', project);
+  const checksum = crc32(readFileSync(join(source, 'package-lock.json')));
+  const cache = join(root, 'node_modules/.cache/test-projects', `${project}-${checksum}`);
+  await cached(cache, (draft) => {
+    cpSync(source, draft, { recursive: true });
+    return run(draft, 'npm', 'ci', '--ignore-scripts', '--no-audit', '--no-fund');
+  });
+  const copy = { recursive: true, verbatimSymlinks: true };
+  await cp(join(cache, 'node_modules'), join(cwd, 'node_modules'), copy);
+}
+
+/** A project with the package, its commands and copies of its locked dependencies. */
 export async function installed(t: Lifetime, files?: ProjectFiles): Promise<string> {
   const cwd = emptyProject(t, files);
-  await addPackages(cwd, await pack(cwd));
+  const folder = await addBalsa(cwd);
+  const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8'));
+  for (const [path, { dev }] of Object.entries<{ dev?: boolean }>(packages)) {
+    // The lock also has the binaries of other platforms.
+    if (path === '' || dev || !existsSync(join(root, path))) continue;
+    cpSync(join(root, path), join(folder, path), { recursive: true });
+  }
+  mkdirSync(join(cwd, 'node_modules/.bin'));
+  for (const [name, path] of Object.entries(manifest.bin)) {
+    symlinkSync(join('../balsa', path), join(cwd, 'node_modules/.bin', name));
+  }
   return cwd;
 }
 
-/** The same without the registry: the declared dependencies are links into the checkout. */
+/** The same, but quicker: no commands, and the declared dependencies are links into the checkout. */
 export async function unpacked(t: Lifetime, files?: ProjectFiles): Promise<string> {
   const cwd = emptyProject(t, files);
-  const folder = join(cwd, 'node_modules/balsa');
-  mkdirSync(folder, { recursive: true });
-  await run(folder, 'tar', '-xzf', await pack(cwd), '--strip-components=1');
+  await addBalsa(cwd);
   for (const name of Object.keys(manifest.dependencies)) link(cwd, name);
   return cwd;
 }

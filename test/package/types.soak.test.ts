@@ -74,7 +74,7 @@ test('CommonJS and ES modules have the same types, and the examples compile', as
 test.serial('the types work with TypeScript 5.9', async (t) => {
   t.timeout(600_000);
   const cwd = await installed(t, files);
-  await addPackages(cwd, 'typescript@5.9.3', '@types/node@20.19.43');
+  await addPackages(cwd, 'tools');
 
   for (const words of settings) await t.notThrowsAsync(compile(cwd, cwd, words), words);
 });

@@ -10,7 +10,6 @@ import { directoryOf } from '../directory.js';
 import { addPackages, emptyProject, link, run, unpacked } from '../package/project.js';
 import { until } from '../until.js';
 
-const pm2Package = 'pm2@7.0.4';
 const example = 'node_modules/balsa/examples/express';
 const workerCount = 3;
 const limit = 1_000_000;
@@ -156,7 +155,7 @@ test.serial('all workers have one limit in a burst, and keep it over a restart',
 
 test.serial('pm2 reload loses no session and counts no request twice', async (t) => {
   const tools = emptyProject(t);
-  const [cwd] = await Promise.all([project(t), addPackages(tools, '--ignore-scripts', pm2Package)]);
+  const [cwd] = await Promise.all([project(t), addPackages(tools, 'tools')]);
   const home = directoryOf(t);
   // The last two keep PM2 from asking a server for its newest version.
   const env = { ...settings, PM2_HOME: home, PM2_DISCRETE_MODE: 1, PM2_DISABLE_VERSION_CHECK: 1 };

@@ -80,7 +80,7 @@ async function project(t: ExecutionContext): Promise<string> {
   const common = { entryPoints, bundle: true, platform: 'node' } as const;
   await build({ ...common, format: 'esm', outfile: join(cwd, 'cases.mjs') });
   await build({ ...common, format: 'cjs', outfile: join(cwd, 'cases.cjs') });
-  await addPackages(cwd, 'vitest@3', 'jest@29', '@sinonjs/fake-timers@15', 'lodash@4');
+  await addPackages(cwd, 'runners');
   return cwd;
 }
 
