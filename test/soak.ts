@@ -1,14 +1,13 @@
 /**
  * For files named `*.both.test.ts`, which `npm test` and `npm run soak` both run.
  *
- * If such a file has tests of the kinds `soak` or `sized`, the soak runs only these, because
- * `npm test` has run the others. A file with neither runs whole.
+ * The soak runs every test of such a file. Nothing selects tests, so none is dropped in silence.
  */
 import test from 'ava';
 
 type Register = typeof test.serial.skip;
 
-const isSoak = process.env['BALSA_SOAK'] !== undefined;
+const isSoak = (process.env['BALSA_SOAK'] ?? 'short') !== 'short';
 /** ava.config.js sets it, unless the command names files: then all of their tests run. */
 const isQuick = process.env['BALSA_QUICK'] !== undefined;
 
@@ -17,8 +16,8 @@ export function times(quick: number, long: number): number {
   return isSoak ? long : quick;
 }
 
-/** A test that depends on `times`, so that both commands run it. */
-export const sized: Register = isSoak ? test.serial.only : test.serial;
+/** A test that depends on `times`, and so is longer in the soak. */
+export const sized: Register = test.serial;
 
 /** A test that `npm test` leaves to the soak. It is not listed as skipped, which means a lack. */
-export const soak: Register = isQuick ? () => {} : sized;
+export const soak: Register = isQuick ? () => {} : test.serial;

@@ -3,7 +3,8 @@ import test from 'ava';
 import type { Lock } from '../../src/api/store.js';
 import type { SimClient } from '../../src/lab/sim/client.js';
 import { Prng } from '../../src/prng.js';
-import { sized, soak, times } from '../soak.js';
+import { seedsOf } from '../seeds.js';
+import { sized, soak } from '../soak.js';
 import { Simulated } from './simulated.js';
 
 /** The first client reads shared memory. */
@@ -158,7 +159,7 @@ test('revoked leases end at the nodes first, and later leases stay', async (t) =
 
 sized('holder and nodes agree, however close the heal is to the deadline', async (t) => {
   const ends = new Set<boolean>();
-  for (let seed = 1; seed <= times(12, 300); seed += 1) {
+  for (const seed of seedsOf('silent holders', { quick: 12, full: 300 })) {
     const { world, a, b, pass, finish, cut, held } = await open(seed);
     const prng = new Prng(seed);
     const lock = await finish(a.store.lock('job', { ttlMs: 500 }));

@@ -1,13 +1,14 @@
 /** A real etcd for the tests of one file. It ends with them. */
 import test from 'ava';
-import { EtcdMembers, etcdVersion } from '../../benchmarks/harness/etcd/etcd-members.js';
+import { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
 import type { EtcdStore } from '../../src/etcd/store.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 import { sized, soak } from '../soak.js';
 import { until } from '../until.js';
+import { isInstalled } from './installed.js';
 
 /** Without it, these tests are skipped. */
-export const isEtcdInstalled: boolean = (await etcdVersion()) !== undefined;
+export const isEtcdInstalled: boolean = isInstalled('etcd');
 
 /** A test that runs if etcd is installed. */
 export const withEtcd: typeof test.serial.skip = isEtcdInstalled ? test.serial : test.serial.skip;

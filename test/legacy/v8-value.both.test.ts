@@ -10,7 +10,7 @@ import { isSameValue, valueToBytes } from '../../src/protocol/value.js';
 import { anyValue, decoded, outline, withStack } from '../protocol/values.js';
 import { times } from '../soak.js';
 
-const runs = { seed: 21, numRuns: times(500, 20_000) };
+const runs = { numRuns: times(500, 20_000) };
 const stored = (hex: string): Buffer => Buffer.from(`06ff0f${hex}`, 'hex');
 
 class ReleasedSerializer extends DefaultSerializer {

@@ -1,12 +1,13 @@
 /** The simulator finds the bugs of the museum when they are brought back. */
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import { Piscina } from 'piscina';
 import { readScore } from '../../src/cli/report/museum-score.js';
 import { soak, times } from '../soak.js';
 import { members } from './bugs/members.js';
 import { differencesOf } from './differences.js';
+import type { Exhibit } from './exhibit.js';
 import { exhibits } from './exhibits.js';
-import { hunt, runPinned } from './hunt.js';
+import { hunt, runPinned, runSeed } from './hunt.js';
 
 /** Found by one of the first seeds. The soak looks for all of these, `npm run museum` for all. */
 const early = [
@@ -23,12 +24,20 @@ const seedsMax = 32;
 const changingSeedsMax = 120;
 
 // A thread keeps every copy of the sources that it has loaded, so each test gets a new one.
-let pool: Piscina;
-test.beforeEach(() => {
+function poolOf(t: ExecutionContext): Piscina {
   const resourceLimits = { maxOldGenerationSizeMb: 1024 };
-  pool = new Piscina({ minThreads: 1, maxThreads: 1, resourceLimits });
-});
-test.afterEach.always(() => pool.destroy());
+  const pool = new Piscina({ minThreads: 1, maxThreads: 1, resourceLimits });
+  t.teardown(() => pool.destroy());
+  return pool;
+}
+
+/** The recorded seed is the first one that finds the bug. The others run only if it does not. */
+async function find(t: ExecutionContext, exhibit: Exhibit, seedsMax: number) {
+  const pool = poolOf(t);
+  const seed = readScore().bugs.find(({ id }) => id === exhibit.id)?.swarm?.seed ?? Infinity;
+  const invariant = seed <= seedsMax ? await runSeed(pool, exhibit, seed) : undefined;
+  return invariant === undefined ? await hunt(pool, exhibit, seedsMax) : { seed, invariant };
+}
 
 test.serial('the check of the score notices a seed that no longer catches its bug', async (t) => {
   const exhibit = exhibits.find(({ id }) => id === 'one-node-too-few');
@@ -36,6 +45,7 @@ test.serial('the check of the score notices a seed that no longer catches its bu
   if (exhibit === undefined) return t.fail('there is no such exhibit');
   // A thread keeps the modules that it has loaded, so the copy needs a name of its own.
   const without = { ...exhibit, id: `${exhibit.id}-without`, edits: [] };
+  const pool = poolOf(t);
 
   t.deepEqual(await differencesOf(pool, exhibit, recorded), []);
   t.deepEqual(await differencesOf(pool, without, recorded), [
@@ -49,7 +59,7 @@ for (const id of early) {
     t.truthy(exhibit);
     if (exhibit === undefined) return;
 
-    const { seed, invariant } = await hunt(pool, exhibit, seedsMax);
+    const { seed, invariant } = await find(t, exhibit, seedsMax);
 
     t.log(`seed ${seed}: ${invariant}`);
     t.true(seed !== undefined);
@@ -59,7 +69,7 @@ for (const id of early) {
 for (const exhibit of members) {
   soak(`the swarm with changes finds ${exhibit.id} within ${changingSeedsMax} seeds`, async (t) => {
     t.timeout(180_000);
-    const { seed, invariant } = await hunt(pool, exhibit, changingSeedsMax);
+    const { seed, invariant } = await find(t, exhibit, changingSeedsMax);
 
     t.log(`seed ${seed}: ${invariant}`);
     t.true(seed !== undefined);
@@ -69,6 +79,7 @@ for (const exhibit of members) {
 for (const exhibit of pinned) {
   const register = exhibit === pinned[0] ? test.serial : soak;
   register(`the scenario of ${exhibit.id} breaks something, and nothing without it`, async (t) => {
+    const pool = poolOf(t);
     const broken = await runPinned(pool, exhibit);
     const without = { ...exhibit, id: `${exhibit.id}-without`, edits: [] };
 
@@ -81,5 +92,5 @@ for (const exhibit of pinned) {
 soak('without a bug the same seeds break nothing', async (t) => {
   const none = { id: 'no-bug', title: '', seen: '', edits: [] };
 
-  t.is((await hunt(pool, none, times(2, 32))).seed, undefined);
+  t.is((await hunt(poolOf(t), none, times(2, 32))).seed, undefined);
 });

@@ -11,10 +11,11 @@
  *
  * Measures these exhibits, and puts them into the record beside the others.
  *
- *     npm run museum -- --check [--threads 2] [--only ID,…]
+ *     npm run museum -- --check [--rotate] [--threads 2] [--only ID,…]
  *
  * Runs only the seed and the scenario that docs/museum.json records for each bug, and writes
- * nothing. Exits with 1 if one of them breaks another invariant than it did, or none.
+ * nothing. Exits with 1 if one of them breaks another invariant than it did, or none. With
+ * `--rotate`, it checks a fifth of the bugs, chosen by the checksum of the source.
  *
  *     npm run museum -- --page
  *
@@ -32,6 +33,7 @@ import {
   scoreFile,
 } from '../../src/cli/report/museum-score.js';
 import { describeCommit, describeMachine } from '../../src/lab/measure/machine.js';
+import { partOf, rotation } from '../rotation.js';
 import { differencesOf } from './differences.js';
 import type { Exhibit } from './exhibit.js';
 import { exhibits } from './exhibits.js';
@@ -45,6 +47,7 @@ const { values: options } = parseArgs({
     only: { type: 'string' },
     renew: { type: 'boolean' },
     check: { type: 'boolean' },
+    rotate: { type: 'boolean' },
     page: { type: 'boolean' },
   },
 });
@@ -53,7 +56,9 @@ const threads = Number(options.threads);
 const wanted = options.only?.split(',');
 const stranger = wanted?.find((id) => !exhibits.some((exhibit) => exhibit.id === id));
 if (stranger !== undefined) throw new RangeError(`no exhibit is called '${stranger}'`);
-const chosen = exhibits.filter(({ id }) => wanted === undefined || wanted.includes(id));
+if (options.rotate && !options.check) throw new RangeError('--rotate needs --check');
+const named = exhibits.filter(({ id }) => wanted === undefined || wanted.includes(id));
+const chosen = options.rotate ? partOf(named, { count: 5, turn: rotation() }) : named;
 
 if (options.page) await writeFile(pageFile, pageOf(readScore()));
 else process.exitCode = (await (options.check ? check() : measure())) ? 0 : 1;

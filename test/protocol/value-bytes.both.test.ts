@@ -9,7 +9,7 @@ import { isSameValue, valueToBytes } from '../../src/protocol/value.js';
 import { times } from '../soak.js';
 import { anyValue, copied, decoded, outline, plainValue, withStack } from './values.js';
 
-const runs = { seed: 21, numRuns: times(500, 20_000) };
+const runs = { numRuns: times(500, 20_000) };
 const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(' ', ''), 'hex');
 
 const shared = {};

@@ -11,7 +11,7 @@ import { valueToBytes } from '../../src/protocol/value.js';
 import { times } from '../soak.js';
 import { anyValue, copied, decoded, outline, plainValue, withStack } from './values.js';
 
-const runs = { seed: 21, numRuns: times(500, 20_000) };
+const runs = { numRuns: times(500, 20_000) };
 
 function pathOfRefusal(value: unknown): unknown {
   try {

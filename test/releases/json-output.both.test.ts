@@ -4,13 +4,12 @@
  */
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { etcdVersion } from '../../benchmarks/harness/etcd/etcd-members.js';
-import { h2loadVersion } from '../../benchmarks/harness/etcd/h2load.js';
 import { balsaHere } from '../cli/in-process.js';
+import { isInstalled } from '../etcd/installed.js';
 import { soak } from '../soak.js';
 
 const list = new URL('../../../test/releases/json-fields.txt', import.meta.url);
-const hasEtcd = (await etcdVersion()) !== undefined && (await h2loadVersion()) !== undefined;
+const hasEtcd = isInstalled('etcd') && isInstalled('h2load');
 
 function fieldsOf(value: unknown, path: string): string[] {
   if (Array.isArray(value)) return value.flatMap((item) => fieldsOf(item, `${path}[]`));

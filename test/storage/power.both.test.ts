@@ -9,6 +9,8 @@ import { SimulatedDisk, type Survival } from '../../src/lab/sim/disk/simulated-d
 import { Prng } from '../../src/prng.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
+import { failedSeeds } from '../failed-seeds.js';
+import { propertySeed } from '../seeds.js';
 import { times } from '../soak.js';
 import {
   endlessStorage,
@@ -122,7 +124,12 @@ for (const survival of ['none', 'all', 'some'] as const) {
       },
     );
 
-    t.notThrows(() => fc.assert(property, { numRuns: times(8, 60) }));
+    for (const seed of [
+      propertySeed(),
+      ...failedSeeds['power cuts'].slice(0, times(0, Infinity)),
+    ]) {
+      t.notThrows(() => fc.assert(property, { seed, numRuns: times(8, 60) }));
+    }
     t.true(cutsSeen > times(20, 1_000), `${cutsSeen} cuts`);
   });
 }

@@ -150,7 +150,7 @@ sized('answers and state do not depend on where the work pauses', (t) => {
     }
   });
 
-  fc.assert(property, { seed: 1, numRuns: times(8, 100) });
+  fc.assert(property, { numRuns: times(8, 100) });
 });
 
 test('a snapshot that is installed takes the place of an entry that has paused', (t) => {

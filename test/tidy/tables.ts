@@ -259,7 +259,7 @@ export const packageTable: PackageTable = {
     'examples/',
     'test/cli/compile.test.ts',
     'test/cluster/fixtures/change-until-killed.ts',
-    'test/docs.test.ts',
+    'test/docs.both.test.ts',
     'test/package.both.test.ts',
     'test/package/simulation.both.test.ts',
     'test/host/test-runners.soak.test.ts',
@@ -268,7 +268,7 @@ export const packageTable: PackageTable = {
   comlink: ['src/actor/control.ts', 'src/actor/comlink-node-adapter.d.ts'],
   commander: ['src/cli/', 'build/reference/'],
   // Examples of the documentation are in TypeScript, too.
-  esbuild: ['test/docs.test.ts', 'test/lab/test/ambient.soak.test.ts'],
+  esbuild: ['test/docs.both.test.ts', 'test/lab/test/ambient.soak.test.ts'],
   express: ['examples/', 'test/'],
   'express-rate-limit': ['examples/', 'test/'],
   'express-session': ['src/adapters/express-session.ts', 'examples/', 'test/'],

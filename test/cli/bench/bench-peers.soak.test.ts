@@ -16,11 +16,11 @@ import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { etcdVersion } from '../../../benchmarks/harness/etcd/etcd-members.js';
 import { h2loadVersion } from '../../../benchmarks/harness/etcd/h2load.js';
+import { isInstalled as isOnPath } from '../../etcd/installed.js';
 import { balsa, type Ended, lineWith, type Running, start } from '../balsa.js';
 
-const hasBoth = (await etcdVersion()) !== undefined && (await h2loadVersion()) !== undefined;
+const hasBoth = isOnPath('etcd') && isOnPath('h2load');
 const isInstalled = hasBoth && process.platform === 'linux';
 const withEtcd = isInstalled ? test.serial : test.serial.skip;
 

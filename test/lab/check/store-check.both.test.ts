@@ -4,6 +4,7 @@ import type { HistoryEvent, OperationName } from '../../../src/lab/check/event.j
 import { operationsOf } from '../../../src/lab/check/operation.js';
 import { checkStore, type StoreResult } from '../../../src/lab/check/store/store-check.js';
 import { Prng } from '../../../src/prng.js';
+import { seedsOf } from '../../seeds.js';
 import { sized, soak, times } from '../../soak.js';
 import { type DrawnOperation, drawStoreHistory, spoil } from './store-history.js';
 import { isExplained } from './try-orders.js';
@@ -187,7 +188,7 @@ for (const [title, lines] of Object.entries(right)) {
 }
 
 sized('what a store does that is right is linearizable', (t) => {
-  for (let seed = 0; seed < times(100, 10_000); seed += 1) {
+  for (const seed of seedsOf('store histories', { quick: 100, full: 10_000, first: 0 })) {
     const prng = new Prng(seed);
     const shape = {
       processes: prng.int(1, 6),

@@ -1,4 +1,5 @@
-import { readdir, readFile } from 'node:fs/promises';
+import { readdirSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
 import { Expectation } from '../../../src/lab/chistributed/expectation.js';
@@ -6,7 +7,7 @@ import { transcribe } from './transcript.js';
 
 // This file runs from dist/test/lab/chistributed.
 const folder = fileURLToPath(new URL('../../../../examples/chistributed/', import.meta.url));
-const files = await readdir(folder);
+const files = readdirSync(folder);
 const scripts = files.filter((file) => file.endsWith('.chi'));
 
 test('there is an expected output beside every script, and a script to each', (t) => {

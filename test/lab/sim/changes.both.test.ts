@@ -8,7 +8,8 @@ import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
 import { Prng } from '../../../src/prng.js';
 import { base, writes } from '../../museum/plan.js';
-import { sized, soak, times } from '../../soak.js';
+import { seedsOf } from '../../seeds.js';
+import { sized, soak } from '../../soak.js';
 
 const changing = (seed: number): Scenario => drawScenario(seed, { changes: true });
 const changesOf = ({ faults }: Scenario) =>
@@ -60,7 +61,7 @@ soak(
       'snapshot installed',
     ]);
 
-    for (let seed = 1; seed <= times(20, 60); seed += 1) {
+    for (const seed of seedsOf('swarm with changes', { quick: 20, full: 60 })) {
       t.timeout(120_000);
       const { violation, verdict, counts } = await runScenario(changing(seed));
 
@@ -93,7 +94,7 @@ function downAndUp(seed: number): Scenario {
 }
 
 sized('C59: five nodes go down to one and up again, with kills at every step', async (t) => {
-  for (let seed = 1; seed <= times(1, 8); seed += 1) {
+  for (const seed of seedsOf('swarm with changes', { quick: 1, full: 8 })) {
     t.timeout(120_000);
     const { violation, verdict, counts } = await runScenario(downAndUp(seed));
 

@@ -2,7 +2,7 @@ import test from 'ava';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawPlainScenario, drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { soak, times } from '../../soak.js';
+import { soak } from '../../soak.js';
 
 const scenarios = Array.from({ length: 400 }, (_, seed) => drawScenario(seed));
 
@@ -25,8 +25,8 @@ soak('nothing breaks in the first seeds, and they come to every kind of trouble'
     'snapshot taken',
   ]);
 
-  // Seed 12 reaches most of them, so a few seeds are enough.
-  for (let seed = 12; seed < 12 + times(10, 1_200) || (missing.size > 0 && seed < 400); seed += 1) {
+  // Seed 12 reaches most of them. More seeds run here only until nothing is missing.
+  for (let seed = 12; missing.size > 0 && seed < 400; seed += 1) {
     t.timeout(120_000);
     const { violation, verdict, counts } = await runScenario(drawScenario(seed));
 

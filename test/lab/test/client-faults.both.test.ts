@@ -4,7 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import type { Client, Fault, RaftError } from '../../../src/index.js';
 import { type SimCluster, simulate } from '../../../src/lab/test/index.js';
-import { sized, soak, times } from '../../soak.js';
+import { seedsOf } from '../../seeds.js';
+import { sized, soak } from '../../soak.js';
+import { simulateEach } from './many-seeds.js';
 import { byHand, countOnce, persist } from './programs.js';
 
 test('a client that is cut off reads nothing, and loses its lock after its ttlMs', async (t) => {
@@ -176,7 +178,8 @@ test('clients crash by a seed when that is asked for', async (t) => {
 });
 
 sized("the test's own calls and watches never fail, whatever is drawn", async (t) => {
-  await simulate({ seeds: times(3, 150) }, async ({ run, cluster }) => {
+  const seeds = seedsOf('simulated programs', { quick: 3, full: 150 });
+  await simulateEach({ seeds }, async ({ run, cluster }) => {
     const changes = cluster.watch('own');
     const work = run('a', async (store) => {
       for (let serial = 1; serial <= 10; serial += 1) await countOnce(store, serial);

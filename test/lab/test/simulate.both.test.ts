@@ -3,7 +3,9 @@ import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { type Sim, simulate } from '../../../src/lab/test/index.js';
+import { seedsOf } from '../../seeds.js';
 import { sized, soak, times } from '../../soak.js';
+import { simulateEach } from './many-seeds.js';
 import { byHand, countOnce, failureOf, persist, twoCount } from './programs.js';
 
 const stateMachine = new URL('fixtures/sum-machine.js', import.meta.url);
@@ -29,11 +31,11 @@ function traced(traces: Map<number, string>) {
 sized(
   'a correct program finishes under all faults, of which no crash of a client is one',
   async (t) => {
-    const seeds = times(20, 600);
+    const seeds = seedsOf('simulated programs', { quick: 20, full: 600 });
 
-    const report = await simulate({ seeds }, twoCount(countOnce));
+    const report = await simulateEach({ seeds }, twoCount(countOnce));
 
-    t.is(report.seeds, seeds);
+    t.is(report.seeds, seeds.length);
     t.is(report.faults['client-crash'], undefined);
     t.true(Object.keys(report.faults).length >= times(3, 14));
   },
@@ -116,8 +118,9 @@ test('a watch begins at the present, whatever its client has seen', async (t) =>
 });
 
 sized('custom machines work through crashes of nodes', async (t) => {
-  const options = { seeds: times(3, 100), stateMachine, machines: { other: stateMachine } };
-  await simulate(options, async (sim) => {
+  const seeds = seedsOf('simulated programs', { quick: 3, full: 100 });
+  const options = { seeds, stateMachine, machines: { other: stateMachine } };
+  await simulateEach(options, async (sim) => {
     await sim.run('a', async (store) => {
       for (let serial = 1; serial <= 3; serial += 1) {
         await persist(() => store.submit(serial, { once: { session: 'a', serial } }));

@@ -3,7 +3,8 @@
  * after every delivery.
  */
 import { Prng } from '../../../src/prng.js';
-import { sized, times } from '../../soak.js';
+import { seedsOf } from '../../seeds.js';
+import { sized } from '../../soak.js';
 import { addVoter, promote } from '../harness/members.js';
 import type { TestNetwork } from '../harness/network.js';
 import {
@@ -61,7 +62,7 @@ function restoreAll(net: TestNetwork): boolean {
 sized('C59: members come and go under all faults, and the size can be restored', (t) => {
   const seen = { changes: 0, installs: 0, reads: 0, writes: 0 };
 
-  for (let seed = 1; seed <= times(20, 150); seed += 1) {
+  for (const seed of seedsOf('changing turmoil', { quick: 20, full: 150 })) {
     try {
       const outcome = runTurmoil(historyOf(seed));
       const { net } = outcome;

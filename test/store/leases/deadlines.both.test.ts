@@ -53,7 +53,7 @@ sized('a key ends exactly at its deadline, whatever leaders, runs and snapshots 
     }
   });
 
-  fc.assert(property, { seed: 1, numRuns: times(5, 100) });
+  fc.assert(property, { numRuns: times(5, 100) });
 });
 
 test('a change of leader and a new run take no step for a key with a deadline', (t) => {

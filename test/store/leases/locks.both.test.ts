@@ -66,7 +66,7 @@ sized('the lines are those of a plain list, and each new holder is told once', (
     }
   });
 
-  fc.assert(property, { seed: 1, numRuns: times(5, 100) });
+  fc.assert(property, { numRuns: times(5, 100) });
 });
 
 test('a token is above that of a lock that data format 2 kept in a key', (t) => {

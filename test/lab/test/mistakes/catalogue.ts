@@ -1,6 +1,7 @@
 /** The programs of examples/mistakes, and the assertion that finds the mistake of each. */
 import type { ExecutionContext } from 'ava';
 import { simulate } from '../../../../src/lab/test/index.js';
+import { simulateEach } from '../many-seeds.js';
 
 export const assertions = {
   'lost-update': 'a user is missing from the room',
@@ -17,14 +18,16 @@ export type Mistake = keyof typeof assertions;
 
 export const mistakes = Object.keys(assertions) as Mistake[];
 
-/** Runs the test of a program, with default options apart from these. */
-export async function simulateProgram(name: Mistake, which: 'wrong' | 'right', options: object) {
-  const example = await import(`../../../../examples/mistakes/${name}.js`);
-  return await simulate(options, (sim) => example.check(sim, example[which]));
+const exampleOf = (name: Mistake) => import(`../../../../examples/mistakes/${name}.js`);
+
+/** Runs the test of a wrong program, with default options apart from these. */
+export async function simulateProgram(name: Mistake, options: object) {
+  const example = await exampleOf(name);
+  return await simulate(options, (sim) => example.check(sim, example.wrong));
 }
 
 export async function isFound(t: ExecutionContext, name: Mistake): Promise<void> {
-  const failure = simulateProgram(name, 'wrong', { seeds: 200 });
+  const failure = simulateProgram(name, { seeds: 200 });
 
   const { cause } = await t.throwsAsync(failure, { code: 'RAFT_SIMULATION_FAILED' });
 
@@ -32,9 +35,15 @@ export async function isFound(t: ExecutionContext, name: Mistake): Promise<void>
   t.is(cause.message.split('\n')[0], assertions[name]);
 }
 
-export async function isCleared(t: ExecutionContext, name: Mistake, count: number): Promise<void> {
-  const { seeds, faults } = await simulateProgram(name, 'right', { seeds: count });
+export async function isCleared(
+  t: ExecutionContext,
+  name: Mistake,
+  seeds: readonly number[],
+): Promise<void> {
+  const { check, right } = await exampleOf(name);
 
-  t.is(seeds, count);
-  t.true(Object.values(faults).some((times) => times > 0));
+  const report = await simulateEach({ seeds }, (sim) => check(sim, right));
+
+  t.is(report.seeds, seeds.length);
+  t.true(Object.values(report.faults).some((times) => times > 0));
 }

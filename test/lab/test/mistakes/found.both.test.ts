@@ -1,12 +1,13 @@
-/** `simulate` finds classic mistakes. The files beside this one show that it accuses no twin. */
+/** `simulate` finds classic mistakes. The file beside this one shows that it accuses no twin. */
 import { readFileSync } from 'node:fs';
 import test from 'ava';
+import { seedsOf } from '../../../seeds.js';
 import { soak } from '../../../soak.js';
 import { isCleared, isFound, mistakes, simulateProgram } from './catalogue.js';
 
 test.serial('a blind retry is found, and its twin passes', async (t) => {
   await isFound(t, 'blind-retry');
-  await isCleared(t, 'blind-retry', 20);
+  await isCleared(t, 'blind-retry', seedsOf('simulated programs', { quick: 20, full: 20 }));
 });
 
 test.serial('the README of the mistakes has a row for each', (t) => {
@@ -27,6 +28,6 @@ const races = ['lost-update', 'watch-gap'];
 
 for (const name of mistakes.filter((name) => !races.includes(name))) {
   soak(`the mistake of ${name} does not show without a fault`, async (t) => {
-    t.like(await simulateProgram(name, 'wrong', { seeds: 20, faults: 'none' }), { seeds: 20 });
+    t.like(await simulateProgram(name, { seeds: 20, faults: 'none' }), { seeds: 20 });
   });
 }

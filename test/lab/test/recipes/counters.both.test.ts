@@ -1,10 +1,11 @@
 /** The recipes that count, under faults. A call that fails may have counted, but never twice. */
 import assert from 'node:assert/strict';
-import { simulate } from '../../../../src/lab/test/index.js';
-import { sized, times } from '../../../soak.js';
+import { seedsOf } from '../../../seeds.js';
+import { sized } from '../../../soak.js';
+import { simulateEach } from '../many-seeds.js';
 import { functionOf, runFile } from './recipe-code.js';
 
-const seeds = times(10, 2000);
+const seeds = seedsOf('simulated programs', { quick: 10, full: 2_000 });
 
 /** Starts the server on a store. Resolves to a function that visits it, always in one session. */
 async function serve(store): Promise<() => Promise<string>> {
@@ -24,7 +25,7 @@ async function serve(store): Promise<() => Promise<string>> {
 }
 
 sized('the HTTP server counts every visit that it answers, under faults', async (t) => {
-  const result = await simulate({ seeds }, async (sim) => {
+  const result = await simulateEach({ seeds }, async (sim) => {
     const pages = await sim.run('server', async (store) => {
       const visit = await serve(store);
       return [...(await Promise.all([visit(), visit()])), await visit()];
@@ -37,7 +38,7 @@ sized('the HTTP server counts every visit that it answers, under faults', async 
     assert.deepEqual([visits.size, hits.size], [served.length, served.length], pages.join(''));
   });
 
-  t.is(result.seeds, seeds);
+  t.is(result.seeds, seeds.length);
 });
 
 /** Makes two calls on each of two clients. Resolves to the results of those that were answered. */
@@ -52,7 +53,7 @@ async function answersOf(sim, callOf): Promise<unknown[]> {
 }
 
 sized('the threads of the pool count every visit once, under faults', async (t) => {
-  const result = await simulate({ seeds }, async (sim) => {
+  const result = await simulateEach({ seeds }, async (sim) => {
     const counts = await answersOf(sim, async (store) => {
       const countVisit = await runFile('visit.mjs', { connect: () => store });
       return () => countVisit('/');
@@ -63,13 +64,13 @@ sized('the threads of the pool count every visit once, under faults', async (t) 
     assert.ok(hits >= counts.length && hits <= 4, `${hits} hits, and the answers ${counts}`);
   });
 
-  t.is(result.seeds, seeds);
+  t.is(result.seeds, seeds.length);
 });
 
 sized('the limit allows as many calls in a minute as it says, under faults', async (t) => {
   const isAllowed = functionOf('isAllowed');
 
-  const result = await simulate({ seeds }, async (sim) => {
+  const result = await simulateEach({ seeds }, async (sim) => {
     const start = Date.now();
     const answers = await answersOf(sim, (store) => () => isAllowed(store, '10.0.0.1', 2));
 
@@ -78,5 +79,5 @@ sized('the limit allows as many calls in a minute as it says, under faults', asy
     assert.ok(allowed <= 2 * minutes && answers.length - allowed <= 2, `the answers ${answers}`);
   });
 
-  t.is(result.seeds, seeds);
+  t.is(result.seeds, seeds.length);
 });

@@ -3,18 +3,19 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isPassing, retry } from '../../../../examples/mistakes/retry.js';
-import { simulate } from '../../../../src/lab/test/index.js';
-import { sized, times } from '../../../soak.js';
+import { seedsOf } from '../../../seeds.js';
+import { sized } from '../../../soak.js';
+import { simulateEach } from '../many-seeds.js';
 import { functionOf, runFile } from './recipe-code.js';
 
-const seeds = times(10, 2000);
+const seeds = seedsOf('simulated programs', { quick: 10, full: 2_000 });
 
 sized(
   'each job that runs alone gets its turn, and is told if it is not alone, under faults',
   async (t) => {
     const runAlone = functionOf('runAlone');
 
-    const result = await simulate({ seeds }, async (sim) => {
+    const result = await simulateEach({ seeds }, async (sim) => {
       const tokens: number[] = [];
       const job = async (signal: AbortSignal, token: number) => {
         tokens.push(token);
@@ -27,14 +28,14 @@ sized(
       assert.equal(new Set(tokens).size, 2);
     });
 
-    t.is(result.seeds, seeds);
+    t.is(result.seeds, seeds.length);
   },
 );
 
 sized('each job of the queue has exactly one result, under faults', async (t) => {
   const workOnAll = functionOf('workOnAll');
 
-  const result = await simulate({ seeds }, async (sim) => {
+  const result = await simulateEach({ seeds }, async (sim) => {
     await sim.cluster.setMany([
       ['job/1', 'sweep'],
       ['job/2', 'dust'],
@@ -50,7 +51,7 @@ sized('each job of the queue has exactly one result, under faults', async (t) =>
     assert.deepEqual([second.version, second.value], [1, { result: 'dust: done' }]);
   });
 
-  t.is(result.seeds, seeds);
+  t.is(result.seeds, seeds.length);
 });
 
 /** Waits for the end of an outage, as docs/guide/outcomes.md shows. */
@@ -65,7 +66,7 @@ async function commitOnce(store, code): Promise<void> {
 }
 
 sized('the test of the bank passes under faults', async (t) => {
-  const result = await simulate({ seeds }, async (sim) => {
+  const result = await simulateEach({ seeds }, async (sim) => {
     let body: (context: object) => Promise<void>;
     const test = (title: string, run) => {
       if (title.startsWith('no money is lost')) body = run;
@@ -83,5 +84,5 @@ sized('the test of the bank passes under faults', async (t) => {
     await body({ deepEqual: assert.deepEqual });
   });
 
-  t.is(result.seeds, seeds);
+  t.is(result.seeds, seeds.length);
 });

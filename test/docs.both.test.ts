@@ -15,6 +15,7 @@ import test, { type ExecutionContext } from 'ava';
 import { transform } from 'esbuild';
 import { examplesOf, type Page, pages } from './markdown.js';
 import { emptyProject, link, root } from './package/project.js';
+import { soak } from './soak.js';
 
 /** Imports the modules that its arguments name, and prints what each has printed, as JSON. */
 const runner = `
@@ -81,8 +82,12 @@ test('examples are found in the README and in the folders of the docs', (t) => {
   t.true(paths.includes('README.md') && paths.includes('docs/guide/keys.md'));
 });
 
+/** Each page costs a process and a cluster, so the soak runs the others. */
+const firstPages = ['README.md', 'docs/guide/keys.md'];
+
 for (const page of withExamples) {
-  test.serial(`the examples of ${page.path} do what they say`, runAll, page);
+  const register = firstPages.includes(page.path) ? test.serial : soak;
+  register(`the examples of ${page.path} do what they say`, runAll, page);
 }
 
 test.serial('examples/embed.ts moves money while the leader dies, and loses none', async (t) => {

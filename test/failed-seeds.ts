@@ -1,0 +1,25 @@
+/**
+ * Every seed that has ever failed, by its program. The soak runs them all, whatever the rotation.
+ * When a seed fails, add it here in the commit that fixes the bug.
+ *
+ * Seeds of the swarm that stand for one known bug have a test of their own, too
+ * (lab/sim/swarm.both.test.ts).
+ */
+export const failedSeeds = {
+  swarm: [
+    ...[
+      27, 266, 921, 1_392, 3_009, 10_322, 100_523, 200_057, 200_545, 400_509, 401_011, 402_478,
+      701_263,
+    ],
+    ...[800_913, 802_248, 605_677_477_268, 3_079_452_597_200, 3_510_115_642_015],
+  ],
+  'swarm with changes': [],
+  'changing turmoil': [],
+  'store histories': [],
+  'silent holders': [],
+  'simulated programs': [],
+  /** Of fast-check, for the properties of storage/power.both.test.ts. */
+  'power cuts': [532_465_235],
+} satisfies Record<string, readonly number[]>;
+
+export type Program = keyof typeof failedSeeds;

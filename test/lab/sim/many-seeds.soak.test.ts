@@ -1,0 +1,33 @@
+/** The swarm finds nothing, on all cores. */
+import { availableParallelism } from 'node:os';
+import test from 'ava';
+import { Piscina } from 'piscina';
+import type { RunResult } from '../../../src/lab/sim/simulation.js';
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
+import { seedsOf } from '../../seeds.js';
+
+const filename = new URL('../../../src/lab/sim/simulation.js', import.meta.url).href;
+
+test.serial('nothing breaks in the seeds of this run, nor in one that has failed', async (t) => {
+  const threads = availableParallelism();
+  const pool = new Piscina({
+    filename,
+    name: 'runScenario',
+    maxThreads: threads,
+    idleTimeout: 1e4,
+  });
+  t.teardown(() => pool.destroy());
+  const seeds = seedsOf('swarm', { quick: 10, full: 1_200, first: 12 }).values();
+
+  const lane = async (): Promise<void> => {
+    for (const seed of seeds) {
+      t.timeout(120_000);
+      const { violation, verdict, counts }: RunResult = await pool.run(drawScenario(seed));
+
+      t.is(violation, undefined, `seed ${seed}`);
+      t.is(verdict, 'linearizable', `seed ${seed}`);
+      t.true(counts.ok > 0 && counts.elections > 0 && counts.committed > 0, `seed ${seed}`);
+    }
+  };
+  await Promise.all(Array.from({ length: threads }, lane));
+});

@@ -1,0 +1,64 @@
+/** Adds the CPU time of each test file of a process to the file that `BALSA_COSTS` names. */
+import { appendFileSync, readFileSync } from 'node:fs';
+
+const tests = new URL('../../../test/', import.meta.url);
+
+/** That of this process, and on Linux also that of its children which have ended. */
+function cpuSeconds(): number {
+  const { user, system } = process.cpuUsage();
+  if (process.platform !== 'linux') return (user + system) / 1e6;
+  const fields = readFileSync('/proc/self/stat', 'utf8').split(') ').at(-1)?.split(' ') ?? [];
+  // cutime and cstime of proc(5), in hundredths of a second.
+  return (user + system) / 1e6 + (Number(fields[13]) + Number(fields[14])) / 100;
+}
+
+/**
+ * ava does not tell which file has declared a test. It is taken to be the one whose text has most
+ * of the title, in runs of three words. `undefined` if none has any, as for a shared suite.
+ */
+export function fileOf(title: string, texts: ReadonlyMap<string, string>): string | undefined {
+  const words = title.split(' ');
+  const runs = words.slice(2).map((_, at) => words.slice(at, at + 3).join(' '));
+  let best: { file?: string; count: number } = { count: Math.floor(runs.length / 3) };
+  for (const [file, text] of texts) {
+    const count = runs.filter((run) => text.includes(run)).length;
+    if (count > best.count) best = { file, count };
+  }
+  return best.file;
+}
+
+export class CostMeter {
+  readonly #output = process.env['BALSA_COSTS'];
+  readonly #secondsByTitle = new Map<string, number>();
+  #beganAt = 0;
+
+  constructor(files: readonly string[]) {
+    const output = this.#output;
+    if (output !== undefined) process.on('exit', () => appendFileSync(output, this.#lines(files)));
+  }
+
+  begin(): void {
+    if (this.#output !== undefined) this.#beganAt = cpuSeconds();
+  }
+
+  end(hookTitle: string): void {
+    if (this.#output === undefined) return;
+    this.#secondsByTitle.set(hookTitle.replace(/^.*? for /, ''), cpuSeconds() - this.#beganAt);
+  }
+
+  /** What belongs to no file is that of the group: its start, its hooks and its shared suites. */
+  #lines(files: readonly string[]): string {
+    let rest = cpuSeconds();
+    const texts = new Map(files.map((file) => [file, readFileSync(new URL(file, tests), 'utf8')]));
+    const costs = new Map<string, number>();
+    for (const [title, seconds] of this.#secondsByTitle) {
+      const file = fileOf(title, texts);
+      if (file === undefined) continue;
+      costs.set(file, (costs.get(file) ?? 0) + seconds);
+      rest -= seconds;
+    }
+    const [first = ''] = files;
+    costs.set(files.length === 1 ? first : `${first.replace(/[^/]*$/, '')} (shared code)`, rest);
+    return Array.from(costs, ([file, seconds]) => `${seconds.toFixed(1)} test/${file}\n`).join('');
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * Which test files share a process.
+ *
+ * A process needs a second to load and compile balsa, which is more than most files need for their
+ * tests. So ava gets one generated file for each folder, and that file loads the others.
+ */
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const root = fileURLToPath(new URL('../../', import.meta.url));
+
+const kinds = {
+  quick: /(?<!\.soak)\.test\.ts$/,
+  soak: /\.(?:soak|both)\.test\.ts$/,
+  all: /\.test\.ts$/,
+};
+
+/** These have so many tests that each of their sub-folders is a group. */
+const largeFolders = ['cli', 'cluster', 'lab'];
+
+/** Files that have a process of their own. */
+const alone = [
+  // They change their process for good.
+  /^reference\./,
+  /^cli\/directories\/node-directory\./,
+  // They work, or keep an etcd, until their process ends.
+  /^store\/virtual-store\./,
+  /^etcd\/.*\.soak\./,
+  // They await before they declare their tests.
+  /^releases\/surface\./,
+  // It would make its group the last one to end.
+  /^package\./,
+];
+
+/**
+ * The name of the group of a file.
+ * @param {string} path Below test/.
+ * @returns {string}
+ */
+export function groupOf(path) {
+  if (alone.some((pattern) => pattern.test(path))) return path.replace(/\.test\.ts$/, '');
+  const [top, ...rest] = path.split('/');
+  if (rest.length === 0) return 'modules';
+  return largeFolders.includes(top) ? dirname(path) : top;
+}
+
+/**
+ * The files of a command. Throws if a part of `only` fits none, which would pass without a test.
+ * @param {readonly string[]} paths Below test/.
+ * @param {{ mode?: string, only?: string }} command
+ * @returns {string[]}
+ */
+export function filesOf(paths, { mode, only = '' }) {
+  const kind = mode === undefined ? kinds.quick : mode === 'short' ? kinds.all : kinds.soak;
+  const files = paths.filter((path) => kind.test(path));
+  const starts = only.split(',');
+  const stranger = starts.find((start) => !files.some((path) => path.startsWith(start)));
+  if (stranger !== undefined) {
+    throw new RangeError(`BALSA_ONLY: this command runs no file in test/${stranger}`);
+  }
+  return files.filter((path) => starts.some((start) => path.startsWith(start))).sort();
+}
+
+/**
+ * Writes the file of each group. Returns their paths.
+ * @param {{ mode?: string, only?: string }} command
+ * @returns {string[]}
+ */
+export function writeGroups(command) {
+  const paths = readdirSync(`${root}test`, { recursive: true, encoding: 'utf8' });
+  const slashed = paths.map((path) => path.replaceAll('\\', '/'));
+  const groups = new Map();
+  for (const path of filesOf(slashed, command)) {
+    groups.set(groupOf(path), [...(groups.get(groupOf(path)) ?? []), path]);
+  }
+  const folder = `dist/groups/${command.mode === undefined ? 'quick' : 'soak'}`;
+  rmSync(root + folder, { recursive: true, force: true });
+  return Array.from(groups, ([name, files]) => {
+    const path = `${folder}/${name}.cjs`;
+    const runner = JSON.stringify(`${root}dist/test/runner/shared-process.js`);
+    const text = `module.exports = require(${runner}).load(${JSON.stringify(files)});\n`;
+    mkdirSync(dirname(root + path), { recursive: true });
+    writeFileSync(root + path, text);
+    return path;
+  });
+}

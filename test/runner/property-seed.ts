@@ -1,0 +1,5 @@
+/** ava loads this before any test, so no property runs without a seed. */
+import fc from 'fast-check';
+import { propertySeed } from '../seeds.js';
+
+fc.configureGlobal({ seed: propertySeed() });

@@ -1,0 +1,80 @@
+/** A mistake in the choice of files or seeds would drop tests without a word. */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import test from 'ava';
+import fc from 'fast-check';
+import { directoryOf } from '../directory.js';
+import { root } from '../package/project.js';
+import { checksumOf, partOf } from '../rotation.js';
+import { chooseSeeds } from '../seeds.js';
+import { fileOf } from './cost-meter.js';
+
+const { filesOf, groupOf } = createRequire(import.meta.url)(join(root, 'test/runner/groups.js'));
+
+const paths = ['a/plain.test.ts', 'a/x.both.test.ts', 'b/y.soak.test.ts', 'b/model.ts'];
+
+test('each test file belongs to npm test, to the soak, or to both', (t) => {
+  t.deepEqual(filesOf(paths, {}), ['a/plain.test.ts', 'a/x.both.test.ts']);
+  t.deepEqual(filesOf(paths, { mode: '1' }), ['a/x.both.test.ts', 'b/y.soak.test.ts']);
+  t.deepEqual(filesOf(paths, { mode: 'short' }), paths.slice(0, 3));
+});
+
+test('BALSA_ONLY chooses files, and refuses a name that fits none', (t) => {
+  t.deepEqual(filesOf(paths, { mode: '1', only: 'b' }), ['b/y.soak.test.ts']);
+  t.throws(() => filesOf(paths, { only: 'a,b' }), { message: /no file in test\/b$/ });
+});
+
+test('the files of a folder share a process, unless they need their own', (t) => {
+  const files = ['raft/paper/a', 'cli/chi/a', 'cli/a', 'prng', 'reference'];
+
+  t.deepEqual(
+    files.map((file) => groupOf(`${file}.test.ts`)),
+    ['raft', 'cli/chi', 'cli', 'modules', 'reference'],
+  );
+});
+
+test('a rotation has a fifth of the seeds, new ones, and those that have failed', (t) => {
+  const seeds = (depth, turn) =>
+    chooseSeeds({ quick: 2, full: 10 }, { depth, turn: () => turn, failed: [77] });
+
+  t.deepEqual(seeds('quick', 0), [1, 2]);
+  t.deepEqual(seeds('rotating', 0), [77, 1, 2, 100_000, 100_001]);
+  t.deepEqual(seeds('rotating', 1), [77, 1, 2, 200_000, 200_001]);
+  t.deepEqual(seeds('full', 1), [77, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
+});
+
+test('the rotating parts of a list are all of it together', (t) => {
+  const list = [1, 2, 3, 4, 5, 6, 7];
+
+  t.deepEqual([7, 8, 9].flatMap((turn) => partOf(list, { count: 3, turn })).sort(), list);
+});
+
+test('the checksum follows the code, and not its line ends or stray files', (t) => {
+  const sumOf = (files) => {
+    const folder = directoryOf(t);
+    mkdirSync(join(folder, 'sub'));
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
+    return checksumOf(pathToFileURL(`${folder}/`));
+  };
+
+  const sum = sumOf({ 'sub/a.ts': 'a\n' });
+
+  t.is(sumOf({ 'sub/a.ts': 'a\r\n', '.DS_Store': 'x' }), sum);
+  t.not(sumOf({ 'sub/a.ts': 'b\n' }), sum);
+});
+
+test('a property without a seed of its own draws the same values each time', (t) => {
+  t.deepEqual(fc.sample(fc.nat(), 20), fc.sample(fc.nat(), 20));
+});
+
+test('the cost of a test goes to the file that has its title', (t) => {
+  const texts = new Map([
+    ['one', 'a node that is NAME comes back with its log'],
+    ['other', 'a node that is slow is left behind'],
+  ]);
+
+  t.is(fileOf('a node that is killed comes back with its log', texts), 'one');
+  t.is(fileOf('nobody has this title at all', texts), undefined);
+});

@@ -1,0 +1,51 @@
+/**
+ * The seeds of the tests. One commit always gets the same ones.
+ *
+ *     npm test               a few fixed seeds
+ *     npm run soak           a fifth of the full count, chosen by the checksum of the source
+ *     npm run release-check  the full count of fixed seeds
+ *
+ * The last two also run each seed that has ever failed.
+ */
+import { failedSeeds, type Program } from './failed-seeds.js';
+import { rotation } from './rotation.js';
+
+export type Depth = 'quick' | 'rotating' | 'full';
+
+export interface SeedCounts {
+  readonly quick: number;
+  readonly full: number;
+  /** The first of the fixed seeds. Default 1. */
+  readonly first?: number;
+}
+
+const soak = process.env['BALSA_SOAK'] ?? 'short';
+const depth: Depth = soak === 'short' ? 'quick' : soak === 'full' ? 'full' : 'rotating';
+
+function seedsFrom(first: number, count: number): number[] {
+  return Array.from({ length: count }, (_, at) => first + at);
+}
+
+/** `turn` is the rotation. Each has seeds of its own, which are above the fixed ones. */
+export function chooseSeeds(
+  { quick, full, first = 1 }: SeedCounts,
+  run: { readonly depth: Depth; readonly turn: () => number; readonly failed: readonly number[] },
+): number[] {
+  if (run.depth === 'quick') return seedsFrom(first, quick);
+  const chosen =
+    run.depth === 'full'
+      ? seedsFrom(first, full)
+      : seedsFrom(100_000 * (1 + (run.turn() % 40_000)), Math.ceil(full / 5));
+  // The quick seeds reach what a test wants to have seen.
+  return [...new Set([...run.failed, ...seedsFrom(first, quick), ...chosen])];
+}
+
+/** The seeds that a program runs with. */
+export function seedsOf(program: Program, counts: SeedCounts): number[] {
+  return chooseSeeds(counts, { depth, turn: rotation, failed: failedSeeds[program] });
+}
+
+/** The seed of fast-check. A property that fails prints it. */
+export function propertySeed(): number {
+  return depth === 'rotating' ? rotation() | 0 : 1;
+}
