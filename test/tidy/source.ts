@@ -24,13 +24,22 @@ export interface Import {
 /** What is made, brought by npm, or none of ours. */
 const skipped: ReadonlySet<string> = new Set(['.git', 'node_modules', 'dist', 'lib', 'coverage']);
 
+/** Blanking takes longer than reading and most callers want only the text, so it is lazy. */
 export function parseSource(path: string, text: string): SourceFile {
   const isCode = /\.[cm]?[jt]s$/.test(path);
+  let code: string | undefined;
+  let bare: string | undefined;
   return {
     path,
     text,
-    code: isCode ? blank(text, { strings: false }) : text,
-    bare: isCode ? blank(text, { strings: true }) : text,
+    get code() {
+      code ??= isCode ? blank(text, { strings: false }) : text;
+      return code;
+    },
+    get bare() {
+      bare ??= isCode ? blank(text, { strings: true }) : text;
+      return bare;
+    },
   };
 }
 
