@@ -1,32 +1,13 @@
 /** A cluster does nothing while nobody uses it. */
 import { once } from 'node:events';
-import { setTimeout as delay } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
 import type { Cluster } from '../../src/index.js';
 import { createCluster } from '../../src/index.js';
 import { soak } from '../soak.js';
+import { quiescence } from './quiescence.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
-
-async function turnsOf(cluster: Cluster): Promise<number[]> {
-  const { nodes } = await cluster.metrics();
-  return Object.values(nodes).map(({ mailbox }) => mailbox?.drains ?? Number.NaN);
-}
-
-/**
- * Resolves when no node has done a turn for as long as several heartbeats take, except for the one
- * that a question causes.
- */
-async function quiescence(cluster: Cluster): Promise<void> {
-  for (let before: readonly number[] = []; ; ) {
-    const turns = await turnsOf(cluster);
-    if (turns.every((count, at) => count - (before[at] ?? 0) <= 1)) return;
-    before = turns;
-    // Only time can show that nothing happens.
-    await delay(10 * quick.heartbeatMs);
-  }
-}
 
 test.serial('an idle cluster makes no turns, and serves the next call', async (t) => {
   await using cluster = await createCluster(quick);

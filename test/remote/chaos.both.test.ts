@@ -6,13 +6,23 @@ import test, { type ExecutionContext } from 'ava';
 import type { Operation } from '../../src/lab/check/operation.js';
 import { soak } from '../soak.js';
 import { type FaultName, faults } from './chaos/faults.js';
-import { type Plan, runChaos } from './chaos/run.js';
+import type { Freeze } from './chaos/processes.js';
+import { type Plan, type Run, runChaos } from './chaos/run.js';
 
 const seed = Number(process.env['BALSA_SEED'] ?? 1);
 const smallLog = { entryBytesMax: 16_384, checkpointBytes: 16_384 };
 const allFaults = Object.keys(faults) as FaultName[];
 
-function checkFaultsWereFelt(t: ExecutionContext, history: readonly Operation[]): void {
+/** Whether another process had this call open amid the freeze, and got no answer while it lasted. */
+function hasWaited(call: Operation, { id, from, to }: Freeze): boolean {
+  const { invocation, invokedAt, completion, completedAt = 0 } = call;
+  if (invocation.client?.startsWith(`process ${id},`)) return false;
+  const middle = (from + to) / 2;
+  if (invokedAt > middle || completedAt < middle) return false;
+  return completedAt > to || completion?.error === 'RAFT_TIMEOUT';
+}
+
+function checkFaultsWereFelt(t: ExecutionContext, { history, hostFreezes }: Run): void {
   const calls = history.filter(({ invocation }) => invocation.client?.startsWith('process'));
   const writes = calls.filter(({ op }) => op !== 'watch' && op !== 'lock');
   t.true(
@@ -20,13 +30,13 @@ function checkFaultsWereFelt(t: ExecutionContext, history: readonly Operation[])
     'a process ended in the middle of a call',
   );
   t.true(
-    writes.some(({ invokedAt, completedAt }) => Number(completedAt) - Number(invokedAt) > 700e6),
+    hostFreezes.some((freeze) => writes.some((call) => hasWaited(call, freeze))),
     'a call waited for a process that was frozen',
   );
 }
 
 test.serial('three processes keep all promises when their host is killed', async (t) => {
-  const history = await runChaos(t, {
+  const { history } = await runChaos(t, {
     seed,
     processCount: 3,
     options: { size: 1 },

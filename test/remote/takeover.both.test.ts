@@ -2,6 +2,7 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { systemClock } from '../../src/clock.js';
 import { Assembly } from '../../src/cluster/assembly.js';
 import { resolveOptions } from '../../src/cluster/options.js';
 import { soak } from '../soak.js';
@@ -202,7 +203,9 @@ soak('a watch begins at its call, though the host hears of it later', async (t) 
   // It has not heard of this write when the host ends.
   await changes.return?.();
   const { revision } = await first.run((store) => store.set('b', 'before'));
-  await first.run(() => new Promise((resolve) => setTimeout(resolve, 50)));
+  // The next host knows the time of that write only to within a tick (`RevisionFinder`).
+  const surelyLaterMs = systemClock.nowMs() + resolveOptions({}).tickMs;
+  await until(() => systemClock.nowMs() > surelyLaterMs);
   await first.kill();
   const later = guest.watch('b');
   await guest.set('b', 'after');

@@ -1,7 +1,7 @@
 /** `ttlMs` on a live cluster, while leaders change, the process restarts and the calendar jumps. */
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { sleep, systemClock } from '../../../src/clock.js';
+import { systemClock } from '../../../src/clock.js';
 import { createCluster } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
 
@@ -87,11 +87,18 @@ test.serial('the time of a custom machine follows the calendar, but never back',
 
 test.serial('a key whose deadline has long passed is not read from a dead cluster', async (t) => {
   await using cluster = await createCluster(patient);
-  await cluster.set('token', 2, { ttlMs: 2_000 });
+  await cluster.set('token', 2, { ttlMs: hourMs });
   await cluster.crash(cluster.nodes, { restart: false });
+  const peekIn = (aheadMs: number): unknown => {
+    const { nowMs } = systemClock;
+    systemClock.nowMs = () => nowMs() + aheadMs;
+    try {
+      return cluster.peek('token');
+    } finally {
+      systemClock.nowMs = nowMs;
+    }
+  };
 
-  // No node runs, so no event tells of the deadline.
-  await sleep(systemClock, 2_600);
-
-  t.throws(() => cluster.peek('token'), { code: 'RAFT_TRY_GET' });
+  t.is(peekIn(0), 2);
+  t.throws(() => peekIn(hourMs + 600), { code: 'RAFT_TRY_GET' });
 });

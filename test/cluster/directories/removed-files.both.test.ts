@@ -10,6 +10,7 @@ import {
 } from '../../../src/index.js';
 import { directoryOf, removeInUse } from '../../directory.js';
 import { soak } from '../../soak.js';
+import { quiescence } from '../quiescence.js';
 
 async function start(
   t: ExecutionContext,
@@ -110,8 +111,7 @@ for (const threads of [3, 1, 0]) {
 
   soak(`the first write after quiescence ends as unknown, on ${threads} threads`, async (t) => {
     const { cluster, dataDir } = await start(t, { threads });
-    // A cluster has no event for its quiescence, which begins after an election timeout.
-    await new Promise((resolve) => setTimeout(resolve, 400));
+    await quiescence(cluster);
 
     renameSync(dataDir, `${dataDir}-old`);
     const error = await t.throwsAsync<RaftError>(cluster.set('after', 1));

@@ -12,7 +12,8 @@ export interface Member {
   readonly child: ChildProcess;
   readonly exited: Promise<unknown>;
   isHost: boolean;
-  isFrozen: boolean;
+  /** Absent while it runs. */
+  frozenAt?: number | undefined;
   /** Its acknowledged rounds of increments. */
   rounds: number;
   /** The time just before it was told to end. It was alive until then. */
@@ -26,11 +27,20 @@ export interface Life {
   readonly notes: readonly Note[];
 }
 
+/** A time for which a host stood still, on the clock of the history. */
+export interface Freeze {
+  readonly id: number;
+  readonly from: number;
+  readonly to: number;
+}
+
 /** Far more than any step needs on a busy machine. */
 const waitMsMax = 90_000;
 const program = new URL('../fixtures/chaos-process.js', import.meta.url);
 
 export class Processes {
+  /** Those that ended with a thaw. */
+  readonly hostFreezes: Freeze[] = [];
   readonly #all: Member[] = [];
   readonly #folder: string;
   readonly #orders: Omit<Orders, 'id' | 'journal'>;
@@ -68,7 +78,7 @@ export class Processes {
       }
       this.#changes.emit('change');
     });
-    const member: Member = { id, child, exited, isHost: false, isFrozen: false, rounds: 0 };
+    const member: Member = { id, child, exited, isHost: false, rounds: 0 };
     child.on('message', (report: Report) => {
       if (report === 'host') member.isHost = true;
       else member.rounds += 1;
@@ -84,19 +94,23 @@ export class Processes {
   }
 
   freeze(member: Member): void {
-    member.isFrozen = member.child.kill('SIGSTOP');
+    if (member.child.kill('SIGSTOP')) member.frozenAt = timeSince(this.#orders.origin);
   }
 
   thaw(member: Member): void {
+    const { id, isHost, frozenAt: from } = member;
+    if (isHost && from !== undefined) {
+      this.hostFreezes.push({ id, from, to: timeSince(this.#orders.origin) });
+    }
     member.child.kill('SIGCONT');
-    member.isFrozen = false;
+    member.frozenAt = undefined;
   }
 
   /** Resolves when there is a host, and all that are not frozen have made new writes. */
   async working(): Promise<void> {
     // The first round may have been acknowledged before this call.
     const goals = this.living.flatMap((member) =>
-      member.isFrozen ? [] : { member, rounds: member.rounds + 2 },
+      member.frozenAt === undefined ? { member, rounds: member.rounds + 2 } : [],
     );
     await this.#until('a host, and writes of every process', () => {
       const hasHost = this.living.some(({ isHost }) => isHost);

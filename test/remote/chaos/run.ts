@@ -15,7 +15,7 @@ import { until } from '../../until.js';
 import { type FaultName, faults } from './faults.js';
 import { historyOf, hostProblems, hostsOf, watchProblems } from './history.js';
 import { roundSize, withMachine } from './journal.js';
-import { type Life, type Member, Processes } from './processes.js';
+import { type Freeze, type Life, type Member, Processes } from './processes.js';
 
 export interface Plan {
   readonly seed: number;
@@ -28,8 +28,13 @@ export interface Plan {
   readonly faults: readonly FaultName[];
 }
 
-/** Makes the assertions that hold for every plan. Resolves to the history. */
-export async function runChaos(t: ExecutionContext, plan: Plan): Promise<Operation[]> {
+export interface Run {
+  readonly history: readonly Operation[];
+  readonly hostFreezes: readonly Freeze[];
+}
+
+/** Makes the assertions that hold for every plan. */
+export async function runChaos(t: ExecutionContext, plan: Plan): Promise<Run> {
   const { seed, workloads, hasMachine } = plan;
   const folder = directoryOf(t);
   const limits = { requestTimeoutMs: 80_000, startTimeoutMs: 80_000 };
@@ -55,7 +60,7 @@ export async function runChaos(t: ExecutionContext, plan: Plan): Promise<Operati
   const where = stuck && `${stuck.invocation.client}: ${fullLabelOf(stuck)}: ${keys[0]?.reason}`;
   t.is(verdict, 'linearizable', where);
   t.log(`${lives.length} processes, ${hostsOf(lives).length} hosts, ${history.length} calls`);
-  return history;
+  return { history, hostFreezes: processes.hostFreezes };
 }
 
 async function hurt(t: ExecutionContext, processes: Processes, plan: Plan): Promise<void> {
