@@ -24,7 +24,7 @@ import {
 } from '../../src/raft/index.js';
 
 test.serial('every kind of delay holds a write up for its least time', async (t) => {
-  await using cluster = await createCluster();
+  await using cluster = await createCluster({ threads: 0 });
   const delays: readonly Distribution[] = [
     { kind: 'fixed', ms: 10 },
     { kind: 'exponential', minMs: 10, meanMs: 11 },

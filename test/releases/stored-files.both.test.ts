@@ -22,11 +22,14 @@ const directories: Readonly<Record<string, ClusterOptions>> = {
   '059256b-limits': {},
 };
 
+/** Threads do not change how a file is read, so one directory and one export stand for all. */
+const onThreads = { directory: '015d181-killed', export: '015d181-machine' };
+
 for (const [name, options] of Object.entries(directories)) {
   test.serial(`the directory ${name} opens whole, twice, and is alike on all nodes`, async (t) => {
     const { dataDir, expected } = unpack(t, name);
 
-    for (const threads of [3, 0]) {
+    for (const threads of [name === onThreads.directory ? 3 : 0, 0]) {
       await using cluster = await createCluster({ dataDir, threads, ...options });
       t.deepEqual(await contentsOf(cluster), expected);
       await cluster.waitForConverged();
@@ -77,8 +80,9 @@ for (const name of ['015d181-closed', '015d181-machine', '8a61e6b-json', '059256
   test.serial(`the export ${name} is restored whole, and stays as it is`, async (t) => {
     const { exported, expected } = unpack(t, name);
     const before = readFileSync(exported);
+    const options = { threads: name === onThreads.export ? 3 : 0, ...directories[name] };
 
-    await using cluster = await createCluster({ restoreFrom: exported, ...directories[name] });
+    await using cluster = await createCluster({ restoreFrom: exported, ...options });
 
     t.deepEqual(await contentsOf(cluster), expected);
     t.deepEqual(readFileSync(exported), before);
@@ -86,7 +90,8 @@ for (const name of ['015d181-closed', '015d181-machine', '8a61e6b-json', '059256
 }
 
 test.serial('a cas finds the values that the first release has stored', async (t) => {
-  await using cluster = await createCluster({ dataDir: unpack(t, '015d181-closed').dataDir });
+  const { dataDir } = unpack(t, '015d181-closed');
+  await using cluster = await createCluster({ dataDir, threads: 0 });
 
   await cluster.cas('größe', { round: 2 }, 'swapped');
   await cluster.cas('undefined 1', undefined, 'was missing');

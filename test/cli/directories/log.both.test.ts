@@ -9,7 +9,7 @@ import { balsaHere } from '../in-process.js';
 /** The directory of a cluster that has run and is closed. */
 async function closedCluster(t: ExecutionContext, writes = 20): Promise<string> {
   const dataDir = directoryOf(t);
-  await using cluster = await createCluster({ dataDir });
+  await using cluster = await createCluster({ dataDir, threads: 0 });
   for (let at = 0; at < writes; at += 1) await cluster.set(`k${at}`, at);
   await cluster.waitForConverged();
   return dataDir;

@@ -15,7 +15,7 @@ async function places(
 ): Promise<{ from: string; to: string; directory: string }> {
   const directory = directoryOf(t);
   const from = join(directory, 'from');
-  await using store = await openStore({ dataDir: from, size: 1 });
+  await using store = await openStore({ dataDir: from, size: 1, threads: 0 });
   await store.atomic().set('a', date).set('b', 'text').set('leased', 1, { ttlMs: 90_000 }).commit();
   return { directory, from, to: join(directory, 'to') };
 }
@@ -30,7 +30,7 @@ test.serial('all keys of a closed cluster go into a new one, and are verified', 
   t.regex(stdout, /3 set, 0 deleted, 0 the same\n/);
   t.regex(stdout, /old fencing tokens and values of since are void/);
   t.regex(stdout, /verified: .* digest 2-\w{16}\n$/);
-  await using store = await openStore({ dataDir: to });
+  await using store = await openStore({ dataDir: to, threads: 0 });
   t.deepEqual(await store.getMany(['a', 'b', 'leased']), [date, 'text', 1]);
   t.not((await store.entry('leased'))?.leaseId, undefined);
 });

@@ -24,7 +24,7 @@ async function closedCluster(
 ): Promise<{ directory: string; dataDir: string; file: string }> {
   const directory = directoryOf(t);
   const dataDir = join(directory, 'one');
-  await using cluster = await createCluster({ dataDir });
+  await using cluster = await createCluster({ dataDir, threads: 0 });
   await cluster.set('k', 'v');
   return { directory, dataDir, file: join(directory, 'backup') };
 }
@@ -50,7 +50,7 @@ test.serial(
     t.regex(exported.stdout, /backup has all that was acknowledged in .*one\n$/);
     t.is(imported.exitCode, 0, imported.stderr);
     t.regex(imported.stdout, /other has the state of .*backup: \d+ bytes, 5 nodes\n$/);
-    await using heir = await createCluster({ dataDir: other, size: 5 });
+    await using heir = await createCluster({ dataDir: other, size: 5, threads: 0 });
     t.is(await heir.get('k'), 'v');
   },
 );

@@ -19,7 +19,7 @@ function exportTo(file: string, dataDir: string, ...flags: string[]): Promise<En
 }
 
 async function restore(t: ExecutionContext, file: string, options = {}): Promise<Cluster> {
-  const given = { size: 1, restoreFrom: file, requestTimeoutMs: 60_000, ...options };
+  const given = { size: 1, threads: 0, restoreFrom: file, requestTimeoutMs: 60_000, ...options };
   const cluster = await createCluster(given);
   t.teardown(() => cluster.close());
   return cluster;

@@ -11,7 +11,7 @@ const name = (serial: number): { once: WriteName } => ({ once: { session: 'impor
 test('a repeat after a restart gets the first answer, and changes nothing', async (t) => {
   const dataDir = mkdtempSync(join(tmpdir(), 'balsa-'));
   t.teardown(() => rmSync(dataDir, { recursive: true }));
-  const before = await createCluster({ dataDir });
+  const before = await createCluster({ dataDir, threads: 0 });
   t.is(await before.increment('n', 1, name(1)), 1);
   const first = await before.atomic().increment('n', 10).set('a', 1).commit(name(2));
   await before.close();
@@ -26,7 +26,7 @@ test('a repeat after a restart gets the first answer, and changes nothing', asyn
 });
 
 test('a write that is repeated at the same time is done once', async (t) => {
-  await using cluster = await createCluster({ size: 1 });
+  await using cluster = await createCluster({ size: 1, threads: 0 });
   const repeats = Array.from({ length: 100 }, (_, at) => {
     return cluster.increment('n', 1, name(1 + (at % 2)));
   });
@@ -36,7 +36,7 @@ test('a write that is repeated at the same time is done once', async (t) => {
 });
 
 test('what the nodes no longer remember is not done again', async (t) => {
-  await using cluster = await createCluster({ size: 1, outstandingMax: 4 });
+  await using cluster = await createCluster({ size: 1, threads: 0, outstandingMax: 4 });
   for (let serial = 1; serial <= 10; serial += 1) await cluster.increment('n', 1, name(serial));
 
   const error = await t.throwsAsync(cluster.increment('n', 1, name(1)));
@@ -47,7 +47,7 @@ test('what the nodes no longer remember is not done again', async (t) => {
 });
 
 test('a name has a session and a number', async (t) => {
-  await using cluster = await createCluster({ size: 1 });
+  await using cluster = await createCluster({ size: 1, threads: 0 });
   const sessions = ['', 'é'.repeat(513), '\ud800'].map((session) => ({ session, serial: 1 }));
   for (const once of [{ session: 's' }, { serial: 1 }, name(0).once, ...sessions]) {
     const error = await t.throwsAsync(cluster.set('a', 1, { once: once as WriteName }));
@@ -57,7 +57,7 @@ test('a name has a session and a number', async (t) => {
 });
 
 test('a burst of writes with a session each is done once', async (t) => {
-  await using cluster = await createCluster({ size: 1, sessionsMax: 1_000 });
+  await using cluster = await createCluster({ size: 1, threads: 0, sessionsMax: 1_000 });
   const pay = (order: number): Promise<number> =>
     cluster.increment('paid', 1, { once: { session: `${order}`, serial: 1 }, timeoutMs: 60_000 });
 

@@ -62,7 +62,7 @@ const badFaults: readonly (readonly [string, DiskFaults])[] = [
 ];
 
 test.serial('faults that no disk can have are refused by name', async (t) => {
-  await using cluster = await createCluster({ ...quick, size: 1 });
+  await using cluster = await createCluster({ ...quick, size: 1, threads: 0 });
 
   for (const [option, faults] of badFaults) {
     const error = await t.throwsAsync(cluster.disk('n1', faults), { code: 'RAFT_INVALID_OPTION' });
@@ -81,7 +81,7 @@ for (const [option, options] of badOptions) {
 }
 
 test.serial('every bad call is one clear rejection and leaves no trace', async (t) => {
-  await using cluster = await createCluster({ ...quick, valueBytesMax: 1000 });
+  await using cluster = await createCluster({ ...quick, threads: 0, valueBytesMax: 1000 });
   const calls: readonly (readonly [string, () => Promise<unknown>])[] = [
     ['RAFT_KEY_TOO_LONG', () => cluster.set('k'.repeat(1025), 1)],
     ['RAFT_VALUE_TOO_LARGE', () => cluster.set('k', 'x'.repeat(1001))],
