@@ -1,4 +1,4 @@
-/** Calls of the first release, as its programs wrote them. `old-types.test.ts` has the types. */
+/** Calls of the first release, as its programs wrote them. `old-types.soak.test.ts` has the types. */
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';

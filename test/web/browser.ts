@@ -6,12 +6,16 @@ import type { Json } from '../../src/lab/check/json.js';
 import { webPage } from '../../src/lab/check/page/web-page.js';
 import type { PageData } from '../../src/lab/recording/live.js';
 import type { Recording } from '../../src/lab/recording/recording.js';
+import { soak } from '../soak.js';
 import { executablePath } from './executable.js';
 
 /** Without Chromium, these tests are skipped. */
 export const withBrowser: typeof test.serial.skip = existsSync(executablePath)
   ? test.serial
   : test.serial.skip;
+
+/** The same for `soak` of test/soak.ts. */
+export const soakWithBrowser: typeof soak = existsSync(executablePath) ? soak : test.serial.skip;
 
 /** Nobody answers there but the test. */
 export const address = 'http://balsa.test/?token=1';

@@ -40,7 +40,7 @@ interface Row {
   readonly ratio?: number;
 }
 
-test.serial('another build is measured in fresh processes, and is the reference', async (t) => {
+soak('another build is measured in fresh processes, and is the reference', async (t) => {
   const { folder, notes } = otherBuild(t, working);
 
   const ended = await balsa([...tiny, '--only', 'opening', '--against', folder, '--json']);

@@ -117,30 +117,24 @@ for (const [seed, why] of [
   [401_011, 'a disk that stalled keeps its node waiting after the fault'],
   [400_509, 'entries are under way to a node whose directory is gone'],
 ] as const) {
-  test.serial(`seed ${seed}: ${why}`, async (t) => {
+  soak(`seed ${seed}: ${why}`, async (t) => {
     t.is((await runScenario(drawPlainScenario(seed))).violation, undefined);
   });
 }
 
-test.serial(
-  'seed 605677477268: a settle() that times out on slow links is asked again',
-  async (t) => {
-    t.is((await runScenario(drawScenario(605_677_477_268))).violation, undefined);
-  },
-);
+soak('seed 605677477268: a settle() that times out on slow links is asked again', async (t) => {
+  t.is((await runScenario(drawScenario(605_677_477_268))).violation, undefined);
+});
 
-test.serial('seed 3079452597200: a lost question for holds is asked again', async (t) => {
+soak('seed 3079452597200: a lost question for holds is asked again', async (t) => {
   t.is((await runScenario(drawScenario(3_079_452_597_200))).violation, undefined);
 });
 
-test.serial(
-  'seed 3510115642015: a timer that is disposed during a stall does not ring',
-  async (t) => {
-    t.is((await runScenario(drawScenario(3_510_115_642_015))).violation, undefined);
-  },
-);
+soak('seed 3510115642015: a timer that is disposed during a stall does not ring', async (t) => {
+  t.is((await runScenario(drawScenario(3_510_115_642_015))).violation, undefined);
+});
 
-test.serial('seed 802248: answers that wait to be settled fit into a snapshot', async (t) => {
+soak('seed 802248: answers that wait to be settled fit into a snapshot', async (t) => {
   t.is((await runScenario(drawScenario(802_248))).violation, undefined);
 });
 

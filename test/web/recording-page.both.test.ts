@@ -6,7 +6,15 @@ import test from 'ava';
 import type { Page } from 'playwright-core';
 import type { Recording } from '../../src/lab/recording/recording.js';
 import { membersAt, nodeAt, replacement } from '../lab/recording/replacement.js';
-import { address, htmlOf, pageOfFile, scrubTo, showRecording, withBrowser } from './browser.js';
+import {
+  address,
+  htmlOf,
+  pageOfFile,
+  scrubTo,
+  showRecording,
+  soakWithBrowser,
+  withBrowser,
+} from './browser.js';
 import { sampleRecording } from './sample-recording.js';
 
 const open = pageOfFile();
@@ -35,7 +43,7 @@ withBrowser('scrubbing back shows who led then, and in which term', async (t) =>
   t.is(await page.getByRole('button', { name: 'n1 follower term 4' }).count(), 1);
 });
 
-withBrowser(
+soakWithBrowser(
   'the keys step through the recording, and a sentence leads to its moment',
   async (t) => {
     const page = await open(t);
@@ -55,7 +63,7 @@ withBrowser(
   },
 );
 
-withBrowser('entries that differ from the leader’s log are told in words, too', async (t) => {
+soakWithBrowser('entries that differ from the leader’s log are told in words, too', async (t) => {
   const page = await open(t);
   await showRecording(page, sampleRecording());
 
@@ -86,31 +94,34 @@ withBrowser('hostile keys, names and titles stay text', async (t) => {
   t.true((await page.getByRole('row', { name: /^n3/ }).textContent())?.includes(hostile));
 });
 
-withBrowser('scrubbing shows the members of each moment, and their names stay text', async (t) => {
-  const page = await open(t);
-  const name = '<img src=x>';
-  await showRecording(page, { title: 'x', nodes: ['n1', 'n2', 'n3'], events: replacement(name) });
-  const seenAt = async (at: number): Promise<string[]> => {
-    await scrubTo(page, at);
-    const lines = await page.locator('#members li').allTextContents();
-    const counts = ['#ring button', 'tbody tr'].map((part) => page.locator(part).count());
-    return [...lines, (await Promise.all(counts)).join(' ')];
-  };
+soakWithBrowser(
+  'scrubbing shows the members of each moment, and their names stay text',
+  async (t) => {
+    const page = await open(t);
+    const name = '<img src=x>';
+    await showRecording(page, { title: 'x', nodes: ['n1', 'n2', 'n3'], events: replacement(name) });
+    const seenAt = async (at: number): Promise<string[]> => {
+      await scrubTo(page, at);
+      const lines = await page.locator('#members li').allTextContents();
+      const counts = ['#ring button', 'tbody tr'].map((part) => page.locator(part).count());
+      return [...lines, (await Promise.all(counts)).join(' ')];
+    };
 
-  t.deepEqual(await seenAt(5_000), [`Voters n1 n3 ${name} 2 needed`, '3 3']);
-  t.deepEqual(await seenAt(3_000), [
-    'Old voters n1 n2 n3 2 needed',
-    `New voters n1 n3 ${name} 2 needed`,
-    '4 4',
-  ]);
-  t.deepEqual(await seenAt(2_000), ['Voters n1 n2 n3 2 needed', `Learners ${name}`, '4 4']);
-  t.is(await page.getByRole('button', { name: `${name} learner term 1` }).count(), 1);
-  t.deepEqual(await seenAt(500), ['Voters n1 n2 n3 2 needed', '3 3']);
-  t.is(await page.getByRole('button', { name: 'n2 is removed' }).count(), 1);
-  t.is(await page.locator('img').count(), 0);
-});
+    t.deepEqual(await seenAt(5_000), [`Voters n1 n3 ${name} 2 needed`, '3 3']);
+    t.deepEqual(await seenAt(3_000), [
+      'Old voters n1 n2 n3 2 needed',
+      `New voters n1 n3 ${name} 2 needed`,
+      '4 4',
+    ]);
+    t.deepEqual(await seenAt(2_000), ['Voters n1 n2 n3 2 needed', `Learners ${name}`, '4 4']);
+    t.is(await page.getByRole('button', { name: `${name} learner term 1` }).count(), 1);
+    t.deepEqual(await seenAt(500), ['Voters n1 n2 n3 2 needed', '3 3']);
+    t.is(await page.getByRole('button', { name: 'n2 is removed' }).count(), 1);
+    t.is(await page.locator('img').count(), 0);
+  },
+);
 
-withBrowser('sixteen nodes do not touch each other, even on a phone', async (t) => {
+soakWithBrowser('sixteen nodes do not touch each other, even on a phone', async (t) => {
   const page = await open(t, { viewport: { width: 360, height: 740 } });
   const nodes = Array.from({ length: 16 }, (_, position) => `n${position + 1}`);
   const members = membersAt(0, nodes, { voters: nodes.slice(0, 9), learners: nodes.slice(9) });
@@ -129,7 +140,7 @@ withBrowser('sixteen nodes do not touch each other, even on a phone', async (t) 
   t.is(await page.evaluate<number>('document.documentElement.scrollWidth'), 360);
 });
 
-withBrowser('nothing is cut off on a narrow screen', async (t) => {
+soakWithBrowser('nothing is cut off on a narrow screen', async (t) => {
   const page = await open(t, { viewport: { width: 360, height: 740 } });
   const { title, events, nodes } = sampleRecording(
     'set a-key-that-is-longer-than-the-screen-is-wide 1',
@@ -168,7 +179,7 @@ withBrowser('a saved recording is one file, which shows the same without a netwo
   t.false(/(?:src|href)=/.test(text.replace(/<(script|style)[\s\S]*?<\/\1>/g, '')));
 });
 
-withBrowser('a recording is opened from a file, and any other file is refused', async (t) => {
+soakWithBrowser('a recording is opened from a file, and any other file is refused', async (t) => {
   const page = await open(t);
   const recording: Recording = { ...sampleRecording(), title: 'from a file' };
   const { title, nodes, events } = recording;
