@@ -143,7 +143,7 @@ soak('every command of the README, and some more, works where balsa is installed
     'balsa bench etcd',
     'balsa compile',
     'balsa migrate --help',
-    'balsa chi batch node_modules/balsa/examples/chistributed',
+    'balsa chi batch node_modules/balsa/examples/chistributed --parallel 7',
   ];
 
   // The program whose key the README reads.
@@ -157,6 +157,8 @@ soak('every command of the README, and some more, works where balsa is installed
     const words = command.trim().split(/ +/);
     // A short measurement is enough here.
     if (words[1] === 'bench') words.push('--seconds', '0.1');
+    // The swarm has its own tests, whose seeds rotate.
+    if (words.includes('--seeds')) words[words.indexOf('--seeds') + 1] = '1..4';
     await t.notThrowsAsync(run(cwd, 'npx', '--no', '--', ...words), command);
   }
 });

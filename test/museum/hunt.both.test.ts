@@ -2,6 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { Piscina } from 'piscina';
 import { readScore } from '../../src/cli/report/museum-score.js';
+import { runScenario } from '../../src/lab/sim/simulation.js';
 import { soak, times } from '../soak.js';
 import { members } from './bugs/members.js';
 import { differencesOf } from './differences.js';
@@ -79,13 +80,11 @@ for (const exhibit of members) {
 for (const exhibit of pinned) {
   const register = exhibit === pinned[0] ? test.serial : soak;
   register(`the scenario of ${exhibit.id} breaks something, and nothing without it`, async (t) => {
-    const pool = poolOf(t);
-    const broken = await runPinned(pool, exhibit);
-    const without = { ...exhibit, id: `${exhibit.id}-without`, edits: [] };
+    const broken = await runPinned(poolOf(t), exhibit);
 
     t.log(broken?.invariant);
     t.not(broken?.invariant, undefined);
-    t.deepEqual(await runPinned(pool, without), { invariant: undefined });
+    t.is((await runScenario(exhibit.scenario)).violation, undefined);
   });
 }
 

@@ -1,28 +1,29 @@
 /** A project of a user, outside the checkout, with balsa in it. */
 import { execFile } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import {
+  constants,
   cpSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
-  renameSync,
-  rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { cp } from 'node:fs/promises';
+import { copyFile, link as hardLink, mkdir, readdir, readlink, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { crc32 } from 'node:zlib';
 import { directoryOf, type Lifetime } from '../directory.js';
+import { cached } from './cache.js';
 
 export const root: string = fileURLToPath(new URL('../../../', import.meta.url));
 
 export const manifest: {
   readonly version: string;
+  readonly files: readonly string[];
   readonly bin: Readonly<Record<string, string>>;
   readonly dependencies: Readonly<Record<string, string>>;
 } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
@@ -70,37 +71,28 @@ export function emptyProject(t: Lifetime, files: ProjectFiles = {}): string {
   return cwd;
 }
 
-/**
- * Fills a folder, unless an earlier call of any process has. The folder appears whole or not at all.
- */
-async function cached(folder: string, fill: (draft: string) => Promise<unknown>): Promise<string> {
-  if (existsSync(folder)) return folder;
-  mkdirSync(dirname(folder), { recursive: true });
-  const draft = mkdtempSync(`${folder}-draft-`);
-  try {
-    await fill(draft);
-    if (!existsSync(folder)) renameSync(draft, folder);
-  } catch (error) {
-    // Another process may have been a moment faster.
-    if (!existsSync(folder)) throw error;
-  } finally {
-    rmSync(draft, { recursive: true, force: true });
-  }
-  return folder;
+function checksumOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
 
-/** Unpacks the archive of `npm pack`, which is made once for each build. */
+/** Changes with each build, and with each edit of a document, which needs no build. */
+function packageStamp(): string {
+  const names = ['package.json', 'README.md', 'LICENSE', ...manifest.files];
+  const paths = names
+    .filter((name) => !name.startsWith('!'))
+    .map((name) => join(root, name))
+    .flatMap((path) =>
+      statSync(path).isFile() ? [path] : filesIn(path).map((name) => join(path, name)),
+    )
+    .filter((path) => !path.endsWith('.bytecode'));
+  return checksumOf(paths.map((path) => `${path} ${statSync(path).mtimeMs}`).join());
+}
+
+/** Unpacks the archive of `npm pack`, which all tests share. Each compilation removes it. */
 async function addBalsa(cwd: string): Promise<string> {
-  const packed = await cached(join(root, 'dist/test/archive'), (draft) =>
-    run(
-      root,
-      'npm',
-      'pack',
-      '--ignore-scripts',
-      '--no-update-notifier',
-      '--pack-destination',
-      draft,
-    ),
+  const words = ['pack', '--ignore-scripts', '--no-update-notifier', '--pack-destination'];
+  const packed = await cached(join(root, 'dist/test/archives', packageStamp()), (draft) =>
+    run(root, 'npm', ...words, draft),
   );
   const folder = join(cwd, 'node_modules/balsa');
   mkdirSync(folder, { recursive: true });
@@ -109,20 +101,36 @@ async function addBalsa(cwd: string): Promise<string> {
   return folder;
 }
 
+/**
+ * Copies a folder, with hard links if the disk allows. So replace a file, and never write into it.
+ * Through a symbolic link to the folder, a tool would find the packages of the checkout.
+ */
+async function mirror(from: string, to: string): Promise<void> {
+  await mkdir(to, { recursive: true });
+  const copies = (await readdir(from, { withFileTypes: true })).map(async (entry) => {
+    const [source, target] = [join(from, entry.name), join(to, entry.name)];
+    if (entry.isDirectory()) await mirror(source, target);
+    else if (entry.isSymbolicLink()) await symlink(await readlink(source), target);
+    else
+      await hardLink(source, target).catch(() => copyFile(source, target, constants.COPYFILE_EXCL));
+  });
+  await Promise.all(copies);
+}
+
 /** A folder of test/projects/: packages of others, with a lock file. */
 export type LockedProject = 'runners' | 'suites' | 'tools';
 
 /** Gives a project the packages of a locked one. Only its first use needs the registry. */
 export async function addPackages(cwd: string, project: LockedProject): Promise<void> {
   const source = join(root, 'test/projects', project);
-  const checksum = crc32(readFileSync(join(source, 'package-lock.json')));
+  const names = ['package.json', 'package-lock.json'];
+  const checksum = checksumOf(names.map((name) => readFileSync(join(source, name))).join());
   const cache = join(root, 'node_modules/.cache/test-projects', `${project}-${checksum}`);
   await cached(cache, (draft) => {
-    cpSync(source, draft, { recursive: true });
+    for (const name of names) cpSync(join(source, name), join(draft, name));
     return run(draft, 'npm', 'ci', '--ignore-scripts', '--no-audit', '--no-fund');
   });
-  const copy = { recursive: true, verbatimSymlinks: true };
-  await cp(join(cache, 'node_modules'), join(cwd, 'node_modules'), copy);
+  await mirror(join(cache, 'node_modules'), join(cwd, 'node_modules'));
 }
 
 /** A project with the package, its commands and copies of its locked dependencies. */
@@ -142,7 +150,7 @@ export async function installed(t: Lifetime, files?: ProjectFiles): Promise<stri
   return cwd;
 }
 
-/** The same, but quicker: no commands, and the declared dependencies are links into the checkout. */
+/** The same without commands, and the declared dependencies are links into the checkout. */
 export async function unpacked(t: Lifetime, files?: ProjectFiles): Promise<string> {
   const cwd = emptyProject(t, files);
   await addBalsa(cwd);
