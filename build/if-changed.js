@@ -10,9 +10,8 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from '
 import { join } from 'node:path';
 
 const note = 'dist/test/sources.txt';
-// The tests pack the docs, too, and keep that archive until the next build.
-const folders = ['benchmarks', 'build', 'docs', 'examples', 'src', 'test', 'web', 'workers'];
-const files = readdirSync('.').filter((name) => /^LICENSE$|\.(?:js|json|md)$/.test(name));
+const folders = ['benchmarks', 'build', 'examples', 'src', 'test', 'web', 'workers'];
+const files = readdirSync('.').filter((name) => /^LICENSE$|\.(?:js|json)$/.test(name));
 
 const paths = folders.flatMap((folder) =>
   readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) => join(folder, name)),

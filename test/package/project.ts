@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { copyFile, link as hardLink, mkdir, readdir, readlink, symlink } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { directoryOf, type Lifetime } from '../directory.js';
@@ -44,7 +44,9 @@ export async function run(cwd: string, program: string, ...words: string[]): Pro
   const inherited = Object.entries(process.env).filter(
     ([name]) => !/^npm_(?:config_local_prefix|package_|lifecycle_)/.test(name),
   );
-  const env = { ...Object.fromEntries(inherited), NODE_EXTRA_CA_CERTS: certificates };
+  // Jest and tsx leave caches in the temporary folder. That of a project goes with it.
+  const own = basename(cwd) === 'my app' ? { TMPDIR: dirname(cwd) } : {};
+  const env = { ...Object.fromEntries(inherited), ...own, NODE_EXTRA_CA_CERTS: certificates };
   try {
     return await promisify(execFile)(program, words, { cwd, env, maxBuffer: 2 ** 26 });
   } catch (error) {
