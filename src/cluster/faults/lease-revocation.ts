@@ -28,7 +28,8 @@ export async function endLeases(parts: Parts, who: unknown, options: WaitOptions
   for (const woken of [...members.table.actors, actor]) supervisor.space.remind(woken);
 
   const endMs = clock.nowMs() + timeoutMs;
-  while (!(await haveEnded(parts, question))) {
+  const logEnds = new Map<number, number>();
+  while (!(await haveEnded(parts, question, logEnds))) {
     if (clock.nowMs() >= endMs) throw timedOut(`the leases of ${id} to end`, timeoutMs);
     await sleep(clock, askEveryMs);
     signal?.throwIfAborted();
@@ -36,16 +37,23 @@ export async function endLeases(parts: Parts, who: unknown, options: WaitOptions
   }
 }
 
-/** Asks the leader, if it has applied all that any node knows to be committed. */
+/**
+ * Asks the leader, if it has applied all that may be committed. A new leader may not know that the
+ * grant of a lease is (§5.4.2). So `logEnds` keeps, by term, where its log ended at the first look.
+ */
 async function haveEnded(
   { assembly, observer }: Parts,
   question: readonly unknown[],
+  logEnds: Map<number, number>,
 ): Promise<boolean> {
   const { leaderId, nodes } = observer.status();
   const leader = nodes.find(({ id, state }) => id === leaderId && state === 'running');
   if (leader === undefined || nodes.some((node) => node.commitIndex > leader.lastApplied)) {
     return false;
   }
+  const logEnd = logEnds.get(leader.currentTerm) ?? leader.lastLogIndex;
+  logEnds.set(leader.currentTerm, logEnd);
+  if (leader.lastApplied < logEnd) return false;
   try {
     const child = assembly.supervisor.child(leader.id);
     return (await child.call('hasLeases', question, { timeoutMs: answerMsMax })) === false;
