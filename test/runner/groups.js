@@ -27,6 +27,8 @@ const alone = [
   // They work, or keep an etcd, until their process ends.
   /^store\/virtual-store\./,
   /^etcd\/.*\.soak\./,
+  // They would share the stores of adapters/stores.ts.
+  /^adapters\/.*\.both\./,
   // They await before they declare their tests.
   /^releases\/surface\./,
   // It would make its group the last one to end.
