@@ -19,8 +19,8 @@ const hasFiles = process.argv.slice(2).some((word) => /\btest[/\\]/.test(word));
 
 /** Long groups run first, so that no core waits for one of them at the end. */
 const long = isSoak
-  ? /[/\\](?:lab[/\\](?:sim|test)|museum|package|host|remote|store|cli[/\\]bench)\b/
-  : /[/\\](?:modules|store|client|remote|releases|lab[/\\](?:sim|test)|actor|web)\b/;
+  ? /[/\\](?:cli[/\\]bench|cluster[/\\]faults|lab[/\\](?:faults|sim)|museum|package|remote|store)\b/
+  : /[/\\](?:cli|cluster|lab|store|remote|actor)\.cjs$/;
 
 export default {
   files: hasFiles ? ['test/**/*.test.ts'] : writeGroups({ mode, only: process.env.BALSA_ONLY }),

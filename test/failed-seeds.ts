@@ -18,6 +18,9 @@ export const failedSeeds = {
   'store histories': [],
   'silent holders': [],
   'simulated programs': [],
+  'lease reads': [],
+  'failing disks': [],
+  'torn tails': [],
   /** Of fast-check, for the properties of storage/power.both.test.ts. */
   'power cuts': [532_465_235],
 } satisfies Record<string, readonly number[]>;

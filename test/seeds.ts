@@ -45,6 +45,12 @@ export function seedsOf(program: Program, counts: SeedCounts): number[] {
   return chooseSeeds(counts, { depth, turn: rotation, failed: failedSeeds[program] });
 }
 
+/** How many random trials to make, such as runs of a property or kills. Each commit has others. */
+export function trials(quick: number, full: number): number {
+  if (depth === 'rotating') return Math.max(quick, Math.ceil(full / 5));
+  return depth === 'quick' ? quick : full;
+}
+
 /** The seed of fast-check. A property that fails prints it. */
 export function propertySeed(): number {
   return depth === 'rotating' ? rotation() | 0 : 1;

@@ -175,7 +175,7 @@ test('a ring that is emptied stays in the first 128 KiB and a frame of them, one
   t.true(reached.behind > capacity - 2 * size, `${reached.behind}`);
 });
 
-test('an empty ring takes its largest frame wherever it stands', (t) => {
+soak('an empty ring takes its largest frame wherever it stands', (t) => {
   for (let start = 0; start < 2 ** 19; start += 2 ** 14) {
     const subject = ring(2 ** 19, start);
     t.true(push(subject, subject.writer.frameBytesMax, 7), `at ${start}`);
@@ -183,13 +183,19 @@ test('an empty ring takes its largest frame wherever it stands', (t) => {
   }
 });
 
-test('frames around the position where an emptied ring begins anew come out whole and in order', (t) => {
-  const step = fc.record({ size: fc.integer({ min: 8, max: 60_000 }), pulls: fc.nat({ max: 3 }) });
-  const property = fc.property(fc.array(step, { maxLength: 60 }), (steps) =>
-    behavesAsQueue(ring(2 ** 18, -(2 ** 17)), steps),
-  );
-  t.notThrows(() => fc.assert(property, { numRuns: 100 }));
-});
+soak(
+  'frames around the position where an emptied ring begins anew come out whole and in order',
+  (t) => {
+    const step = fc.record({
+      size: fc.integer({ min: 8, max: 60_000 }),
+      pulls: fc.nat({ max: 3 }),
+    });
+    const property = fc.property(fc.array(step, { maxLength: 60 }), (steps) =>
+      behavesAsQueue(ring(2 ** 18, -(2 ** 17)), steps),
+    );
+    t.notThrows(() => fc.assert(property, { numRuns: 100 }));
+  },
+);
 
 soak('frames come out whole and in order while the memory grows under both ends', (t) => {
   const step = fc.record({ size: fc.integer({ min: 8, max: 250_000 }), pulls: fc.nat({ max: 2 }) });

@@ -113,7 +113,7 @@ soak('a reader that goes away ends the command without a word', async (t) => {
   assertGone(t, running);
 });
 
-test.serial('output that a file takes only in part, or not at all, is a failure', (t) => {
+soak('output that a file takes only in part, or not at all, is a failure', (t) => {
   for (const blocks of [0, 1]) {
     const script = `ulimit -f ${blocks}; "$0" "$1" --help > help`;
     const words = ['-c', script, process.execPath, pathOf('main')];

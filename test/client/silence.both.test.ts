@@ -27,7 +27,7 @@ async function open(seed = 1) {
   return { world, a, b, pass, finish, cut, held };
 }
 
-test('a silent client does not read shared memory', async (t) => {
+soak('a silent client does not read shared memory', async (t) => {
   const { a, finish, cut } = await open();
 
   const heal = cut(a);

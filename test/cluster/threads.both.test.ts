@@ -13,7 +13,7 @@ const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 const fixture = (name: string): URL => new URL(`fixtures/${name}`, import.meta.url);
 const run = promisify(execFile);
 
-test.serial('clients in the threads of a Piscina pool talk to the nodes directly', async (t) => {
+soak('clients in the threads of a Piscina pool talk to the nodes directly', async (t) => {
   await using cluster = await createCluster(quick);
   const pool = new Piscina({
     ...poolOptions(fixture('client-thread.js')),

@@ -8,9 +8,9 @@ import { viewNames } from '../../src/protocol/encoding/structured-format.js';
 import { numberAt } from '../../src/protocol/number.js';
 import { isSameValue, valueToBytes } from '../../src/protocol/value.js';
 import { anyValue, decoded, outline, withStack } from '../protocol/values.js';
-import { times } from '../soak.js';
+import { trials } from '../seeds.js';
 
-const runs = { numRuns: times(500, 20_000) };
+const runs = { numRuns: trials(200, 20_000) };
 const stored = (hex: string): Buffer => Buffer.from(`06ff0f${hex}`, 'hex');
 
 class ReleasedSerializer extends DefaultSerializer {

@@ -40,7 +40,7 @@ async function find(t: ExecutionContext, exhibit: Exhibit, seedsMax: number) {
   return invariant === undefined ? await hunt(pool, exhibit, seedsMax) : { seed, invariant };
 }
 
-test.serial('the check of the score notices a seed that no longer catches its bug', async (t) => {
+soak('the check of the score notices a seed that no longer catches its bug', async (t) => {
   const exhibit = exhibits.find(({ id }) => id === 'one-node-too-few');
   const recorded = readScore().bugs.find(({ id }) => id === exhibit?.id);
   if (exhibit === undefined) return t.fail('there is no such exhibit');

@@ -7,7 +7,7 @@ import { bytesOf } from '../../src/protocol/snapshot-format.js';
 import type { Value } from '../../src/protocol/value.js';
 import { MachineHost } from '../../src/store/machine-host.js';
 import { StateMachine } from '../../src/store/state-machine.js';
-import { times } from '../soak.js';
+import { trials } from '../seeds.js';
 import { apply, type Batch, del, register, set } from './batches.js';
 import { restore, snapshotOf } from './snapshots.js';
 
@@ -120,7 +120,7 @@ function isSnapshotOfItsMoment(before: Step[], after: Step[]): void {
 test('a snapshot is the state at its beginning, whatever is applied between its pieces', (t) => {
   const property = fc.property(steps, steps, isSnapshotOfItsMoment);
 
-  t.notThrows(() => fc.assert(property, { numRuns: times(20, 1_000) }));
+  t.notThrows(() => fc.assert(property, { numRuns: trials(20, 1_000) }));
 });
 
 test('a digest in the middle of a snapshot leaves the snapshot as it is', (t) => {

@@ -6,10 +6,11 @@ import { Packr } from 'msgpackr/pack';
 import { isRaftError } from '../../src/errors.js';
 import { numberAt } from '../../src/protocol/number.js';
 import { isSameValue, valueToBytes } from '../../src/protocol/value.js';
-import { times } from '../soak.js';
+import { trials } from '../seeds.js';
+import { soak } from '../soak.js';
 import { anyValue, copied, decoded, outline, plainValue, withStack } from './values.js';
 
-const runs = { numRuns: times(500, 20_000) };
+const runs = { numRuns: trials(200, 20_000) };
 const bytesOf = (hex: string): Buffer => Buffer.from(hex.replaceAll(' ', ''), 'hex');
 
 const shared = {};
@@ -46,7 +47,7 @@ test('each kind of value has the same bytes on every version of Node.js', (t) =>
   }
 });
 
-test('plain data has the bytes that msgpackr writes, as in data formats 1 and 2', (t) => {
+soak('plain data has the bytes that msgpackr writes, as in data formats 1 and 2', (t) => {
   const packr = new Packr({ useRecords: false, variableMapSize: true, useToJSON: false });
   const check = (part: unknown): void => {
     const bytes = Buffer.concat([bytesOf('05'), packr.pack([part])]);

@@ -8,10 +8,10 @@ import test from 'ava';
 import fc from 'fast-check';
 import { isRaftError } from '../../src/errors.js';
 import { valueToBytes } from '../../src/protocol/value.js';
-import { times } from '../soak.js';
+import { trials } from '../seeds.js';
 import { anyValue, copied, decoded, outline, plainValue, withStack } from './values.js';
 
-const runs = { numRuns: times(500, 20_000) };
+const runs = { numRuns: trials(200, 20_000) };
 
 function pathOfRefusal(value: unknown): unknown {
   try {

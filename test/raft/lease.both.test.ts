@@ -1,6 +1,7 @@
 /** Leases: pitfall 31 of docs/museum.md. */
 import test from 'ava';
-import { sized, times } from '../soak.js';
+import { seedsOf, trials } from '../seeds.js';
+import { sized } from '../soak.js';
 import { appended, heartbeat, heartbeatAnswer, only, requestVote } from './harness/messages.js';
 import { TestNetwork } from './harness/network.js';
 import type { TestNode } from './harness/node.js';
@@ -266,14 +267,14 @@ sized(
   'within the drift allowed no lease read is stale, with skewed clocks, cuts and transfers',
   (t) => {
     let reads = 0;
-    for (let seed = 0; seed < times(2, 12); seed += 1) {
+    for (const seed of seedsOf('lease reads', { quick: 2, full: 12, first: 0 })) {
       // The slowest clock loses two ticks in ten against the fastest.
       const rates = [80, 100, 90].map((_, i, all) => all[(i + seed) % 3] ?? 100);
       const [served = 0, stale = 0] = staleLeaseReads(seed, rates, 2);
       t.is(stale, 0, `seed ${seed}`);
       reads += served;
     }
-    t.true(reads > times(100, 1_000), `${reads} reads were served`);
+    t.true(reads > trials(100, 1_000), `${reads} reads were served`);
   },
 );
 

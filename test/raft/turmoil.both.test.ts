@@ -5,7 +5,8 @@
  */
 import test from 'ava';
 import fc from 'fast-check';
-import { sized, soak, times } from '../soak.js';
+import { trials } from '../seeds.js';
+import { sized, soak } from '../soak.js';
 import { TestNetwork } from './harness/network.js';
 import {
   type Outcome,
@@ -49,7 +50,7 @@ for (const sizes of [
         fc.property(history(sizes), (options) => {
           requireConvergence(runTurmoil(options), 300);
         }),
-        { numRuns: times(4, 40) },
+        { numRuns: trials(4, 40) },
       );
       t.pass();
     },
@@ -62,7 +63,7 @@ sized('a learner takes part and counts for nothing', (t) => {
       const voters = ['n1', 'n2', 'n3'];
       requireConvergence(runTurmoil({ ...options, voters, learners: ['n4'] }), 300);
     }),
-    { numRuns: times(3, 20) },
+    { numRuns: trials(3, 20) },
   );
   t.pass();
 });

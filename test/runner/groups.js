@@ -16,8 +16,11 @@ const kinds = {
   all: /\.test\.ts$/,
 };
 
-/** These have so many tests that each of their sub-folders is a group. */
+/** In the soak, these take so long that each of their sub-folders is a group. */
 const largeFolders = ['cli', 'cluster', 'lab'];
+
+/** Their quick tests take less time than the start of a process, so they join the loose files. */
+const smallFolders = ['benchmarks', 'format', 'gateway', 'legacy', 'package', 'runner', 'socket'];
 
 /** Files that have a process of their own. */
 const alone = [
@@ -38,13 +41,15 @@ const alone = [
 /**
  * The name of the group of a file.
  * @param {string} path Below test/.
+ * @param {string} [mode] That of the soak.
  * @returns {string}
  */
-export function groupOf(path) {
+export function groupOf(path, mode) {
   if (alone.some((pattern) => pattern.test(path))) return path.replace(/\.test\.ts$/, '');
   const [top, ...rest] = path.split('/');
   if (rest.length === 0) return 'modules';
-  return largeFolders.includes(top) ? dirname(path) : top;
+  if (mode !== undefined) return largeFolders.includes(top) ? dirname(path) : top;
+  return smallFolders.includes(top) ? 'modules' : (/^lab\/(?:sim|test)\b/.exec(path)?.[0] ?? top);
 }
 
 /**
@@ -74,7 +79,8 @@ export function writeGroups(command) {
   const slashed = paths.map((path) => path.replaceAll('\\', '/'));
   const groups = new Map();
   for (const path of filesOf(slashed, command)) {
-    groups.set(groupOf(path), [...(groups.get(groupOf(path)) ?? []), path]);
+    const group = groupOf(path, command.mode);
+    groups.set(group, [...(groups.get(group) ?? []), path]);
   }
   const folder = `dist/groups/${command.mode === undefined ? 'quick' : 'soak'}`;
   rmSync(root + folder, { recursive: true, force: true });

@@ -27,12 +27,11 @@ test('BALSA_ONLY chooses files, and refuses a name that fits none', (t) => {
 });
 
 test('the files of a folder share a process, unless they need their own', (t) => {
-  const files = ['raft/paper/a', 'cli/chi/a', 'cli/a', 'prng', 'reference'];
+  const files = ['raft/paper/a', 'cli/chi/a', 'lab/sim/a', 'socket/a', 'prng', 'reference'];
+  const groups = (mode) => files.map((file) => groupOf(`${file}.test.ts`, mode));
 
-  t.deepEqual(
-    files.map((file) => groupOf(`${file}.test.ts`)),
-    ['raft', 'cli/chi', 'cli', 'modules', 'reference'],
-  );
+  t.deepEqual(groups(), ['raft', 'cli', 'lab/sim', 'modules', 'modules', 'reference']);
+  t.deepEqual(groups('1'), ['raft', 'cli/chi', 'lab/sim', 'socket', 'modules', 'reference']);
 });
 
 test('a rotation has a fifth of the seeds, new ones, and those that have failed', (t) => {

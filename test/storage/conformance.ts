@@ -8,7 +8,8 @@ import test, { type ExecutionContext } from 'ava';
 import fc from 'fast-check';
 import type { Storage } from '../../src/storage/index.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
-import { sized, times } from '../soak.js';
+import { trials } from '../seeds.js';
+import { sized } from '../soak.js';
 import { makeEntry, observe, perform, StorageModel, steps } from './model.js';
 
 /** The least that the place under test must hold. It may hold more. */
@@ -462,6 +463,6 @@ function testAgainstModel(name: string, create: CreatePlace): void {
       }
       t.deepEqual(observe(place.open()), model.observe());
     });
-    t.notThrows(() => fc.assert(property, { numRuns: times(20, 300) }));
+    t.notThrows(() => fc.assert(property, { numRuns: trials(20, 300) }));
   });
 }

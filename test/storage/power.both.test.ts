@@ -10,7 +10,7 @@ import { Prng } from '../../src/prng.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
 import { failedSeeds } from '../failed-seeds.js';
-import { propertySeed } from '../seeds.js';
+import { propertySeed, seedsOf } from '../seeds.js';
 import { times } from '../soak.js';
 import {
   endlessStorage,
@@ -146,7 +146,7 @@ test('a second loss of power while the first is being recovered from loses nothi
   storage.append([makeEntry(6, 3, 64)]);
   storage.maintain();
 
-  for (let seed = 0; seed < times(15, 40); seed++) {
+  for (const seed of seedsOf('torn tails', { quick: 15, full: 40, first: 0 })) {
     const first = disk.clone();
     first.losePower('some', new Prng(seed));
     const cuts: SimulatedDisk[] = [];
@@ -162,7 +162,7 @@ test('a second loss of power while the first is being recovered from loses nothi
 test('what lay behind a torn tail never comes back, even where a later record would join it', (t) => {
   const large = { ...options, entryBytesMax: 1_024, logBytesMax: 16_384, segmentBytes: 16_384 };
   let torn = 0;
-  for (let seed = 0; seed < times(20, 60); seed++) {
+  for (const seed of seedsOf('torn tails', { quick: 60, full: 120, first: 0 })) {
     const fileSystem = new SimulatedDisk();
     const storage = openFileStorage({ ...large, fileSystem, syncPolicy: 'none' });
     storage.append([makeEntry(1, 1)]);

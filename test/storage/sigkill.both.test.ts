@@ -11,10 +11,10 @@ import { Prng } from '../../src/prng.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import { loadSnapshot } from '../../src/storage/storage.js';
 import { directoryOf } from '../directory.js';
-import { times } from '../soak.js';
+import { trials } from '../seeds.js';
 import { makeEntry } from './model.js';
 
-const kills = times(5, 200);
+const kills = trials(3, 200);
 const writer = fileURLToPath(new URL('./fixtures/write-until-killed.js', import.meta.url));
 
 interface Word {

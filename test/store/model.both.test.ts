@@ -7,7 +7,7 @@ import { StateMachine } from '../../src/store/state-machine.js';
 import { type Answer, applyEach, ask, type Batch, payloadOf } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { changesAfter } from '../replica/watcher.js';
-import { times } from '../soak.js';
+import { trials } from '../seeds.js';
 import { asWritten, type Entry, keys, logs } from './logs.js';
 import { keysIn, type Row, StoreModel } from './model.js';
 import { type Question, readSpan } from './spans.js';
@@ -56,7 +56,9 @@ test('a log has the answers and the state of a plain map with exactly-once clien
     });
   });
 
-  t.notThrows(() => fc.assert(property, { numRuns: times(50, 2_000), includeErrorInReport: true }));
+  t.notThrows(() =>
+    fc.assert(property, { numRuns: trials(50, 2_000), includeErrorInReport: true }),
+  );
 });
 
 const question = fc.record<Question>({
@@ -104,7 +106,9 @@ test('every revision since the last compaction can be read: keys, pages and chan
     for (const each of asked) readsAsModel(machine, model, each);
   });
 
-  t.notThrows(() => fc.assert(property, { numRuns: times(40, 1_500), includeErrorInReport: true }));
+  t.notThrows(() =>
+    fc.assert(property, { numRuns: trials(40, 1_500), includeErrorInReport: true }),
+  );
 });
 
 test('replicas agree at every index, whoever answers and whoever restored (pitfalls 25, 34)', (t) => {
@@ -135,5 +139,7 @@ test('replicas agree at every index, whoever answers and whoever restored (pitfa
     for (const [snapshot, expected] of snapshots) assert.deepEqual(bytesOf(snapshot), expected);
   });
 
-  t.notThrows(() => fc.assert(property, { numRuns: times(15, 1_500), includeErrorInReport: true }));
+  t.notThrows(() =>
+    fc.assert(property, { numRuns: trials(15, 1_500), includeErrorInReport: true }),
+  );
 });

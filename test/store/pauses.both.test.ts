@@ -9,7 +9,8 @@ import { StateMachine } from '../../src/store/state-machine.js';
 import { finish } from '../../src/store/work.js';
 import { apply, type Batch, type Command, clock, payloadOf, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
-import { sized, soak, times } from '../soak.js';
+import { trials } from '../seeds.js';
+import { sized, soak } from '../soak.js';
 import { logs } from './logs.js';
 
 const count = 6_000;
@@ -150,7 +151,7 @@ sized('answers and state do not depend on where the work pauses', (t) => {
     }
   });
 
-  fc.assert(property, { numRuns: times(8, 100) });
+  fc.assert(property, { numRuns: trials(8, 100) });
 });
 
 test('a snapshot that is installed takes the place of an entry that has paused', (t) => {

@@ -160,24 +160,27 @@ soakWithBrowser('nothing is cut off on a narrow screen', async (t) => {
   t.is(await page.evaluate<number>('document.documentElement.scrollWidth'), 360);
 });
 
-withBrowser('a saved recording is one file, which shows the same without a network', async (t) => {
-  const page = await open(t, { acceptDownloads: true });
-  const recording = sampleRecording('set </script> 1');
-  await showRecording(page, recording);
+soakWithBrowser(
+  'a saved recording is one file, which shows the same without a network',
+  async (t) => {
+    const page = await open(t, { acceptDownloads: true });
+    const recording = sampleRecording('set </script> 1');
+    await showRecording(page, recording);
 
-  const [download] = await Promise.all([
-    page.waitForEvent('download'),
-    page.getByRole('button', { name: 'Save' }).click(),
-  ]);
-  const text = readFileSync(await download.path(), 'utf8');
-  const offline = await open(t, { offline: true });
-  await offline.setContent(text);
-  await scrubTo(offline, 10_600);
+    const [download] = await Promise.all([
+      page.waitForEvent('download'),
+      page.getByRole('button', { name: 'Save' }).click(),
+    ]);
+    const text = readFileSync(await download.path(), 'utf8');
+    const offline = await open(t, { offline: true });
+    await offline.setContent(text);
+    await scrubTo(offline, 10_600);
 
-  await headlineIs(offline, 'n1 leads term 5.');
-  t.is(download.suggestedFilename(), 'seats.html');
-  t.false(/(?:src|href)=/.test(text.replace(/<(script|style)[\s\S]*?<\/\1>/g, '')));
-});
+    await headlineIs(offline, 'n1 leads term 5.');
+    t.is(download.suggestedFilename(), 'seats.html');
+    t.false(/(?:src|href)=/.test(text.replace(/<(script|style)[\s\S]*?<\/\1>/g, '')));
+  },
+);
 
 soakWithBrowser('a recording is opened from a file, and any other file is refused', async (t) => {
   const page = await open(t);

@@ -161,7 +161,7 @@ soak('balsa bench report has a section with the command of each example', async 
   t.notRegex(page + plot, /NaN|undefined/);
 });
 
-test.serial('balsa bench report renews the named section, and keeps the others', async (t) => {
+soak('balsa bench report renews the named section, and keeps the others', async (t) => {
   const file = join(directoryOf(t), 'benchmarks.md');
   const [sync, idle] = ['sync', 'idle'].map((name) => {
     const question = benchmarks.find((one) => one.name === name)?.question;

@@ -97,7 +97,7 @@ for (const [name, content, says] of configurations) {
   });
 }
 
-test.serial('the tool wants its configuration file, whatever else it is told (§1)', async (t) => {
+soak('the tool wants its configuration file, whatever else it is told (§1)', async (t) => {
   await using folder = await temporaryFolder();
   const { path: cwd } = folder;
   const missing = (file: string): string =>

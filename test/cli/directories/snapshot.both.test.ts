@@ -159,7 +159,7 @@ soak('a custom state machine is restored without its module', async (t) => {
   t.like((await cluster.submit({ kind: 'add', by: 1 })).result, { total: 8 });
 });
 
-test.serial('a closed cluster with machines is exported whole, or not at all', async (t) => {
+soak('a closed cluster with machines is exported whole, or not at all', async (t) => {
   const directory = directoryOf(t);
   const [dataDir, file] = [join(directory, 'data'), join(directory, 'backup')];
   const url = new URL('../../cluster/fixtures/ledger-machine.js', import.meta.url);
@@ -193,7 +193,7 @@ test.serial('a closed cluster with machines is exported whole, or not at all', a
   t.like((await restored.submit({ kind: 'add', by: 1 })).result, { total: 15 });
 });
 
-test.serial('no command founds an empty cluster beside or within a node', async (t) => {
+soak('no command founds an empty cluster beside or within a node', async (t) => {
   const directory = directoryOf(t);
   const [disks, links, file] = ['disks', 'links', 'backup'].map((name) => join(directory, name));
   const node = join(disks, 'first');

@@ -325,7 +325,7 @@ test.serial('a name that would lead out of the data directory is refused', async
   await t.throwsAsync(() => createCluster(options), { code: 'RAFT_INVALID_OPTION' });
 });
 
-test.serial('a large store closes while a node is paused, and opens whole', async (t) => {
+soak('a large store closes while a node is paused, and opens whole', async (t) => {
   const dataDir = directoryOf(t);
   const value = 'v'.repeat(500_000);
   {

@@ -18,7 +18,8 @@ import { openFileStorage } from '../../../src/storage/index.js';
 import { BackupReader, BackupWriter } from '../../../src/storage/snapshot/backup-file.js';
 import { loadSnapshot, saveSnapshot } from '../../../src/storage/storage.js';
 import { directoryOf } from '../../directory.js';
-import { sized, soak, times } from '../../soak.js';
+import { seedsOf } from '../../seeds.js';
+import { sized, soak } from '../../soak.js';
 import { onDisk } from '../../storage/fixtures/simulated-disks.js';
 import { makeEntry } from '../../storage/model.js';
 
@@ -76,7 +77,7 @@ class CountingDisk extends SimulatedDisk {
 
 sized('a start that fails has a code and leaves no file open, whatever the disk refuses', (t) => {
   const codes = new Map<string, number>();
-  for (let seed = 0; seed < times(40, 400); seed += 1) {
+  for (const seed of seedsOf('failing disks', { quick: 40, full: 400, first: 0 })) {
     const disk = new CountingDisk();
     const faulty = new FaultyFileSystem(disk, () => {});
     if (seed % 2 === 1) openAll(disk);
@@ -161,7 +162,7 @@ soak(
 
 sized('a restore that fails has a code and leaves no file open, whatever the disk refuses', (t) => {
   const outcomes = new Set<string>();
-  for (let seed = 0; seed < times(40, 400); seed += 1) {
+  for (const seed of seedsOf('failing disks', { quick: 40, full: 400, first: 0 })) {
     const disk = new CountingDisk();
     const faulty = new FaultyFileSystem(disk, () => {});
     faulty.faults = { seed, errorChance: 0.01 };

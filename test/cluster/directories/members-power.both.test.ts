@@ -14,6 +14,7 @@ import { FaultyFileSystem } from '../../../src/storage/file-system/faulty.js';
 import type { FileSystem } from '../../../src/storage/file-system/file-system.js';
 import { openFileStorage } from '../../../src/storage/index.js';
 import { readContents } from '../../../src/storage/node-contents.js';
+import { seedsOf } from '../../seeds.js';
 import { sized, times } from '../../soak.js';
 import { onDisk } from '../../storage/fixtures/simulated-disks.js';
 import { makeEntry } from '../../storage/model.js';
@@ -132,7 +133,7 @@ sized('a replacement on a failing disk has a code, and keeps the steps that it c
   founded.makeDirectory('/e');
   const codes = new Set<string>();
 
-  for (let seed = 0; seed < times(40, 400); seed += 1) {
+  for (const seed of seedsOf('failing disks', { quick: 40, full: 400, first: 0 })) {
     const disk = founded.clone();
     const faulty = new FaultyFileSystem(disk, () => {});
     faulty.makeDirectory = (path) => disk.makeDirectory(path);

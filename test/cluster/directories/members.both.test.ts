@@ -196,7 +196,7 @@ soak('two clusters in one directory change apart', async (t) => {
   t.is(await contentsOf({ dataDir }), 'n1-2: n1');
 });
 
-test.serial('a backup of a changed cluster makes one with members of its own', async (t) => {
+soak('a backup of a changed cluster makes one with members of its own', async (t) => {
   const [dataDir, root] = [directoryOf(t), directoryOf(t)];
   const restoreFrom = join(root, 'backup');
   await withCluster({ nodes: ['x'] }, async (cluster) => {

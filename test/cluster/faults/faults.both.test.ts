@@ -1,6 +1,7 @@
 import test from 'ava';
 import { type Cluster, createCluster, type RaftError } from '../../../src/index.js';
-import { sized, soak, times } from '../../soak.js';
+import { trials } from '../../seeds.js';
+import { sized, soak } from '../../soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 
@@ -74,7 +75,7 @@ class Writer {
   }
 }
 
-const kills = times(3, 200);
+const kills = trials(3, 200);
 
 sized(
   `each node is killed in turn under load, ${kills} times in all, and nothing is lost`,
@@ -217,7 +218,7 @@ soak('corrupt, duplicated and reordered frames change nothing but the pace', asy
   t.true((network['corrupted'] ?? 0) > 0 && (network['duplicated'] ?? 0) > 0);
 });
 
-test.serial('links go back to express once all faults are healed', async (t) => {
+soak('links go back to express once all faults are healed', async (t) => {
   await using cluster = await createCluster(quick);
   await cluster.waitForLeader();
   const slow = cluster.link({ delayMs: 5 });

@@ -31,7 +31,7 @@ function count(cluster: Cluster): () => Promise<number> {
 for (const [mode, threads, register] of [
   ['a thread each', {}, test.serial],
   ['one thread', { threads: 1 }, soak],
-  ['no thread', { threads: 0 }, test.serial],
+  ['no thread', { threads: 0 }, soak],
 ] as const) {
   register(`with ${mode}, every node is replaced under load and no write is lost`, async (t) => {
     await using cluster = await createCluster({ ...patient, ...threads });
@@ -74,7 +74,7 @@ test.serial('a learner gets the log, has no vote, and votes after its promotion'
   t.is(await cluster.get('k'), 2);
 });
 
-test.serial('a new node gets its vote only when it has applied the log, too', async (t) => {
+soak('a new node gets its vote only when it has applied the log, too', async (t) => {
   await using cluster = await createCluster({ ...patient, size: 1 });
   const pairs = Array.from({ length: 1_000 }, (_, key) => [`k${key}`, key] as const);
   for (let count = 0; count < 100; count += 1) await cluster.setMany(pairs);

@@ -6,7 +6,8 @@ import { checkHistory } from '../../../src/lab/check/history-check.js';
 import { type RegisterInput, registerModel } from '../../../src/lab/check/model.js';
 import { hasKnownOutcome, type Operation, operationsOf } from '../../../src/lab/check/operation.js';
 import { Prng } from '../../../src/prng.js';
-import { sized, times } from '../../soak.js';
+import { trials } from '../../seeds.js';
+import { sized } from '../../soak.js';
 import { isLinearizable, outputOf } from './brute-force.js';
 import { drawHistory, drawShape } from './random-history.js';
 
@@ -34,9 +35,9 @@ sized(
       t.is(checkCalls(registerModel, operations.map(callOf) as never).verdict, expected);
     });
 
-    await fc.assert(property, { numRuns: times(300, 5_000) });
-    t.true(counts.illegal > times(20, 500));
-    t.true(counts.linearizable > times(20, 500));
+    await fc.assert(property, { numRuns: trials(300, 5_000) });
+    t.true(counts.illegal > trials(20, 500));
+    t.true(counts.linearizable > trials(20, 500));
   },
 );
 
@@ -146,6 +147,6 @@ sized('an illegal history is so from the operation on that is named, and not bef
     t.true(isLinearizable(beginning((time) => time < end)));
   });
 
-  await fc.assert(property, { numRuns: times(200, 2_000) });
-  t.true(illegal > times(10, 200));
+  await fc.assert(property, { numRuns: trials(200, 2_000) });
+  t.true(illegal > trials(10, 200));
 });

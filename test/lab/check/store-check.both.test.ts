@@ -5,7 +5,7 @@ import { operationsOf } from '../../../src/lab/check/operation.js';
 import { checkStore, type StoreResult } from '../../../src/lab/check/store/store-check.js';
 import { Prng } from '../../../src/prng.js';
 import { seedsOf } from '../../seeds.js';
-import { sized, soak, times } from '../../soak.js';
+import { sized, soak } from '../../soak.js';
 import { type DrawnOperation, drawStoreHistory, spoil } from './store-history.js';
 import { isExplained } from './try-orders.js';
 
@@ -209,7 +209,7 @@ sized(
   'the check agrees with one that tries every order, on small histories that may be wrong',
   (t) => {
     const counts = { agreed: 0, illegal: 0, missed: 0 };
-    for (let seed = 0; seed < times(400, 20_000); seed += 1) {
+    for (const seed of seedsOf('store histories', { quick: 400, full: 20_000, first: 0 })) {
       const prng = new Prng(seed);
       const shape = {
         processes: prng.int(2, 4),

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { readScript } from '../../../src/lab/chistributed/script.js';
 import { nodesStarted } from '../../../src/lab/chistributed/started-nodes.js';
-import { sized, soak, times } from '../../soak.js';
+import { soak, times } from '../../soak.js';
 import { started, temporaryFolder, transcribe, transcribeLines } from './transcript.js';
 
 test('a script has LF or CRLF, and a last line with or without an end', async (t) => {
@@ -174,7 +174,7 @@ soak('scripts that load themselves, once or twice a time, come to an end', async
   }
 });
 
-sized('a script of tens of thousands of lines runs to its end', async (t) => {
+soak('a script of tens of thousands of lines runs to its end', async (t) => {
   const count = times(20_000, 100_000);
   await using folder = await temporaryFolder();
   const lines = started('a', 'b', 'c');
@@ -191,7 +191,7 @@ sized('a script of tens of thousands of lines runs to its end', async (t) => {
   t.is(run.stderr, '');
 });
 
-test('the event loop turns while a script runs that never waits', async (t) => {
+soak('the event loop turns while a script runs that never waits', async (t) => {
   const requests = Array.from({ length: 6_400 }, () => 'get -n node-1 -k A');
   const lines = ['start -n node-1', ...requests];
   let turns = 0;

@@ -12,10 +12,11 @@ import { operationsOf } from '../../../src/lab/check/operation.js';
 import { HistoryRecorder } from '../../../src/lab/faults/recorder.js';
 import { needsOf } from '../../../src/lab/faults/workload.js';
 import { etcdOfFile, soakWithEtcd, urlOf } from '../../etcd/members.js';
-import { sized, times } from '../../soak.js';
+import { trials } from '../../seeds.js';
+import { sized } from '../../soak.js';
 
 /** A run goes on until it has so many claims of `settle()`. */
-const claimsMin = times(12, 1_000);
+const claimsMin = trials(12, 1_000);
 
 /** Four processes share each of the stores, which are empty. */
 async function judge(t: ExecutionContext, stores: readonly Store[]): Promise<void> {

@@ -30,7 +30,7 @@ test('one ordinary seed in twelve changes its members, and every seed of --chang
   ]);
 });
 
-test.serial('a seed with changes goes the same way twice, also while it is recorded', async (t) => {
+soak('a seed with changes goes the same way twice, also while it is recorded', async (t) => {
   const { violation, digest, counts, history } = await runScenario(changing(1));
   const recorded = await recordScenario(1, JSON.parse(JSON.stringify(changing(1))));
   const seen = recorded.recording.events.flatMap((event) =>

@@ -56,7 +56,7 @@ test.serial('a trace that is written down goes the way of one that is not', asyn
   t.is((await traceOf(drawScenario(4))).digest, digest);
 });
 
-test.serial('runs that go on at the same time do not disturb each other', async (t) => {
+soak('runs that go on at the same time do not disturb each other', async (t) => {
   const alone = await runScenario(drawScenario(50));
 
   const [first, second] = await Promise.all([
@@ -86,7 +86,8 @@ const entropy: readonly (readonly [object, string])[] = [
 ];
 
 for (const seed of [9, ...seedsOnDisks(1)]) {
-  test.serial(
+  const register = seed === 9 ? test.serial : soak;
+  register(
     `neither clock nor chance of the machine can be reached from seed ${seed}`,
     async (t) => {
       const clean = await traceOf(drawScenario(seed));

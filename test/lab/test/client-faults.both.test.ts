@@ -5,7 +5,7 @@ import test from 'ava';
 import type { Client, Fault, RaftError } from '../../../src/index.js';
 import { type SimCluster, simulate } from '../../../src/lab/test/index.js';
 import { seedsOf } from '../../seeds.js';
-import { sized, soak } from '../../soak.js';
+import { soak } from '../../soak.js';
 import { simulateEach } from './many-seeds.js';
 import { byHand, countOnce, persist } from './programs.js';
 
@@ -177,7 +177,7 @@ test('clients crash by a seed when that is asked for', async (t) => {
   t.deepEqual(report.faults, { 'client-crash': crashes });
 });
 
-sized("the test's own calls and watches never fail, whatever is drawn", async (t) => {
+soak("the test's own calls and watches never fail, whatever is drawn", async (t) => {
   const seeds = seedsOf('simulated programs', { quick: 3, full: 150 });
   await simulateEach({ seeds }, async ({ run, cluster }) => {
     const changes = cluster.watch('own');

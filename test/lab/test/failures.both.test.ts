@@ -176,7 +176,7 @@ test('a failure tells of a file that was not waited for, and of a nested simulat
   t.is(nested.cause.code, 'RAFT_INVALID_OPTION');
 });
 
-test('a long wait that will end is no hang', async (t) => {
+soak('a long wait that will end is no hang', async (t) => {
   await byHand(
     async (sim) => {
       await sim.cluster.set('brief', 1, { ttlMs: 600_000 });

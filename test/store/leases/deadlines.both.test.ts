@@ -6,7 +6,8 @@ import fc from 'fast-check';
 import { StateMachine } from '../../../src/store/state-machine.js';
 import { apply, applyEach, type Command, clock, del, set } from '../../protocol/batches.js';
 import { restore, snapshotOf } from '../../protocol/snapshots.js';
-import { sized, soak, times } from '../../soak.js';
+import { trials } from '../../seeds.js';
+import { sized, soak } from '../../soak.js';
 
 const setFor = (key: string, ttlMs: number): Command => set(key, 1, [-1, 0, ttlMs]);
 
@@ -53,7 +54,7 @@ sized('a key ends exactly at its deadline, whatever leaders, runs and snapshots 
     }
   });
 
-  fc.assert(property, { numRuns: times(5, 100) });
+  fc.assert(property, { numRuns: trials(2, 100) });
 });
 
 test('a change of leader and a new run take no step for a key with a deadline', (t) => {

@@ -6,7 +6,8 @@ import { EncodedValue } from '../../../src/protocol/value.js';
 import { StateMachine } from '../../../src/store/state-machine.js';
 import { apply, type Command, clock, set } from '../../protocol/batches.js';
 import { restore, snapshotOf } from '../../protocol/snapshots.js';
-import { sized, times } from '../../soak.js';
+import { trials } from '../../seeds.js';
+import { sized } from '../../soak.js';
 
 const ttlMs = 100;
 
@@ -66,7 +67,7 @@ sized('the lines are those of a plain list, and each new holder is told once', (
     }
   });
 
-  fc.assert(property, { numRuns: times(5, 100) });
+  fc.assert(property, { numRuns: trials(2, 100) });
 });
 
 test('a token is above that of a lock that data format 2 kept in a key', (t) => {

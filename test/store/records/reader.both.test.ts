@@ -15,7 +15,8 @@ import {
 import { isAbsent, isOutdated, isUnreadable, StoreReader } from '../../../src/store/reader.js';
 import { StateMachine } from '../../../src/store/state-machine.js';
 import { apply, type Command, del, payloadOf, set } from '../../protocol/batches.js';
-import { times } from '../../soak.js';
+import { trials } from '../../seeds.js';
+import { soak } from '../../soak.js';
 import { type ReadsData, stableKeys, valueFor } from '../fixtures/reads.js';
 import { TextRecords } from '../text-records.js';
 
@@ -117,7 +118,7 @@ test('a past behind very many versions of its key has to be asked for', (t) => {
   t.is(read(reader, 'k', 10_002), 10_000);
 });
 
-test('a reader finds what the leader has applied, whatever has grown since', (t) => {
+soak('a reader finds what the leader has applied, whatever has grown since', (t) => {
   const nodes = threeNodes();
   const [{ machine }] = nodes;
   const reader = new StoreReader(memoriesOf(nodes));
@@ -338,7 +339,7 @@ test('readers see no torn value and nothing old, whatever is written meanwhile',
   ];
   const stable = stableKeys.map((key) => set(key, key));
   apply(machine, 1, { commands: together(1) }, { commands: stable });
-  const reads = times(30_000, 1_000_000);
+  const reads = trials(5_000, 1_000_000);
   const workerData: ReadsData = { memories: memoriesOf(nodes), progress, reads };
   const thread = new Worker(new URL('../fixtures/reads.js', import.meta.url), { workerData });
   const verdict = once(thread, 'message');

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
-import { sized, soak, times } from '../../soak.js';
+import { trials } from '../../seeds.js';
+import { sized, soak } from '../../soak.js';
 import { byBytes } from '../model.js';
 import { TextRecords } from '../text-records.js';
 
@@ -67,7 +68,7 @@ sized('records hold what a Map held after each revision, whatever is done in whi
     }
   });
 
-  t.notThrows(() => fc.assert(property, { numRuns: times(4, 150), includeErrorInReport: true }));
+  t.notThrows(() => fc.assert(property, { numRuns: trials(4, 150), includeErrorInReport: true }));
 });
 
 test('keys that differ in one bit, in their length or in their last byte are different keys', (t) => {

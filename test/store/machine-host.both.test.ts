@@ -15,6 +15,7 @@ import {
   set,
 } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
+import { soak } from '../soak.js';
 
 const limits = { sessionsMax: 2, serialWindowMax: 8 };
 
@@ -334,7 +335,7 @@ test('a command that this Node.js cannot decode stops the node, and is not skipp
   });
 });
 
-test('a huge result is not encoded to its end, and its error names the limit of results', (t) => {
+soak('a huge result is not encoded to its end, and its error names the limit of results', (t) => {
   const result = Array(200).fill('x'.repeat(2 ** 20));
   const machines = new Map([['', new MachineHost({ apply: () => result })]]);
 

@@ -3,6 +3,7 @@ import { getEventListeners } from 'node:events';
 import test from 'ava';
 import type { ReadOptions } from '../../../src/api/store.js';
 import { listOf } from '../../../src/lab/sim/programs/program.js';
+import { soak } from '../../soak.js';
 import { mebi, Simulated } from '../simulated.js';
 
 /** `a` and `b` were 1 at revision 2, and are 2 at revision 3. All nodes know that. */
@@ -69,7 +70,7 @@ test('a signal ends a read of shared memory, also if it is aborted right after t
   }
 });
 
-test('a list that would hold up its thread for long is read in several turns', async (t) => {
+soak('a list that would hold up its thread for long is read in several turns', async (t) => {
   using cluster = await written();
   const { reader, writer } = cluster;
   await cluster.run(writer.set('large', new Uint8Array(mebi / 4)));

@@ -13,6 +13,7 @@ import {
 import { saveSnapshot } from '../../src/storage/storage.js';
 import { balsa } from '../cli/balsa.js';
 import { directoryOf } from '../directory.js';
+import { soak } from '../soak.js';
 import { makeEntry } from './model.js';
 
 const nodes = ['n1', 'n2', 'n3'];
@@ -92,30 +93,33 @@ test('a log that rolls on and drops its oldest part while it is read is no damag
   storage.close();
 });
 
-test('balsa log verify: 0 for a sound log, 1 for a lost or strange one, 2 for no directory', async (t) => {
-  const root = directoryOf(t);
-  const [n1, n2, n3] = nodes.map((node) => nodeIn(root, node)) as [string, string, string];
-  const codeOf = async (path: string): Promise<[number | null, string]> => {
-    const { exitCode, stderr } = await balsa(['log', 'verify', path]);
-    return [exitCode, /RAFT_\w+/.exec(stderr)?.[0] ?? ''];
-  };
-  t.deepEqual(await codeOf(n1), [0, '']);
+soak(
+  'balsa log verify: 0 for a sound log, 1 for a lost or strange one, 2 for no directory',
+  async (t) => {
+    const root = directoryOf(t);
+    const [n1, n2, n3] = nodes.map((node) => nodeIn(root, node)) as [string, string, string];
+    const codeOf = async (path: string): Promise<[number | null, string]> => {
+      const { exitCode, stderr } = await balsa(['log', 'verify', path]);
+      return [exitCode, /RAFT_\w+/.exec(stderr)?.[0] ?? ''];
+    };
+    t.deepEqual(await codeOf(n1), [0, '']);
 
-  for (const name of nodeFileSystem.list(n2)) {
-    if (name.endsWith('.wal')) rmSync(join(n2, name));
-  }
-  const strange = nodeFileSystem.list(n1).filter((name) => /^\d+\.(wal)$/.test(name));
-  for (const name of nodeFileSystem.list(n3)) if (name.endsWith('.wal')) rmSync(join(n3, name));
-  for (const name of strange) nodeFileSystem.rename(join(n1, name), join(n3, name));
+    for (const name of nodeFileSystem.list(n2)) {
+      if (name.endsWith('.wal')) rmSync(join(n2, name));
+    }
+    const strange = nodeFileSystem.list(n1).filter((name) => /^\d+\.(wal)$/.test(name));
+    for (const name of nodeFileSystem.list(n3)) if (name.endsWith('.wal')) rmSync(join(n3, name));
+    for (const name of strange) nodeFileSystem.rename(join(n1, name), join(n3, name));
 
-  t.deepEqual(await codeOf(n2), [1, 'RAFT_STORAGE_LOST']);
-  t.deepEqual(await codeOf(n3), [1, 'RAFT_STORAGE_CORRUPT']);
-  t.deepEqual(await codeOf(join(root, 'nowhere')), [2, 'RAFT_INVALID_OPTION']);
-  writeFileSync(join(root, 'file'), '');
-  t.deepEqual(await codeOf(join(root, 'file')), [2, 'RAFT_INVALID_OPTION']);
-  mkdirSync(join(root, 'empty'));
-  t.deepEqual(await codeOf(join(root, 'empty')), [2, 'RAFT_INVALID_OPTION']);
-});
+    t.deepEqual(await codeOf(n2), [1, 'RAFT_STORAGE_LOST']);
+    t.deepEqual(await codeOf(n3), [1, 'RAFT_STORAGE_CORRUPT']);
+    t.deepEqual(await codeOf(join(root, 'nowhere')), [2, 'RAFT_INVALID_OPTION']);
+    writeFileSync(join(root, 'file'), '');
+    t.deepEqual(await codeOf(join(root, 'file')), [2, 'RAFT_INVALID_OPTION']);
+    mkdirSync(join(root, 'empty'));
+    t.deepEqual(await codeOf(join(root, 'empty')), [2, 'RAFT_INVALID_OPTION']);
+  },
+);
 
 test('a log that is marked as that of another node is not opened: its votes are not ours', (t) => {
   const directory = nodeIn(directoryOf(t), 'n1');

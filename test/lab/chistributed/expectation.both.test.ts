@@ -1,5 +1,6 @@
 import test from 'ava';
 import { Expectation } from '../../../src/lab/chistributed/expectation.js';
+import { soak } from '../../soak.js';
 
 const text = (...lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
 
@@ -117,7 +118,7 @@ for (const [lines, says] of [
   });
 }
 
-test('many alternatives one after the other are read in one go', (t) => {
+soak('many alternatives one after the other are read in one go', (t) => {
   const one = ['%% either', 'a', '%% or', 'a', 'a', '%% end'];
   const expectation = new Expectation(text(...Array.from({ length: 500 }, () => one).flat()));
 

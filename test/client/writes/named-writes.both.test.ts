@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import type { WriteName } from '../../../src/api/store.js';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
+import { soak } from '../../soak.js';
 
 const name = (serial: number): { once: WriteName } => ({ once: { session: 'import', serial } });
 
@@ -56,7 +57,7 @@ test('a name has a session and a number', async (t) => {
   t.truthy(await cluster.set('a', 1, { once: { session: 'é'.repeat(512), serial: 1 } }));
 });
 
-test('a burst of writes with a session each is done once', async (t) => {
+soak('a burst of writes with a session each is done once', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0, sessionsMax: 1_000 });
   const pay = (order: number): Promise<number> =>
     cluster.increment('paid', 1, { once: { session: `${order}`, serial: 1 }, timeoutMs: 60_000 });

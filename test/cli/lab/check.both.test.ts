@@ -5,6 +5,7 @@ import test from 'ava';
 import { formatEvent, type HistoryEvent } from '../../../src/lab/check/event.js';
 import { Prng } from '../../../src/prng.js';
 import { Recorder } from '../../lab/check/recorder.js';
+import { soak } from '../../soak.js';
 import { balsa } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 
@@ -106,7 +107,7 @@ test('--html replaces a page, and no other file, as a history that was meant to 
   });
 });
 
-test('out of time: exit code 3, from threads that search in parallel', async (t) => {
+soak('out of time: exit code 3, from threads that search in parallel', async (t) => {
   const prng = new Prng(1);
   const events = ['a', 'b'].flatMap((key, at) => {
     const recorder = new Recorder(key).set([0, 1], 2);

@@ -5,6 +5,7 @@ import test from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
 import { directoryOf } from '../../directory.js';
+import { soak } from '../../soak.js';
 
 function open(dataDir: string | undefined, query: string, options: object = {}) {
   const stateMachine = new URL(`../fixtures/sum-machine.js?${query}`, import.meta.url);
@@ -76,7 +77,7 @@ test.serial('a first version replays the commands before it, with a warning', as
   t.is((await warned)[0].code, 'RAFT_WRONG_MACHINE');
 });
 
-test.serial('a node that has missed the close of the old version can be replaced', async (t) => {
+soak('a node that has missed the close of the old version can be replaced', async (t) => {
   const dataDir = directoryOf(t);
   {
     await using first = await open(dataDir, 'version=1');

@@ -4,6 +4,7 @@ import { createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
 import { directoryOf } from '../../directory.js';
 import { bytesIn, contentsOf, unpack } from '../../releases/fixtures/stored.js';
+import { soak } from '../../soak.js';
 
 const once = (order: number) => ({ once: { session: `order ${order}`, serial: 1 } });
 
@@ -31,7 +32,7 @@ test.serial(
   },
 );
 
-test.serial('a node that lags gets entries and a log above the present limits', async (t) => {
+soak('a node that lags gets entries and a log above the present limits', async (t) => {
   const dataDir = directoryOf(t);
   const large = 'x'.repeat(200_000);
   {
@@ -54,7 +55,7 @@ test.serial('a node that lags gets entries and a log above the present limits', 
   await t.throwsAsync(cluster.set('e', large), { code: 'RAFT_VALUE_TOO_LARGE' });
 });
 
-test.serial('a log of format 3 keeps its limits, also for a later start and node', async (t) => {
+soak('a log of format 3 keeps its limits, also for a later start and node', async (t) => {
   const { dataDir, expected } = unpack(t, '059256b-limits');
   const before = bytesIn(dataDir);
 
@@ -71,7 +72,7 @@ test.serial('a log of format 3 keeps its limits, also for a later start and node
   t.is(JSON.parse(`${bytesIn(dataDir).get('n1/members.json')}`).format, 3);
 });
 
-test.serial('a command writes to a closed directory of format 3 without a flag', async (t) => {
+soak('a command writes to a closed directory of format 3 without a flag', async (t) => {
   const { dataDir, expected } = unpack(t, '059256b-limits');
 
   t.is((await balsaHere(['set', 'new', 'key', '--data-dir', dataDir])).stderr, '');

@@ -5,6 +5,7 @@ import { type CodecName, codecs } from '../../../src/api/codec.js';
 import { keyOfWord, wordOfKey } from '../../../src/cli/commands/store/key-word.js';
 import { storedOfInput, type ValueInput } from '../../../src/cli/commands/store/value-input.js';
 import { jsonOfStored } from '../../../src/cli/commands/store/value-json.js';
+import { soak } from '../../soak.js';
 
 const printed = (value: unknown): string => jsonOfStored(codecs.balsa.encode(value), 'balsa');
 
@@ -35,7 +36,7 @@ test('get prints a value that JSON can hold as that JSON', (t) => {
   fc.assert(check, { seed: 1 });
 });
 
-test('set stores again what get has printed', (t) => {
+soak('set stores again what get has printed', (t) => {
   const kinds = { withBigInt: true, withDate: true, withMap: true, withSet: true };
   const key = fc.oneof(fc.constantFrom('$balsa', 'value', '__proto__'), anyText);
   const anything = fc.anything({ ...kinds, withTypedArray: true, withBoxedValues: true, key });

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { RaftError } from '../../../src/errors.js';
 import { outstandingMax } from '../../../src/lab/chistributed/commands/requests.js';
+import { soak } from '../../soak.js';
 import { started, transcribeLines } from './transcript.js';
 
 const all = started('node-1', 'node-2', 'node-3');
@@ -262,7 +263,7 @@ test('the end of a script gives up on answers after the limit, and says so', asy
   t.is(exitCode, 0);
 });
 
-test('a script without waits never has more than a bounded number of requests out', async (t) => {
+soak('a script without waits never has more than a bounded number of requests out', async (t) => {
   const count = outstandingMax + 500;
   const lines = Array.from({ length: count }, (_, at) => `get -n node-1 -k K${at % 2}`);
   const { stdout, cluster } = await transcribeLines([...all, ...lines], {

@@ -8,6 +8,7 @@ import session from 'express-session';
 import { RateLimitStore } from '../../src/adapters/express-rate-limit.js';
 import { SessionStore } from '../../src/adapters/express-session.js';
 import { openStore, type Store } from '../../src/index.js';
+import { soak } from '../soak.js';
 import { until } from '../until.js';
 
 const hourMs = 3_600_000;
@@ -78,7 +79,7 @@ test('a session that one application has saved is known to the other', async (t)
   t.is(await other.sessions.length(), 1);
 });
 
-test('requests that touch or save after the logout do not bring the session back', async (t) => {
+soak('requests that touch or save after the logout do not bring the session back', async (t) => {
   const [one, other] = [await shop(t), await shop(t)];
   const cookie = await one.login();
   const ends = [await one.beginSlow(cookie), await one.beginSlow(cookie, '?cart=tea')];
@@ -89,7 +90,7 @@ test('requests that touch or save after the logout do not bring the session back
   t.is(await one.ask('/', cookie), 'nobody');
 });
 
-test('a regenerated session is saved, also with the cookie of the destroyed one', async (t) => {
+soak('a regenerated session is saved, also with the cookie of the destroyed one', async (t) => {
   const { ask, login, sessions } = await shop(t);
   const cookie = await login();
 
@@ -99,7 +100,7 @@ test('a regenerated session is saved, also with the cookie of the destroyed one'
   t.is(await ask('/', cookie), 'nobody');
 });
 
-test('a slow request takes back neither newer data nor a longer cookie', async (t) => {
+soak('a slow request takes back neither newer data nor a longer cookie', async (t) => {
   const [one, other] = [await shop(t), await shop(t)];
   const cookie = await one.login();
   const end = await one.beginSlow(cookie);
@@ -112,7 +113,7 @@ test('a slow request takes back neither newer data nor a longer cookie', async (
   t.true(Date.parse(stored.cookie.expires) > Date.now() + 99 * hourMs);
 });
 
-test('a request that changes only its cookie shortens or ends the session', async (t) => {
+soak('a request that changes only its cookie shortens or ends the session', async (t) => {
   const { ask, login, sessions } = await shop(t);
   const cookie = await login();
 
@@ -152,7 +153,7 @@ test('two applications together let as many requests pass as the limit says', as
   t.is(new Set(responses.map(({ headers }) => headers.get('x-ratelimit-reset'))).size, 1);
 });
 
-test('skipSuccessfulRequests leaves only the failed requests in the count', async (t) => {
+soak('skipSuccessfulRequests leaves only the failed requests in the count', async (t) => {
   const options = { skipSuccessfulRequests: true, keyGenerator: () => 7 };
   const url = await serve(t, limited('login', options));
   const counts = new RateLimitStore(opening, { namespace: 'login' });

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { builtFile } from '../../src/built-file.js';
 import { emptyProject, filesIn, link, manifest, root, run } from '../package/project.js';
+import { soak } from '../soak.js';
 
 function copyOfPackage(t: ExecutionContext): string {
   const cwd = emptyProject(t);
@@ -37,7 +38,7 @@ test('the build makes no bytecode; balsa compile makes one that V8 accepts', asy
   t.is(stdout, '[false,1]\n');
 });
 
-test('balsa compile says why it has saved nothing, and that balsa works without it', async (t) => {
+soak('balsa compile says why it has saved nothing, and that balsa works without it', async (t) => {
   const cwd = copyOfPackage(t);
   rmSync(join(cwd, 'lib/workers/replica-script.js'));
 

@@ -8,6 +8,7 @@ import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster, openStore, type Store } from '../../../src/index.js';
 import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../../etcd/members.js';
+import { soak } from '../../soak.js';
 import { codeOf } from '../../store/suite/stage.js';
 
 const etcd = etcdOfFile(quickEtcd);
@@ -106,7 +107,7 @@ for (const [engine, open] of Object.entries(engines)) {
   });
 }
 
-test.serial('huge values and keys are refused in a process with a small heap', async (t) => {
+soak('huge values and keys are refused in a process with a small heap', async (t) => {
   const program = fileURLToPath(new URL('fixtures/huge-values.js', import.meta.url));
 
   const { stdout } = await promisify(execFile)(process.execPath, [
@@ -139,7 +140,7 @@ test.serial('loops that read from several stores let the event loop run', async 
   t.true(reads <= 16, `${reads}`);
 });
 
-test.serial('a burst of gets is answered, above outstandingMax and before a close', async (t) => {
+soak('a burst of gets is answered, above outstandingMax and before a close', async (t) => {
   const cluster = await createCluster({ ...small, outstandingMax: 10 });
   await cluster.set('a', 1);
 

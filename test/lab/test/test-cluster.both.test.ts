@@ -4,11 +4,12 @@ import { Worker } from 'node:worker_threads';
 import test from 'ava';
 import { connect } from '../../../src/index.js';
 import { createTestCluster } from '../../../src/lab/test/test-cluster.js';
+import { soak } from '../../soak.js';
 
 const library = new URL('../../../src/index.js', import.meta.url).href;
 const options = { threads: 0, requestTimeoutMs: 60_000 };
 
-test('connect finds a test cluster only by its whole name, in any thread', async (t) => {
+soak('connect finds a test cluster only by its whole name, in any thread', async (t) => {
   const cluster = await createTestCluster({ ...options, name: 'orders', teardown: t });
   const twin = await createTestCluster({ ...options, name: 'orders', teardown: t.teardown });
   await cluster.set('whose', cluster.options.name ?? '');

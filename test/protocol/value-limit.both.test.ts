@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
 import { type Codec, codecs } from '../../src/api/codec.js';
+import { soak } from '../soak.js';
 
 const anything = fc.anything({
   withBigInt: true,
@@ -22,7 +23,7 @@ function assertExact({ encode }: Codec, value: unknown, bytes = encode(value)): 
   assert.throws(() => encode(value, bytes.length - 1), { code: 'RAFT_VALUE_TOO_LARGE', message });
 }
 
-test('a value fits a limit of its size, and no smaller one', (t) => {
+soak('a value fits a limit of its size, and no smaller one', (t) => {
   const examples = [
     // Their beginning is longer as plain data than all of them in the other form.
     ['é'.repeat(9_000), new Set()],

@@ -9,6 +9,7 @@ import { wholeSnapshotOf } from '../../src/store/snapshot/partial-snapshot.js';
 import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, type Command, del, set } from '../protocol/batches.js';
 import { snapshotOf } from '../protocol/snapshots.js';
+import { soak } from '../soak.js';
 
 function store(options: StoreOptions = { historyBytes: 1_000 }) {
   const memory = new SharedArrayBuffer(2 ** 23);
@@ -42,7 +43,7 @@ const commands = fc.array(
   { size: 'medium' },
 );
 
-test('a partial snapshot is made whole to the byte, whatever was applied after it', (t) => {
+soak('a partial snapshot is made whole to the byte, whatever was applied after it', (t) => {
   const property = fc.property(commands, commands, commands, (first, second, later) => {
     const { write, save } = store();
     write(first);

@@ -5,6 +5,7 @@ import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
 import { type Clock, systemClock } from '../../src/clock.js';
 import type { ErrorRecord, RaftError } from '../../src/errors.js';
+import { soak } from '../soak.js';
 import { until } from '../until.js';
 import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.js';
 import { deathOf, eventOf, recorded, obligingWorker as worker } from './fixtures/waits.js';
@@ -330,7 +331,7 @@ test.serial(
   },
 );
 
-test.serial('crashes that were ordered do not count against the intensity', async (t) => {
+soak('crashes that were ordered do not count against the intensity', async (t) => {
   await using supervisor = supervise({ intensity: 0, periodMs: 60_000 });
   await supervisor.start(spec('a'));
 
@@ -343,29 +344,26 @@ test.serial('crashes that were ordered do not count against the intensity', asyn
   t.is(supervisor.child('a').incarnation, 3);
 });
 
-test.serial(
-  'deaths older than the period count neither for giving up nor for the wait',
-  async (t) => {
-    let passedMs = 0;
-    const clock: Clock = { ...systemClock, nowMs: () => passedMs };
-    const backoff = { initialMs: 1, factor: 3 };
-    await using supervisor = supervise({ clock, intensity: 1, periodMs: 1_000, backoff });
-    const waits: number[] = [];
-    supervisor.subscribe((event) => {
-      if (event.kind === 'restarting') waits.push(event.afterMs);
-    });
-    const { actor } = await supervisor.start(spec('a'));
+soak('deaths older than the period count neither for giving up nor for the wait', async (t) => {
+  let passedMs = 0;
+  const clock: Clock = { ...systemClock, nowMs: () => passedMs };
+  const backoff = { initialMs: 1, factor: 3 };
+  await using supervisor = supervise({ clock, intensity: 1, periodMs: 1_000, backoff });
+  const waits: number[] = [];
+  supervisor.subscribe((event) => {
+    if (event.kind === 'restarting') waits.push(event.afterMs);
+  });
+  const { actor } = await supervisor.start(spec('a'));
 
-    for (let death = 1; death <= 3; death += 1) {
-      const ready = eventOf(supervisor, 'ready', 'a');
-      supervisor.tell(obligingRef(actor), { kind: 'fail', message: 'again' });
-      await ready;
-      passedMs += 1_000;
-    }
+  for (let death = 1; death <= 3; death += 1) {
+    const ready = eventOf(supervisor, 'ready', 'a');
+    supervisor.tell(obligingRef(actor), { kind: 'fail', message: 'again' });
+    await ready;
+    passedMs += 1_000;
+  }
 
-    t.deepEqual(waits, [1, 1, 1]);
-  },
-);
+  t.deepEqual(waits, [1, 1, 1]);
+});
 
 test.serial('restarts wait longer and longer', async (t) => {
   await using supervisor = supervise({ backoff: { initialMs: 1, factor: 3, maxMs: 5 } });
@@ -384,7 +382,7 @@ test.serial('restarts wait longer and longer', async (t) => {
   t.deepEqual(waits, [1, 3, 5]);
 });
 
-test.serial('a restart that fails is a death like any other', async (t) => {
+soak('a restart that fails is a death like any other', async (t) => {
   await using supervisor = supervise({ intensity: 2, periodMs: 60_000 });
   const events = recorded(supervisor);
   let incarnations = 0;

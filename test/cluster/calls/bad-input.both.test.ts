@@ -9,6 +9,7 @@ import {
   RaftError,
   type Rule,
 } from '../../../src/index.js';
+import { soak } from '../../soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 
@@ -189,7 +190,7 @@ test.serial(
   },
 );
 
-test.serial('the full ring to a node that does not read pushes back, and says so', async (t) => {
+soak('the full ring to a node that does not read pushes back, and says so', async (t) => {
   await using cluster = await createCluster({ ...quick, entryBytesMax: 2 ** 14 });
   const leader = await cluster.waitForLeader();
   const node = cluster.nodes.find((id) => id !== leader) as string;

@@ -4,8 +4,9 @@ import { parseEdn } from '../../../src/lab/check/formats/edn.js';
 import { readHistory } from '../../../src/lab/check/history.js';
 import { parseJson } from '../../../src/lab/check/json.js';
 import { parseDocument } from '../../../src/lab/text/json-document.js';
+import { soak } from '../../soak.js';
 
-test('millions of characters in a string or a gap overflow no stack', async (t) => {
+soak('millions of characters in a string or a gap overflow no stack', async (t) => {
   const long = `${'x'.repeat(12e6)}"\\`;
   const quoted = JSON.stringify(long);
   const gap = ' '.repeat(12e6);
