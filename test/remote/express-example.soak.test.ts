@@ -163,10 +163,13 @@ test.serial('pm2 reload loses no session and counts no request twice', async (t)
   const pm2 = (line: string) =>
     run(cwd, 'env', ...words, join(tools, 'node_modules/.bin/pm2'), ...line.split(' '));
   t.teardown(() => pm2('kill'));
-  const log = (name: string): string => readFileSync(join(home, `logs/app-${name}.log`), 'utf8');
+  const pathOf = (name: string): string => join(home, `logs/app-${name}.log`);
+  const log = (name: string): string => readFileSync(pathOf(name), 'utf8');
   const limits = '--listen-timeout 60000 --kill-timeout 60000';
 
   await pm2(`start ${example}/app.js --instances ${workerCount} --merge-logs ${limits}`);
+  // The command may end before the daemon has made its logs.
+  await until(() => existsSync(pathOf('out')));
   await checkReloads(t, await addressIn(() => log('out')), () => pm2('reload app'));
   await pm2('stop app');
 
