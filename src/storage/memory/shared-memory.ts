@@ -2,7 +2,7 @@
  * The views over the buffers of one node, and the only three ways to write to them.
  *
  * A thread can be killed between any two stores. Since all stores pass through here, a test can
- * stop at each of them, and so try every way to die (`test/storage/kill.both.test.ts`).
+ * stop at each of them, and so try every way to die (`test/storage/kill.test.ts`).
  */
 import { bytesOf, growMemory } from '../../lazy-memory.js';
 import { setBytes } from '../../shared-copy.js';

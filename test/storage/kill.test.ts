@@ -17,7 +17,6 @@ import {
 import { MemoryStorage } from '../../src/storage/memory/memory-storage.js';
 import { type GrowingBytes, SharedMemory } from '../../src/storage/memory/shared-memory.js';
 import { saveSnapshot } from '../../src/storage/storage.js';
-import { soak } from '../soak.js';
 import { makeEntry, observe, perform, type Step, StorageModel, steps } from './model.js';
 
 class FilmedMemory extends SharedMemory {
@@ -111,7 +110,7 @@ function killAtEveryStore(list: readonly Step[]): number {
   return deaths;
 }
 
-soak('a kill at any store leaves the log before, without its conflicts, or after', (t) => {
+test('a kill at any store leaves the log before, without its conflicts, or after', (t) => {
   let deaths = 0;
   const property = fc.property(steps, (list) => {
     deaths += killAtEveryStore(list);
@@ -154,28 +153,25 @@ test('a kill never leaves a snapshot ahead of the log, nor a trimmed hole (pitfa
 });
 
 // Real threads: the pictures above trust that a killed thread stops between two stores; this looks.
-soak(
-  'a worker that is killed while it appends leaves a whole log and its newest vote',
-  async (t) => {
-    const buffers = createMemory({ logBytesMax: 65_536, entryBytesMax: 1_024, entriesMax: 64 });
-    const progress = new SharedArrayBuffer(4);
-    for (let round = 0; round < 8; round++) {
-      const worker = new Worker(new URL('./fixtures/append-forever.js', import.meta.url), {
-        workerData: { buffers, progress },
-      });
-      await once(worker, 'message');
-      await worker.terminate();
+test('a worker that is killed while it appends leaves a whole log and its newest vote', async (t) => {
+  const buffers = createMemory({ logBytesMax: 65_536, entryBytesMax: 1_024, entriesMax: 64 });
+  const progress = new SharedArrayBuffer(4);
+  for (let round = 0; round < 8; round++) {
+    const worker = new Worker(new URL('./fixtures/append-forever.js', import.meta.url), {
+      workerData: { buffers, progress },
+    });
+    await once(worker, 'message');
+    await worker.terminate();
 
-      const storage = openMemoryStorage(buffers);
-      const { currentTerm, votedFor } = storage.log.hardState;
-      const savedTerm = new Int32Array(progress)[0] ?? 0;
-      t.true(savedTerm >= 500 && (currentTerm === savedTerm || currentTerm === savedTerm + 1));
-      t.is(votedFor, `n${currentTerm}`);
-      for (const { index, term, byteLength } of storage.log.headers()) {
-        const { bytes, start, end } = storage.log.payload(index);
-        const { payload } = makeEntry(index, term, byteLength);
-        if (!bytes.subarray(start, end).equals(payload)) t.fail(`entry ${index}, round ${round}`);
-      }
+    const storage = openMemoryStorage(buffers);
+    const { currentTerm, votedFor } = storage.log.hardState;
+    const savedTerm = new Int32Array(progress)[0] ?? 0;
+    t.true(savedTerm >= 500 && (currentTerm === savedTerm || currentTerm === savedTerm + 1));
+    t.is(votedFor, `n${currentTerm}`);
+    for (const { index, term, byteLength } of storage.log.headers()) {
+      const { bytes, start, end } = storage.log.payload(index);
+      const { payload } = makeEntry(index, term, byteLength);
+      if (!bytes.subarray(start, end).equals(payload)) t.fail(`entry ${index}, round ${round}`);
     }
-  },
-);
+  }
+});
