@@ -287,9 +287,14 @@ withEtcd('an etcd that runs full leaves outcomes unknown, and settle finds them 
   const failures = await Promise.all(Array.from({ length: 32 }, (_, name) => fill(name)));
 
   for (const [key, error] of failures) {
-    const revision = (await store.entry(key))?.revision;
     t.like(error, { code: 'RAFT_OVERLOADED', ...unknown });
-    t.deepEqual(await error.settle(), { done: revision !== undefined, revision });
+    const settled = await error.settle().catch((refusal) => refusal);
+    const revision = (await store.entry(key))?.revision;
+    // An attempt that got no answer in time may still land. Only a write could shut it out.
+    if (settled instanceof Error) t.like(settled, { code: 'RAFT_OVERLOADED', ...unknown });
+    else t.deepEqual(settled, { done: revision !== undefined, revision });
   }
+  const [, last] = await fill(32);
+  t.deepEqual(await last.settle(), { done: false, revision: undefined });
   t.true((await store.delete({ prefix: '' })).deleted > 0);
 });
