@@ -8,10 +8,10 @@
  * The files of a folder share a process (test/runner/groups.js). `BALSA_ONLY=raft,lab/sim` runs
  * only the files whose path below test/ begins like that.
  */
-import { writeGroups } from './test/runner/groups.js';
+import { checkMode, writeGroups } from './test/runner/groups.js';
 
 /** `BALSA_SOAK` is `1` for the soak, `full` for all seeds, and `short` for all tests at quick sizes. */
-const mode = process.env.BALSA_SOAK;
+const mode = checkMode(process.env.BALSA_SOAK);
 const isSoak = mode !== undefined;
 
 /** A command that names files, as `npx ava test/raft/reads.test.ts` does, runs all their tests. */

@@ -11,11 +11,11 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { transform } from 'esbuild';
 import { examplesOf, type Page, pages } from './markdown.js';
 import { emptyProject, link, root } from './package/project.js';
-import { soak } from './soak.js';
+import { soak, test } from './soak.js';
 
 /** Imports the modules that its arguments name, and prints what each has printed, as JSON. */
 const runner = `

@@ -4,10 +4,9 @@
  */
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, extname, join } from 'node:path';
-import test from 'ava';
 import { directoryOf } from './directory.js';
 import { addPackages, apps, filesIn, installed, root, run, unpacked } from './package/project.js';
-import { soak } from './soak.js';
+import { soak, test } from './soak.js';
 
 const files = {
   ...apps,

@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { createCluster } from '../src/index.js';
 import { directoryOf } from './directory.js';
 import { functionOf } from './lab/test/recipes/recipe-code.js';
 import { exampleFiles } from './markdown.js';
-import { soak } from './soak.js';
+import { soak, test } from './soak.js';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 

@@ -2,7 +2,6 @@
 
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import test from 'ava';
 import type { GuestPort } from '../../src/actor/guest.js';
 import { openGuest } from '../../src/actor/guest.js';
 import { actorRef } from '../../src/actor/messages/message.js';
@@ -10,7 +9,7 @@ import { messageActor } from '../../src/actor/messages/message-actor.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import { type ErrorRecord, unpackError } from '../../src/errors.js';
 import { ManualClock } from '../client/manual-clock.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { until } from '../until.js';
 import type { GuestOrder } from './fixtures/guest-thread.js';
 import { obligingRef } from './fixtures/obliging-protocol.js';

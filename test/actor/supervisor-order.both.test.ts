@@ -1,9 +1,8 @@
 // Threads are the subject here: strategies, order, links and deaths of several actors.
-import test from 'ava';
 import type { ChildSpec } from '../../src/actor/supervisor/child-spec.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { until } from '../until.js';
 import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.js';
 import { deathOf, eventOf, recorded, obligingWorker as worker } from './fixtures/waits.js';

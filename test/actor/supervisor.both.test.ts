@@ -1,11 +1,10 @@
 // Threads are the subject here: how they are started, watched, hurt and ended.
-import test from 'ava';
 import type { ChildSpec } from '../../src/actor/supervisor/child-spec.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
 import { type Clock, systemClock } from '../../src/clock.js';
 import type { ErrorRecord, RaftError } from '../../src/errors.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { until } from '../until.js';
 import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.js';
 import { deathOf, eventOf, recorded, obligingWorker as worker } from './fixtures/waits.js';

@@ -1,10 +1,9 @@
 // Threads are the subject here: what one thread writes, another one reads.
-import test from 'ava';
 import { openGuest } from '../../src/actor/guest.js';
 import { envelopeBytes } from '../../src/actor/mailbox/envelope.js';
 import type { Lane } from '../../src/actor/mailbox/link.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { until } from '../until.js';
 import { pingKind } from './fixtures/kinds.js';
 import { eventOf, floodingWorker as worker } from './fixtures/waits.js';

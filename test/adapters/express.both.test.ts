@@ -1,19 +1,25 @@
 /** A real Express application with sessions and a rate limit, twice on one store. */
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import express, { type Express } from 'express';
 import { rateLimit } from 'express-rate-limit';
 import session from 'express-session';
 import { RateLimitStore } from '../../src/adapters/express-rate-limit.js';
 import { SessionStore } from '../../src/adapters/express-session.js';
 import { openStore, type Store } from '../../src/index.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { until } from '../until.js';
 
 const hourMs = 3_600_000;
-const opening = openStore({ threads: 0, requestTimeoutMs: 60_000 });
-test.after.always(async () => await (await opening).close());
+let opening: Promise<Store> | undefined;
+test.after.always(async () => await (await opening)?.close());
+
+/** The first test opens it. ava runs no hook if `--match` selects no test of this file. */
+function storeOfFile(): Promise<Store> {
+  opening ??= openStore({ threads: 0, requestTimeoutMs: 60_000 });
+  return opening;
+}
 
 async function serve(t: ExecutionContext, app: Express): Promise<string> {
   const server = app.listen(0, '127.0.0.1');
@@ -23,7 +29,7 @@ async function serve(t: ExecutionContext, app: Express): Promise<string> {
 }
 
 /** `/slow` answers when the test lets it. */
-async function shop(t: ExecutionContext, store: Store | Promise<Store> = opening) {
+async function shop(t: ExecutionContext, store: Store | Promise<Store> = storeOfFile()) {
   const sessions = new SessionStore(store, { namespace: t.title });
   const app = express().set('env', 'test');
   const cookie = { maxAge: hourMs };
@@ -134,7 +140,7 @@ test('a store that does not open fails the requests, and not the process', async
 });
 
 function limited(namespace: string, options: object): Express {
-  const store = new RateLimitStore(opening, { namespace });
+  const store = new RateLimitStore(storeOfFile(), { namespace });
   const limiter = rateLimit({ windowMs: hourMs, limit: 10, store, ...options });
   return express().use(limiter, ({ path }, response) => {
     response.sendStatus(path === '/' ? 200 : 404);
@@ -156,7 +162,7 @@ test('two applications together let as many requests pass as the limit says', as
 soak('skipSuccessfulRequests leaves only the failed requests in the count', async (t) => {
   const options = { skipSuccessfulRequests: true, keyGenerator: () => 7 };
   const url = await serve(t, limited('login', options));
-  const counts = new RateLimitStore(opening, { namespace: 'login' });
+  const counts = new RateLimitStore(storeOfFile(), { namespace: 'login' });
   counts.init({ windowMs: hourMs });
 
   for (const path of ['/', '/wrong', '/', '/wrong', '/']) await fetch(url + path);

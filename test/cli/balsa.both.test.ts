@@ -1,5 +1,4 @@
-import test from 'ava';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { lineWith, start } from './balsa.js';
 
 test('a line is found among others that came in the same piece', async (t) => {

@@ -1,10 +1,10 @@
 /** `balsa compile`, on a copy of the package: in the checkout it would change other tests. */
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { builtFile } from '../../src/built-file.js';
 import { emptyProject, filesIn, link, manifest, root, run } from '../package/project.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 
 function copyOfPackage(t: ExecutionContext): string {
   const cwd = emptyProject(t);

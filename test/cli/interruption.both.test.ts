@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { directoryOf } from '../directory.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { type Ended, lineWith, type Preload, pathOf, type Running, start } from './balsa.js';
 import { closedPlace } from './store/stores.js';
 

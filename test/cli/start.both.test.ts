@@ -1,5 +1,4 @@
-import test from 'ava';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { balsaHere } from './in-process.js';
 
 test.serial('balsa start tells the whole story, and ends with its sum', async (t) => {

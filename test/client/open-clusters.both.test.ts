@@ -4,11 +4,10 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
-import test from 'ava';
 import { Piscina } from 'piscina';
 import { poolOptions } from '../../src/built-file.js';
 import { connect, createCluster } from '../../src/index.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 
 const quick = { size: 1 };
 const fixture = new URL('fixtures/finds-cluster.js', import.meta.url);

@@ -1,10 +1,10 @@
 /** Clients of a live cluster whose nodes are all replaced, one after the other. */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { type Cluster, type ClusterOptions, connect, createCluster } from '../../src/index.js';
 import type { Peeked } from '../cluster/fixtures/peeking-thread.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { until } from '../until.js';
 import { jobs, openWork, patient, type WorkReport } from './fixtures/open-work.js';
 

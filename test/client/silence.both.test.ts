@@ -1,10 +1,9 @@
 /** Silent clients and revoked leases, with real nodes under virtual time. */
-import test from 'ava';
 import type { Lock } from '../../src/api/store.js';
 import type { SimClient } from '../../src/lab/sim/client.js';
 import { Prng } from '../../src/prng.js';
 import { seedsOf } from '../seeds.js';
-import { sized, soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { Simulated } from './simulated.js';
 
 /** The first client reads shared memory. */
@@ -157,7 +156,7 @@ test('revoked leases end at the nodes first, and later leases stay', async (t) =
   t.deepEqual(await held(), ['job', 'later']);
 });
 
-sized('holder and nodes agree, however close the heal is to the deadline', async (t) => {
+soak('holder and nodes agree, however close the heal is to the deadline', async (t) => {
   const ends = new Set<boolean>();
   for (const seed of seedsOf('silent holders', { quick: 12, full: 300 })) {
     const { world, a, b, pass, finish, cut, held } = await open(seed);

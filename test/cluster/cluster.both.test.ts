@@ -1,6 +1,7 @@
-import test from 'ava';
+import { setEnvironmentData } from 'node:worker_threads';
 import { createCluster } from '../../src/index.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
+import { until } from '../until.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 
@@ -177,41 +178,36 @@ test.serial(
 );
 
 soak('a transfer ends in time although the leader stands still', async (t) => {
-  const source = `const channel = new BroadcastChannel('stands still');
-  channel.unref();
+  const source = `import { getEnvironmentData } from 'node:worker_threads';
   export function createStateMachine() {
     return {
       apply() {},
-      query(ms) {
-        channel.postMessage(ms);
-        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+      query() {
+        const gate = getEnvironmentData('stands still');
+        Atomics.store(gate, 0, 1);
+        Atomics.wait(gate, 0, 1);
       },
       snapshot: () => new Uint8Array(),
       restore() {},
     };
   }`;
+  const gate = new Int32Array(new SharedArrayBuffer(4));
+  setEnvironmentData('stands still', gate);
   // Nobody else is elected while it stands still.
-  const patient = { electionTimeout: { minMs: 2_000, maxMs: 3_000 } };
+  const electionTimeout = { minMs: 600_000, maxMs: 1_200_000 };
   const stateMachine = new URL(`data:text/javascript,${encodeURIComponent(source)}`);
-  await using cluster = await createCluster({ ...patient, stateMachine });
-  const leader = await cluster.waitForLeader();
+  await using cluster = await createCluster({ electionTimeout, stateMachine });
+  const leader = await cluster.waitForLeader({ timeoutMs: 60_000 });
   const target = cluster.nodes.find((id) => id !== leader) as string;
+  const still = cluster.query(0, { node: leader, consistency: 'stale', timeoutMs: 60_000 });
+  await until(() => Atomics.load(gate, 0) === 1);
 
-  const channel = new BroadcastChannel('stands still');
-  const standsStill = new Promise((resolve) => {
-    channel.onmessage = resolve;
-  });
-  let isStill = true;
-  const still = cluster.query(1_500, { node: leader, consistency: 'stale' }).finally(() => {
-    isStill = false;
-  });
-  await standsStill;
-  channel.close();
   await t.throwsAsync(cluster.transferLeadership(target, { timeoutMs: 100 }), {
     code: 'RAFT_TIMEOUT',
   });
 
-  t.true(isStill);
   t.is(cluster.leaderId, leader);
+  Atomics.store(gate, 0, 0);
+  Atomics.notify(gate, 0);
   await still;
 });

@@ -1,10 +1,9 @@
 /** A cluster does nothing while nobody uses it. */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import test from 'ava';
 import type { Cluster } from '../../src/index.js';
 import { createCluster } from '../../src/index.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { quiescence } from './quiescence.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };

@@ -2,10 +2,10 @@
 
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { type Cluster, createCluster } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 

@@ -3,11 +3,10 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
-import test from 'ava';
 import { Piscina } from 'piscina';
 import { poolOptions } from '../../src/built-file.js';
 import { connect, createCluster } from '../../src/index.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 const fixture = (name: string): URL => new URL(`fixtures/${name}`, import.meta.url);

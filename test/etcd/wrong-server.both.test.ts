@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
 import { promisify } from 'node:util';
 import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { Cluster } from '../../src/cluster/cluster.js';
 import type { RaftError } from '../../src/errors.js';
 import { clusterMethods } from '../../src/etcd/cluster-methods.js';
@@ -17,7 +17,7 @@ import { encode } from '../../src/etcd/protobuf/wire.js';
 import { EtcdStore } from '../../src/etcd/store.js';
 import { type EtcdOptions, openStore } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 
 /** For servers that never answer. All others are refused at once, and need no limit. */
 const soon = { requestTimeoutMs: 2_000 };

@@ -1,10 +1,9 @@
 /** Calls, time limits, failover and close under the fake timers of a test, and after them. */
-import test from 'ava';
 import { FakeTime } from '../../src/clock/fake-time.js';
 import { createCluster } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { runProgram } from './program.js';
 
 const etcd = etcdOfFile(quickEtcd);

@@ -2,10 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import test from 'ava';
 import { Preloads } from '../../src/actor/supervisor/preloads.js';
 import { emptyProject } from '../package/project.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { type Launch, runProgram } from './program.js';
 
 const machineOf = (answer: string): string => `export const createStateMachine = () => ({

@@ -1,9 +1,9 @@
 /** The simulator finds the bugs of the museum when they are brought back. */
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { Piscina } from 'piscina';
 import { readScore } from '../../src/cli/report/museum-score.js';
 import { runScenario } from '../../src/lab/sim/simulation.js';
-import { soak, times } from '../soak.js';
+import { soak, test, times } from '../soak.js';
 import { members } from './bugs/members.js';
 import { differencesOf } from './differences.js';
 import type { Exhibit } from './exhibit.js';

@@ -1,8 +1,8 @@
 /** The two ways to install balsa, as the docs show them, and what an installation contains. */
 import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
-import { soak } from '../soak.js';
+import type { ExecutionContext } from 'ava';
+import { soak, test } from '../soak.js';
 import { apps, emptyProject, filesIn, manifest, root, run, unpacked } from './project.js';
 
 const bytesMax = 15_000_000;

@@ -1,9 +1,8 @@
 /** `balsa/test` by import and by require, beside the main entry of either kind. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
 import { directoryOf } from '../directory.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { root, run } from './project.js';
 
 const loads = ['require', 'await import'];

@@ -1,12 +1,12 @@
 /** Command lines of earlier releases. json-output.test.ts has those that only print figures. */
 import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { createCluster } from '../../src/index.js';
 import { balsa } from '../cli/balsa.js';
 import { balsaHere } from '../cli/in-process.js';
 import { directoryOf } from '../directory.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 
 const etcdFile = process.env['PATH']
   ?.split(':')

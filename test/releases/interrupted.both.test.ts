@@ -3,7 +3,6 @@
  * of power, or by a full disk. The next start finds one whole state on all nodes.
  */
 import { dirname } from 'node:path';
-import test from 'ava';
 import { replaceFrom } from '../../src/cluster/backups/restore.js';
 import { NodeDirectories } from '../../src/cluster/directories/node-directories.js';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
@@ -16,7 +15,7 @@ import { verifyLog } from '../../src/storage/index.js';
 import { type NodeContents, readContents } from '../../src/storage/node-contents.js';
 import { BackupReader } from '../../src/storage/snapshot/backup-file.js';
 import { StateMachine } from '../../src/store/state-machine.js';
-import { sized, soak, times } from '../soak.js';
+import { sized, soak, test, times } from '../soak.js';
 import { expectedOf, segmentBytes, storedFiles } from './fixtures/stored.js';
 
 const directories = { n1: '/data/n1', n2: '/data/n2', n3: '/data/n3' };

@@ -3,10 +3,9 @@
  * printed for it. A field is a number unless a type follows its name.
  */
 import { readFileSync } from 'node:fs';
-import test from 'ava';
 import { balsaHere } from '../cli/in-process.js';
 import { isInstalled } from '../etcd/installed.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 
 const list = new URL('../../../test/releases/json-fields.txt', import.meta.url);
 const hasEtcd = isInstalled('etcd') && isInstalled('h2load');

@@ -2,12 +2,11 @@
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import test from 'ava';
 import { type ClusterOptions, createCluster } from '../../src/index.js';
 import { lockDirectory } from '../../src/storage/directory/directory-lock.js';
 import { balsaHere } from '../cli/in-process.js';
 import { damageLog } from '../directory.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { bytesIn, contentsOf, listMachine, unpack } from './fixtures/stored.js';
 
 const machine = { stateMachine: listMachine };

@@ -4,10 +4,9 @@ import { cpSync, existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import test from 'ava';
 import { createCluster } from '../../src/cluster/create-cluster.js';
 import { openStore } from '../../src/open-store.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { codeOf } from '../store/suite/stage.js';
 import { machineOf } from './puppet.js';
 

@@ -1,11 +1,10 @@
 /** The host ends, freezes or is busy, and the other processes go on. */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
 import { systemClock } from '../../src/clock.js';
 import { Assembly } from '../../src/cluster/assembly.js';
 import { resolveOptions } from '../../src/cluster/options.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { all, inShort, until as upTo } from '../store/suite/stage.js';
 import { until } from '../until.js';
 import { machineOf, type Puppet } from './puppet.js';

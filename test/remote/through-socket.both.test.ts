@@ -2,10 +2,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test from 'ava';
 import { systemClock } from '../../src/clock.js';
 import { openStore } from '../../src/open-store.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { testStore } from '../store/suite.js';
 
 const supports = { visibleRevisions: true, namedWrites: true, operationsMax: 1_024, ttlMsMin: 50 };
@@ -34,6 +33,7 @@ for (const codec of ['balsa', 'json'] as const) {
       return await open();
     },
     supports: { ...supports, clock: systemClock, peek: false, anyValue: codec === 'balsa' },
+    registerLong: soak,
     register: codec === 'balsa' ? test.serial : soak,
   });
 }

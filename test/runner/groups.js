@@ -39,6 +39,16 @@ const alone = [
 ];
 
 /**
+ * Throws unless this is a mode of the soak, or none. A typing error must not choose other tests.
+ * @param {string | undefined} mode
+ * @returns {string | undefined}
+ */
+export function checkMode(mode) {
+  if (mode === undefined || ['1', 'full', 'short'].includes(mode)) return mode;
+  throw new RangeError(`BALSA_SOAK is '${mode}'; expected 1, full or short. Else unset it.`);
+}
+
+/**
  * The name of the group of a file.
  * @param {string} path Below test/.
  * @param {string} [mode] That of the soak.

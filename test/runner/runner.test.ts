@@ -11,7 +11,8 @@ import { checksumOf, partOf } from '../rotation.js';
 import { chooseSeeds } from '../seeds.js';
 import { fileOf } from './cost-meter.js';
 
-const { filesOf, groupOf } = createRequire(import.meta.url)(join(root, 'test/runner/groups.js'));
+const require = createRequire(import.meta.url);
+const { checkMode, filesOf, groupOf } = require(join(root, 'test/runner/groups.js'));
 
 const paths = ['a/plain.test.ts', 'a/x.both.test.ts', 'b/y.soak.test.ts', 'b/model.ts'];
 
@@ -24,6 +25,11 @@ test('each test file belongs to npm test, to the soak, or to both', (t) => {
 test('BALSA_ONLY chooses files, and refuses a name that fits none', (t) => {
   t.deepEqual(filesOf(paths, { mode: '1', only: 'b' }), ['b/y.soak.test.ts']);
   t.throws(() => filesOf(paths, { only: 'a,b' }), { message: /no file in test\/b$/ });
+});
+
+test('BALSA_SOAK refuses what is no mode', (t) => {
+  for (const mode of [undefined, '1', 'full', 'short']) t.is(checkMode(mode), mode);
+  for (const mode of ['', '0', 'Full']) t.throws(() => checkMode(mode), { message: /expected 1,/ });
 });
 
 test('the files of a folder share a process, unless they need their own', (t) => {

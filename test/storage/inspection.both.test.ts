@@ -1,7 +1,6 @@
 /** Looking into a directory: while it is written, or where something is missing. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
 import { directoryIdOf, writeIdentity } from '../../src/storage/directory/identity.js';
 import { nodeFileSystem, readOnlyFileSystem } from '../../src/storage/file-system/file-system.js';
 import {
@@ -13,7 +12,7 @@ import {
 import { saveSnapshot } from '../../src/storage/storage.js';
 import { balsa } from '../cli/balsa.js';
 import { directoryOf } from '../directory.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { makeEntry } from './model.js';
 
 const nodes = ['n1', 'n2', 'n3'];

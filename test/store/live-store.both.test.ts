@@ -1,10 +1,9 @@
 /** A cluster on threads is a store, whatever its codec, and so is a client in any thread. */
-import test from 'ava';
 import { connect } from '../../src/client/open-clusters.js';
 import { systemClock } from '../../src/clock.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { createCluster } from '../../src/cluster/create-cluster.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { testStore } from './suite.js';
 
 const supports = {
@@ -26,6 +25,7 @@ for (const codec of ['balsa', 'json'] as const) {
       return await connect({ name: codec });
     },
     supports: { ...supports, anyValue: codec === 'balsa' },
+    registerLong: soak,
     register: codec === 'balsa' ? test.serial : soak,
   });
 }

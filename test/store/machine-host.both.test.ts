@@ -1,4 +1,3 @@
-import test from 'ava';
 import type { Machine, MachineContext } from '../../src/protocol/custom-machine.js';
 import { EncodedValue, type Value } from '../../src/protocol/value.js';
 import { MachineHost } from '../../src/store/machine-host.js';
@@ -15,7 +14,7 @@ import {
   set,
 } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 
 const limits = { sessionsMax: 2, serialWindowMax: 8 };
 

@@ -1,5 +1,4 @@
 /** An entry that changes many keys takes many turns, and readers see it whole or not at all. */
-import test from 'ava';
 import fc from 'fast-check';
 import { viewOf } from '../../src/protocol/bytes.js';
 import { EncodedValue } from '../../src/protocol/value.js';
@@ -10,7 +9,7 @@ import { finish } from '../../src/store/work.js';
 import { apply, type Batch, type Command, clock, payloadOf, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { trials } from '../seeds.js';
-import { sized, soak } from '../soak.js';
+import { sized, soak, test } from '../soak.js';
 import { logs } from './logs.js';
 
 const count = 6_000;

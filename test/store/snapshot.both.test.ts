@@ -1,13 +1,12 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import test from 'ava';
 import { isRaftError } from '../../src/errors.js';
 import { batchField } from '../../src/protocol/command.js';
 import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, ask, type Batch, del, payloadOf, register, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { changesAfter } from '../replica/watcher.js';
-import { soak } from '../soak.js';
+import { soak, test } from '../soak.js';
 
 function outcomes(machine: StateMachine, index: number, ...batches: Batch[]): string[] {
   return apply(machine, index, ...batches).map(({ outcome }) => outcome);

@@ -21,17 +21,20 @@ import type { Fact, Supports } from './suite/stage.js';
 import { testTransactions } from './suite/transactions.js';
 import { testWatches } from './suite/watches.js';
 
+type Register = typeof test.serial.skip;
+
 export interface StoreUnderTest {
   /** Opens another client of the same store. */
   readonly open: () => Promise<Store>;
   readonly supports: Supports;
   /** Registers the tests: `soak` for a slow store. Default: all of them run in `npm test`. */
-  readonly register?: typeof test.serial.skip;
+  readonly register?: Register;
+  /** Registers those that make thousands of calls. Default: `register`. */
+  readonly registerLong?: Register;
 }
 
-export function testStore(name: string, given: StoreUnderTest): void {
-  const { open, supports, register = test.serial } = given;
-  const fact: Fact = (title, check, needs) => {
+function factOf(name: string, { open, supports }: StoreUnderTest, register: Register): Fact {
+  return (title, check, needs) => {
     if (needs && !supports[needs]) {
       test.serial.skip(`${name}: ${title} (needs ${needs})`, () => undefined);
       return;
@@ -52,13 +55,19 @@ export function testStore(name: string, given: StoreUnderTest): void {
       }
     });
   };
+}
+
+export function testStore(name: string, given: StoreUnderTest): void {
+  const { register = test.serial, registerLong = register } = given;
+  const fact = factOf(name, given, register);
+  const longFact = factOf(name, given, registerLong);
   testKeys(fact);
   testHistory(fact);
   testConditions(fact);
-  testRanges(fact);
+  testRanges(fact, longFact);
   testAtomic(fact);
-  testTransactions(fact);
-  testWatches(fact);
+  testTransactions(fact, longFact);
+  testWatches(fact, longFact);
   testLeases(fact);
   testLocks(fact);
   testCalls(fact);

@@ -1,10 +1,9 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
 import { Piscina } from 'piscina';
 import { benchmarks, commandOf } from '../../../benchmarks/catalogue.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { balsa, type Ended } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 

@@ -1,11 +1,11 @@
 /** These tests start processes, because every figure of `ratios` comes from a fresh one. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { runJob } from '../../../benchmarks/harness/job-process.js';
 import { ratios } from '../../../benchmarks/ratios.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 import { balsa, start } from '../balsa.js';
 import { balsaHere } from '../in-process.js';

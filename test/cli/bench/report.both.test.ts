@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { Chapter } from '../../../src/cli/report/chapter.js';
 import { documentOf } from '../../../src/cli/report/document.js';
 import { writePdf } from '../../../src/cli/report/pdf.js';
@@ -8,7 +8,7 @@ import { createOutput } from '../../../src/cli/terminal/terminal.js';
 import type { RaftError } from '../../../src/errors.js';
 import { markup } from '../../../src/format/markup.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { balsaHere } from '../in-process.js';
 
 /** Prints a page with a browser that runs this script instead. */

@@ -1,9 +1,8 @@
 import { mkdir, readdir, readFile, watch } from 'node:fs/promises';
 import { join } from 'node:path';
-import test from 'ava';
 import { runCommandLine } from '../../../src/cli/command-line.js';
 import { type TemporaryFolder, temporaryFolder } from '../../lab/chistributed/transcript.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { balsa, start } from '../balsa.js';
 import { inProcess } from '../in-process.js';
 

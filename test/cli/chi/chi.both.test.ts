@@ -2,11 +2,10 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import test from 'ava';
 import { runTool } from '../../../src/cli/chi/chistributed-program.js';
 import { runCommandLine } from '../../../src/cli/command-line.js';
 import { temporaryFolder } from '../../lab/chistributed/transcript.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { balsa, type Ended, start } from '../balsa.js';
 import { inProcess } from '../in-process.js';
 

@@ -1,9 +1,8 @@
 /** The shell needs a terminal: `script` makes one. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { stripVTControlCharacters } from 'node:util';
-import test from 'ava';
 import { temporaryFolder } from '../../lab/chistributed/transcript.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { pathOf } from '../balsa.js';
 
 /** A person at a terminal: types, and waits for what appears. */

@@ -1,10 +1,10 @@
 /** The commands on a directory whose members have changed. */
 import { cpSync, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { contentsOf, filesBelow, withCluster } from '../../cluster/directories/changed.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 import { balsaHere } from '../in-process.js';
 

@@ -1,9 +1,9 @@
 import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { damageLog, directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { balsaHere } from '../in-process.js';
 
 /** The directory of a cluster that has run and is closed. */

@@ -1,10 +1,10 @@
 /** `balsa migrate` between clusters on disk and exported snapshots; `test/etcd` has a real etcd. */
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { openStore } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { balsaHere } from '../in-process.js';
 
 const date = new Date(0);

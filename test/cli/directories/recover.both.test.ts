@@ -1,11 +1,10 @@
 /** `balsa member recover`. The power fails during it in `members-power.both.test.ts`. */
 import { cpSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { contentsOf, filesBelow, withCluster } from '../../cluster/directories/changed.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import type { Ended } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 

@@ -10,11 +10,11 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { lockDirectories } from '../../../src/storage/directory/directory-lock.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 import { balsaHere } from '../in-process.js';
 

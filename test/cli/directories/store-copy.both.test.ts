@@ -1,5 +1,4 @@
 /** A copy of a store: complete, also after an interruption, and nothing is written twice. */
-import test from 'ava';
 import {
   type CopyOptions,
   copyStore,
@@ -7,7 +6,7 @@ import {
 } from '../../../src/cli/commands/migrate/store-copy.js';
 import { type Cluster, createCluster } from '../../../src/index.js';
 import { Prng } from '../../../src/prng.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const quiet = { signal: new AbortController().signal, tell: () => undefined };
 

@@ -1,14 +1,13 @@
 import { mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test from 'ava';
 import { LiveChanges } from '../../../src/cli/commands/chaos/chaos-changes.js';
 import { storyOf } from '../../../src/cli/fault-list.js';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { readHistory } from '../../../src/lab/check/history.js';
 import type { ChangeFault } from '../../../src/lab/faults/change.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 import { balsa, start } from '../balsa.js';
 import { balsaHere } from '../in-process.js';

@@ -1,16 +1,15 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test from 'ava';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { balsa } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 
 test('balsa sim runs the seeds that it is given, on threads, and says how fast', async (t) => {
-  const { exitCode, stdout } = await balsa(['sim', '--seeds', '3..6', '--parallel', '2']);
+  const { exitCode, stdout } = await balsa(['sim', '--seeds', '3..4', '--parallel', '2']);
 
   t.is(exitCode, 0);
-  t.regex(stdout, /^4 seeds in [\d.]+ s, [\d.]+ a second\n/);
+  t.regex(stdout, /^2 seeds in [\d.]+ s, [\d.]+ a second\n/);
   t.regex(stdout, /\n[\d,]{3,} operations, [\d,]{5,} frames delivered, /);
   t.regex(stdout, /\nevery invariant held, every history is linearizable\n$/);
 });

@@ -1,11 +1,11 @@
 /** `balsa dashboard` and `balsa top` on a cluster that runs. Threads: real clusters. */
 import { once } from 'node:events';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { Order, OrderResult } from '../../../src/lab/recording/live.js';
 import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
 import { Projector, type Scene } from '../../../src/lab/recording/scene.js';
 import { ask, begin, pathOf } from '../../lab/live/request.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 import { lineWith, type Running, start } from '../balsa.js';
 import { balsaHere } from '../in-process.js';

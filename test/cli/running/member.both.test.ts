@@ -1,7 +1,6 @@
 /** `balsa member` on a program that runs, and on a closed directory. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
 import { systemClock } from '../../../src/clock.js';
 import { startParts } from '../../../src/cluster/opening.js';
 import { changeMembers } from '../../../src/cluster/operators/operator-messages.js';
@@ -9,7 +8,7 @@ import { carryOutChange } from '../../../src/cluster/operators/ordered-change.js
 import { resolveOptions } from '../../../src/cluster/options.js';
 import { createCluster } from '../../../src/index.js';
 import { openAsOperator } from '../../../src/remote/operator.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 import type { Ended } from '../balsa.js';
 import { balsaHere } from '../in-process.js';

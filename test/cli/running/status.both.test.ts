@@ -1,11 +1,10 @@
 /** `balsa status` on a directory. Threads: the clusters are real ones. */
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
 import { isRaftError } from '../../../src/errors.js';
 import { lockDirectories } from '../../../src/storage/directory/directory-lock.js';
 import { damageLog } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 import { balsaHere } from '../in-process.js';
 import {

@@ -3,10 +3,9 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import test from 'ava';
 import { directoryOf } from '../../directory.js';
 import { bytesIn, listMachine, unpack } from '../../releases/fixtures/stored.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { balsa, lineWith, start } from '../balsa.js';
 import { closedPlace, placeAt } from './stores.js';
 

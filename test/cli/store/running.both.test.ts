@@ -1,11 +1,10 @@
 /** The commands for keys on a cluster that a program runs. */
 import { join } from 'node:path';
-import test from 'ava';
 import { sayOutcome } from '../../../src/cli/commands/store/write-outcome.js';
 import { createOutput } from '../../../src/cli/terminal/terminal.js';
 import { createCluster, RaftError } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { balsa, lineWith, start } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 import { closedPlace, newPlace } from './stores.js';

@@ -2,10 +2,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test from 'ava';
 import type { WriteName } from '../../../src/api/store.js';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const name = (serial: number): { once: WriteName } => ({ once: { session: 'import', serial } });
 

@@ -1,4 +1,3 @@
-import test from 'ava';
 import {
   type ClientPort,
   type ClusterOptions,
@@ -9,7 +8,7 @@ import {
   RaftError,
   type Rule,
 } from '../../../src/index.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 

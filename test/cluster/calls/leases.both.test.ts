@@ -1,10 +1,10 @@
 // What depends on a thread ends with it. So threads are the subject.
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { type Cluster, createCluster, type Store } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import type { HolderData } from '../fixtures/holding-thread.js';
 
 const quick = {

@@ -2,7 +2,6 @@
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
 import {
   type Cluster,
   type ClusterOptions,
@@ -12,7 +11,7 @@ import {
 } from '../../../src/index.js';
 import { markedName } from '../../../src/storage/directory/process-mark.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const small = { entryBytesMax: 64 * 1024, logBytesMax: 2 ** 21, checkpointBytes: 128 * 1024 };
 

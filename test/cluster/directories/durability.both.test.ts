@@ -1,13 +1,12 @@
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
 import { createCluster } from '../../../src/index.js';
 import type { Identity } from '../../../src/storage/descriptions.js';
 import { lockDirectory } from '../../../src/storage/directory/directory-lock.js';
 import { readIdentity, writeIdentity } from '../../../src/storage/directory/identity.js';
 import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
 import { damageLog, directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 test.serial(
   'what was acknowledged is there after the cluster was closed and opened again',

@@ -3,7 +3,6 @@
  * Afterwards the node knows everything that it must know, or it does not start.
  */
 import { readdirSync } from 'node:fs';
-import test from 'ava';
 import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
 import type { RaftError } from '../../../src/errors.js';
 import { SimulatedDisk, type Survival } from '../../../src/lab/sim/disk/simulated-disk.js';
@@ -19,7 +18,7 @@ import { BackupReader, BackupWriter } from '../../../src/storage/snapshot/backup
 import { loadSnapshot, saveSnapshot } from '../../../src/storage/storage.js';
 import { directoryOf } from '../../directory.js';
 import { seedsOf } from '../../seeds.js';
-import { sized, soak } from '../../soak.js';
+import { sized, soak, test } from '../../soak.js';
 import { onDisk } from '../../storage/fixtures/simulated-disks.js';
 import { makeEntry } from '../../storage/model.js';
 

@@ -1,6 +1,6 @@
 /** `importSnapshot` replaces the state of a running cluster, whole or not at all. */
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { Cluster } from '../../../src/cluster/cluster.js';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { EncodedValue } from '../../../src/protocol/value.js';
@@ -8,7 +8,7 @@ import { StateMachine } from '../../../src/store/state-machine.js';
 import { directoryOf } from '../../directory.js';
 import { apply, type Command, payloadOf, set } from '../../protocol/batches.js';
 import { restore, snapshotOf } from '../../protocol/snapshots.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { all, inShort } from '../../store/suite/stage.js';
 
 const quick = { size: 1, threads: 0 };

@@ -9,10 +9,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
 import { createCluster, openStore } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { contentsOf, filesBelow, patient, withCluster } from './changed.js';
 
 const invalid = { code: 'RAFT_INVALID_OPTION' };

@@ -1,7 +1,7 @@
 /** Somebody removes files of a running cluster. Only real files can lose their name. */
 import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import {
   type Cluster,
   type ClusterOptions,
@@ -9,7 +9,7 @@ import {
   type RaftError,
 } from '../../../src/index.js';
 import { directoryOf, removeInUse } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { quiescence } from '../quiescence.js';
 
 async function start(

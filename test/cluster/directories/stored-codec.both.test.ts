@@ -1,11 +1,10 @@
 /** A directory and an export record the codec of their values. */
 import { join } from 'node:path';
-import test from 'ava';
 import { type ClusterOptions, createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
 import { directoryOf } from '../../directory.js';
 import { bytesIn, unpack } from '../../releases/fixtures/stored.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const refusal = { code: 'RAFT_INVALID_OPTION', message: /have the codec 'json'/ };
 const late = { is: true };

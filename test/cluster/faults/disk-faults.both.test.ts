@@ -1,8 +1,7 @@
-import test from 'ava';
 import { ManagedChild } from '../../../src/actor/supervisor/child.js';
 import { connect, createCluster, type RaftError } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 for (const [name, faults, code] of [
   ['EIO', { errorChance: 1 }, 'EIO'],

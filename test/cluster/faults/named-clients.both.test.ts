@@ -1,9 +1,8 @@
 /** Clients with names on a live cluster, and what faults do to them. */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import test from 'ava';
 import { type Client, type Cluster, connect, createCluster } from '../../../src/index.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 
 const patient = { timeoutMs: 60_000 };

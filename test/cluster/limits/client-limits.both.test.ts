@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { createCluster, openStore, type Store } from '../../../src/index.js';
 import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../../etcd/members.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { codeOf } from '../../store/suite/stage.js';
 
 const etcd = etcdOfFile(quickEtcd);

@@ -1,6 +1,5 @@
 /** A store at its limit refuses new data at once, and can be emptied. */
 import { join } from 'node:path';
-import test from 'ava';
 import {
   type Cluster,
   type ClusterEvent,
@@ -8,7 +7,7 @@ import {
   type RaftError,
 } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const storeBytesMax = 2 ** 20;
 const small = { threads: 0, storeBytesMax, entryBytesMax: 2 ** 16, logBytesMax: 2 ** 21 } as const;

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import test from 'ava';
 import {
   type Cluster,
   type ClusterOptions,
@@ -14,7 +13,7 @@ import {
   type RaftError,
 } from '../../../src/index.js';
 import { commandsMaxOf, resultBytesMax } from '../../../src/protocol/custom-machine.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const run = promisify(execFile);
 const ledger: ClusterOptions = {

@@ -1,11 +1,10 @@
 /** The commands of a custom machine are never replayed by another version in silence. */
 import { once } from 'node:events';
 import { join } from 'node:path';
-import test from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 function open(dataDir: string | undefined, query: string, options: object = {}) {
   const stateMachine = new URL(`../fixtures/sum-machine.js?${query}`, import.meta.url);

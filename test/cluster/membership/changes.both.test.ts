@@ -1,7 +1,6 @@
 /** Nodes come and go while the cluster serves. */
-import test from 'ava';
 import { type Cluster, type ClusterEvent, createCluster } from '../../../src/index.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 /** A stalled machine must not turn into a failed write. */
 const patient = { requestTimeoutMs: 60_000 };
@@ -125,7 +124,7 @@ test.serial('resize grows in one change, and removes a node that is down first',
   t.is(await cluster.increment('k'), 2);
 });
 
-test.serial('the members survive two snapshots and a crash of all nodes (C50)', async (t) => {
+test.serial('the members survive two snapshots and a crash of all nodes', async (t) => {
   const short = { entryBytesMax: 4_096, logBytesMax: 2 ** 17, checkpointBytes: 4_096 };
   await using cluster = await createCluster({ ...patient, ...short, threads: 0 });
   await cluster.replaceNode('n1');

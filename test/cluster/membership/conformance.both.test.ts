@@ -2,10 +2,10 @@
  * Changes of members on a live cluster, in the situations where other libraries had their bugs.
  * A test that counts terms has no election timeout, so each new term is caused by what it does.
  */
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { Cluster, Fault } from '../../../src/index.js';
 import { steadyCluster } from '../../lab/live/steady-cluster.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 
 const limit = { timeoutMs: 60_000 };

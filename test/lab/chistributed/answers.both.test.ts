@@ -1,7 +1,6 @@
-import test from 'ava';
 import { RaftError } from '../../../src/errors.js';
 import { outstandingMax } from '../../../src/lab/chistributed/commands/requests.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { started, transcribeLines } from './transcript.js';
 
 const all = started('node-1', 'node-2', 'node-3');

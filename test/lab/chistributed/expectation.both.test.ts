@@ -1,6 +1,5 @@
-import test from 'ava';
 import { Expectation } from '../../../src/lab/chistributed/expectation.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const text = (...lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
 

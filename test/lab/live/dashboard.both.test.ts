@@ -1,11 +1,10 @@
 // Real threads: the page shows and hurts a live cluster.
-import test from 'ava';
 import type { Cluster } from '../../../src/index.js';
 import { dashboard } from '../../../src/lab/live/index.js';
 import type { Order, OrderResult } from '../../../src/lab/recording/live.js';
 import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { ask, begin, pathOf } from './request.js';
 import { steadyCluster } from './steady-cluster.js';
 import { Viewer } from './viewer.js';

@@ -1,5 +1,4 @@
 /** Seeds in which the members change while other faults come and go. */
-import test from 'ava';
 import type { PlannedFault } from '../../../src/lab/faults/fault.js';
 import { recordScenario } from '../../../src/lab/sim/recording/recorded-run.js';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
@@ -9,7 +8,7 @@ import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
 import { Prng } from '../../../src/prng.js';
 import { base, writes } from '../../museum/plan.js';
 import { seedsOf } from '../../seeds.js';
-import { sized, soak } from '../../soak.js';
+import { sized, soak, test } from '../../soak.js';
 
 const changing = (seed: number): Scenario => drawScenario(seed, { changes: true });
 const changesOf = ({ faults }: Scenario) =>
@@ -93,7 +92,7 @@ function downAndUp(seed: number): Scenario {
   return { ...base, seed, nodes: 5, options, faults, operations, safetyMs: 6_500 };
 }
 
-sized('C59: five nodes go down to one and up again, with kills at every step', async (t) => {
+sized('five nodes go down to one and up again, with kills at every step', async (t) => {
   for (const seed of seedsOf('swarm with changes', { quick: 1, full: 8 })) {
     t.timeout(120_000);
     const { violation, verdict, counts } = await runScenario(downAndUp(seed));

@@ -1,11 +1,10 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import test from 'ava';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const fixture = fileURLToPath(new URL('fixtures/digests.js', import.meta.url));
 /** Seeds of short runs: some in memory, some with a write-ahead log and disks that fail. */

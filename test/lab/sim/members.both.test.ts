@@ -1,12 +1,12 @@
 /** Changes of members, step by step, on real replicas under virtual time. */
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { Caller } from '../../../src/lab/faults/call.js';
 import { disagreement, leaderOf } from '../../../src/lab/sim/checks/agreement.js';
 import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
 import type { Goal } from '../../../src/lab/sim/members/goal.js';
 import type { ScenarioOptions } from '../../../src/lab/sim/scenario.js';
 import { small, stubborn } from '../../museum/plan.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const patienceMs = 30_000;
 
@@ -52,7 +52,7 @@ async function start(t: ExecutionContext, size: number, options: ScenarioOptions
   return lab;
 }
 
-test.serial('C50: members and sessions survive two compactions and a restart', async (t) => {
+test.serial('members and sessions survive two compactions and a restart', async (t) => {
   const { world, at, agree, answer, change, until } = await start(t, 3, small);
   const [{ store, clock }] = world.clients;
   const pay = { op: 'increment', key: 'sum', value: 5, writeName: 'payment' } as const;
@@ -87,7 +87,7 @@ for (const { size, gone, voters } of [
 ]) {
   for (const restartsLeader of [false, true]) {
     const how = restartsLeader ? 'a later leader' : 'the same leader';
-    test.serial(`C54: the way to ${voters} waits for its new voters, with ${how}`, async (t) => {
+    test.serial(`the way to ${voters} waits for its new voters, with ${how}`, async (t) => {
       const { world, at, agree, answer, begin, change, cut, pass } = await start(t, size);
       await answer(world.set('k', 0, {}));
       const added = [world.addNode().id, world.addNode().id];
@@ -119,7 +119,7 @@ for (const { size, gone, voters } of [
   }
 }
 
-test.serial('C56: a learner that missed its promotion votes, and never campaigns', async (t) => {
+test.serial('a learner that missed its promotion votes, and never campaigns', async (t) => {
   const { world, at, agree, change, cut, pass, until } = await start(t, 2);
   const learner = world.addNode();
   await change({ learners: ['n3'] });

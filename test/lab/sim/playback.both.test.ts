@@ -2,7 +2,7 @@
 import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { runCommandLine } from '../../../src/cli/command-line.js';
 import { createCluster } from '../../../src/index.js';
 import { type LoggedLine, playBack } from '../../../src/lab/sim/playback.js';
@@ -11,7 +11,7 @@ import type { InputRecord } from '../../../src/replica/input-log/input-log.js';
 import { readInputLog } from '../../../src/replica/input-log/input-log-file.js';
 import type { Ended } from '../../cli/balsa.js';
 import { inProcess } from '../../cli/in-process.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 /** A cluster that loses its leader twice, once to a crash, and whose log is trimmed. */
 async function record(directory: string): Promise<void> {

@@ -1,10 +1,9 @@
-import test from 'ava';
 import { MemberNarrator } from '../../../src/lab/recording/members.js';
 import { Projector } from '../../../src/lab/recording/scene.js';
 import { recordScenario } from '../../../src/lab/sim/recording/recorded-run.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const scenario = drawScenario(7);
 const run = recordScenario(7, scenario);

@@ -1,11 +1,10 @@
 import { runInNewContext } from 'node:vm';
-import test from 'ava';
 import { testSource, timelineOf } from '../../../src/lab/sim/report.js';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { shrinkScenario } from '../../../src/lab/sim/shrink.js';
 import { type RunResult, runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const nothing: Omit<RunResult, 'violation'> = {
   seed: 1,

@@ -1,8 +1,7 @@
-import test from 'ava';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawPlainScenario, drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const scenarios = Array.from({ length: 400 }, (_, seed) => drawScenario(seed));
 

@@ -1,11 +1,10 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import test from 'ava';
 import type { Client, Fault, RaftError } from '../../../src/index.js';
 import { type SimCluster, simulate } from '../../../src/lab/test/index.js';
 import { seedsOf } from '../../seeds.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { simulateEach } from './many-seeds.js';
 import { byHand, countOnce, persist } from './programs.js';
 

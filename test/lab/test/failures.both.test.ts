@@ -2,11 +2,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as immediate, setTimeout as sleep } from 'node:timers/promises';
-import test from 'ava';
 import type { Client } from '../../../src/index.js';
 import type { Sim } from '../../../src/lab/test/index.js';
 import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { byHand, countBlindly, countOnce, failureOf, twoCount } from './programs.js';
 
 const doubled = twoCount(countBlindly);

@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import test from 'ava';
 import { type Sim, simulate } from '../../../src/lab/test/index.js';
 import { seedsOf } from '../../seeds.js';
-import { sized, soak, times } from '../../soak.js';
+import { sized, soak, test, times } from '../../soak.js';
 import { simulateEach } from './many-seeds.js';
 import { byHand, countOnce, failureOf, persist, twoCount } from './programs.js';
 

@@ -1,10 +1,9 @@
 /** A cluster for one test. The nodes need no threads of their own here. */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import test from 'ava';
 import { connect } from '../../../src/index.js';
 import { createTestCluster } from '../../../src/lab/test/test-cluster.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const library = new URL('../../../src/index.js', import.meta.url).href;
 const options = { threads: 0, requestTimeoutMs: 60_000 };

@@ -22,7 +22,7 @@ for (const [what, changes, reason, id] of [
   ['a step that is null', [null], 'invalid-change'],
   ['a step without a list', remove('n1'), 'invalid-change'],
 ] as const) {
-  test(`C54: ${what} is refused as ${reason}`, (t) => {
+  test(`${what} is refused as ${reason}`, (t) => {
     t.deepEqual(changeConfiguration(start, changes as never), {
       accepted: false,
       reason,
@@ -48,7 +48,7 @@ test('a demoted voter keeps its vote until the joint phase ends (dissertation 4.
   t.like(changeConfiguration(joint, [addLearner('n4')]), { reason: 'change-in-progress' });
 });
 
-test('C54: 1,000 lists of steps end alike one by one and as one joint change', (t) => {
+test('1,000 lists of steps end alike one by one and as one joint change', (t) => {
   const prng = new Prng(54);
   const sorted = ({ voters, learners }: Configuration): unknown => [
     voters.toSorted(),

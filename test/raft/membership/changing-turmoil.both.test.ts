@@ -1,5 +1,5 @@
 /**
- * Random histories in which members come and go (C59). The invariants of `harness/` are checked
+ * Random histories in which members come and go. The invariants of `harness/` are checked
  * after every delivery.
  */
 import { Prng } from '../../../src/prng.js';
@@ -59,7 +59,7 @@ function restoreAll(net: TestNetwork): boolean {
   return missing.length === 0;
 }
 
-sized('C59: members come and go under all faults, and the size can be restored', (t) => {
+sized('members come and go under all faults, and the size can be restored', (t) => {
   const seen = { changes: 0, installs: 0, reads: 0, writes: 0 };
 
   for (const seed of seedsOf('changing turmoil', { quick: 20, full: 150 })) {

@@ -15,7 +15,7 @@ test('a node without a configuration waits, also when it is told to campaign', (
   t.false(n4.raft.hasReady());
 });
 
-test('C51: three nodes grow to five and shrink to three, and keep every write', (t) => {
+test('three nodes grow to five and shrink to three, and keep every write', (t) => {
   const { net, n1 } = led({ joiners: ['n4', 'n5'] });
   for (let i = 0; i < 100; i += 1) net.propose('n1', `before ${i}`);
 
@@ -36,7 +36,7 @@ test('C51: three nodes grow to five and shrink to three, and keep every write', 
   for (const id of ['n4', 'n5']) t.deepEqual(net.node(id).texts, n1.texts);
 });
 
-test('C58: an empty learner takes no failure away, and is not caught up', (t) => {
+test('an empty learner takes no failure away, and is not caught up', (t) => {
   const { net, n1 } = led({ joiners: ['n4'] });
   net.isolate('n4');
   change(net, 'n1', addLearner('n4'));
@@ -58,7 +58,7 @@ test('C58: an empty learner takes no failure away, and is not caught up', (t) =>
   t.false(n1.raft.isCaughtUp('n4'));
 });
 
-test('C58: a learner is caught up a moment behind the commit, and not for longer', (t) => {
+test('a learner is caught up a moment behind the commit, and not for longer', (t) => {
   const { net, n1 } = led({ learners: ['n4'] });
   net.node('n4').isDiskSlow = true;
 
@@ -68,7 +68,7 @@ test('C58: a learner is caught up a moment behind the commit, and not for longer
   t.false(n1.raft.isCaughtUp('n4'));
 });
 
-test('C56: a learner that does not know of its promotion votes, and does not campaign', (t) => {
+test('a learner that does not know of its promotion votes, and does not campaign', (t) => {
   const { net, n1 } = led({ voters: ['n1', 'n2'], learners: ['n3'] });
   const n3 = net.node('n3');
   net.isolate('n3');

@@ -10,7 +10,7 @@ const isAcknowledgement = (message: Message, from: string, index: number): boole
   message.matchIndex >= index;
 
 for (const step of [remove('n1'), demote('n1')]) {
-  test(`C51, C52: after ${step.kind} of the leader another leads without a tick`, (t) => {
+  test(`after ${step.kind} of the leader another leads without a tick`, (t) => {
     const { net, n1 } = led({ size: 5 });
 
     change(net, 'n1', step);
@@ -25,7 +25,7 @@ for (const step of [remove('n1'), demote('n1')]) {
   });
 }
 
-test('C52: a leader that removes itself does not count itself, and commits what it took', (t) => {
+test('a leader that removes itself does not count itself, and commits what it took', (t) => {
   const { net, n1 } = led();
   net.drop = (message) => isAcknowledgement(message, 'n3', 3);
   change(net, 'n1', remove('n1'));
@@ -105,7 +105,7 @@ test('a removed follower learns that its removal is committed, and falls silent'
 
 for (const preVote of [true, false]) {
   for (const checkQuorum of [true, false]) {
-    test(`C57: a removed node moves no term, with ${JSON.stringify({ preVote, checkQuorum })}`, (t) => {
+    test(`a removed node moves no term, with ${JSON.stringify({ preVote, checkQuorum })}`, (t) => {
       const { net, n1 } = led({ size: 5, preVote, checkQuorum });
       const n5 = net.node('n5');
       net.isolate('n5');
@@ -139,7 +139,7 @@ for (const body of [
   { kind: 'install-snapshot-response', snapshotIndex: 1, snapshotTerm: 1, nextOffset: 0 },
   { kind: 'read-index', readId: 1 },
 ] as const) {
-  test(`C57: ${body.kind} of a removed or unknown node deposes no leader`, (t) => {
+  test(`${body.kind} of a removed or unknown node deposes no leader`, (t) => {
     const { net, n1 } = led();
     change(net, 'n1', remove('n3'));
 
@@ -149,7 +149,7 @@ for (const body of [
   });
 }
 
-test('C57: a removed node that still knows the leader gets no read', (t) => {
+test('a removed node that still knows the leader gets no read', (t) => {
   const { net } = led();
   const n3 = net.node('n3');
   change(net, 'n1', remove('n3'));

@@ -7,7 +7,7 @@ import type { TestNode } from '../harness/node.js';
 const configurationsOf = ({ log }: TestNode): unknown[] =>
   log.flatMap((entry) => entry.configuration ?? []);
 
-test('C53, pitfall 27: a leader changes no members before it has committed in its term', (t) => {
+test('pitfall 27: a leader changes no members before it has committed in its term', (t) => {
   const net = new TestNetwork();
   net.drop = ({ kind }) => kind === 'append-entries';
   const n1 = net.elect('n1');
@@ -18,7 +18,7 @@ test('C53, pitfall 27: a leader changes no members before it has committed in it
   t.deepEqual(n1.change([remove('n3')]), { accepted: true, index: 2, term: 1 });
 });
 
-test('C53: a second change waits until both entries of the first are committed', (t) => {
+test('a second change waits until both entries of the first are committed', (t) => {
   const { net, n1 } = led();
   const refusal = { accepted: false, reason: 'change-in-progress' };
   net.drop = (message) => carries(message, 3);
@@ -34,7 +34,7 @@ test('C53: a second change waits until both entries of the first are committed',
   t.deepEqual(n1.change([addLearner('n5')]), refusal);
 });
 
-test('C53: a change that expects an older configuration is refused', (t) => {
+test('a change that expects an older configuration is refused', (t) => {
   const { net, n1 } = led();
   const index = change(net, 'n1', addLearner('n4'));
 
@@ -68,7 +68,7 @@ for (const [size, changes, cut, voters] of [
   ],
   [1, [...addVoter('n4'), ...addVoter('n5')], ['n4', 'n5'], ['n1', 'n4', 'n5']],
 ] as const) {
-  test(`C54, pitfall 28: from ${size} voters to ${voters}, nothing commits without ${cut}`, (t) => {
+  test(`pitfall 28: from ${size} voters to ${voters}, nothing commits without ${cut}`, (t) => {
     const { net, n1 } = led({ size, joiners: ['n4', 'n5'] });
     net.isolate(...cut);
 

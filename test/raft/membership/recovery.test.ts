@@ -12,7 +12,7 @@ function reboot(node: TestNode): void {
   node.restart();
 }
 
-test('C55, pitfall 28: a change that is overwritten is taken back, and can be made again', (t) => {
+test('pitfall 28: a change that is overwritten is taken back, and can be made again', (t) => {
   const { net } = led({ size: 5, joiners: ['n6'] });
   const told: number[] = [];
   net.onReady = ({ id }, { membership }) => {
@@ -32,7 +32,7 @@ test('C55, pitfall 28: a change that is overwritten is taken back, and can be ma
   for (const { raft } of net.running) t.is(raft.configuration.voters.length, 6);
 });
 
-test('C50, pitfall 25: the members survive two compactions and a restart', (t) => {
+test('pitfall 25: the members survive two compactions and a restart', (t) => {
   const { net, n1 } = led({ joiners: ['n4', 'n5'] });
   change(net, 'n1', ...addVoter('n4'), addLearner('n5'), demote('n2'), remove('n3'));
   const configuration = { voters: ['n1', 'n4'], learners: ['n5', 'n2'] };
@@ -66,7 +66,7 @@ test('a promotion is in force after a restart, before anything is applied (pitfa
   t.is(n4.raft.configurationAt(4), undefined);
 });
 
-test('C50: an installed snapshot replaces an uncommitted configuration, for good', (t) => {
+test('an installed snapshot replaces an uncommitted configuration, for good', (t) => {
   const { net, n1 } = led({ size: 5 });
   net.isolate('n1');
   change(net, 'n1', remove('n2'));

@@ -1,13 +1,12 @@
 /** Keys with `ttlMs` in the state machine. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import test from 'ava';
 import fc from 'fast-check';
 import { StateMachine } from '../../../src/store/state-machine.js';
 import { apply, applyEach, type Command, clock, del, set } from '../../protocol/batches.js';
 import { restore, snapshotOf } from '../../protocol/snapshots.js';
 import { trials } from '../../seeds.js';
-import { sized, soak } from '../../soak.js';
+import { sized, soak, test } from '../../soak.js';
 
 const setFor = (key: string, ttlMs: number): Command => set(key, 1, [-1, 0, ttlMs]);
 

@@ -1,7 +1,6 @@
 /** Leases end by the time that leaders have written into the log, and by no clock. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import test from 'ava';
 import { Prng } from '../../../src/prng.js';
 import { LeaseTable } from '../../../src/store/leases/lease-table.js';
 import { StateMachine } from '../../../src/store/state-machine.js';
@@ -16,7 +15,7 @@ import {
 } from '../../protocol/batches.js';
 import { restore, snapshotOf } from '../../protocol/snapshots.js';
 import { changesAfter } from '../../replica/watcher.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 
 const forMs = (key: string, ttlMs: number): Command => set(key, 1, [-1, 0, ttlMs]);
 const lease = (ttlMs: number, owner = ''): Command => {

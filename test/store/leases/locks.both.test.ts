@@ -1,5 +1,4 @@
 /** Locks in the state machine. */
-import test from 'ava';
 import fc from 'fast-check';
 import { ticketState } from '../../../src/protocol/ticket.js';
 import { EncodedValue } from '../../../src/protocol/value.js';
@@ -7,7 +6,7 @@ import { StateMachine } from '../../../src/store/state-machine.js';
 import { apply, type Command, clock, set } from '../../protocol/batches.js';
 import { restore, snapshotOf } from '../../protocol/snapshots.js';
 import { trials } from '../../seeds.js';
-import { sized } from '../../soak.js';
+import { sized, test } from '../../soak.js';
 
 const ttlMs = 100;
 

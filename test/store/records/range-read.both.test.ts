@@ -1,11 +1,10 @@
 /** Long answers come in parts, so that no read holds up a node. */
-import test from 'ava';
 import { codecs } from '../../../src/api/codec.js';
 import { entriesOf } from '../../../src/client/batches/answers.js';
 import { commandFlag } from '../../../src/protocol/command.js';
 import { StateMachine } from '../../../src/store/state-machine.js';
 import { apply, ask, set } from '../../protocol/batches.js';
-import { soak } from '../../soak.js';
+import { soak, test } from '../../soak.js';
 import { readSpan } from '../spans.js';
 
 const everything = { key: '', end: undefined };

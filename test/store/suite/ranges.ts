@@ -64,21 +64,24 @@ const wrongRanges: readonly unknown[] = [
   null,
 ];
 
-export function testRanges(fact: Fact): void {
-  fact('a range has the keys between its ends, ordered by their bytes', async (t, { store }) => {
-    await store.setMany(keys.map((key, at) => [key, at] as const));
+export function testRanges(fact: Fact, longFact: Fact): void {
+  longFact(
+    'a range has the keys between its ends, ordered by their bytes',
+    async (t, { store }) => {
+      await store.setMany(keys.map((key, at) => [key, at] as const));
 
-    for (const { range, has } of parts) {
-      const expected = keys.flatMap((key, at) => (has(key) ? [at] : []));
-      const found = async (options?: RangeOptions): Promise<unknown[]> =>
-        (await all(store.entries(range, options))).map(({ value }) => value);
-      const last = expected.toReversed().slice(0, 2);
-      const name = JSON.stringify(range);
-      t.deepEqual(await found(), expected, name);
-      t.deepEqual(await found({ limit: 2, reverse: true }), last, name);
-      t.is(await store.count(range), expected.length, name);
-    }
-  });
+      for (const { range, has } of parts) {
+        const expected = keys.flatMap((key, at) => (has(key) ? [at] : []));
+        const found = async (options?: RangeOptions): Promise<unknown[]> =>
+          (await all(store.entries(range, options))).map(({ value }) => value);
+        const last = expected.toReversed().slice(0, 2);
+        const name = JSON.stringify(range);
+        t.deepEqual(await found(), expected, name);
+        t.deepEqual(await found({ limit: 2, reverse: true }), last, name);
+        t.is(await store.count(range), expected.length, name);
+      }
+    },
+  );
 
   fact('a range to read may have its limit, direction and revision', async (t, { store }) => {
     const { revision } = await store.atomic().set('a1', 1).set('a2', 2).set('a3', 3).commit();

@@ -15,7 +15,7 @@ async function sumOf(store: Store): Promise<number> {
   return (await all(store.entries<number>())).reduce((sum, { value }) => sum + value, 0);
 }
 
-export function testTransactions(fact: Fact): void {
+export function testTransactions(fact: Fact, longFact: Fact): void {
   fact(
     'a transaction resolves to what its code returns, and commits once',
     async (t, { store }) => {
@@ -44,7 +44,7 @@ export function testTransactions(fact: Fact): void {
 
   for (const isOneWay of [true, false]) {
     const how = isOneWay ? 'one way' : 'both ways';
-    fact(`200 transfers at once, ${how}, wait for each other`, async (t, { store }) => {
+    longFact(`200 transfers at once, ${how}, wait for each other`, async (t, { store }) => {
       await store.setMany([
         ['a', 500],
         ['b', 500],
@@ -66,7 +66,7 @@ export function testTransactions(fact: Fact): void {
     });
   }
 
-  fact(
+  longFact(
     'transactions of several clients neither lose nor make money',
     async (t, { store, open }) => {
       const names = Array.from({ length: 8 }, (_, at) => `account ${at}`);

@@ -36,7 +36,7 @@ function replay(revisions: readonly RevisionChanges[]): Map<string, Change> {
   return state;
 }
 
-export function testWatches(fact: Fact): void {
+export function testWatches(fact: Fact, longFact: Fact): void {
   fact('a watch has every change that begins after the call to watch', async (t, { store }) => {
     await store.set('a', 0);
 
@@ -164,7 +164,7 @@ export function testWatches(fact: Fact): void {
     await writing;
   });
 
-  fact('a slow reader misses nothing, and delays no other', async (t, { store }) => {
+  longFact('a slow reader misses nothing, and delays no other', async (t, { store }) => {
     const slow = store.watch('n');
     const fast = store.watch('n');
 

@@ -1,8 +1,8 @@
 /** Real threads, because only these are killed in the middle of a write. */
 import { createCluster } from '../../../src/index.js';
-import { sized, times } from '../../soak.js';
+import { soak, times } from '../../soak.js';
 
-sized(
+soak(
   'a store in memory keeps its log short, and its keys when all threads are killed',
   async (t) => {
     await using cluster = await createCluster({ historyBytes: 2 ** 16, requestTimeoutMs: 120_000 });

@@ -2,7 +2,7 @@
  * Processes share a store while they are killed, closed, exited, replaced and frozen, hosts
  * included. `BALSA_SEED=7` gives the runs other faults and calls.
  */
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { Operation } from '../../src/lab/check/operation.js';
 import { soak } from '../soak.js';
 import { type FaultName, faults } from './chaos/faults.js';
@@ -35,7 +35,7 @@ function checkFaultsWereFelt(t: ExecutionContext, { history, hostFreezes }: Run)
   );
 }
 
-test.serial('three processes keep all promises when their host is killed', async (t) => {
+soak('three processes keep all promises when their host is killed', async (t) => {
   const { history } = await runChaos(t, {
     seed,
     processCount: 3,
