@@ -156,6 +156,7 @@ soak('every command of the README, and some more, works where balsa is installed
     const words = command.trim().split(/ +/);
     // A short measurement is enough here.
     if (words[1] === 'bench') words.push('--seconds', '0.1');
+    if (words[1] === 'chaos') words.push('--seconds', '2');
     // The swarm has its own tests, whose seeds rotate.
     if (words.includes('--seeds')) words[words.indexOf('--seeds') + 1] = '1..4';
     await t.notThrowsAsync(run(cwd, 'npx', '--no', '--', ...words), command);

@@ -8,7 +8,7 @@
  * The last two also run each seed that has ever failed.
  */
 import { failedSeeds, type Program } from './failed-seeds.js';
-import { rotation } from './rotation.js';
+import { partOf, rotation } from './rotation.js';
 
 export type Depth = 'quick' | 'rotating' | 'full';
 
@@ -49,6 +49,11 @@ export function seedsOf(program: Program, counts: SeedCounts): number[] {
 export function trials(quick: number, full: number): number {
   if (depth === 'rotating') return Math.max(quick, Math.ceil(full / 5));
   return depth === 'quick' ? quick : full;
+}
+
+/** The cases of this run: in the soak a fifth, which rotates, and else all of them. */
+export function inTurn<T>(cases: readonly T[]): readonly T[] {
+  return depth === 'rotating' ? partOf(cases, { count: 5, turn: rotation() }) : cases;
 }
 
 /** The seed of fast-check. A property that fails prints it. */

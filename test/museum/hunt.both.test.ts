@@ -3,6 +3,7 @@ import type { ExecutionContext } from 'ava';
 import { Piscina } from 'piscina';
 import { readScore } from '../../src/cli/report/museum-score.js';
 import { runScenario } from '../../src/lab/sim/simulation.js';
+import { inTurn } from '../seeds.js';
 import { soak, test, times } from '../soak.js';
 import { members } from './bugs/members.js';
 import { differencesOf } from './differences.js';
@@ -10,7 +11,7 @@ import type { Exhibit } from './exhibit.js';
 import { exhibits } from './exhibits.js';
 import { hunt, runPinned, runSeed } from './hunt.js';
 
-/** Found by one of the first seeds. The soak looks for all of these, `npm run museum` for all. */
+/** Found by one of the first seeds. `npm run museum` looks for all bugs. */
 const early = [
   'vote-before-disk',
   'one-node-too-few',
@@ -54,7 +55,7 @@ soak('the check of the score notices a seed that no longer catches its bug', asy
   ]);
 });
 
-for (const id of early) {
+for (const id of inTurn(early)) {
   soak(`the swarm finds ${id} within ${seedsMax} seeds`, async (t) => {
     const exhibit = exhibits.find((one) => one.id === id);
     t.truthy(exhibit);
@@ -67,7 +68,7 @@ for (const id of early) {
   });
 }
 
-for (const exhibit of members) {
+for (const exhibit of inTurn(members)) {
   soak(`the swarm with changes finds ${exhibit.id} within ${changingSeedsMax} seeds`, async (t) => {
     t.timeout(180_000);
     const { seed, invariant } = await find(t, exhibit, changingSeedsMax);
@@ -80,11 +81,14 @@ for (const exhibit of members) {
 for (const exhibit of pinned) {
   const register = exhibit === pinned[0] ? test.serial : soak;
   register(`the scenario of ${exhibit.id} breaks something, and nothing without it`, async (t) => {
+    // Each scenario has failed once, so today's code always runs it.
+    t.is((await runScenario(exhibit.scenario)).violation, undefined);
+    if (!inTurn(pinned).includes(exhibit)) return;
+
     const broken = await runPinned(poolOf(t), exhibit);
 
     t.log(broken?.invariant);
     t.not(broken?.invariant, undefined);
-    t.is((await runScenario(exhibit.scenario)).violation, undefined);
   });
 }
 

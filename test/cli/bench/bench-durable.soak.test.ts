@@ -27,7 +27,8 @@ test.serial('the sync policy is that of the option, and the table tells it', asy
   const ended = await balsaHere(['bench', '--data-dir', folder, ...args]);
 
   t.is(ended.exitCode, 0);
-  t.regex(ended.stdout, / nodes 1, (?:.|\n)*, syncPolicy\snone,/);
+  // Where the lines break depends on the length of the folder's path.
+  t.regex(ended.stdout.replace(/\s+/g, ' '), / nodes 1, .*, syncPolicy none,/);
   t.regex(ended.stdout, /^ {2}disk +\w+.*; by itself 4 KiB written and synced in/m);
 });
 
