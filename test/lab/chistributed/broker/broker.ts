@@ -6,6 +6,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { Publisher, Router } from 'zeromq';
 import { loadZeromq } from '../../../../src/lab/chistributed/broker/broker-sockets.js';
+import { ScratchDirectory } from '../../../../src/lab/measure/scratch-directory.js';
 import { type Custom, HeldMessages } from './held-messages.js';
 
 type Message = Readonly<Record<string, unknown>>;
@@ -62,7 +63,9 @@ export class Broker implements AsyncDisposable {
   readonly #heard = new Set<string>();
   readonly #hearing = new Map<string, Hearing>();
   readonly #pending = new Map<number, Pending>();
-  readonly #children: ChildProcess[] = [];
+  readonly #children: Node[] = [];
+  /** Where the nodes keep their state. */
+  readonly #scratch = new ScratchDirectory();
   readonly #timers = new Set<NodeJS.Timeout>();
   readonly #outgoing: [Publisher | Router, (string | Buffer)[]][] = [];
   #isSending = false;
@@ -113,10 +116,11 @@ export class Broker implements AsyncDisposable {
       ...peers.flatMap((peer) => ['--peer', peer]),
       ...after,
     ];
-    const child = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'pipe'] });
-    this.#children.push(child);
+    const env = { ...process.env, TMPDIR: this.#scratch.path };
+    const child = spawn(process.execPath, words, { env, stdio: ['ignore', 'pipe', 'pipe'] });
     if (!this.#heard.has(name)) this.#hello(name, helloFirstMs);
     const ended = endOf(child);
+    this.#children.push({ process: child, ended });
     void ended.then(({ exitCode, stderr }) => this.#onEnd(name, exitCode, stderr));
     return { process: child, ended };
   }
@@ -162,8 +166,10 @@ export class Broker implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const child of this.#children) child.kill('SIGKILL');
+    for (const child of this.#children) child.process.kill('SIGKILL');
     if (!this.#isClosed) this.vanish();
+    await Promise.all(this.#children.map(({ ended }) => ended));
+    this.#scratch[Symbol.dispose]();
   }
 
   #hello(name: string, delayMs: number): void {
@@ -273,8 +279,10 @@ export interface Node {
 }
 
 /** Runs the executable with these words, to its end. */
-export function runNode(words: readonly string[]): Promise<Ended> {
-  return endOf(spawn(process.execPath, [executable, ...words], { timeout: 30_000 }));
+export async function runNode(words: readonly string[]): Promise<Ended> {
+  using scratch = new ScratchDirectory();
+  const env = { ...process.env, TMPDIR: scratch.path };
+  return await endOf(spawn(process.execPath, [executable, ...words], { env, timeout: 30_000 }));
 }
 
 function endOf(child: ChildProcess): Promise<Ended> {
