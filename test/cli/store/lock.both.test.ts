@@ -151,7 +151,9 @@ for (const [where, words] of Object.entries(escapes)) {
     await using cluster = await place.open();
     const file = join(dirname(place.dataDir), 'work');
     const child = `echo ready; sleep 0.5; echo done > '${file}'`;
-    const running = start(place.words('lock', 'job', '--', 'bash', '-c', `${words} &`, child));
+    const command = place.words('lock', 'job', '--', 'bash', '-c', `${words} &`, child);
+    // bash warns of a locale that is not installed.
+    const running = start(command, { env: { LC_ALL: 'C' } });
     await lineWith(running, 'ready');
 
     await using _next = await cluster.lock('job');
