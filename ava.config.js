@@ -19,8 +19,8 @@ const hasFiles = process.argv.slice(2).some((word) => /\btest[/\\]/.test(word));
 
 /** Long groups run first, so that no core waits for one of them at the end. */
 const long = isSoak
-  ? /[/\\](?:cli[/\\]bench|cluster[/\\]faults|lab[/\\](?:faults|sim)|museum|package|remote|store)\b/
-  : /[/\\](?:cli|cluster|lab|store|remote|actor)\.cjs$/;
+  ? /[/\\](?:cli[/\\]bench|cluster[/\\]faults|lab[/\\](?:faults|sim)|museum|package|sharing|store)\b/
+  : /[/\\](?:cli|cluster|lab|store|sharing|actor)\.cjs$/;
 
 export default {
   files: hasFiles ? ['test/**/*.test.ts'] : writeGroups({ mode, only: process.env.BALSA_ONLY }),

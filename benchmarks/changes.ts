@@ -3,8 +3,8 @@ import { availableParallelism } from 'node:os';
 import { Piscina } from 'piscina';
 import { builtFile, poolOptions } from '../src/built-file.js';
 import type { SeedReport, SeedsTask } from '../src/lab/sim/simulation.js';
-import { whole } from '../src/options.js';
-import { setting } from '../src/setting.js';
+import { whole } from '../src/options/options.js';
+import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 
 export const changes: Benchmark = benchmark({

@@ -7,9 +7,9 @@ import { leaderOf } from '../src/lab/load/end-leader.js';
 import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
 import { judge } from '../src/lab/load/verdict.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { whole } from '../src/options.js';
+import { whole } from '../src/options/options.js';
+import { setting } from '../src/options/setting.js';
 import type { NodeId } from '../src/raft/index.js';
-import { setting } from '../src/setting.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 

@@ -12,7 +12,7 @@ import type { LoadLedger } from '../src/lab/load/ledger.js';
 import { judge } from '../src/lab/load/verdict.js';
 import { Windows } from '../src/lab/load/windows.js';
 import { pause } from '../src/lab/measure/stopwatch.js';
-import type { ValuesOf } from '../src/setting.js';
+import type { ValuesOf } from '../src/options/setting.js';
 import {
   type Benchmark,
   benchmark,

@@ -2,8 +2,8 @@
 import { count, mebibytes, micros, ms, ratioText } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { whole } from '../src/options.js';
-import { setting } from '../src/setting.js';
+import { whole } from '../src/options/options.js';
+import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { runJob } from './harness/job-process.js';
 import * as settings from './harness/settings.js';

@@ -9,7 +9,6 @@ import {
   Supervisor,
 } from '../src/actor/index.js';
 import { builtFile } from '../src/built-file.js';
-import { systemClock } from '../src/clock.js';
 import {
   countLatency,
   emptyLatencies,
@@ -17,6 +16,7 @@ import {
   summarizeLatencies,
 } from '../src/lab/load/latency.js';
 import { pause } from '../src/lab/measure/stopwatch.js';
+import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
 import { floodKind, pingKind } from './harness/mailbox-peer.js';
 import * as settings from './harness/settings.js';

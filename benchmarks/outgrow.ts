@@ -1,6 +1,5 @@
 /** What the store costs on a real etcd, beside a bare client that makes the same calls. */
 import type { Store } from '../src/api/store.js';
-import { systemClock } from '../src/clock.js';
 import { loadGrpc } from '../src/etcd/connection/grpc.js';
 import { methods } from '../src/etcd/protobuf/messages.js';
 import { encode } from '../src/etcd/protobuf/wire.js';
@@ -15,8 +14,9 @@ import {
   summarizeLatencies,
 } from '../src/lab/load/latency.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { whole } from '../src/options.js';
-import { setting, type ValuesOf } from '../src/setting.js';
+import { whole } from '../src/options/options.js';
+import { setting, type ValuesOf } from '../src/options/setting.js';
+import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
 import * as settings from './harness/settings.js';

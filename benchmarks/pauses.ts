@@ -1,13 +1,13 @@
 /** How long a node works on a large state without a break. No disk and no thread is involved. */
 import { setImmediate } from 'node:timers/promises';
-import { systemClock } from '../src/clock.js';
 import { RaftError } from '../src/errors.js';
 import { ms } from '../src/format/figures.js';
-import { whole } from '../src/options.js';
+import { whole } from '../src/options/options.js';
+import { setting } from '../src/options/setting.js';
 import { Prng } from '../src/prng.js';
 import { BatchWriter } from '../src/protocol/batch-writer.js';
-import { setting } from '../src/setting.js';
 import { StateMachine } from '../src/store/state-machine.js';
+import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 

@@ -1,11 +1,11 @@
 /** What a store costs that processes share, each figure against a reference from the same run. */
 import { join } from 'node:path';
-import { systemClock } from '../src/clock.js';
 import { count, micros, ms, ratioText } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { decimal, whole } from '../src/options.js';
-import { setting, type ValuesOf } from '../src/setting.js';
+import { decimal, whole } from '../src/options/options.js';
+import { setting, type ValuesOf } from '../src/options/setting.js';
+import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
 import { isRedisInstalled, startRedis } from './harness/redis-server.js';

@@ -5,8 +5,8 @@
 import { count, mebibytes, micros, ms, ratioText } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { decimal, oneOf, optional, whole } from '../src/options.js';
-import { setting, type ValuesOf } from '../src/setting.js';
+import { decimal, oneOf, optional, whole } from '../src/options/options.js';
+import { setting, type ValuesOf } from '../src/options/setting.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { runJob } from './harness/job-process.js';
 import { against, findBuild, type OtherBuild } from './harness/other-build.js';

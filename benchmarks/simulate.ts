@@ -3,8 +3,8 @@ import type { Store } from '../src/api/store.js';
 import { isRaftError, RaftError } from '../src/errors.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
 import type { Sim } from '../src/lab/test/index.js';
-import { whole } from '../src/options.js';
-import { setting } from '../src/setting.js';
+import { whole } from '../src/options/options.js';
+import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 
 const kinds = ['none', 'all'] as const;

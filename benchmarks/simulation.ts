@@ -5,8 +5,8 @@ import { stopwatch } from '../src/lab/measure/stopwatch.js';
 import type { PlannedOperation, Scenario } from '../src/lab/sim/scenario.js';
 import { runScenario } from '../src/lab/sim/simulation.js';
 import { drawScenario } from '../src/lab/sim/swarm/swarm.js';
-import { whole } from '../src/options.js';
-import { setting } from '../src/setting.js';
+import { whole } from '../src/options/options.js';
+import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 
 const scenarios = { swarm: drawScenario, calm };

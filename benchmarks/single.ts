@@ -1,7 +1,8 @@
 /** How long a call takes if a program makes only one at a time. */
-import { systemClock } from '../src/clock.js';
+
 import { micros } from '../src/format/figures.js';
 import { countLatency, emptyLatencies, summarizeLatencies } from '../src/lab/load/latency.js';
+import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';

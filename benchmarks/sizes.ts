@@ -1,7 +1,7 @@
 /** What another node costs. On few cores this is CPU time at least as much as messages. */
 
 import { mebibytes } from '../src/format/figures.js';
-import { whole } from '../src/options.js';
+import { whole } from '../src/options/options.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { measureThroughput, type Throughput } from './throughput.js';

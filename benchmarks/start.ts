@@ -5,9 +5,9 @@ import { builtFile } from '../src/built-file.js';
 import type { ClusterOptions } from '../src/cluster/options.js';
 import { ms } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
-import { whole } from '../src/options.js';
+import { whole } from '../src/options/options.js';
+import { setting } from '../src/options/setting.js';
 import { openScript } from '../src/replica/node/node-script.js';
-import { setting } from '../src/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 
 interface Case {

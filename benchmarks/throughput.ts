@@ -11,8 +11,8 @@ import { verifyLoad } from '../src/lab/load/ledger.js';
 import { writeKeys } from '../src/lab/load/load.js';
 import { judge, type LoadVerdict } from '../src/lab/load/verdict.js';
 import { Windows, type WindowsSummary } from '../src/lab/load/windows.js';
-import { flag, invalidOption, optional, whole } from '../src/options.js';
-import { setting } from '../src/setting.js';
+import { flag, invalidOption, optional, whole } from '../src/options/options.js';
+import { setting } from '../src/options/setting.js';
 import { createBaseline } from './harness/baseline.js';
 import {
   type Benchmark,

@@ -3,7 +3,7 @@
  * are `balsa/actor`, `balsa/chaos`, `balsa/dashboard`, `balsa/raft` and `balsa/test`, and those of
  * src/adapters/. `balsa/worker` is the code of the nodes, for the option `worker`.
  */
-import './disposal.js';
+import './runtime/disposal.js';
 
 export type { CodecName } from './api/codec.js';
 export type {
@@ -96,4 +96,4 @@ export {
   type SharedStore,
 } from './open-store.js';
 export type { Machine, MachineContext, MachineFactory } from './protocol/custom-machine.js';
-export type { WaitOptions } from './waiting.js';
+export type { WaitOptions } from './time/waiting.js';

@@ -1,6 +1,6 @@
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
-import { systemClock } from '../src/clock.js';
+import { systemClock } from '../src/time/clock.js';
 
 function fireAfter(delayMs: number): Promise<number> {
   const start = systemClock.nowMs();
@@ -53,7 +53,7 @@ test('a delay that is no time is refused', (t) => {
 
 // A thread of its own: only there can it be seen whether a timer keeps one alive.
 test('a timer keeps its thread alive, unless it says that it does not', async (t) => {
-  const clock = new URL('../src/clock.js', import.meta.url).href;
+  const clock = new URL('../src/time/clock.js', import.meta.url).href;
   const run = (delayMs: number, options: string): Promise<number> => {
     const program = `import(${JSON.stringify(clock)}).then(({ systemClock }) => {
       systemClock.setTimer(${delayMs}, () => process.exit(7), ${options});
@@ -68,7 +68,7 @@ test('a timer keeps its thread alive, unless it says that it does not', async (t
 
 // A thread of its own: performance.now() would begin at 0 in it.
 test('the time of two threads can be compared', async (t) => {
-  const clock = new URL('../src/clock.js', import.meta.url).href;
+  const clock = new URL('../src/time/clock.js', import.meta.url).href;
   const program = `import(${JSON.stringify(clock)}).then(({ systemClock }) => {
     require('node:worker_threads').parentPort.postMessage(systemClock.nowMs());
   });`;

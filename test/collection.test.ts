@@ -1,5 +1,5 @@
 import test from 'ava';
-import { Collector } from '../src/collection.js';
+import { Collector } from '../src/memory/collection.js';
 import { ManualClock } from './client/manual-clock.js';
 
 const mib = 2 ** 20;

@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { type Due, DueHeap } from '../src/due-heap.js';
+import { type Due, DueHeap } from '../src/time/due-heap.js';
 
 type Command = { push: number } | 'pop' | { keepBelow: number };
 

@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events';
 import test from 'ava';
-import { EventHub } from '../src/events.js';
+import { EventHub } from '../src/runtime/events.js';
 
 type Event =
   | { readonly kind: 'node-started'; readonly node: string }

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { allocateFailures, FailureBoard } from '../src/client/routing/failure-board.js';
 import { Routing } from '../src/client/routing/routing.js';
-import { createMemberTable, MemberTable, publishMembership } from '../src/member-table.js';
+import { createMemberTable, MemberTable, publishMembership } from '../src/memory/member-table.js';
 
 const n1 = { id: 'n1', actor: 11, slot: 0 };
 const n2 = { id: 'n2', actor: 12, slot: 1 };

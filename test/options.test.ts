@@ -13,7 +13,7 @@ import {
   optional,
   text,
   whole,
-} from '../src/options.js';
+} from '../src/options/options.js';
 
 interface Boat {
   readonly crew: number;

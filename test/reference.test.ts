@@ -8,7 +8,7 @@ import test from 'ava';
 import { limitsOf } from '../build/reference/options/limits.js';
 import { optionRow } from '../build/reference/options/option-row.js';
 import { anchorOf } from '../build/reference/pages/markdown.js';
-import { whole } from '../src/options.js';
+import { whole } from '../src/options/options.js';
 
 // The pages are made as on another machine. So a default that shows the machine makes them stale.
 Object.assign(os, { availableParallelism: () => 61, tmpdir: () => '/elsewhere' });

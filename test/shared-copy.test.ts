@@ -1,5 +1,5 @@
 import test from 'ava';
-import { setBytes } from '../src/shared-copy.js';
+import { setBytes } from '../src/memory/shared-copy.js';
 
 const shared = (length: number) => new Uint8Array(new SharedArrayBuffer(length));
 

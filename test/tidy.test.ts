@@ -10,15 +10,15 @@ import { importTable } from './tidy/tables.js';
 
 /** The one clock, and the timer of a live node, which the tick of the core hangs on. */
 const ownClocks = [
-  'src/clock.ts',
-  'src/clock/real-timers.ts',
-  'src/clock/fake-time.ts',
+  'src/time/clock.ts',
+  'src/time/real-timers.ts',
+  'src/time/fake-time.ts',
   'src/replica/node/node.ts',
 ];
 
 /** Seeds that nobody has given, and the name of a file that nobody may guess. */
 const ownChance = [
-  'src/socket/socket-folder.ts',
+  'src/sharing/socket/socket-folder.ts',
   'src/cluster/options.ts',
   'src/cli/sim/sim.ts',
   'src/lab/live/gate.ts',
@@ -131,7 +131,7 @@ test('nobody may import the command line, and raft and the leaves nothing at all
   for (const [module, allowed] of Object.entries(importTable)) {
     t.false(allowed.includes('cli'), module);
   }
-  for (const module of ['raft', 'clock', 'errors', 'prng']) t.deepEqual(importTable[module], []);
+  for (const module of ['raft', 'errors', 'prng']) t.deepEqual(importTable[module], []);
 });
 
 test('clocks, chance and waiting are found in code, not in words about them', (t) => {

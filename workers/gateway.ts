@@ -1,4 +1,4 @@
 /** The thread of the gateway, through which other processes reach a cluster. */
-import { runGateway } from '../src/gateway/gateway.js';
+import { runGateway } from '../src/sharing/gateway/gateway.js';
 
 runGateway();

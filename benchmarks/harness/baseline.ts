@@ -9,7 +9,7 @@ import type { Client } from '../../src/client/client.js';
 import { openClient } from '../../src/client/port.js';
 import { bulkBytesOf, serialWindowOf } from '../../src/cluster/node-spec.js';
 import { type ClusterOptions, resolveOptions } from '../../src/cluster/options.js';
-import { createMemberTable } from '../../src/member-table.js';
+import { createMemberTable } from '../../src/memory/member-table.js';
 
 export interface Baseline extends AsyncDisposable {
   readonly client: Client;

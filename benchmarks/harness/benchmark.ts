@@ -23,7 +23,7 @@ import { spreadOf } from '../../src/format/spread.js';
 import type { Table } from '../../src/format/table.js';
 import type { LatencyMicros } from '../../src/lab/load/latency.js';
 import type { LoadVerdict } from '../../src/lab/load/verdict.js';
-import type { Setting } from '../../src/setting.js';
+import type { Setting } from '../../src/options/setting.js';
 import type { DiskFigures } from './disk.js';
 import { type Drawing, type DrawnExample, plotOf } from './drawing.js';
 import { assertFits } from './settings.js';

@@ -1,7 +1,6 @@
 /** What the disk itself can do, so that a reader can judge what is made of it. */
 import { closeSync, fdatasyncSync, openSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { systemClock } from '../../src/clock.js';
 import { RaftError } from '../../src/errors.js';
 import {
   countLatency,
@@ -10,6 +9,7 @@ import {
   summarizeLatencies,
 } from '../../src/lab/load/latency.js';
 import type { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
+import { systemClock } from '../../src/time/clock.js';
 
 export interface DiskFigures {
   /** `ext4`, `tmpfs`, …; on the latter nothing is durable. */

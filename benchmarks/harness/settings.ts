@@ -2,8 +2,15 @@
 import { tmpdir } from 'node:os';
 import { clusterSize } from '../../src/cluster/options.js';
 import { mebibytes } from '../../src/format/figures.js';
-import { decimal, invalidOption, type Option, oneOf, optional, whole } from '../../src/options.js';
-import { hasThousandsDot, type Setting, setting } from '../../src/setting.js';
+import {
+  decimal,
+  invalidOption,
+  type Option,
+  oneOf,
+  optional,
+  whole,
+} from '../../src/options/options.js';
+import { hasThousandsDot, type Setting, setting } from '../../src/options/setting.js';
 
 export const nodes: Setting<number> = setting('nodes of the cluster', clusterSize);
 

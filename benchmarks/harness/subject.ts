@@ -9,7 +9,7 @@ import { createCluster } from '../../src/cluster/create-cluster.js';
 import type { ClusterOptions } from '../../src/cluster/options.js';
 import { RaftError } from '../../src/errors.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import { invalidOption } from '../../src/options.js';
+import { invalidOption } from '../../src/options/options.js';
 import type { Context } from './benchmark.js';
 import { type DiskFigures, measureDisk } from './disk.js';
 import type { Durability } from './settings.js';

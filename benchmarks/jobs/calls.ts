@@ -1,8 +1,8 @@
 /** Times calls of the store, one at a time, in slices that take turns. */
 import type { Store } from '../../src/api/store.js';
-import { systemClock } from '../../src/clock.js';
 import { spreadOf } from '../../src/format/spread.js';
 import { Prng } from '../../src/prng.js';
+import { systemClock } from '../../src/time/clock.js';
 import { value } from './keys.js';
 
 /** Makes one call, or a few that belong together. */

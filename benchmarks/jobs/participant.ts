@@ -3,9 +3,9 @@
  * turns in short slices, and all of them run the same loops.
  */
 import type { Store } from '../../src/api/store.js';
-import { systemClock } from '../../src/clock.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import type { SharedStore } from '../../src/open-store.js';
+import { systemClock } from '../../src/time/clock.js';
 import { assertCount, fill, outstanding, type PublicEntry, patience, value } from './keys.js';
 import {
   type CallTarget,

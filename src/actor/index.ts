@@ -5,7 +5,7 @@
  * connects them, watches them, and restarts them; it can also hurt them. Nothing here knows of
  * Raft.
  */
-import '../disposal.js';
+import '../runtime/disposal.js';
 
 export { runActor } from './actor.js';
 export type { ActorContext, Behavior, StartActor } from './behavior.js';

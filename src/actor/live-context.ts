@@ -1,6 +1,6 @@
-import { type Clock, systemClock } from '../clock.js';
-import { EventHub } from '../events.js';
-import { callback, checkOption } from '../options.js';
+import { callback, checkOption } from '../options/options.js';
+import { EventHub } from '../runtime/events.js';
+import { type Clock, systemClock } from '../time/clock.js';
 import type { ActorContext, Behavior } from './behavior.js';
 import { type ControlMethods, callMethod } from './control.js';
 import type { DownListener, DownNotice } from './down-notice.js';

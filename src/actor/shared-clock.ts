@@ -4,7 +4,7 @@
  * The pace is in shared memory. So all actors change it at the same moment, and their clocks never
  * drift apart, which leases count on (`raft/reads/lease.ts`).
  */
-import { FakeTime } from '../clock/fake-time.js';
+
 import {
   type Cancel,
   type Clock,
@@ -12,7 +12,8 @@ import {
   systemClock,
   type Timer,
   type TimerOptions,
-} from '../clock.js';
+} from '../time/clock.js';
+import { FakeTime } from '../time/fake-time.js';
 
 const sequenceBytes = 8;
 

@@ -9,7 +9,7 @@
  * leader reads the clock before the state, and the end of a silence changes the state before it
  * reads the clock.
  */
-import type { Clock } from '../clock.js';
+import type { Clock } from '../time/clock.js';
 
 /** What a leader has to know of a client. Input logs store these fields. */
 export interface ClientSilence {

@@ -5,7 +5,7 @@
  * space once and hands it to every thread; nothing in it is ever moved.
  */
 
-import type { Clock } from '../clock.js';
+import type { Clock } from '../time/clock.js';
 import { allocateClock, SharedClock } from './shared-clock.js';
 import { allocateSilences, Silences } from './silences.js';
 

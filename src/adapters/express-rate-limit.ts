@@ -8,8 +8,14 @@
  * count that comes late goes to its own window, and never to the next one.
  */
 import type { Store, StoreEntry } from '../api/store.js';
-import { calendarMs } from '../clock.js';
-import { checkOption, checkOptions, decimal, invalidOption, type Option } from '../options.js';
+import {
+  checkOption,
+  checkOptions,
+  decimal,
+  invalidOption,
+  type Option,
+} from '../options/options.js';
+import { calendarMs } from '../time/clock.js';
 import { KeyQueues } from './key-queues.js';
 import {
   expiryAfter,

@@ -4,8 +4,8 @@ import { Store as BaseStore, type SessionData } from 'express-session';
 import type { CodecName } from '../api/codec.js';
 import type { Store, Transaction } from '../api/store.js';
 import { sizeLimitsOf } from '../api/write-limits.js';
-import { calendarMs } from '../clock.js';
-import { checkOptions, invalidValue } from '../options.js';
+import { checkOptions, invalidValue } from '../options/options.js';
+import { calendarMs } from '../time/clock.js';
 import { KeyQueues } from './key-queues.js';
 import {
   expiryAfter,

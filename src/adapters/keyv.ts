@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events';
 import type { KeyvStoreAdapter, StoredData } from 'keyv';
 import type { CodecName } from '../api/codec.js';
 import type { Store, Value } from '../api/store.js';
-import { anyList, checkOption, invalidValue, refuseExtra } from '../options.js';
+import { anyList, checkOption, invalidValue, refuseExtra } from '../options/options.js';
 import {
   expiryAfter,
   isHashed,

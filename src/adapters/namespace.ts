@@ -12,7 +12,7 @@ import type { CodecName } from '../api/codec.js';
 import type { Key, ReadOptions, SetOptions, Store, Value } from '../api/store.js';
 import { type SizeLimits, sizeLimitsOf } from '../api/write-limits.js';
 import { isRaftError } from '../errors.js';
-import { invalidValue, type Option } from '../options.js';
+import { invalidValue, type Option } from '../options/options.js';
 import { jsonToBytes } from '../protocol/encoding/json-writer.js';
 import { valueTooLarge } from '../protocol/encoding/refusal.js';
 

@@ -1,5 +1,5 @@
 /** The options of the adapters. They are here so that reading them loads no framework. */
-import { flag, type OptionTable, whole } from '../options.js';
+import { flag, type OptionTable, whole } from '../options/options.js';
 import { namespaceOption } from './namespace.js';
 
 /** Which keys of the store an adapter uses. */

@@ -7,7 +7,7 @@ import {
   type Option,
   refuseExtra,
   whole,
-} from '../options.js';
+} from '../options/options.js';
 import type { MethodOptions } from './call-options.js';
 import { checkValue } from './codec.js';
 import { keyBytes, keyText, spanOfKey } from './key-range.js';

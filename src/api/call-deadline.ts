@@ -1,5 +1,5 @@
 /** The first of several reasons to stop: a signal, or the end of a time. */
-import type { Clock, Timer } from '../clock.js';
+import type { Clock, Timer } from '../time/clock.js';
 
 export interface CallDeadlineOptions {
   readonly clock: Pick<Clock, 'setTimer'>;

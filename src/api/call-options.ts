@@ -1,6 +1,6 @@
 /** The options of the methods: checked in the same way whatever the engine is. */
 
-import { isPlain } from '../fields.js';
+import { isPlain } from '../options/fields.js';
 import {
   abortSignal,
   checkOption,
@@ -12,7 +12,7 @@ import {
   optional,
   text,
   whole,
-} from '../options.js';
+} from '../options/options.js';
 import { type Consistency, consistencyCode } from '../protocol/frames.js';
 import { isWellFormed } from '../protocol/text.js';
 import type { NodeId } from '../raft/index.js';

@@ -1,6 +1,6 @@
 /** The limits that protect the memory of one client, on every engine. */
 import { RaftError } from '../errors.js';
-import { type OptionTable, whole } from '../options.js';
+import { type OptionTable, whole } from '../options/options.js';
 
 export interface ClientLimits {
   readonly outstandingBytesMax: number;

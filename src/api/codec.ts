@@ -7,7 +7,7 @@
  */
 
 import { isUint8Array } from 'node:util/types';
-import { invalidOption, invalidValue, type Option, oneOf } from '../options.js';
+import { invalidOption, invalidValue, type Option, oneOf } from '../options/options.js';
 import { bufferOf } from '../protocol/bytes.js';
 import { jsonToBytes } from '../protocol/encoding/json-writer.js';
 import { checkValueSize } from '../protocol/encoding/refusal.js';

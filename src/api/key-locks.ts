@@ -9,7 +9,7 @@
  * nobody waits for long, and who would wait in a circle goes on at once. With a lock, the next
  * transaction gets what the last one knows of the key, and need not ask the store.
  */
-import type { Clock, Timer } from '../clock.js';
+import type { Clock, Timer } from '../time/clock.js';
 
 /** What a client knows of a key: it was so from `since` until `seenAt`, and maybe is still. */
 export interface Observation {

@@ -11,11 +11,11 @@
  * So whatever the store returns as a key is accepted as that key.
  */
 import { isUint8Array } from 'node:util/types';
-import { mainProcess } from '../clock.js';
 import { RaftError } from '../errors.js';
-import { copyFields, fieldNames, isPlain, isRecord, isValueObject } from '../fields.js';
-import { checkOption, invalidOption, invalidValue, type Option } from '../options.js';
+import { copyFields, fieldNames, isPlain, isRecord, isValueObject } from '../options/fields.js';
+import { checkOption, invalidOption, invalidValue, type Option } from '../options/options.js';
 import { isWellFormed, leastByteLength, readUtf8 } from '../protocol/text.js';
+import { mainProcess } from '../time/clock.js';
 import type { KeySpan } from './operation.js';
 import type { Key, KeyRange } from './store.js';
 

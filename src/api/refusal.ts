@@ -1,6 +1,6 @@
 /** Errors that every engine gives in the same words. */
 import { RaftError } from '../errors.js';
-import { invalidOption } from '../options.js';
+import { invalidOption } from '../options/options.js';
 import type { LeaseId } from './store.js';
 
 /** `oldest`: the oldest revision that is still available. */

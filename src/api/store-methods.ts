@@ -8,8 +8,8 @@
  * An engine may override any of them if it has a faster way.
  */
 
-import type { Clock } from '../clock.js';
-import { anyList, checkOption, copyOptions } from '../options.js';
+import { anyList, checkOption, copyOptions } from '../options/options.js';
+import type { Clock } from '../time/clock.js';
 import { AtomicWrite } from './atomic.js';
 import { onAbort } from './call-deadline.js';
 import {

@@ -3,7 +3,7 @@
  * for each would be a large part of a short call. So one timer looks at all of them every few ms,
  * as long as there are any.
  */
-import type { Clock, Timer } from '../clock.js';
+import type { Clock, Timer } from '../time/clock.js';
 
 /** The process lives at most this much longer than its last limit. */
 const lookMs = 5;

@@ -10,7 +10,7 @@
  */
 
 import { isRaftError, type RaftError } from '../errors.js';
-import { anyList, checkOption, invalidOption, refuseExtra } from '../options.js';
+import { anyList, checkOption, invalidOption, refuseExtra } from '../options/options.js';
 import type { CheckedCall, MethodOptions } from './call-options.js';
 import { checkValue } from './codec.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';

@@ -6,7 +6,7 @@
  *                        └── with the current values ────┘
  */
 import { RaftError, type Settled } from '../errors.js';
-import { callback, checkOption, invalidOption } from '../options.js';
+import { callback, checkOption, invalidOption } from '../options/options.js';
 import { CallDeadline } from './call-deadline.js';
 import type { CheckedCall } from './call-options.js';
 import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';

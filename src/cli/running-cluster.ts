@@ -2,10 +2,10 @@
 import type { MembersView } from '../cluster/operators/operator-messages.js';
 import { isRaftError } from '../errors.js';
 import { AttachedCluster } from '../lab/live/attached-cluster.js';
-import { flag, invalidOption } from '../options.js';
+import { flag, invalidOption } from '../options/options.js';
+import { type Setting, setting } from '../options/setting.js';
 import { hasQuorum } from '../raft/quorum.js';
-import { type Operator, openAsOperator } from '../remote/operator.js';
-import { type Setting, setting } from '../setting.js';
+import { type Operator, openAsOperator } from '../sharing/peer/operator.js';
 
 export interface Limit {
   readonly timeoutMs: number;

@@ -2,16 +2,17 @@
  * Exports a cluster that another process runs. A node makes the snapshot, and this process fetches
  * it and writes the file. So the file is this user's, and lies where this user sees it.
  */
-import { sleep, systemClock } from '../clock.js';
+
 import { callGateway } from '../cluster/operators/operator-messages.js';
 import type { NodeStatus } from '../cluster/status.js';
 import { isRaftError, RaftError } from '../errors.js';
-import { atExit } from '../exit.js';
-import type { Operator } from '../remote/operator.js';
+import { atExit } from '../runtime/exit.js';
+import type { Operator } from '../sharing/peer/operator.js';
 import type { BackupDescription } from '../storage/descriptions.js';
 import { nodeFileSystem } from '../storage/file-system/file-system.js';
 import { BackupWriter, pathsOfBackup } from '../storage/snapshot/backup-file.js';
 import { attempt } from '../storage/storage-error.js';
+import { sleep, systemClock } from '../time/clock.js';
 import { hasMajority, type Limit } from './running-cluster.js';
 import { refuseOlder } from './stale-export.js';
 

@@ -2,8 +2,9 @@
  * Tells the store when the calendar has jumped, for example because it was corrected. The nodes
  * never read the calendar themselves (`store/store-time.ts`).
  */
-import type { Clock, Timer } from '../clock.js';
+
 import { op } from '../protocol/command.js';
+import type { Clock, Timer } from '../time/clock.js';
 import type { ClientCore } from './core.js';
 
 /** A smaller difference is no jump. */

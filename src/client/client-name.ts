@@ -1,6 +1,6 @@
 /** What the faults of the network call a client. */
-import type { MemberTable } from '../member-table.js';
-import { type Option, optional } from '../options.js';
+import type { MemberTable } from '../memory/member-table.js';
+import { type Option, optional } from '../options/options.js';
 
 /** `c` and the number of its actor, unless a node has this name. */
 export function clientName(actor: number, members: MemberTable): string {

@@ -3,9 +3,9 @@
 import { codecs } from '../api/codec.js';
 import { ReadBudget } from '../api/read-budget.js';
 import type { EngineOptions } from '../api/store-methods.js';
-import { nextTick } from '../clock.js';
 import { ownerName } from '../protocol/frames.js';
 import { StoreReader } from '../store/reader.js';
+import { nextTick } from '../time/clock.js';
 import { Batcher } from './batches/batcher.js';
 import { Requests } from './batches/requests.js';
 import { Lapses } from './leases/lapses.js';

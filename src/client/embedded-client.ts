@@ -23,7 +23,7 @@ import { notANumber, rejectSoon, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
-import { anyList, checkOption, invalidOption, type Option, whole } from '../options.js';
+import { anyList, checkOption, invalidOption, type Option, whole } from '../options/options.js';
 import type { BatchWriter } from '../protocol/batch-writer.js';
 import { op } from '../protocol/command.js';
 import { numberAt } from '../protocol/number.js';

@@ -9,10 +9,17 @@
  */
 import { BroadcastChannel, threadId } from 'node:worker_threads';
 import { Space, supervisorId } from '../actor/space.js';
-import { limitClock } from '../clock.js';
 import { isRaftError } from '../errors.js';
-import { checkOption, group, invalidOption, type Option, optional, text } from '../options.js';
-import { type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../waiting.js';
+import {
+  checkOption,
+  group,
+  invalidOption,
+  type Option,
+  optional,
+  text,
+} from '../options/options.js';
+import { limitClock } from '../time/clock.js';
+import { type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../time/waiting.js';
 import type { Client } from './client.js';
 import { clientIdOption } from './client-name.js';
 import { EmbeddedClient } from './embedded-client.js';

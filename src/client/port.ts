@@ -1,10 +1,10 @@
 /** How a thread gets a client of a cluster: by a port, which is plain data. */
 
 import { type GuestPort, openGuest } from '../actor/guest.js';
-import { calendarMs, limitClock, sleep } from '../clock.js';
 import { isRaftError, RaftError } from '../errors.js';
-import { MemberTable } from '../member-table.js';
-import type { Option } from '../options.js';
+import { MemberTable } from '../memory/member-table.js';
+import type { Option } from '../options/options.js';
+import { calendarMs, limitClock, sleep } from '../time/clock.js';
 import { EmbeddedClient } from './embedded-client.js';
 import type { ClientOptions } from './options.js';
 import { type FeedRecord, MemoryFeed } from './reads/memory-feed.js';

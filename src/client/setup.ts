@@ -1,7 +1,8 @@
 /** What the host of a client provides: a thread of a live cluster, the simulator, or a test. */
-import type { Clock } from '../clock.js';
-import type { MemberTable } from '../member-table.js';
+
+import type { MemberTable } from '../memory/member-table.js';
 import type { Memories, StoreReader } from '../store/reader.js';
+import type { Clock } from '../time/clock.js';
 import type { ClientActor } from './batches/sender.js';
 import type { ClientOptions } from './options.js';
 import type { FailureBoard } from './routing/failure-board.js';

@@ -5,7 +5,6 @@
  * Without a majority for one state nobody knows which is right, and no node is stopped.
  */
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
-import { systemClock } from '../clock.js';
 import { RaftError } from '../errors.js';
 import type { NodeId } from '../raft/index.js';
 import { DigestTally } from '../replica/corruption/digest-tally.js';
@@ -14,6 +13,7 @@ import type { ReplicaLimits } from '../replica/parts.js';
 import { diverged, withRepair } from '../storage/storage-error.js';
 import { MemoryView } from '../store/memory/memory.js';
 import { withdrawState } from '../store/memory/published.js';
+import { systemClock } from '../time/clock.js';
 import type { NodeDirectories } from './directories/node-directories.js';
 import type { ClusterEvent } from './event.js';
 import type { ClusterMembers, MemberNode } from './members.js';

@@ -1,6 +1,6 @@
 /** The way from the options of a program to its cluster. */
 
-import { copyOptions } from '../options.js';
+import { copyOptions } from '../options/options.js';
 import { Cluster } from './cluster.js';
 import { openWith } from './opening.js';
 import { type ClusterOptions, clusterOptions } from './options.js';

@@ -1,10 +1,10 @@
 /** What the supervisor has to do with elections: it reports them, and calls one after a death. */
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
-import { systemClock } from '../clock.js';
 import { isVoter } from '../raft/configuration.js';
 import type { NodeId } from '../raft/index.js';
 import { failoverCandidate } from '../replica/failover.js';
 import type { LeadershipNotice } from '../replica/node/node.js';
+import { systemClock } from '../time/clock.js';
 import type { ClusterEvent } from './event.js';
 import type { ClusterMembers } from './members.js';
 

@@ -1,16 +1,21 @@
-/** Starts the gateway of a cluster that has a `dataDir` (`gateway/gateway.ts`). */
+/** Starts the gateway of a cluster that has a `dataDir` (`sharing/gateway/gateway.ts`). */
 import { existsSync } from 'node:fs';
 import type { Inheritance } from '../actor/supervisor/preloads.js';
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { builtFile } from '../built-file.js';
 import { isRaftError } from '../errors.js';
-import type { Access, GatewayNode, GatewayNodes, GatewayRecord } from '../gateway/record.js';
-import type { MemberRow } from '../member-table.js';
+import type { MemberRow } from '../memory/member-table.js';
 import type { NodeId } from '../raft/index.js';
 import type { NodeRecord } from '../replica/node/node.js';
 import { allocateTimeline, RevisionTimeline } from '../replica/node/revision-timeline.js';
-import type { Settings } from '../socket/notices.js';
-import { hostName, SocketFolder, socketFolderOf } from '../socket/socket-folder.js';
+import type {
+  Access,
+  GatewayNode,
+  GatewayNodes,
+  GatewayRecord,
+} from '../sharing/gateway/record.js';
+import type { Settings } from '../sharing/socket/notices.js';
+import { hostName, SocketFolder, socketFolderOf } from '../sharing/socket/socket-folder.js';
 import type { EndedRun } from '../store/state.js';
 import type { ClusterMembers, MemberNode } from './members.js';
 import type { ResolvedOptions } from './options.js';

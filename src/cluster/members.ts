@@ -1,20 +1,20 @@
 /**
  * The members of a cluster: its nodes, with everything that outlives their threads, and its
- * clients. This is the owner of the table of members, which all threads read (`member-table.ts`).
+ * clients. This is the owner of the table of members, which all threads read (`memory/member-table.ts`).
  */
 
 import { clientName, isGeneratedName } from '../client/client-name.js';
 import { allocateFailures } from '../client/routing/failure-board.js';
-import { collector } from '../collection.js';
 import { RaftError } from '../errors.js';
+import { collector } from '../memory/collection.js';
 import {
   createMemberTable,
   type MemberRow,
   type MemberTable,
   publishMembership,
-} from '../member-table.js';
+} from '../memory/member-table.js';
 import { isRole } from '../network/selector.js';
-import { describe, invalidValue, unknownNode } from '../options.js';
+import { describe, invalidValue, unknownNode } from '../options/options.js';
 import { isVoter } from '../raft/configuration.js';
 import type { NodeId, RaftMembership } from '../raft/index.js';
 import { allocateGauges, GaugeBoard, type Gauges } from '../replica/gauges.js';

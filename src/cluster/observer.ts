@@ -4,12 +4,12 @@
  */
 import type { ChildState } from '../actor/supervisor/child.js';
 import type { LeaseId } from '../api/store.js';
-import { nextTurn, systemClock } from '../clock.js';
-import { startsOf } from '../member-table.js';
-import { checkOption, checkOptions, copyOptions, type Option, whole } from '../options.js';
+import { startsOf } from '../memory/member-table.js';
+import { checkOption, checkOptions, copyOptions, type Option, whole } from '../options/options.js';
 import { votersOf } from '../raft/configuration.js';
 import type { Configuration, NodeId } from '../raft/index.js';
-import { type WaitOptions, waitOptions } from '../waiting.js';
+import { nextTurn, systemClock } from '../time/clock.js';
+import { type WaitOptions, waitOptions } from '../time/waiting.js';
 import type { Assembly } from './assembly.js';
 import { prometheusText } from './prometheus.js';
 import type {

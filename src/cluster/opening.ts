@@ -3,7 +3,7 @@ import type { EmbeddedClient } from '../client/embedded-client.js';
 import { openClusters } from '../client/open-clusters.js';
 import { openClient } from '../client/port.js';
 import { isRaftError } from '../errors.js';
-import type { Access } from '../gateway/record.js';
+import type { Access } from '../sharing/gateway/record.js';
 import { copyDirectories } from '../storage/directory/directory-copy.js';
 import { readIdentity } from '../storage/directory/identity.js';
 import { refuseNewerFiles } from '../storage/directory/newer-files.js';

@@ -5,7 +5,7 @@
 import { join, resolve } from 'node:path';
 import { clientLimits } from '../api/client-limits.js';
 import { type CodecName, codecOption } from '../api/codec.js';
-import { isRecord } from '../fields.js';
+import { isRecord } from '../options/fields.js';
 import {
   checkOption,
   checkOptions,
@@ -18,7 +18,7 @@ import {
   optional,
   text,
   whole,
-} from '../options.js';
+} from '../options/options.js';
 import type { SyncPolicy } from '../storage/index.js';
 import { storeBytesDefault } from '../store/capacity.js';
 import { defaultHistoryLimits as history } from '../store/keys/history.js';

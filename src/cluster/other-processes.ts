@@ -1,9 +1,9 @@
 /** What a cluster that is not shared does about other processes. */
 import { existsSync } from 'node:fs';
-import { limitClock, mainProcess, sleep } from '../clock.js';
 import { isRaftError, RaftError } from '../errors.js';
-import { invalidOption } from '../options.js';
-import { askToYield, SocketFolder, socketFolderOf } from '../socket/socket-folder.js';
+import { invalidOption } from '../options/options.js';
+import { askToYield, SocketFolder, socketFolderOf } from '../sharing/socket/socket-folder.js';
+import { limitClock, mainProcess, sleep } from '../time/clock.js';
 import type { ResolvedOptions } from './options.js';
 
 const askEveryMs = 20;

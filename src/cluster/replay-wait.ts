@@ -2,8 +2,9 @@
  * Nodes apply their log only once they have a leader, and no call is answered before the end. A
  * long log takes longer than the time limit of a call, so the start waits for it.
  */
-import { type Clock, sleep } from '../clock.js';
+
 import type { Gauges } from '../replica/gauges.js';
+import { type Clock, sleep } from '../time/clock.js';
 
 type Progress = Pick<Gauges, 'role' | 'lastApplied' | 'lastLogIndex' | 'logBytes'>;
 

@@ -3,8 +3,8 @@
  * most that it may ever need. That costs nothing, unless the process has a limit (`ulimit -v`).
  * Then the defaults shrink until they fit.
  */
-import { collector } from '../collection.js';
-import { addressSpaceLeft, noAddressSpace } from '../lazy-memory.js';
+import { collector } from '../memory/collection.js';
+import { addressSpaceLeft, noAddressSpace } from '../memory/lazy-memory.js';
 import { memoryBytesFor, snapshotBytesFor } from '../store/capacity.js';
 import { memoryBytesMax } from '../store/memory/memory.js';
 

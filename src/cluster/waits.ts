@@ -11,9 +11,15 @@ import {
   optional,
   text,
   whole,
-} from '../options.js';
+} from '../options/options.js';
 import type { NodeId } from '../raft/index.js';
-import { timedOut, type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../waiting.js';
+import {
+  timedOut,
+  type WaitLimit,
+  type WaitOptions,
+  waitOptions,
+  waitUntil,
+} from '../time/waiting.js';
 import type { Assembly } from './assembly.js';
 import type { ClusterObserver } from './observer.js';
 import type { Inspection, NodeStatus } from './status.js';

@@ -1,6 +1,7 @@
 /** Asks every member of an etcd how it is, also those that the URL does not name. */
-import { systemClock } from '../clock.js';
+
 import { RaftError } from '../errors.js';
+import { systemClock } from '../time/clock.js';
 import { loadGrpc } from './connection/grpc.js';
 import { EtcdMember, type MemberCall } from './connection/member.js';
 import { KeySpace } from './key-space.js';

@@ -6,7 +6,7 @@
  */
 import { isEmptySpan, keyText } from '../api/key-range.js';
 import type { KeySpan } from '../api/operation.js';
-import { invalidOption } from '../options.js';
+import { invalidOption } from '../options/options.js';
 import type { ResolvedEtcdOptions } from './options.js';
 import type { Given } from './protobuf/messages.js';
 

@@ -11,7 +11,7 @@ import {
   optional,
   text,
   whole,
-} from '../options.js';
+} from '../options/options.js';
 
 /** TLS. All files are in the PEM format. */
 export interface EtcdCredentials {

@@ -1,7 +1,7 @@
 /** How long a frame travels, as a distribution to draw from. */
 
 import { assertNever } from '../errors.js';
-import { decimal, type Option, variants } from '../options.js';
+import { decimal, type Option, variants } from '../options/options.js';
 import type { Prng } from '../prng.js';
 
 /** A distribution of delays. All times are ms from 0 to 3,600,000, fractions allowed. */

@@ -5,7 +5,7 @@
  * share nothing, so a network may fail one way only.
  */
 
-import { group, type Option, text } from '../options.js';
+import { group, type Option, text } from '../options/options.js';
 
 /** An ordered pair of ends. */
 export interface Link {

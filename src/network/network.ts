@@ -21,7 +21,7 @@
  * their way.
  */
 
-import { checkOption, checkOptions, invalidValue } from '../options.js';
+import { checkOption, checkOptions, invalidValue } from '../options/options.js';
 import { Prng } from '../prng.js';
 import {
   type ActivePartition,

@@ -7,7 +7,7 @@
  */
 
 import { assertNever } from '../errors.js';
-import { checkOption, invalidOption, listOf, optional, variants } from '../options.js';
+import { checkOption, invalidOption, listOf, optional, variants } from '../options/options.js';
 import { majorityOf, minorityOf } from '../raft/quorum.js';
 import { type Link, linkOption } from './link.js';
 import {

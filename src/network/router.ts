@@ -10,7 +10,7 @@ import { envelopeBytes, markDuplicate, readEnvelope } from '../actor/mailbox/env
 import type { Lane, LinkMemory, LinkWriter } from '../actor/mailbox/link.js';
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ActorId } from '../actor/space.js';
-import type { Clock, Timer } from '../clock.js';
+import type { Clock, Timer } from '../time/clock.js';
 import type { Arrival } from './link.js';
 import { Network, type NetworkOptions } from './network.js';
 

@@ -19,7 +19,7 @@ import {
   unknownNode,
   variants,
   whole,
-} from '../options.js';
+} from '../options/options.js';
 import { type ContentPredicate, type ContentTest, contentOption } from './content.js';
 import { type CheckedDelay, type Distribution, delayMsMax, delayOption } from './distribution.js';
 import { type Link, linkOption } from './link.js';

@@ -4,7 +4,7 @@
  */
 
 import { RaftError } from '../errors.js';
-import { checkOption, invalidOption, type Option, unknownNode } from '../options.js';
+import { checkOption, invalidOption, type Option, unknownNode } from '../options/options.js';
 import { Prng } from '../prng.js';
 import { majorityOf, minorityOf } from '../raft/quorum.js';
 

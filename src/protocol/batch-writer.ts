@@ -6,7 +6,7 @@
  */
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../errors.js';
-import { checkOption, invalidOption, invalidValue, whole } from '../options.js';
+import { checkOption, invalidOption, invalidValue, whole } from '../options/options.js';
 import { copyBytes, viewOf } from './bytes.js';
 import {
   type BatchStamp,

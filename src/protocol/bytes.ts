@@ -2,7 +2,7 @@
  * Views and copies of bytes. A single write needs two dozen of them, so each must be cheap. The
  * methods of `Buffer` are not: `subarray` takes longer than copying a whole small batch.
  */
-import { setBytes } from '../shared-copy.js';
+import { setBytes } from '../memory/shared-copy.js';
 
 /** A part of somebody else's memory. */
 export interface ByteRange {

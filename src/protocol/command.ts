@@ -19,7 +19,7 @@
  * §6.3). The leader writes its time when it takes the batch into its log.
  */
 import { RaftError } from '../errors.js';
-import { asInteger } from '../integer.js';
+import { asInteger } from '../memory/integer.js';
 import { type ByteRange, viewOf } from './bytes.js';
 import { readAscii, readUtf8 } from './text.js';
 

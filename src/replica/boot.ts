@@ -4,7 +4,7 @@
  */
 
 import type { ActorId } from '../actor/space.js';
-import type { Member, MemberTable } from '../member-table.js';
+import type { Member, MemberTable } from '../memory/member-table.js';
 import { Prng } from '../prng.js';
 import { decodeConfiguration, encodeConfiguration } from '../protocol/configuration-entry.js';
 import { type NodeId, Raft, type RaftMembership, type RaftOptions } from '../raft/index.js';

@@ -6,7 +6,7 @@
  * whole. The writer fills the other, and then moves the word. So a writer that stalls or dies hides
  * nothing. A reader that saw the word move reads again, so it never sees half of an update.
  */
-import type { MemberTable } from '../member-table.js';
+import type { MemberTable } from '../memory/member-table.js';
 import type { NodeId, Role } from '../raft/index.js';
 
 const roles: readonly Role[] = ['follower', 'pre-candidate', 'candidate', 'leader'];

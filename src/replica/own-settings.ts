@@ -1,5 +1,5 @@
 /** The settings that a node logs when it leads, and whether its code fits the log that it has. */
-import { invalidOption } from '../options.js';
+import { invalidOption } from '../options/options.js';
 import { BatchReader, op } from '../protocol/command.js';
 import { valueByteLength } from '../protocol/value.js';
 import type { Storage, StoredLog } from '../storage/storage.js';

@@ -1,7 +1,7 @@
 /** What a replica is made of, and its limits. */
 
 import type { ActorId } from '../actor/space.js';
-import type { Member, MemberTable } from '../member-table.js';
+import type { Member, MemberTable } from '../memory/member-table.js';
 import type { Raft, RaftMembership, Ready } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
 import type { StoreSettings } from '../store/settings.js';

@@ -16,7 +16,7 @@ import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ClientSilence } from '../actor/silences.js';
 import type { ActorId } from '../actor/space.js';
 import { RaftError } from '../errors.js';
-import type { MemberTable } from '../member-table.js';
+import type { MemberTable } from '../memory/member-table.js';
 import { clientFrame, gatewayFrame } from '../protocol/frames.js';
 import type { NodeId, Raft, Ready, TickOptions } from '../raft/index.js';
 import { isResponse } from '../raft/message.js';

@@ -15,7 +15,8 @@
  */
 
 import type { Frame } from '../actor/mailbox/mailbox.js';
-import { asInteger } from '../integer.js';
+import { asInteger } from '../memory/integer.js';
+import { setBytes } from '../memory/shared-copy.js';
 import { bytesIn, copyBytes, viewOf } from '../protocol/bytes.js';
 import { decodeConfiguration } from '../protocol/configuration-entry.js';
 import { clientFrame } from '../protocol/frames.js';
@@ -28,7 +29,6 @@ import {
   type NodeId,
   type OutboundMessage,
 } from '../raft/message.js';
-import { setBytes } from '../shared-copy.js';
 import { entryKinds } from '../storage/format.js';
 import type { StoredLog } from '../storage/storage.js';
 import type { Channel } from './channel.js';

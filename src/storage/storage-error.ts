@@ -2,7 +2,7 @@
 
 import { dirname } from 'node:path';
 import { isRaftError, RaftError } from '../errors.js';
-import { messageWithFlag } from '../permission.js';
+import { messageWithFlag } from '../runtime/permission.js';
 
 /** The log of a node is gone. The message names the command that repairs it. */
 export function lost(directory: string): RaftError {

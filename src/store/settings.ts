@@ -7,7 +7,7 @@
  * constants and the code of `store/` belong to `rules`.
  */
 import { RaftError } from '../errors.js';
-import { checkOption, whole } from '../options.js';
+import { checkOption, whole } from '../options/options.js';
 import type { BatchReader } from '../protocol/command.js';
 import { decodeValue } from '../protocol/value.js';
 

@@ -10,7 +10,7 @@
  * leaders have written into the batches. It keeps no reference to the memory that it is given,
  * because that is shared and used again. Readers see each batch whole or not at all.
  */
-import type { SlotConfiguration } from '../member-table.js';
+import type { SlotConfiguration } from '../memory/member-table.js';
 import type { ByteRange } from '../protocol/bytes.js';
 import type { SnapshotReader, StateSnapshot } from '../protocol/snapshot-format.js';
 import { readUtf8 } from '../protocol/text.js';

@@ -2,8 +2,8 @@
 import type { ChildSpec } from '../../src/actor/supervisor/child-spec.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
-import { type Clock, systemClock } from '../../src/clock.js';
 import type { ErrorRecord, RaftError } from '../../src/errors.js';
+import { type Clock, systemClock } from '../../src/time/clock.js';
 import { soak, test } from '../soak.js';
 import { until } from '../until.js';
 import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.js';

@@ -24,7 +24,7 @@ import {
   type MemberRow,
   type MemberTable,
   publishMembership,
-} from '../../src/member-table.js';
+} from '../../src/memory/member-table.js';
 import { viewOf } from '../../src/protocol/bytes.js';
 import { batchField } from '../../src/protocol/command.js';
 import {

@@ -2,7 +2,7 @@
 import test from 'ava';
 import { Routing } from '../../src/client/routing/routing.js';
 import type { RaftError } from '../../src/errors.js';
-import { createMemberTable, publishMembership } from '../../src/member-table.js';
+import { createMemberTable, publishMembership } from '../../src/memory/member-table.js';
 import { reactions, ready, writes } from './conversation.js';
 import type { FakeCluster } from './fake-cluster.js';
 import { messageOf, watch } from './watch.js';

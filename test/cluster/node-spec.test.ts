@@ -4,7 +4,7 @@ import { allocateSpace, Space } from '../../src/actor/space.js';
 import type { ClusterMembers, MemberNode } from '../../src/cluster/members.js';
 import { bulkBytesOf, specOf } from '../../src/cluster/node-spec.js';
 import { resolveOptions } from '../../src/cluster/options.js';
-import { createMemberTable } from '../../src/member-table.js';
+import { createMemberTable } from '../../src/memory/member-table.js';
 import type { NodeRecord } from '../../src/replica/node/node.js';
 import { encodeMessage } from '../../src/replica/wire.js';
 

@@ -1,9 +1,9 @@
 import test from 'ava';
-import { type Clock, systemClock } from '../../src/clock.js';
 import type { Assembly } from '../../src/cluster/assembly.js';
 import type { ClusterStatus, Inspection } from '../../src/cluster/status.js';
 import { Waits } from '../../src/cluster/waits.js';
 import { RaftError } from '../../src/errors.js';
+import { type Clock, systemClock } from '../../src/time/clock.js';
 
 const assembly = { closing: new AbortController().signal, clock: systemClock as Clock } as Assembly;
 

@@ -4,13 +4,13 @@
  */
 import type { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
 import type { Store } from '../../src/api/store.js';
-import { systemClock } from '../../src/clock.js';
 import { isRaftError } from '../../src/errors.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
 import type { HistoryEvent } from '../../src/lab/check/event.js';
 import { checkHistory } from '../../src/lab/check/history-check.js';
 import { operationsOf } from '../../src/lab/check/operation.js';
 import { HistoryRecorder } from '../../src/lab/faults/recorder.js';
+import { systemClock } from '../../src/time/clock.js';
 import { until } from '../store/suite/stage.js';
 import { etcdOfFile, urlOf, withEtcd } from './members.js';
 

@@ -1,6 +1,7 @@
 /** One member of a real etcd is a store. `store.soak.test.ts` runs the suite on three. */
-import { systemClock } from '../../src/clock.js';
+
 import { openEtcdStore } from '../../src/etcd/store.js';
+import { systemClock } from '../../src/time/clock.js';
 import { testStore } from '../store/suite.js';
 import { etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
 

@@ -1,6 +1,7 @@
 /** Calls, time limits, failover and close under the fake timers of a test, and after them. */
-import { FakeTime } from '../../src/clock/fake-time.js';
+
 import { createCluster } from '../../src/index.js';
+import { FakeTime } from '../../src/time/fake-time.js';
 import { directoryOf } from '../directory.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
 import { soak, test } from '../soak.js';

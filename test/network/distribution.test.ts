@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { type Distribution, delayOption, drawMs } from '../../src/network/distribution.js';
-import { checkOption } from '../../src/options.js';
+import { checkOption } from '../../src/options/options.js';
 import { Prng } from '../../src/prng.js';
 
 const draws = (distribution: number | Distribution, count = 20_000): number[] => {

@@ -6,7 +6,7 @@
 import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
 import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { type ActorId, allocateSpace, Space } from '../../src/actor/space.js';
-import { createMemberTable, type Member, type MemberTable } from '../../src/member-table.js';
+import { createMemberTable, type Member, type MemberTable } from '../../src/memory/member-table.js';
 import { AnswerReader } from '../../src/protocol/answer.js';
 import { BatchWriter } from '../../src/protocol/batch-writer.js';
 import { op } from '../../src/protocol/command.js';

@@ -20,7 +20,7 @@ const kinds = {
 const largeFolders = ['cli', 'cluster', 'lab'];
 
 /** Their quick tests take less time than the start of a process, so they join the loose files. */
-const smallFolders = ['benchmarks', 'format', 'gateway', 'legacy', 'package', 'runner', 'socket'];
+const smallFolders = ['benchmarks', 'format', 'legacy', 'package', 'runner'];
 
 /** Files that have a process of their own. */
 const alone = [

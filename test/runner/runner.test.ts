@@ -33,11 +33,11 @@ test('BALSA_SOAK refuses what is no mode', (t) => {
 });
 
 test('the files of a folder share a process, unless they need their own', (t) => {
-  const files = ['raft/paper/a', 'cli/chi/a', 'lab/sim/a', 'socket/a', 'prng', 'reference'];
+  const files = ['raft/paper/a', 'cli/chi/a', 'lab/sim/a', 'legacy/a', 'prng', 'reference'];
   const groups = (mode) => files.map((file) => groupOf(`${file}.test.ts`, mode));
 
   t.deepEqual(groups(), ['raft', 'cli', 'lab/sim', 'modules', 'modules', 'reference']);
-  t.deepEqual(groups('1'), ['raft', 'cli/chi', 'lab/sim', 'socket', 'modules', 'reference']);
+  t.deepEqual(groups('1'), ['raft', 'cli/chi', 'lab/sim', 'legacy', 'modules', 'reference']);
 });
 
 test('a rotation has a fifth of the seeds, new ones, and those that have failed', (t) => {

@@ -1,8 +1,8 @@
 /** A cluster on threads is a store, whatever its codec, and so is a client in any thread. */
 import { connect } from '../../src/client/open-clusters.js';
-import { systemClock } from '../../src/clock.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { createCluster } from '../../src/cluster/create-cluster.js';
+import { systemClock } from '../../src/time/clock.js';
 import { soak, test } from '../soak.js';
 import { testStore } from './suite.js';
 

@@ -21,7 +21,8 @@ export type ImportTable = Readonly<Record<string, readonly string[]>>;
 function moduleOf(path: string): string {
   const [top = '', ...names] = path.replace(/(\.d)?\.[jt]s$/, '').split('/');
   if (top !== 'src') return top;
-  const hasModules = names[0] === 'lab' || (names[0] === 'legacy' && names[1] === 'import');
+  const hasModules =
+    ['lab', 'sharing'].includes(names[0] ?? '') || (names[0] === 'legacy' && names[1] === 'import');
   return names.slice(0, hasModules && names.length > 2 ? 2 : 1).join('/');
 }
 
@@ -59,7 +60,7 @@ function forbids(pattern: RegExp, advice: string): Rule {
 const clocks =
   /\b(?:(?:Date|performance)\.now|hrtime|set(?:Timeout|Interval)|Date(?!(?<=new Date)\([^)]))\s*\(/;
 
-export const noOwnClock: Rule = forbids(clocks, 'take a Clock (src/clock.ts)');
+export const noOwnClock: Rule = forbids(clocks, 'take a Clock (src/time/clock.ts)');
 
 export const noOwnChance: Rule = forbids(
   /\bMath\.random\b|\brandomUUID\b|\brandomBytes\b|\bgetRandomValues\b/,

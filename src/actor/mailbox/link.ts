@@ -6,8 +6,8 @@
  * producer goes back to express only once everything that it sent on the detour has settled, so
  * the order of a link is kept whatever the switch does.
  */
-import { bytesOf, growMemory, reserveMemory } from '../../lazy-memory.js';
-import { setBytes } from '../../shared-copy.js';
+import { bytesOf, growMemory, reserveMemory } from '../../memory/lazy-memory.js';
+import { setBytes } from '../../memory/shared-copy.js';
 import { type ActorId, type Space, supervisorId } from '../space.js';
 import {
   envelopeBytes,

@@ -4,9 +4,16 @@
  * One messenger stands in each actor. It numbers its questions, knows which incarnation was asked,
  * and settles every question exactly once: by the answer, a time limit, an abort, or a death.
  */
-import type { Clock } from '../../clock.js';
+
 import { type ErrorRecord, type RaftError, unpackError } from '../../errors.js';
-import { abortSignal, checkOptions, decimal, type OptionTable, optional } from '../../options.js';
+import {
+  abortSignal,
+  checkOptions,
+  decimal,
+  type OptionTable,
+  optional,
+} from '../../options/options.js';
+import type { Clock } from '../../time/clock.js';
 import type { DownNotice } from '../down-notice.js';
 import { nodeDown, rejected } from '../failure.js';
 import type { LinkWriter } from '../mailbox/link.js';

@@ -1,6 +1,7 @@
 /** How a question ends: once, by its answer, a time limit, an abort, or a death. */
-import type { Clock, Timer } from '../../clock.js';
+
 import { RaftError } from '../../errors.js';
+import type { Clock, Timer } from '../../time/clock.js';
 
 /** How long to wait for an answer. */
 export interface AskOptions {

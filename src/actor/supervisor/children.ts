@@ -6,8 +6,9 @@
  * child and giving up leaves that child down, so that a child which cannot live does not take its
  * healthy siblings along. With `one-for-all` it is counted for the group, which stops as a whole.
  */
-import type { Clock } from '../../clock.js';
-import { unknownNode } from '../../options.js';
+
+import { unknownNode } from '../../options/options.js';
+import type { Clock } from '../../time/clock.js';
 import type { DownNotice, DownReason } from '../down-notice.js';
 import { stopped } from '../failure.js';
 import type { ActorRecord } from '../live-context.js';

@@ -1,5 +1,5 @@
 /** What a supervisor can be told: with ranges and defaults, checked in one place. */
-import { type Clock, systemClock } from '../../clock.js';
+
 import {
   decimal,
   group,
@@ -8,7 +8,8 @@ import {
   oneOf,
   optional,
   whole,
-} from '../../options.js';
+} from '../../options/options.js';
+import { type Clock, systemClock } from '../../time/clock.js';
 import type { RingOptions } from '../mailbox/link.js';
 
 /** `one-for-one`: the dead child alone; `one-for-all`: all of its siblings with it. */

@@ -3,10 +3,10 @@
  * itself actor 0, through which routed frames take their detour.
  */
 import { type MessagePort, threadId } from 'node:worker_threads';
-import { type Clock, systemClock } from '../../clock.js';
 import { isRaftError, packError } from '../../errors.js';
-import { EventHub } from '../../events.js';
-import { anyList, checkOption, checkOptions, invalidValue } from '../../options.js';
+import { anyList, checkOption, checkOptions, invalidValue } from '../../options/options.js';
+import { EventHub } from '../../runtime/events.js';
+import { type Clock, systemClock } from '../../time/clock.js';
 import { throwUncaught } from '../actor.js';
 import { ControlClient } from '../control.js';
 import type { DownNotice } from '../down-notice.js';

@@ -7,9 +7,9 @@
  */
 
 import { MessageChannel, Worker } from 'node:worker_threads';
-import { afterInput, type Clock } from '../../clock.js';
 import { isRaftError, packError, RaftError, unpackError } from '../../errors.js';
-import { messageWithFlag } from '../../permission.js';
+import { messageWithFlag } from '../../runtime/permission.js';
+import { afterInput, type Clock } from '../../time/clock.js';
 import type { IncarnationEnd, WorkerRecord } from '../actor.js';
 import { type ControlCallOptions, ControlClient } from '../control.js';
 import type { DownNotice, DownReason } from '../down-notice.js';

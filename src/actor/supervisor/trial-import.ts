@@ -1,6 +1,6 @@
 /** Finds out whether a thread can import some modules, in a thread that does nothing else. */
 import { Worker, workerData } from 'node:worker_threads';
-import { sleep, systemClock } from '../../clock.js';
+import { sleep, systemClock } from '../../time/clock.js';
 import type { Inheritance } from './preloads.js';
 
 const trialMark = 'a trial import of balsa';

@@ -1,6 +1,6 @@
 /** abstract-level ignores what it does not understand. For `clear`, that means all keys. */
 import { rangeFields } from '../../api/key-range.js';
-import { checkOption, invalidOption, invalidValue } from '../../options.js';
+import { checkOption, invalidOption, invalidValue } from '../../options/options.js';
 
 interface Database {
   clear(options?: object): Promise<void>;

@@ -1,7 +1,7 @@
 /** `balsa/level`: a database of abstract-level in a store. */
 import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
 import type { KeyRange, Store, Value } from '../../api/store.js';
-import { checkOptions, copyOptions } from '../../options.js';
+import { checkOptions, copyOptions } from '../../options/options.js';
 import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.js';
 import { type LevelOptions, levelOptions } from '../options.js';
 import { storeWrites, writeInParts, writeWhole } from './batch.js';

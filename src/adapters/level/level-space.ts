@@ -10,7 +10,7 @@ import type { CodecName } from '../../api/codec.js';
 import { anyKey, keyBytes } from '../../api/key-range.js';
 import type { KeyRange, Store, Value } from '../../api/store.js';
 import type { SizeLimits } from '../../api/write-limits.js';
-import { invalidValue } from '../../options.js';
+import { invalidValue } from '../../options/options.js';
 import { checkValueSize } from '../../protocol/encoding/refusal.js';
 import type { OpenedStore } from '../namespace.js';
 

@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { Piscina } from 'piscina';
 import { builtFile, poolOptions } from '../../built-file.js';
-import { systemClock } from '../../clock.js';
 import { RaftError } from '../../errors.js';
 import type { BatchRun, BatchTask } from '../../lab/chistributed/batch-task.js';
 import { type Departure, Expectation } from '../../lab/chistributed/expectation.js';
 import { mistakeText } from '../../lab/chistributed/mistake.js';
 import { lookalikeIn } from '../../lab/text/typography.js';
+import { systemClock } from '../../time/clock.js';
 import { readInput } from '../input-file.js';
 import { writeFor } from '../output-file.js';
 

@@ -2,8 +2,8 @@
 
 import { availableParallelism } from 'node:os';
 import { clusterSeed } from '../../cluster/options.js';
-import { decimal, flag, invalidOption, optional, text, whole } from '../../options.js';
-import { setting, type ValuesOf } from '../../setting.js';
+import { decimal, flag, invalidOption, optional, text, whole } from '../../options/options.js';
+import { setting, type ValuesOf } from '../../options/setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../define-command.js';
 import { tryFile, tryFolder, writeOutput } from '../output-file.js';

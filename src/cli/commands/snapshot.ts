@@ -10,8 +10,8 @@ import { storedClusterIn } from '../../cluster/directories/stored-cluster.js';
 import { resolveStored } from '../../cluster/directories/stored-nodes.js';
 import { clusterSize } from '../../cluster/options.js';
 import { type ErrorCode, isRaftError, RaftError } from '../../errors.js';
-import { flag, text, whole } from '../../options.js';
-import { setting, type ValuesOf } from '../../setting.js';
+import { flag, text, whole } from '../../options/options.js';
+import { setting, type ValuesOf } from '../../options/setting.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { actAsOwner, hasOtherOwner } from '../../storage/directory/directory-owner.js';
 import {

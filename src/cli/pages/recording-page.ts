@@ -4,8 +4,8 @@ import type { Json } from '../../lab/check/json.js';
 import { webPage } from '../../lab/check/page/web-page.js';
 import type { PageData } from '../../lab/recording/live.js';
 import type { Recording } from '../../lab/recording/recording.js';
-import { optional, text } from '../../options.js';
-import { type Setting, setting } from '../../setting.js';
+import { optional, text } from '../../options/options.js';
+import { type Setting, setting } from '../../options/setting.js';
 import { writeOutput } from '../output-file.js';
 
 export const pageSetting: Setting<string | undefined> = setting(

@@ -4,11 +4,11 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { systemClock } from '../../clock.js';
 import { orNothing } from '../../cluster/directories/stored-codec.js';
 import { RaftError } from '../../errors.js';
 import { callEvents, loadEvents } from '../../lab/recording/events.js';
 import type { RecordedEvent } from '../../lab/recording/recording.js';
+import { systemClock } from '../../time/clock.js';
 import { exitCode } from '../command.js';
 import { readWritten } from '../input-file.js';
 import { writeFor } from '../output-file.js';

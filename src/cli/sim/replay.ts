@@ -3,8 +3,8 @@
 import { type RecordedRun, recordScenario } from '../../lab/sim/recording/recorded-run.js';
 import { type RunResult, runScenario } from '../../lab/sim/simulation.js';
 import { drawScenario } from '../../lab/sim/swarm/swarm.js';
-import { flag, type Option, whole } from '../../options.js';
-import { type Setting, setting, type ValuesOf } from '../../setting.js';
+import { flag, type Option, whole } from '../../options/options.js';
+import { type Setting, setting, type ValuesOf } from '../../options/setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define, readWord } from '../define-command.js';
 import { tryFile } from '../output-file.js';

@@ -2,11 +2,11 @@
 import { availableParallelism } from 'node:os';
 import { Piscina } from 'piscina';
 import { builtFile, poolOptions } from '../../built-file.js';
-import { systemClock } from '../../clock.js';
 import type { SeedReport, SeedsTask } from '../../lab/sim/simulation.js';
 import type { SwarmKind } from '../../lab/sim/swarm/swarm.js';
-import { decimal, flag, type Option, optional, whole } from '../../options.js';
-import { setting, type ValuesOf } from '../../setting.js';
+import { decimal, flag, type Option, optional, whole } from '../../options/options.js';
+import { setting, type ValuesOf } from '../../options/setting.js';
+import { systemClock } from '../../time/clock.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../define-command.js';
 import { createProgress } from '../terminal/progress.js';

@@ -6,7 +6,7 @@
  * `exit` is emitted last, which removes the temporary directories (`ScratchDirectory`).
  */
 import { constants } from 'node:os';
-import { type Clock, systemClock } from '../../clock.js';
+import { type Clock, systemClock } from '../../time/clock.js';
 import { exitCode } from '../command.js';
 
 /** Closing a cluster ends its threads one after the other; it has never needed a second. */

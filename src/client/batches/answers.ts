@@ -10,7 +10,7 @@ import { keyTextAt } from '../../api/key-range.js';
 import type { Key, LeaseId, SetResult, StoreEntry } from '../../api/store.js';
 import { unreadableAt } from '../../api/stored-value.js';
 import { RaftError } from '../../errors.js';
-import { invalidOption } from '../../options.js';
+import { invalidOption } from '../../options/options.js';
 import type { AnswerReader } from '../../protocol/answer.js';
 import { type ByteRange, bufferCopyOf } from '../../protocol/bytes.js';
 import {

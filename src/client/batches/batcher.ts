@@ -14,7 +14,7 @@ import type { Key } from '../../api/store.js';
 import { tooLarge } from '../../api/write-limits.js';
 import { failureOf } from '../../api/write-outcome.js';
 import type { RaftError } from '../../errors.js';
-import { invalidOption } from '../../options.js';
+import { invalidOption } from '../../options/options.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { batchHeaderBytes, op, opName } from '../../protocol/command.js';
 import { commandsMaxOf } from '../../protocol/custom-machine.js';

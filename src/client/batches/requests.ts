@@ -15,7 +15,6 @@ import { OutstandingBytes } from '../../api/client-limits.js';
 import { type Codec, codecs } from '../../api/codec.js';
 import { stopped } from '../../api/refusal.js';
 import { failureOf, outcomeSaidBy, type Settle } from '../../api/write-outcome.js';
-import { type Clock, systemClock, type Timer } from '../../clock.js';
 import type { FailedOutcome } from '../../errors.js';
 import { Prng } from '../../prng.js';
 import { AnswerReader } from '../../protocol/answer.js';
@@ -28,6 +27,7 @@ import {
   refusalReason,
 } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
+import { type Clock, systemClock, type Timer } from '../../time/clock.js';
 import type { ClientCounters } from '../client.js';
 import {
   majorityLost,

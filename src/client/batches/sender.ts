@@ -14,12 +14,12 @@ import type { Mailbox } from '../../actor/mailbox/mailbox.js';
 import type { Silences } from '../../actor/silences.js';
 import type { ActorId, Space } from '../../actor/space.js';
 import { tooLarge } from '../../api/write-limits.js';
-import type { Clock } from '../../clock.js';
 import type { Prng } from '../../prng.js';
 import { bytesIn, viewOf } from '../../protocol/bytes.js';
 import { op, stampBatch } from '../../protocol/command.js';
 import { clientFrame, type RefusalReason, readHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
+import type { Clock } from '../../time/clock.js';
 import { nodeDown } from '../failure.js';
 import type { Routing } from '../routing/routing.js';
 import {

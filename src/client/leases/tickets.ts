@@ -9,7 +9,6 @@
  */
 
 import { failureOf, outcomeSaidBy } from '../../api/write-outcome.js';
-import type { Clock, Timer } from '../../clock.js';
 import { isRaftError, type Settled } from '../../errors.js';
 import type { ByteRange } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
@@ -20,6 +19,7 @@ import {
   type TicketUpdate,
   ticketState,
 } from '../../protocol/ticket.js';
+import type { Clock, Timer } from '../../time/clock.js';
 import type { CommandAnswer } from '../batches/answers.js';
 import type { ClientCore } from '../core.js';
 

@@ -3,7 +3,7 @@
  * list to the port, and then raises the counter (`cluster/store-memories.ts`).
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
-import { collector } from '../../collection.js';
+import { collector } from '../../memory/collection.js';
 import type { MemorySource } from '../../store/reader.js';
 
 export interface MemoryList {

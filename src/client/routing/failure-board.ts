@@ -1,5 +1,5 @@
 /** The nodes that have failed for good, in memory that all clients share. */
-import type { MemberTable } from '../../member-table.js';
+import type { MemberTable } from '../../memory/member-table.js';
 import type { NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 

@@ -8,9 +8,9 @@
 
 import { onAbort } from '../../api/call-deadline.js';
 import type { Hold } from '../../api/pages.js';
-import type { Clock, Timer } from '../../clock.js';
 import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
+import type { Clock, Timer } from '../../time/clock.js';
 import type { ClientActor } from '../batches/sender.js';
 import type { Routing } from '../routing/routing.js';
 

@@ -1,14 +1,14 @@
 /** Backups of a running cluster: a file with every write that was acknowledged before the call. */
 import { resolve } from 'node:path';
 import type { Client } from '../../client/client.js';
-import { limitClock } from '../../clock.js';
 import { isRaftError, RaftError } from '../../errors.js';
-import { checkOption, checkOptions, text, whole } from '../../options.js';
+import { checkOption, checkOptions, text, whole } from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
 import type { ExportedSnapshot, ExportJobOptions } from '../../replica/snapshots/export-job.js';
 import { nodeFileSystem } from '../../storage/file-system/file-system.js';
 import { pathsOfBackup } from '../../storage/snapshot/backup-file.js';
-import { type WaitOptions, waitOptions } from '../../waiting.js';
+import { limitClock } from '../../time/clock.js';
+import { type WaitOptions, waitOptions } from '../../time/waiting.js';
 import type { Assembly } from '../assembly.js';
 import { checkBackupPath } from './backup-path.js';
 

@@ -1,7 +1,7 @@
 /** A new cluster that begins with the state of a backup. */
 import { isRaftError, RaftError } from '../../errors.js';
 import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
-import { invalidOption } from '../../options.js';
+import { invalidOption } from '../../options/options.js';
 import type { Identity } from '../../storage/descriptions.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { checkCodec, checkMachines, leadingNodes } from '../../storage/directory/identity.js';

@@ -7,7 +7,7 @@
  */
 import { dirname, join, relative, sep } from 'node:path';
 import type { NodeId } from '../../raft/index.js';
-import { socketFolderOf } from '../../socket/socket-folder.js';
+import { socketFolderOf } from '../../sharing/socket/socket-folder.js';
 import { type RosterRecord, rosterPath } from '../../storage/directory/roster-file.js';
 
 /** The absolute path of a directory, by the name of its node. */

@@ -1,7 +1,7 @@
 /** The files of a node that joins a cluster, or leaves it. */
 
 import { basename, dirname, join, resolve } from 'node:path';
-import { checkOption, invalidOption, text } from '../../options.js';
+import { checkOption, invalidOption, text } from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Identity } from '../../storage/descriptions.js';
 import {

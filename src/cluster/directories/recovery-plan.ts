@@ -1,7 +1,7 @@
 /** What is left of a closed cluster, and which cluster its survivors would be. It only looks. */
 import { join, resolve } from 'node:path';
 import { isRaftError, RaftError } from '../../errors.js';
-import { invalidOption } from '../../options.js';
+import { invalidOption } from '../../options/options.js';
 import { decodeConfiguration } from '../../protocol/configuration-entry.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';

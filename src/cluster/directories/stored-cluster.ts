@@ -2,9 +2,9 @@
 import { dirname, join, resolve } from 'node:path';
 import type { CodecName } from '../../api/codec.js';
 import { RaftError } from '../../errors.js';
-import { invalidOption } from '../../options.js';
+import { invalidOption } from '../../options/options.js';
 import { absentMachineUrl } from '../../replica/node/absent-machine.js';
-import { socketFolderOf } from '../../socket/socket-folder.js';
+import { socketFolderOf } from '../../sharing/socket/socket-folder.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import { identityPath, leadingNodes, readIdentity } from '../../storage/directory/identity.js';
 import { type RosterRecord, readRoster, rosterPath } from '../../storage/directory/roster-file.js';

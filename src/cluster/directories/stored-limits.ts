@@ -1,6 +1,6 @@
 /** The limits that a directory records: those of its last start, and those of its first entries. */
 
-import { checkOptions } from '../../options.js';
+import { checkOptions } from '../../options/options.js';
 import type { Identity, InitialLimits, StoredLimits } from '../../storage/descriptions.js';
 import { leadingNodes, readIdentity } from '../../storage/directory/identity.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';

@@ -1,6 +1,6 @@
 /** The options of a cluster, with the nodes that its directories record. It only looks. */
 import { join } from 'node:path';
-import { checkOption, whole } from '../../options.js';
+import { checkOption, whole } from '../../options/options.js';
 import { leadingNodes, readIdentity } from '../../storage/directory/identity.js';
 import { hasData } from '../../storage/directory/restore.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';

@@ -1,7 +1,7 @@
 /** A fault accepts a client wherever it accepts the id of one. */
 import type { Client } from '../../client/client.js';
-import { copyFields, fieldNames, isRecord } from '../../fields.js';
-import { invalidOption } from '../../options.js';
+import { copyFields, fieldNames, isRecord } from '../../options/fields.js';
+import { invalidOption } from '../../options/options.js';
 
 /** `T`, but a client may stand in the place of its id. */
 export type WithClients<T> = {

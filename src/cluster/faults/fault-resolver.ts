@@ -3,12 +3,12 @@
  * and refuses a fault that could do nothing. Live and simulated clusters share it.
  */
 
-import { isRecord } from '../../fields.js';
 import type { Link } from '../../network/link.js';
 import { cutLinks, type PartitionShape } from '../../network/partition.js';
 import type { Direction, Ends, LinkOptions, Participants, Rule } from '../../network/rule.js';
 import { isRole, resolve, type Selector, type SelectorContext } from '../../network/selector.js';
-import { checkOption } from '../../options.js';
+import { isRecord } from '../../options/fields.js';
+import { checkOption } from '../../options/options.js';
 import type { Prng } from '../../prng.js';
 import { type WithClients, withIds } from './client-objects.js';
 import { checkCut, checkLinkScope, checkRuleScope, withPresentKinds } from './fault-scope.js';

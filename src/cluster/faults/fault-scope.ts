@@ -7,7 +7,13 @@ import type { Link } from '../../network/link.js';
 import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions, Rule } from '../../network/rule.js';
 import { type CheckedRule, checkLink, checkRule, type Participants } from '../../network/rule.js';
-import { checkOption, invalidOption, invalidValue, oneOf, unknownNode } from '../../options.js';
+import {
+  checkOption,
+  invalidOption,
+  invalidValue,
+  oneOf,
+  unknownNode,
+} from '../../options/options.js';
 import { clientFrame } from '../../protocol/frames.js';
 import { fieldsOf, frameName } from '../../replica/wire.js';
 

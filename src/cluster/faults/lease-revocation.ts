@@ -1,8 +1,9 @@
 /** Ends the leases of a client on demand. `Cluster.endLeases` describes it. */
-import { sleep } from '../../clock.js';
+
 import { isRaftError } from '../../errors.js';
-import { checkOption, checkOptions, text, unknownNode } from '../../options.js';
-import { timedOut, type WaitOptions, waitOptions } from '../../waiting.js';
+import { checkOption, checkOptions, text, unknownNode } from '../../options/options.js';
+import { sleep } from '../../time/clock.js';
+import { timedOut, type WaitOptions, waitOptions } from '../../time/waiting.js';
 import { withIds } from './client-objects.js';
 import type { LeaderWaitParts } from './leader-wait.js';
 

@@ -7,9 +7,7 @@ import { envelopeBytes, writeEnvelope } from '../../actor/mailbox/envelope.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { supervisorId } from '../../actor/space.js';
 import type { Supervisor } from '../../actor/supervisor/supervisor.js';
-import type { Clock } from '../../clock.js';
 import { RaftError } from '../../errors.js';
-import { isRecord } from '../../fields.js';
 import {
   type Installed,
   type PartitionMode,
@@ -22,13 +20,15 @@ import type { PartitionShape } from '../../network/partition.js';
 import { Router } from '../../network/router.js';
 import type { LinkOptions, Rule } from '../../network/rule.js';
 import type { Selector } from '../../network/selector.js';
-import { checkOptions, type OptionTable, text } from '../../options.js';
+import { isRecord } from '../../options/fields.js';
+import { checkOptions, type OptionTable, text } from '../../options/options.js';
 import { Prng } from '../../prng.js';
 import { ownerName } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import { type MessageRecord, recordOf } from '../../replica/records/message-record.js';
 import { frameOfRecord } from '../../replica/records/record-frame.js';
 import { decodeMessage, frameName } from '../../replica/wire.js';
+import type { Clock } from '../../time/clock.js';
 import type { ClusterEvent } from '../event.js';
 import type { ClusterMembers } from '../members.js';
 import type { ResolvedOptions } from '../options.js';

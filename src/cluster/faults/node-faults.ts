@@ -2,11 +2,12 @@
  * Faults of nodes: crashes, pauses and failing disks. The methods of the same names in `Cluster`
  * describe them.
  */
-import { systemClock } from '../../clock.js';
+
 import { RaftError } from '../../errors.js';
 import { needsLeader, type Selector } from '../../network/selector.js';
-import { checkOptions, flag, type OptionTable } from '../../options.js';
+import { checkOptions, flag, type OptionTable } from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
+import { systemClock } from '../../time/clock.js';
 import type { Assembly } from '../assembly.js';
 import { checkFaults, type DiskFaults } from './disk-faults.js';
 import { refuseNobody } from './fault-scope.js';

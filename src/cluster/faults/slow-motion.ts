@@ -6,7 +6,7 @@
 import type { SharedClock } from '../../actor/shared-clock.js';
 import type { Installed } from '../../network/installed.js';
 import type { Network } from '../../network/network.js';
-import { decimal, type OptionTable } from '../../options.js';
+import { decimal, type OptionTable } from '../../options/options.js';
 import type { ResolvedOptions } from '../options.js';
 
 /** How slow the cluster runs. */

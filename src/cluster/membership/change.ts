@@ -7,13 +7,14 @@
  * A learner counts for nothing, so a new one may be ended at any time before it is proposed as a
  * voter. That is why the first part can always be taken back, even without a leader.
  */
-import { systemClock } from '../../clock.js';
+
 import { RaftError } from '../../errors.js';
-import { invalidOption } from '../../options.js';
+import { invalidOption } from '../../options/options.js';
 import { isMember } from '../../raft/configuration.js';
 import type { MemberChange, NodeId } from '../../raft/index.js';
 import { majorityOf } from '../../raft/quorum.js';
 import type { LeaderView } from '../../replica/membership/leader-changes.js';
+import { systemClock } from '../../time/clock.js';
 import type { Assembly } from '../assembly.js';
 import type { LeaderLine } from './leader-line.js';
 import { createNode, retireNode } from './node-lifecycle.js';

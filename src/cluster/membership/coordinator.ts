@@ -1,9 +1,9 @@
 /** Lets one change run at a time, keeps its time limit, and cleans up after one that has failed. */
 import { failureOf } from '../../api/write-outcome.js';
 import { RaftError, type Settled } from '../../errors.js';
-import { invalidOption } from '../../options.js';
+import { invalidOption } from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
-import { timedOut, type WaitLimit } from '../../waiting.js';
+import { timedOut, type WaitLimit } from '../../time/waiting.js';
 import type { Assembly } from '../assembly.js';
 import { electable } from '../faults/leader-wait.js';
 import type { ClusterObserver } from '../observer.js';

@@ -5,10 +5,11 @@
  * if its term is at least that of every earlier view. So a stable view shows the result of every
  * earlier order, even if that order got no answer.
  */
-import { sleep } from '../../clock.js';
+
 import { isRaftError } from '../../errors.js';
 import type { MemberChange, NodeId } from '../../raft/index.js';
 import type { ChangeAnswer, LeaderView } from '../../replica/membership/leader-changes.js';
+import { sleep } from '../../time/clock.js';
 import type { Assembly } from '../assembly.js';
 import { electable } from '../faults/leader-wait.js';
 import type { ClusterObserver } from '../observer.js';

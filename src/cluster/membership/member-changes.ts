@@ -4,7 +4,7 @@
  */
 import { RaftError } from '../../errors.js';
 import { needsLeader, type Selector } from '../../network/selector.js';
-import { checkOption, checkOptions, invalidValue, text, whole } from '../../options.js';
+import { checkOption, checkOptions, invalidValue, text, whole } from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Assembly } from '../assembly.js';
 import { refuseNobody } from '../faults/fault-scope.js';

@@ -4,8 +4,9 @@
  *     roster on disk ─> directory ─> row, memory, links ─> thread ─> (the leader adds it)
  *     (the removal is committed) ─> thread ─> row, memory, links ─> roster on disk, directory
  */
-import { systemClock } from '../../clock.js';
+
 import type { NodeId } from '../../raft/index.js';
+import { systemClock } from '../../time/clock.js';
 import type { Assembly } from '../assembly.js';
 import type { MemberNode } from '../members.js';
 import type { NewNode } from './plan.js';

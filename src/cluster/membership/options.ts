@@ -1,7 +1,14 @@
 /** The options of the calls that change the members. */
-import { decimal, flag, type Option, type OptionTable, optional, text } from '../../options.js';
+import {
+  decimal,
+  flag,
+  type Option,
+  type OptionTable,
+  optional,
+  text,
+} from '../../options/options.js';
 import { nodeIdLengthMax } from '../../storage/memory/layout.js';
-import { type WaitLimit, waitOptions } from '../../waiting.js';
+import { type WaitLimit, waitOptions } from '../../time/waiting.js';
 
 /** How long a change of members may take. */
 export interface ChangeLimit {

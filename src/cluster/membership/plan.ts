@@ -1,6 +1,6 @@
 /** What one call wants to change, and whether the cluster can bear it. */
 import { RaftError } from '../../errors.js';
-import { invalidOption } from '../../options.js';
+import { invalidOption } from '../../options/options.js';
 import { isMember } from '../../raft/configuration.js';
 import type { Configuration, MemberChange, NodeId } from '../../raft/index.js';
 import { slotsMax } from '../../store/memory/published.js';

@@ -2,9 +2,10 @@
  * Carries out the change of members that an operator has ordered. It is no fault, so it belongs to
  * no session: it goes on, and stays, when the operator leaves.
  */
-import { systemClock } from '../../clock.js';
+
 import { RaftError } from '../../errors.js';
-import { invalidValue } from '../../options.js';
+import { invalidValue } from '../../options/options.js';
+import { systemClock } from '../../time/clock.js';
 import type { Assembly } from '../assembly.js';
 import type { ClusterMembers } from '../members.js';
 import type { MemberChanges } from '../membership/member-changes.js';

@@ -3,7 +3,7 @@
  * cluster, because an operator who is killed cannot take them back.
  */
 import { assertNever } from '../../errors.js';
-import { checkOptions } from '../../options.js';
+import { checkOptions } from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Assembly } from '../assembly.js';
 import type { Fault } from '../faults/network-faults.js';

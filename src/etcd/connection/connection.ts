@@ -12,8 +12,8 @@
 
 import type { CheckedCall } from '../../api/call-options.js';
 import { stopped } from '../../api/refusal.js';
-import { type Clock, sleep } from '../../clock.js';
 import { isRaftError, RaftError } from '../../errors.js';
+import { type Clock, sleep } from '../../time/clock.js';
 import { KeySpace } from '../key-space.js';
 import { Renewals } from '../leases/renewals.js';
 import { Newest } from '../newest.js';

@@ -1,7 +1,7 @@
 /** One address of the URL: a member of etcd, or a proxy or load balancer before several. */
 import type { Metadata } from '@grpc/grpc-js';
 import { CallDeadline, onAbort } from '../../api/call-deadline.js';
-import type { Clock } from '../../clock.js';
+import type { Clock } from '../../time/clock.js';
 import { answerIn, type FailureMeaning, meaningOf } from '../failure.js';
 import type { ResolvedEtcdOptions } from '../options.js';
 import {

@@ -8,9 +8,10 @@
  * Some versions of etcd tell only root who leads. For other users any member that serves a read is
  * chosen.
  */
-import { type Clock, sleep } from '../../clock.js';
+
 import { type ErrorCode, RaftError } from '../../errors.js';
-import { unknownNode } from '../../options.js';
+import { unknownNode } from '../../options/options.js';
+import { type Clock, sleep } from '../../time/clock.js';
 import { needsMajority } from '../failure.js';
 import type { ResponseOf } from '../protobuf/messages.js';
 import type { EtcdMember } from './member.js';

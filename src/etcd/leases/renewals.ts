@@ -5,8 +5,8 @@
 
 import type { CheckedCall } from '../../api/call-options.js';
 import type { LeaseId } from '../../api/store.js';
-import type { Clock, Timer } from '../../clock.js';
 import { isRaftError } from '../../errors.js';
+import type { Clock, Timer } from '../../time/clock.js';
 import type { Given, Received } from '../protobuf/messages.js';
 
 /** A lease is renewed when this part of its time has passed, or earlier. */

@@ -10,8 +10,8 @@
 
 import type { CheckedCall } from '../../api/call-options.js';
 import type { LeaseId } from '../../api/store.js';
-import { calendarMs } from '../../clock.js';
 import { Prng } from '../../prng.js';
+import { calendarMs } from '../../time/clock.js';
 import type { Connection } from '../connection/connection.js';
 import { Semaphore } from '../connection/semaphore.js';
 import { answerIn } from '../failure.js';

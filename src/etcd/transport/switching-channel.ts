@@ -4,8 +4,9 @@
  * grpc-js and the sockets of Node.js use the global timers, so fakes stop them. From the moment
  * that fakes are seen, requests go through a thread of their own, where the timers are real.
  */
-import { areTimersFake } from '../../clock/fake-time.js';
-import { systemClock } from '../../clock.js';
+
+import { systemClock } from '../../time/clock.js';
+import { areTimersFake } from '../../time/fake-time.js';
 import type { Ended, GrpcChannel, GrpcRequest, GrpcStream } from './channel.js';
 import type { Target } from './protocol.js';
 import { ThreadChannel } from './thread-channel.js';

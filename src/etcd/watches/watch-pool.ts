@@ -5,7 +5,7 @@
  * calls would wait behind them. Time is counted in ticks, so a busy event loop blames no member.
  */
 import type { Metadata } from '@grpc/grpc-js';
-import type { Clock, Timer } from '../../clock.js';
+import type { Clock, Timer } from '../../time/clock.js';
 import type { Dialer } from '../connection/dialer.js';
 import { type Given, methods } from '../protobuf/messages.js';
 import type { GrpcChannel } from '../transport/channel.js';

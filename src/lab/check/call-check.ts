@@ -1,5 +1,5 @@
 /** Checks the calls of any object against any model. It knows no rules but those of the model. */
-import { type Clock, systemClock } from '../../clock.js';
+
 import { RaftError } from '../../errors.js';
 import {
   anyList,
@@ -9,7 +9,8 @@ import {
   describe,
   type Option,
   type OptionTable,
-} from '../../options.js';
+} from '../../options/options.js';
+import { type Clock, systemClock } from '../../time/clock.js';
 import { EntryList, type Positions, positionsOf, stuckAfter } from './entry-list.js';
 import type { Nanoseconds } from './event.js';
 import type { Call, Model } from './model.js';

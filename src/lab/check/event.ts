@@ -9,7 +9,7 @@
  */
 
 import { RaftError } from '../../errors.js';
-import { describe } from '../../options.js';
+import { describe } from '../../options/options.js';
 import { withoutStrings } from '../text/scanning.js';
 import { lookalikeIn } from '../text/typography.js';
 import { type StoreFields, wrongField } from './fields.js';

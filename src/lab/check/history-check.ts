@@ -1,7 +1,6 @@
 /** Checks a whole history, part by part, and the hard parts in parallel. */
 import { Piscina } from 'piscina';
 import { builtFile, poolOptions } from '../../built-file.js';
-import { systemClock } from '../../clock.js';
 import {
   abortSignal,
   anyList,
@@ -10,7 +9,8 @@ import {
   type OptionTable,
   optional,
   whole,
-} from '../../options.js';
+} from '../../options/options.js';
+import { systemClock } from '../../time/clock.js';
 import { bounds, type CheckLimits } from './call-check.js';
 import type { CheckTask } from './check-task.js';
 import { hasKnownOutcome, type Operation } from './operation.js';

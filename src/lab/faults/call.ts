@@ -11,8 +11,8 @@ import type {
   WriteOptions,
   WriteResult,
 } from '../../api/store.js';
-import type { Clock } from '../../clock.js';
 import { isRaftError, RaftError } from '../../errors.js';
+import type { Clock } from '../../time/clock.js';
 import { precondition } from '../check/event.js';
 import type { SeenEntry, SeenStep } from '../check/fields.js';
 import type { Json } from '../check/json.js';

@@ -2,7 +2,7 @@
 
 import { cutLinks } from '../../network/partition.js';
 import { resolve } from '../../network/selector.js';
-import { invalidOption } from '../../options.js';
+import { invalidOption } from '../../options/options.js';
 import { Prng } from '../../prng.js';
 import { minorityOf } from '../../raft/quorum.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';

@@ -1,5 +1,5 @@
 /** Carries out a plan of faults on a cluster, and takes every one of them back. */
-import { type Clock, sleep } from '../../clock.js';
+
 import { isRaftError, RaftError } from '../../errors.js';
 import type { PartitionOptions, ReleaseOptions } from '../../network/installed.js';
 import type { Link } from '../../network/link.js';
@@ -8,6 +8,7 @@ import type { LinkOptions } from '../../network/rule.js';
 import { resolve, type SelectorContext } from '../../network/selector.js';
 import type { Prng } from '../../prng.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
+import { type Clock, sleep } from '../../time/clock.js';
 import type { ChangeFault } from './change.js';
 import { isSimulated, type PlannedFault, type SimulatedFault } from './fault.js';
 import { faultSentence, linksOf, type Victims } from './sentence.js';

@@ -2,8 +2,8 @@
 
 import { onAbort } from '../../api/call-deadline.js';
 import type { Store } from '../../api/store.js';
-import { type Clock, sleep } from '../../clock.js';
 import { Prng } from '../../prng.js';
+import { type Clock, sleep } from '../../time/clock.js';
 import type { HistoryEvent } from '../check/event.js';
 import { Caller } from './call.js';
 import type { Answer } from './request.js';

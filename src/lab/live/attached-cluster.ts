@@ -2,7 +2,7 @@
  * A cluster in another process, through the socket of its directory. It looks ten times a second,
  * and keeps what it has seen. If the process ends, it waits for the next one that runs the cluster.
  */
-import { sleep, systemClock } from '../../clock.js';
+
 import type { ClusterEvent } from '../../cluster/event.js';
 import type { SeenMessage } from '../../cluster/faults/network-faults.js';
 import {
@@ -20,6 +20,7 @@ import {
 } from '../../cluster/operators/operator-messages.js';
 import type { LinkTraffic, LogTail, NodeStatus } from '../../cluster/status.js';
 import { isRaftError, RaftError } from '../../errors.js';
+import { sleep, systemClock } from '../../time/clock.js';
 import type { LiveCluster, LiveFault, LiveStore, OrderLimit, SeenStatus } from './live-cluster.js';
 
 /** A connection to the process that runs the cluster. */

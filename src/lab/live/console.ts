@@ -7,7 +7,7 @@
  */
 
 import { RaftError } from '../../errors.js';
-import { describe } from '../../options.js';
+import { describe } from '../../options/options.js';
 import type { LiveStore } from './live-cluster.js';
 
 /** What a watch has seen. `change` is `x = 1` or `x was deleted`. */

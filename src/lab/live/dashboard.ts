@@ -7,7 +7,7 @@ import {
   type Option,
   type OptionTable,
   whole,
-} from '../../options.js';
+} from '../../options/options.js';
 import type { Json } from '../check/json.js';
 import { webPage } from '../check/page/web-page.js';
 import type { PageData } from '../recording/live.js';

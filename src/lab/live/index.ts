@@ -1,6 +1,6 @@
 /**
  * The public entry of the live page: `import { dashboard } from 'balsa/dashboard'`.
  */
-import '../../disposal.js';
+import '../../runtime/disposal.js';
 
 export { type Dashboard, type DashboardOptions, dashboard } from './dashboard.js';

@@ -8,7 +8,7 @@ import type { ClusterStatus } from '../../cluster/status.js';
 import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
-import type { WaitOptions } from '../../waiting.js';
+import type { WaitOptions } from '../../time/waiting.js';
 
 type Soon<T> = T | Promise<T>;
 

@@ -9,7 +9,7 @@ import {
   oneOf,
   optional,
   text,
-} from '../../options.js';
+} from '../../options/options.js';
 import type { Order } from '../recording/live.js';
 
 type Named<Name> = Extract<Order, { readonly order: Name }>;

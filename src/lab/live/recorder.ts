@@ -10,11 +10,11 @@
  * Nothing of this exists while nobody records.
  */
 import { setMaxListeners } from 'node:events';
-import { systemClock, type Timer } from '../../clock.js';
 import type { ClusterEvent } from '../../cluster/event.js';
 import type { SeenMessage } from '../../cluster/faults/network-faults.js';
 import type { NodeStatus } from '../../cluster/status.js';
 import { isRaftError } from '../../errors.js';
+import { systemClock, type Timer } from '../../time/clock.js';
 import { membersEvent } from '../recording/members.js';
 import type {
   LogEvent,

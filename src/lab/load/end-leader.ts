@@ -1,9 +1,10 @@
 /** Kills the leader of a cluster that is under load, and times the failover. */
-import { systemClock } from '../../clock.js';
+
 import type { Cluster } from '../../cluster/cluster.js';
 import type { NodeStatus } from '../../cluster/status.js';
 import { RaftError } from '../../errors.js';
 import type { NodeId } from '../../raft/index.js';
+import { systemClock } from '../../time/clock.js';
 import type { SteadyLoad } from './steady-load.js';
 
 /** The end of one leader. Times are in ms since its thread was told to end. */

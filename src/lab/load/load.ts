@@ -16,10 +16,17 @@
 
 import type { SetResult, Store } from '../../api/store.js';
 import { type ClientPort, openClient } from '../../client/port.js';
-import { type Clock, systemClock, type Timer } from '../../clock.js';
 import { isRaftError } from '../../errors.js';
-import { checkOptions, decimal, type OptionTable, optional, text, whole } from '../../options.js';
+import {
+  checkOptions,
+  decimal,
+  type OptionTable,
+  optional,
+  text,
+  whole,
+} from '../../options/options.js';
 import { Prng } from '../../prng.js';
+import { type Clock, systemClock, type Timer } from '../../time/clock.js';
 import { countLatency, emptyLatencies, type LatencyCounts } from './latency.js';
 import { acknowledge, emptyLedger, type LoadLedger, stampBytes, writeStamp } from './ledger.js';
 

@@ -1,5 +1,5 @@
 /** Measures windows of load, and what they cost the process. */
-import { systemClock } from '../../clock.js';
+import { systemClock } from '../../time/clock.js';
 import type { Clients } from './clients.js';
 import { type LatencyCounts, type LatencyMicros, summarizeLatencies } from './latency.js';
 import type { LoadLedger } from './ledger.js';

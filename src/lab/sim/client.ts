@@ -3,10 +3,10 @@
 import type { ActorId } from '../../actor/space.js';
 import { EmbeddedClient } from '../../client/embedded-client.js';
 import type { ClientOptions } from '../../client/options.js';
-import type { Clock, Timer } from '../../clock.js';
-import type { MemberTable } from '../../member-table.js';
+import type { MemberTable } from '../../memory/member-table.js';
 import type { Prng } from '../../prng.js';
 import type { MemorySource } from '../../store/reader.js';
+import type { Clock, Timer } from '../../time/clock.js';
 import type { SimEnvironment } from './environment.js';
 import { Inbox, type SimFrame } from './inbox.js';
 import type { SimNode } from './node.js';

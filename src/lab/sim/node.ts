@@ -4,8 +4,7 @@
  */
 
 import type { ActorId, Space } from '../../actor/space.js';
-import type { Timer } from '../../clock.js';
-import type { MemberRow, MemberTable } from '../../member-table.js';
+import type { MemberRow, MemberTable } from '../../memory/member-table.js';
 import type { Prng } from '../../prng.js';
 import type { RaftMembership } from '../../raft/index.js';
 import { type BootedReplica, bootReplica, type ReplicaRecord } from '../../replica/boot.js';
@@ -15,6 +14,7 @@ import { Timekeeper } from '../../replica/node/timekeeper.js';
 import type { Storage } from '../../storage/storage.js';
 import { MachineHost } from '../../store/machine-host.js';
 import { reserveStoreMemory } from '../../store/memory/memory.js';
+import type { Timer } from '../../time/clock.js';
 import type { Disk } from './disk/disk.js';
 import type { SimEnvironment } from './environment.js';
 import { Inbox, type SimFrame } from './inbox.js';

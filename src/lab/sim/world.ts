@@ -6,12 +6,12 @@
  * other work of the thread can come in between.
  */
 
-import { nextTick } from '../../clock.js';
-import type { MemberRow, MemberTable } from '../../member-table.js';
+import type { MemberRow, MemberTable } from '../../memory/member-table.js';
 import { Prng } from '../../prng.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { type DigestReport, DigestTally } from '../../replica/corruption/digest-tally.js';
 import { failoverCandidate } from '../../replica/failover.js';
+import { nextTick } from '../../time/clock.js';
 import { Invariants } from './checks/invariants.js';
 import type { Report } from './checks/ledger.js';
 import { type ClientWorld, SimClient } from './client.js';

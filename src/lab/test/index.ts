@@ -1,5 +1,5 @@
 /** `balsa/test`: test your own code under faults. */
-import '../../disposal.js';
+import '../../runtime/disposal.js';
 
 export type { FaultName } from './faults/names.js';
 export type { SimulateOptions } from './options.js';

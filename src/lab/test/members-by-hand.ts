@@ -4,7 +4,13 @@ import { refuseNobody } from '../../cluster/faults/fault-scope.js';
 import { newNodeName } from '../../cluster/membership/options.js';
 import { RaftError } from '../../errors.js';
 import { needsLeader, type Selector } from '../../network/selector.js';
-import { checkOption, checkOptions, flag, invalidOption, invalidValue } from '../../options.js';
+import {
+  checkOption,
+  checkOptions,
+  flag,
+  invalidOption,
+  invalidValue,
+} from '../../options/options.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import { votersMax } from '../faults/change.js';
 import type { Goal } from '../sim/members/goal.js';

@@ -12,7 +12,7 @@ import {
   optional,
   text,
   whole,
-} from '../../options.js';
+} from '../../options/options.js';
 import { type FaultName, faultNames, usualFaultNames } from './faults/names.js';
 
 /** The options of `simulate`. All have defaults. */

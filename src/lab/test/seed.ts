@@ -1,6 +1,7 @@
 /** Runs the function of a simulation once, and says how it ended. */
-import { nextTurn } from '../../clock.js';
+
 import { RaftError } from '../../errors.js';
+import { nextTurn } from '../../time/clock.js';
 import type { Recording } from '../recording/recording.js';
 import { Probe } from '../sim/recording/probe.js';
 import { inside } from './ambient/ambient.js';

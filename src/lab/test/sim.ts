@@ -7,7 +7,7 @@ import {
   decimal,
   type OptionTable,
   optional,
-} from '../../options.js';
+} from '../../options/options.js';
 import { inside } from './ambient/ambient.js';
 import { notedStore } from './calls.js';
 import { ClientFaults } from './faults/client-faults.js';

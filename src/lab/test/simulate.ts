@@ -1,6 +1,6 @@
 /** Runs a program's own code on a simulated cluster, once for each seed. */
 import { isRaftError } from '../../errors.js';
-import { callback, checkOption, invalidOption } from '../../options.js';
+import { callback, checkOption, invalidOption } from '../../options/options.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { loadMachineMaker } from '../../replica/node/machine-module.js';
 import { installAmbient } from './ambient/ambient.js';

@@ -2,7 +2,7 @@
 
 import { stripVTControlCharacters } from 'node:util';
 import { packError, RaftError } from '../../errors.js';
-import { describe } from '../../options.js';
+import { describe } from '../../options/options.js';
 
 /** What is known of a failed seed. */
 export interface SeedFailure {

@@ -2,7 +2,7 @@
 import { clientIdOption } from '../../client/client-name.js';
 import { RaftError } from '../../errors.js';
 import { isRole } from '../../network/selector.js';
-import { checkOption, describe, invalidValue, type Option } from '../../options.js';
+import { checkOption, describe, invalidValue, type Option } from '../../options/options.js';
 import { Prng } from '../../prng.js';
 import { batchField } from '../../protocol/command.js';
 import type { Machine } from '../../protocol/custom-machine.js';

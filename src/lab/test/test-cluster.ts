@@ -6,7 +6,7 @@ import { copyClusterOptions } from '../../cluster/create-cluster.js';
 import { openWith } from '../../cluster/opening.js';
 import type { ClusterOptions } from '../../cluster/options.js';
 import { openAfterCommands, refuseShared } from '../../cluster/other-processes.js';
-import { checkOption, invalidOption, type Option, text } from '../../options.js';
+import { checkOption, invalidOption, type Option, text } from '../../options/options.js';
 
 /** Registers a function that a test runner calls at the end of the test. */
 export type Teardown = (close: () => Promise<void>) => unknown;

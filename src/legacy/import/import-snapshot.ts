@@ -2,10 +2,10 @@
 
 import { failureOf } from '../../api/write-outcome.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
-import { limitClock } from '../../clock.js';
 import { RaftError } from '../../errors.js';
 import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
+import { limitClock } from '../../time/clock.js';
 import { type ExportedState, payloadOf } from './payload.js';
 
 /** What was imported. */

@@ -1,7 +1,7 @@
 /**
  * Turns the state of an export into the payload that `store/commands/import-commands.ts` applies.
  */
-import { calendarMs, nextTurn } from '../../clock.js';
+
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { anyRevision, op } from '../../protocol/command.js';
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
@@ -9,6 +9,7 @@ import { EncodedValue } from '../../protocol/value.js';
 import { valueBytesOf, valueStartOf } from '../../store/keys/version.js';
 import { MachineHost } from '../../store/machine-host.js';
 import { StateMachine } from '../../store/state-machine.js';
+import { calendarMs, nextTurn } from '../../time/clock.js';
 
 /** An export whose checksums are right. */
 export interface ExportedState {

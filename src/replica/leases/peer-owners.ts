@@ -1,6 +1,6 @@
 /**
  * What a node knows of the owners of leases in other processes. Their leases outlive a run of the
- * cluster. The gateway sees whether they live (`gateway/owners.ts`), and the leader asks it.
+ * cluster. The gateway sees whether they live (`sharing/gateway/owners.ts`), and the leader asks it.
  */
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';

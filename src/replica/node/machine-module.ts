@@ -1,9 +1,9 @@
 /** Loads the module of a custom machine in the thread of a node, and makes the machine. */
 import { importHere } from '../../actor/host.js';
 import { RaftError } from '../../errors.js';
-import { describe } from '../../options.js';
-import { messageWithFlag } from '../../permission.js';
+import { describe } from '../../options/options.js';
 import type { Machine, MachineFactory } from '../../protocol/custom-machine.js';
+import { messageWithFlag } from '../../runtime/permission.js';
 import { absentMachineOf, isAbsentMachine } from './absent-machine.js';
 
 /** Replaces `import()`. It is defined only in the script of a node (`node-script.ts`). */

@@ -5,10 +5,10 @@
 import type { ActorContext } from '../../actor/behavior.js';
 import type { MessageTo } from '../../actor/messages/message.js';
 import type { Delivered } from '../../actor/messages/messenger.js';
-import { systemClock, type Timer } from '../../clock.js';
 import { assertNever, RaftError } from '../../errors.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import type { StoredLog } from '../../storage/storage.js';
+import { systemClock, type Timer } from '../../time/clock.js';
 import type { ReplicaRecord } from '../boot.js';
 import { notRecordable } from '../input-log/logged-boot.js';
 import { type LogTail, tailOf } from '../log-tail.js';

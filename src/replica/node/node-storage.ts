@@ -1,6 +1,5 @@
 /** The storage of a node, as its thread is told to open it. */
 
-import { systemClock } from '../../clock.js';
 import { type ErrorRecord, isRaftError, unpackError } from '../../errors.js';
 import type { Identity, MachineNames } from '../../storage/descriptions.js';
 import { claimDirectory } from '../../storage/directory/identity.js';
@@ -15,6 +14,7 @@ import {
   openMemoryStorage,
   type Storage,
 } from '../../storage/index.js';
+import { systemClock } from '../../time/clock.js';
 
 /** Structured-cloneable. */
 export type NodeStorage =

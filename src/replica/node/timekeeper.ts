@@ -7,8 +7,8 @@
 
 import type { ClientSilence } from '../../actor/silences.js';
 import type { Space } from '../../actor/space.js';
-import type { Clock } from '../../clock.js';
-import type { Member, MemberTable } from '../../member-table.js';
+import type { Member, MemberTable } from '../../memory/member-table.js';
+import type { Clock } from '../../time/clock.js';
 import type { Replica } from '../replica.js';
 
 export interface TimekeeperOptions {

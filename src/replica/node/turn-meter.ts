@@ -3,7 +3,7 @@
  * state is measured separately.
  */
 import { createHistogram } from 'node:perf_hooks';
-import { systemClock, type Timer } from '../../clock.js';
+import { systemClock, type Timer } from '../../time/clock.js';
 import { CpuWait } from './cpu-wait.js';
 
 /** The slow turns of a node. */

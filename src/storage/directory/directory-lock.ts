@@ -17,14 +17,14 @@ import { connect, createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
-import { nextTurn } from '../../clock.js';
 import { RaftError } from '../../errors.js';
-import { atExit } from '../../exit.js';
 import {
   type Format1Holder,
   readFormat1Lock,
   takeFormat1Lock,
 } from '../../legacy/format-1-lock.js';
+import { atExit } from '../../runtime/exit.js';
+import { nextTurn } from '../../time/clock.js';
 import { QueuedFileSystem } from '../file-system/queued-file-system.js';
 import { storageFailure } from '../storage-error.js';
 import {

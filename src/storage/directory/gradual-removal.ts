@@ -4,7 +4,7 @@
  */
 import { type FileHandle, open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { sleep, systemClock } from '../../clock.js';
+import { sleep, systemClock } from '../../time/clock.js';
 
 const stepBytes = 2 ** 23;
 /** After each step, the disk has so long for the syncs of the log. */

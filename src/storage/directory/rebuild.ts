@@ -12,7 +12,7 @@
 
 import { join } from 'node:path';
 import { isRaftError } from '../../errors.js';
-import { invalidOption } from '../../options.js';
+import { invalidOption } from '../../options/options.js';
 import type { Identity } from '../descriptions.js';
 import type { FileStorageOptions } from '../file-storage-options.js';
 import { type FileSystem, nodeFileSystem } from '../file-system/file-system.js';

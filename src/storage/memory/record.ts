@@ -11,7 +11,7 @@
  */
 
 import { RaftError } from '../../errors.js';
-import { asInteger } from '../../integer.js';
+import { asInteger } from '../../memory/integer.js';
 import type { HardState } from '../../raft/index.js';
 import {
   boundsLocation,

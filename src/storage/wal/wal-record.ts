@@ -17,7 +17,7 @@
  */
 
 import { crc32 } from 'node:zlib';
-import { asInteger } from '../../integer.js';
+import { asInteger } from '../../memory/integer.js';
 import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
 import { entryKinds } from '../format.js';
 

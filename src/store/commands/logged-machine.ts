@@ -1,6 +1,6 @@
 /** Finds the custom machine for an entry. The log says which machines there are, not the node. */
 import { RaftError } from '../../errors.js';
-import { describe } from '../../options.js';
+import { describe } from '../../options/options.js';
 import type { MachineHost } from '../machine-host.js';
 import type { State } from '../state.js';
 

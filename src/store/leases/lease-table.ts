@@ -6,10 +6,10 @@
  * the log. So all replicas end it at the same entry, whatever their clocks say.
  */
 
-import { type Due, DueHeap } from '../../due-heap.js';
 import { firstDeadlineId } from '../../protocol/entry.js';
 import { isPeerOwner } from '../../protocol/frames.js';
 import { type TicketState, ticketState } from '../../protocol/ticket.js';
+import { type Due, DueHeap } from '../../time/due-heap.js';
 import type { Budget, Work } from '../work.js';
 import { isTicket, type LeaseRow, type TicketRow } from './lease-row.js';
 import { LockTable } from './lock-table.js';

@@ -3,7 +3,7 @@
  * (`reader.ts`). It grows as it is used, up to 4 GiB, and consists of pages of 64 KiB.
  */
 import { RaftError } from '../../errors.js';
-import { growMemory, reserveMemory } from '../../lazy-memory.js';
+import { growMemory, reserveMemory } from '../../memory/lazy-memory.js';
 import { FreeRuns } from './free-runs.js';
 
 /** The place of a record, in units of 8 bytes. 0 is nowhere. */

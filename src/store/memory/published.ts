@@ -19,7 +19,7 @@
  * small. An exchange, unlike a store, also keeps later writes from being seen earlier.
  */
 
-import type { SlotConfiguration } from '../../member-table.js';
+import type { SlotConfiguration } from '../../memory/member-table.js';
 import { hasQuorumOfBits } from '../../raft/quorum.js';
 import { type ChangeNumber, column, type History, rowWords } from '../keys/history.js';
 import type { Address, MemoryView } from './memory.js';

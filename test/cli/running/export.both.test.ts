@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { exportRunning } from '../../../src/cli/running-export.js';
 import { type Cluster, createCluster } from '../../../src/index.js';
-import { type Operator, openAsOperator } from '../../../src/remote/operator.js';
+import { type Operator, openAsOperator } from '../../../src/sharing/peer/operator.js';
 import { soak, test } from '../../soak.js';
 import { balsa, type Ended } from '../balsa.js';
 import { balsaHere } from '../in-process.js';

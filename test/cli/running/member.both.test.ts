@@ -1,13 +1,13 @@
 /** `balsa member` on a program that runs, and on a closed directory. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { systemClock } from '../../../src/clock.js';
 import { startParts } from '../../../src/cluster/opening.js';
 import { changeMembers } from '../../../src/cluster/operators/operator-messages.js';
 import { carryOutChange } from '../../../src/cluster/operators/ordered-change.js';
 import { resolveOptions } from '../../../src/cluster/options.js';
 import { createCluster } from '../../../src/index.js';
-import { openAsOperator } from '../../../src/remote/operator.js';
+import { openAsOperator } from '../../../src/sharing/peer/operator.js';
+import { systemClock } from '../../../src/time/clock.js';
 import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 import type { Ended } from '../balsa.js';
@@ -155,7 +155,7 @@ soak('an operator who has paused a node leaves after its removal', async (t) => 
 });
 
 soak('a command without the custom machine passes its state on to a new node', async (t) => {
-  const stateMachine = new URL('../../remote/fixtures/tally-machine.js', import.meta.url);
+  const stateMachine = new URL('../../sharing/peer/fixtures/tally-machine.js', import.meta.url);
   const options = { size: 1, stateMachine, checkpointBytes: 2 ** 20, requestTimeoutMs: 60_000 };
   const { dataDir, cluster } = await runningCluster(t, options);
   await cluster.submit('a');

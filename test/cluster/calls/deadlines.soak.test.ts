@@ -1,8 +1,8 @@
 /** `ttlMs` on a live cluster, while leaders change, the process restarts and the calendar jumps. */
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { systemClock } from '../../../src/clock.js';
 import { createCluster } from '../../../src/index.js';
+import { systemClock } from '../../../src/time/clock.js';
 import { directoryOf } from '../../directory.js';
 
 const patient = { requestTimeoutMs: 60_000 };

@@ -1,8 +1,8 @@
-import { systemClock } from '../../../src/clock.js';
 import type { HistoryEvent, OperationName } from '../../../src/lab/check/event.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
 import { checkStore, type StoreResult } from '../../../src/lab/check/store/store-check.js';
 import { Prng } from '../../../src/prng.js';
+import { systemClock } from '../../../src/time/clock.js';
 import { seedsOf } from '../../seeds.js';
 import { sized, soak, test } from '../../soak.js';
 import { type DrawnOperation, drawStoreHistory, spoil } from './store-history.js';

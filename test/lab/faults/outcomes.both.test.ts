@@ -2,7 +2,6 @@
 import type { ExecutionContext } from 'ava';
 import type { Store } from '../../../src/api/store.js';
 import { openClient } from '../../../src/client/port.js';
-import { systemClock } from '../../../src/clock.js';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { openEtcdStore } from '../../../src/etcd/store.js';
 import type { HistoryEvent } from '../../../src/lab/check/event.js';
@@ -11,6 +10,7 @@ import { fullLabelOf } from '../../../src/lab/check/label.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
 import { HistoryRecorder } from '../../../src/lab/faults/recorder.js';
 import { needsOf } from '../../../src/lab/faults/workload.js';
+import { systemClock } from '../../../src/time/clock.js';
 import { etcdOfFile, soakWithEtcd, urlOf } from '../../etcd/members.js';
 import { trials } from '../../seeds.js';
 import { sized } from '../../soak.js';

@@ -1,9 +1,9 @@
 import test from 'ava';
 import type { Store, Value } from '../../../src/api/store.js';
-import { systemClock } from '../../../src/clock.js';
 import { RaftError } from '../../../src/errors.js';
 import { type Verification, verifyLoad } from '../../../src/lab/load/ledger.js';
 import { SteadyLoad } from '../../../src/lab/load/steady-load.js';
+import { systemClock } from '../../../src/time/clock.js';
 
 type Fault = 'none' | 'lost' | 'rejected' | 'ghost' | 'unknown' | 'unknown but done';
 

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
-import type { SlotConfiguration } from '../../../src/member-table.js';
+import type { SlotConfiguration } from '../../../src/memory/member-table.js';
 import { viewOf } from '../../../src/protocol/bytes.js';
 import { decodeValue } from '../../../src/protocol/value.js';
 import { reserveStoreMemory } from '../../../src/store/memory/memory.js';

@@ -1,8 +1,8 @@
 /** What every test of the suite gets, and what they have in common. */
 import type { ExecutionContext } from 'ava';
 import type { Key, RevisionChanges, Store, Value } from '../../../src/api/store.js';
-import type { Clock } from '../../../src/clock.js';
 import { isRaftError } from '../../../src/errors.js';
+import type { Clock } from '../../../src/time/clock.js';
 
 /** What one implementation cannot do. Tests that need it are skipped by name. */
 export type Feature =

@@ -11,8 +11,8 @@ import {
 } from '../../../../benchmarks/harness/page.js';
 import { type Measured, measureSections } from '../../../../benchmarks/harness/report.js';
 import { defaultSections, sections } from '../../../../benchmarks/harness/sections.js';
-import { decimal, flag, invalidValue, optional, text, whole } from '../../../options.js';
-import { setting, type ValuesOf } from '../../../setting.js';
+import { decimal, flag, invalidValue, optional, text, whole } from '../../../options/options.js';
+import { setting, type ValuesOf } from '../../../options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { tryFile, tryFolder, writeOutput } from '../../output-file.js';

@@ -3,10 +3,10 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isRaftError, RaftError } from '../../../errors.js';
-import { flag } from '../../../options.js';
+import { flag } from '../../../options/options.js';
+import { setting } from '../../../options/setting.js';
 import { configurationText } from '../../../protocol/configuration-entry.js';
 import type { Configuration } from '../../../raft/index.js';
-import { setting } from '../../../setting.js';
 import { actAsOwner } from '../../../storage/directory/directory-owner.js';
 import { readIdentity } from '../../../storage/directory/identity.js';
 import { refuseNewerFiles } from '../../../storage/directory/newer-files.js';

@@ -6,9 +6,9 @@ import {
   changeMembers,
 } from '../../../cluster/operators/operator-messages.js';
 import { isRaftError } from '../../../errors.js';
-import { flag, optional, text, whole } from '../../../options.js';
-import { openAsOperator } from '../../../remote/operator.js';
-import { setting, type ValuesOf } from '../../../setting.js';
+import { flag, optional, text, whole } from '../../../options/options.js';
+import { setting, type ValuesOf } from '../../../options/setting.js';
+import { openAsOperator } from '../../../sharing/peer/operator.js';
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
 import { define } from '../../define-command.js';
 import { printable } from '../../terminal/printable.js';

@@ -13,9 +13,9 @@ import {
   remainsIn,
 } from '../../../cluster/directories/recovery-plan.js';
 import { resolveOptions } from '../../../cluster/options.js';
-import { flag, invalidOption, invalidValue } from '../../../options.js';
+import { flag, invalidOption, invalidValue } from '../../../options/options.js';
+import { setting } from '../../../options/setting.js';
 import { configurationText } from '../../../protocol/configuration-entry.js';
-import { setting } from '../../../setting.js';
 import { actAsOwner } from '../../../storage/directory/directory-owner.js';
 import { readOnlyFileSystem as files } from '../../../storage/file-system/file-system.js';
 import { type CommandMaker, exitCode } from '../../command.js';

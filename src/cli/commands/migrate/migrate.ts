@@ -7,9 +7,9 @@ import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js'
 import { isRaftError } from '../../../errors.js';
 import { openEtcdStore } from '../../../etcd/store.js';
 import { count, counted } from '../../../format/figures.js';
-import { flag, invalidOption, optional, text } from '../../../options.js';
-import { type Operator, openAsOperator } from '../../../remote/operator.js';
-import { setting, type ValuesOf } from '../../../setting.js';
+import { flag, invalidOption, optional, text } from '../../../options/options.js';
+import { setting, type ValuesOf } from '../../../options/setting.js';
+import { type Operator, openAsOperator } from '../../../sharing/peer/operator.js';
 import { hasOtherOwner, otherOwner } from '../../../storage/directory/directory-owner.js';
 import { sharedFormat } from '../../../storage/format.js';
 import { type OpenedCluster, openCopy, openInPlace, openRaw } from '../../closed-cluster.js';

@@ -3,7 +3,6 @@
  * heals, and has lost nothing. Everything told was measured; nothing is played back.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { systemClock } from '../../../clock.js';
 import type { Cluster } from '../../../cluster/cluster.js';
 import { createCluster } from '../../../cluster/create-cluster.js';
 import { type FailedOutcome, isRaftError, RaftError } from '../../../errors.js';
@@ -16,6 +15,7 @@ import { judge } from '../../../lab/load/verdict.js';
 import { Windows } from '../../../lab/load/windows.js';
 import { stopwatch } from '../../../lab/measure/stopwatch.js';
 import type { NodeId } from '../../../raft/index.js';
+import { systemClock } from '../../../time/clock.js';
 import { showLivePage, untilEnded } from '../../pages/live-page.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { Narrator } from './narrator.js';

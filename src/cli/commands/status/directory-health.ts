@@ -3,7 +3,7 @@ import { callGateway } from '../../../cluster/operators/operator-messages.js';
 import type { NodeStatus } from '../../../cluster/status.js';
 import { isRaftError } from '../../../errors.js';
 import { percent } from '../../../format/figures.js';
-import type { Operator } from '../../../remote/operator.js';
+import type { Operator } from '../../../sharing/peer/operator.js';
 import { hasMajority, joinRunning, type Limit } from '../../running-cluster.js';
 import { standingOf } from '../member/standing.js';
 import {

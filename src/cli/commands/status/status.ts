@@ -1,6 +1,6 @@
 /** `balsa status`: whether every node of a cluster is as it should be. */
-import { flag } from '../../../options.js';
-import { setting } from '../../../setting.js';
+import { flag } from '../../../options/options.js';
+import { setting } from '../../../options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { readOptionsFile } from '../../options-file.js';

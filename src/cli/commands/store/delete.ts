@@ -1,6 +1,6 @@
 /** `balsa delete`: deletes a key, or all keys with a prefix. */
-import { invalidOption, optional, text, whole } from '../../../options.js';
-import { setting } from '../../../setting.js';
+import { invalidOption, optional, text, whole } from '../../../options/options.js';
+import { setting } from '../../../options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { keysOfWords, quotedFlag } from './key-word.js';

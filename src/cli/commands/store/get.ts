@@ -2,9 +2,9 @@
 import { codecs } from '../../../api/codec.js';
 import type { StoreEntry } from '../../../api/store.js';
 import { unreadableAt } from '../../../api/stored-value.js';
-import { flag, invalidOption, optional, whole } from '../../../options.js';
+import { flag, invalidOption, optional, whole } from '../../../options/options.js';
+import { setting } from '../../../options/setting.js';
 import { isWellFormed } from '../../../protocol/text.js';
-import { setting } from '../../../setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { printable, printableLines } from '../../terminal/printable.js';

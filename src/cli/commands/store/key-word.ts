@@ -1,6 +1,6 @@
 /** Keys and names as words of a command line, and as lines of its output. */
-import { flag, invalidOption, invalidValue, type Option } from '../../../options.js';
-import { type Setting, setting } from '../../../setting.js';
+import { flag, invalidOption, invalidValue, type Option } from '../../../options/options.js';
+import { type Setting, setting } from '../../../options/setting.js';
 import { printable } from '../../terminal/printable.js';
 
 export const quotedFlag: Setting<boolean> = setting(

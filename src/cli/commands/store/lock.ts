@@ -1,8 +1,8 @@
 /** `balsa lock`: runs a command while it holds a lock. */
 import type { Lock } from '../../../api/store.js';
 import { isRaftError } from '../../../errors.js';
-import { flag, invalidValue, optional, whole } from '../../../options.js';
-import { setting, type ValuesOf } from '../../../setting.js';
+import { flag, invalidValue, optional, whole } from '../../../options/options.js';
+import { setting, type ValuesOf } from '../../../options/setting.js';
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
 import { define } from '../../define-command.js';
 import { printable } from '../../terminal/printable.js';

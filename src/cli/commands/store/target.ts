@@ -5,9 +5,16 @@ import type { Store } from '../../../api/store.js';
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
 import { isRaftError } from '../../../errors.js';
 import { openEtcdStore } from '../../../etcd/store.js';
-import { checkOption, flag, invalidOption, optional, text, whole } from '../../../options.js';
-import { openAsOperator, untilServing } from '../../../remote/operator.js';
-import { type Setting, setting, type ValuesOf } from '../../../setting.js';
+import {
+  checkOption,
+  flag,
+  invalidOption,
+  optional,
+  text,
+  whole,
+} from '../../../options/options.js';
+import { type Setting, setting, type ValuesOf } from '../../../options/setting.js';
+import { openAsOperator, untilServing } from '../../../sharing/peer/operator.js';
 import { checkCodec } from '../../../storage/directory/identity.js';
 import { dataFormat, sharedFormat } from '../../../storage/format.js';
 import { openCopy } from '../../closed-cluster.js';

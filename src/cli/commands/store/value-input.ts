@@ -4,7 +4,7 @@ import { isUtf8 } from 'node:buffer';
 import { type CodecName, checkValue, codecs } from '../../../api/codec.js';
 import { orNothing } from '../../../cluster/directories/stored-codec.js';
 import { splitAtStrings } from '../../../lab/text/scanning.js';
-import { invalidOption, invalidValue } from '../../../options.js';
+import { invalidOption, invalidValue } from '../../../options/options.js';
 import { checkValueSize } from '../../../protocol/encoding/refusal.js';
 import { leastBytesOfInput } from './input-size.js';
 import { unmarked } from './marked-values.js';

@@ -2,12 +2,12 @@
 
 import type { CodecName } from '../../../api/codec.js';
 import type { Change } from '../../../api/store.js';
-import { sleep, systemClock } from '../../../clock.js';
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
 import { orNothing } from '../../../cluster/directories/stored-codec.js';
-import { optional, whole } from '../../../options.js';
-import { setting } from '../../../setting.js';
+import { optional, whole } from '../../../options/options.js';
+import { setting } from '../../../options/setting.js';
 import { dataFormat, sharedFormat } from '../../../storage/format.js';
+import { sleep, systemClock } from '../../../time/clock.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
 import { joinRunning, type Limit } from '../../running-cluster.js';

@@ -1,6 +1,5 @@
 /** `balsa top`: a cluster at work in the terminal, with a key for each fault. */
 
-import { sleep, systemClock } from '../../../clock.js';
 import type { Cluster } from '../../../cluster/cluster.js';
 import { createCluster } from '../../../cluster/create-cluster.js';
 import { clusterSeed, clusterSize } from '../../../cluster/options.js';
@@ -10,9 +9,10 @@ import { Controls } from '../../../lab/live/controls.js';
 import { leadersOf } from '../../../lab/recording/headline.js';
 import type { Order, OrderResult } from '../../../lab/recording/live.js';
 import type { Scene } from '../../../lab/recording/scene.js';
-import { optional, text } from '../../../options.js';
-import { openAsOperator } from '../../../remote/operator.js';
-import { setting, type ValuesOf } from '../../../setting.js';
+import { optional, text } from '../../../options/options.js';
+import { setting, type ValuesOf } from '../../../options/setting.js';
+import { openAsOperator } from '../../../sharing/peer/operator.js';
+import { sleep, systemClock } from '../../../time/clock.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
 import { attach, attachMsMax, controlFlag, joinRunning } from '../../running-cluster.js';

@@ -7,11 +7,11 @@ import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../../actor/space.js';
 import type { ClientLink } from '../../../client/batches/sender.js';
 import { EmbeddedClient } from '../../../client/embedded-client.js';
-import type { Clock } from '../../../clock.js';
 import { isRaftError } from '../../../errors.js';
-import { createMemberTable, type Member } from '../../../member-table.js';
+import { createMemberTable, type Member } from '../../../memory/member-table.js';
 import type { RecordFields, RecordValue } from '../../../replica/records/message-record.js';
 import type { Replica } from '../../../replica/replica.js';
+import type { Clock } from '../../../time/clock.js';
 
 export interface NodeClientOptions {
   readonly actor: ActorId;

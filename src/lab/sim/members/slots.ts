@@ -7,7 +7,7 @@ import {
   type MemberRow,
   type MemberTable,
   publishMembership,
-} from '../../../member-table.js';
+} from '../../../memory/member-table.js';
 import type { RaftMembership } from '../../../raft/index.js';
 import { MemoryView } from '../../../store/memory/memory.js';
 import { inheritPromises, publishedBytes, slotsMax } from '../../../store/memory/published.js';

@@ -8,9 +8,9 @@
  *     after `healed`     the cluster has healed, and every call has to succeed
  */
 import type { Client } from '../../../client/client.js';
-import { sleep } from '../../../clock.js';
 import { isRaftError, type RaftError } from '../../../errors.js';
 import type { Prng } from '../../../prng.js';
+import { sleep } from '../../../time/clock.js';
 import type { SimClient } from '../client.js';
 import type { PlannedProgram } from '../scenario.js';
 import type { World } from '../world.js';

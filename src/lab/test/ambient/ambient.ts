@@ -4,9 +4,9 @@
  */
 import { AsyncResource, createHook, executionAsyncResource } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
-import { areTimersFake } from '../../../clock/fake-time.js';
-import { type Simulations, simulations, simulationsKey } from '../../../clock/real-timers.js';
-import { mainProcess } from '../../../clock.js';
+import { mainProcess } from '../../../time/clock.js';
+import { areTimersFake } from '../../../time/fake-time.js';
+import { type Simulations, simulations, simulationsKey } from '../../../time/real-timers.js';
 import { current, type Owned, type Surroundings, surroundingsKey, within } from './context.js';
 import { CoverSet } from './covers.js';
 import { fakes } from './fakes.js';

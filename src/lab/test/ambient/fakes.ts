@@ -6,8 +6,8 @@
 import { createHook } from 'node:async_hooks';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
-import { afterDelay, afterInput, realScheduler, unfaked } from '../../../clock/real-timers.js';
-import { mainProcess } from '../../../clock.js';
+import { mainProcess } from '../../../time/clock.js';
+import { afterDelay, afterInput, realScheduler, unfaked } from '../../../time/real-timers.js';
 import type { Surroundings } from './context.js';
 import type { Place } from './covers.js';
 import { processes } from './readings.js';

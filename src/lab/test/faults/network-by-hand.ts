@@ -12,7 +12,7 @@ import type { Link } from '../../../network/link.js';
 import type { PartitionShape } from '../../../network/partition.js';
 import { cutOffClients } from '../../../network/reach.js';
 import type { LinkOptions, Rule } from '../../../network/rule.js';
-import { checkOptions } from '../../../options.js';
+import { checkOptions } from '../../../options/options.js';
 import { faultSentence } from '../../faults/sentence.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';

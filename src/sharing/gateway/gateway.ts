@@ -1,0 +1,351 @@
+/**
+ * The gateway: the actor through which other processes reach the nodes. It has a thread of its own,
+ * and needs nothing of the program's thread, which may be busy.
+ *
+ *     client ── socket ──> gateway ── ring ──> node        writes, watches, ranges
+ *     client ── socket ──> gateway ── look ──> memory      single keys
+ */
+import type { Socket } from 'node:net';
+import { runActor } from '../../actor/actor.js';
+import type { ActorContext, Behavior } from '../../actor/behavior.js';
+import type { ControlMethods } from '../../actor/control.js';
+import type { Frame } from '../../actor/mailbox/mailbox.js';
+import type { ActorId } from '../../actor/space.js';
+import { FailureBoard } from '../../client/routing/failure-board.js';
+import { Routing } from '../../client/routing/routing.js';
+import { MemberTable } from '../../memory/member-table.js';
+import { bytesIn } from '../../protocol/bytes.js';
+import {
+  clientFrame,
+  gatewayFrame,
+  peerOwnerBytes,
+  readHeaderBytes,
+  topicsOfClient,
+} from '../../protocol/frames.js';
+import { storageFailure } from '../../storage/storage-error.js';
+import { systemClock } from '../../time/clock.js';
+import type { FrameReader } from '../socket/frames.js';
+import {
+  type ClientNotice,
+  type NodesNotice,
+  noticeBytesMax,
+  noticeKind,
+  notUnderstood,
+  protocolVersion,
+  readNotice,
+} from '../socket/notices.js';
+import { hostName, SocketFolder } from '../socket/socket-folder.js';
+import { ClientConnection, type ConnectionOwner } from './connection.js';
+import { GatewayHolds } from './holds.js';
+import { MemoryAnswers } from './memory-answers.js';
+import { NodeLinks } from './node-links.js';
+import { NodeMemories } from './node-memories.js';
+import { Owners } from './owners.js';
+import { clientsMax, GatewayReception } from './reception.js';
+import type { GatewayNodes, GatewayRecord } from './record.js';
+import { headOf, Relay } from './relay.js';
+
+/** A connection that has not said hello is closed after this time. */
+const helloMsMax = 10_000;
+/** While clients wait for nodes, the gateway looks at its limits at this interval. */
+const passMs = 20;
+/** Bytes that wait in all connections. Beyond that, the one that holds most is closed. */
+const bufferedBytesMax = 2 ** 27;
+/** The sum is looked at after so many chunks and frames. */
+const sumEvery = 16;
+
+/** Makes this thread the gateway. */
+export function runGateway(): void {
+  // The supervisor hears why it did not start.
+  runActor(startGateway, { canBlock: false }).catch(() => undefined);
+}
+
+/** Resolves when it listens. */
+async function startGateway(context: ActorContext<GatewayRecord>): Promise<Behavior> {
+  const folder = new SocketFolder(context.data.folder);
+  const gateway = new Gateway(context, folder);
+  try {
+    await folder.listen(hostName, (socket) => gateway.accept(socket));
+  } catch (error) {
+    // A program that shares nothing also runs where there can be no socket.
+    if (context.data.access !== 'private')
+      throw storageFailure(error, 'making a socket', folder.path);
+  }
+  return gateway;
+}
+
+class Gateway implements Behavior, ConnectionOwner {
+  readonly #context: ActorContext<GatewayRecord>;
+  readonly #members: MemberTable;
+  readonly #failures: FailureBoard;
+  readonly #routing: Routing;
+  readonly #links: NodeLinks;
+  readonly #relay: Relay;
+  readonly #holds: GatewayHolds;
+  readonly #owners: Owners;
+  readonly #memories: NodeMemories;
+  readonly #memory: MemoryAnswers;
+  readonly #reception: GatewayReception;
+  /** By their numbers. */
+  readonly #connections = new Map<number, ClientConnection>();
+  /** Those that were welcomed, by their owners. */
+  readonly #clients = new Map<string, ClientConnection>();
+  readonly #unflushed = new Set<ClientConnection>();
+  /** Those whose next frame waits for room. */
+  readonly #blocked = new Set<ClientConnection>();
+  /** What the clients know of the nodes. */
+  #state: NodesNotice;
+  /** The version of the table of members in `#state`. */
+  #membersVersion = 0;
+  /** The actors of all nodes that clients were told of. A client may not know of a removal yet. */
+  readonly #toldActors = new Set<ActorId>();
+  #lastNumber = 0;
+  #sinceSum = 0;
+  /** Until when the nodes are told that somebody waits. 0: they are not. */
+  #awaitedUntilMs = 0;
+
+  constructor(context: ActorContext<GatewayRecord>, folder: SocketFolder) {
+    const { data, space, incarnation } = context;
+    this.#context = context;
+    this.#members = new MemberTable(data.members);
+    this.#failures = new FailureBoard(data.failures, this.#members);
+    this.#routing = new Routing(this.#members, space, () => true);
+    this.#links = new NodeLinks(context, this.#members);
+    this.#relay = new Relay(context);
+    this.#holds = new GatewayHolds(this.#links, incarnation);
+    this.#memories = new NodeMemories(data.nodes, space.clock);
+    this.#memory = new MemoryAnswers(this.#memories.reader);
+    this.#reception = new GatewayReception(context, this.#memories, () => context.wake());
+    const onEnd = (owner: string): void => this.#holds.forget(owner);
+    this.#owners = new Owners({ folder, links: this.#links, onEnd });
+    this.#state = this.#stateOfNodes();
+    this.#links.tellAll('started', { lane: 'control', kind: gatewayFrame.started });
+    const { signs } = folder;
+    this.#holds.expect(signs);
+    for (const owner of signs) this.#owners.probe(owner);
+  }
+
+  readonly control: ControlMethods = {
+    setNodes: (nodes: GatewayNodes) => {
+      this.#memories.replace(nodes);
+      this.#context.wake();
+    },
+  };
+
+  linkDetached(actor: ActorId): void {
+    this.#links.forget(actor);
+    this.#relay.forgetHint(actor);
+  }
+
+  accept(socket: Socket): void {
+    this.#lastNumber += 1;
+    const connection = new ClientConnection(socket, this.#lastNumber, this);
+    this.#connections.set(connection.number, connection);
+    const closeIfMute = (): unknown => connection.owner ?? connection.close();
+    // Beside the clients there is room for as many that say hello and hear why they are refused.
+    if (this.#connections.size > 2 * clientsMax) connection.close();
+    else systemClock.setTimer(helloMsMax, closeIfMute, { keepsAlive: false });
+  }
+
+  turn(): boolean {
+    const { mailbox, messenger, space, id } = this.#context;
+    this.#tellChanges();
+    mailbox.drain(this.#receive);
+    mailbox.release();
+    messenger.flush();
+    this.#links.flush();
+    if (this.#awaitedUntilMs > 0 && space.clock.nowMs() >= this.#awaitedUntilMs) {
+      this.#relay.expire(systemClock.nowMs());
+      this.#awaitedUntilMs = this.#relay.isIdle ? 0 : space.clock.nowMs() + passMs;
+      if (this.#awaitedUntilMs === 0) space.setWaiting(id, false);
+    }
+    for (const connection of this.#blocked.size > 0 ? [...this.#blocked] : []) {
+      this.#blocked.delete(connection);
+      connection.read();
+    }
+    this.onRead();
+    return false;
+  }
+
+  dueMs(): number {
+    return this.#awaitedUntilMs || Number.POSITIVE_INFINITY;
+  }
+
+  /** The clients look for the next host at once. */
+  close(): void {
+    for (const connection of this.#connections.values()) connection.close();
+  }
+
+  // ── from the clients ──
+
+  onFrame(connection: ClientConnection, frame: FrameReader): boolean {
+    const isDone =
+      frame.kind === noticeKind ? this.#hear(connection, frame) : this.#pass(connection, frame);
+    if (!isDone) this.#blocked.add(connection);
+    return isDone;
+  }
+
+  onRead(): void {
+    for (const connection of this.#unflushed) connection.flush();
+    this.#unflushed.clear();
+    this.#limitMemory();
+  }
+
+  onOutput(connection: ClientConnection): void {
+    this.#unflushed.add(connection);
+  }
+
+  onClose(connection: ClientConnection): void {
+    const { number, owner, hasWatches } = connection;
+    this.#connections.delete(number);
+    this.#blocked.delete(connection);
+    const ended = { kind: gatewayFrame.watchesEnded, correlationId: number * topicsOfClient };
+    // In the lane of its watches, so that none of their frames comes later.
+    if (hasWatches) this.#links.tellAll(`watches ${number}`, { lane: 'bulk', ...ended });
+    if (owner === undefined || this.#clients.get(owner) !== connection) return;
+    this.#clients.delete(owner);
+    this.#owners.probe(owner);
+  }
+
+  #pass(connection: ClientConnection, frame: FrameReader): boolean {
+    const { kind, actor, incarnation, correlationId } = frame;
+    const { owner } = connection;
+    if (owner === undefined) throw notUnderstood('no hello');
+    if (!this.#toldActors.has(actor)) throw notUnderstood('a frame for no node');
+    if (kind === clientFrame.hold) {
+      this.#holds.receive(owner, frame);
+      return true;
+    }
+    if (kind !== clientFrame.write && kind !== clientFrame.read && kind !== clientFrame.watch) {
+      throw notUnderstood(`a frame of kind ${kind}`);
+    }
+    const answer = kind === clientFrame.read ? this.#memory.answer(frame) : undefined;
+    if (answer !== undefined && this.#mayTrustMemory) {
+      connection.send({ kind: clientFrame.partOfReply, actor, incarnation, correlationId }, answer);
+      return true;
+    }
+    this.#tellChanges();
+    this.#awaitNodes();
+    return this.#relay.forward(connection, frame);
+  }
+
+  /** A process that exits gives its directory up while this thread may still run. */
+  get #mayTrustMemory(): boolean {
+    const { space, id, incarnation } = this.#context;
+    return space.incarnation(id) === incarnation && this.#routing.hasLivingMajority;
+  }
+
+  /** While somebody waits, the nodes are not quiescent. */
+  #awaitNodes(): void {
+    if (this.#awaitedUntilMs > 0) return;
+    const context = this.#context;
+    this.#awaitedUntilMs = context.space.clock.nowMs() + passMs;
+    context.space.setWaiting(context.id, true);
+    context.wake();
+  }
+
+  #hear(connection: ClientConnection, frame: FrameReader): boolean {
+    if (frame.end - frame.start > noticeBytesMax) throw notUnderstood('a notice that is too long');
+    const notice = readNotice<ClientNotice>(frame);
+    const { owner } = connection;
+    if (owner === undefined) this.#welcome(connection, notice);
+    else if (notice.kind === 'call') return this.#reception.call(connection, notice);
+    else if (notice.kind === 'cancel') connection.calls.get(notice.id)?.abort();
+    else if (notice.kind === 'ready') this.#holds.heard(owner);
+    else if (notice.kind === 'bye') {
+      this.#clients.delete(owner);
+      this.#owners.left(owner);
+      connection.close();
+    } else throw notUnderstood('a notice of an unknown kind');
+    return true;
+  }
+
+  #welcome(connection: ClientConnection, hello: ClientNotice): void {
+    const reception: GatewayReception = this.#reception;
+    reception.admit(hello, this.#clients.size);
+    const { clusterId, settings } = this.#context.data;
+    const { owner } = hello;
+    this.#clients.get(owner)?.close();
+    this.#tellChanges();
+    this.#clients.set(owner, connection);
+    connection.owner = owner;
+    const batchBytesMax = readHeaderBytes + settings.entryBytesMax;
+    connection.reader.bodyBytesMax = noticeBytesMax + batchBytesMax;
+    const wasGivenUp = this.#owners.connected(owner);
+    const state = this.#state;
+    connection.tell({
+      kind: 'welcome',
+      protocol: protocolVersion,
+      clusterId,
+      settings,
+      state,
+      wasGivenUp,
+    });
+    this.#relay.hint(connection);
+  }
+
+  /** A client whose connection is closed comes back, repeats its calls, and keeps its leases. */
+  #limitMemory(): void {
+    this.#sinceSum += 1;
+    if (this.#sinceSum < sumEvery) return;
+    this.#sinceSum = 0;
+    let sum = 0;
+    for (const { bufferedBytes } of this.#connections.values()) sum += bufferedBytes;
+    if (sum <= bufferedBytesMax) return;
+    const bySize = [...this.#connections.values()].sort(
+      (a, b) => b.bufferedBytes - a.bufferedBytes,
+    );
+    for (const connection of bySize) {
+      if (sum <= bufferedBytesMax) return;
+      sum -= connection.bufferedBytes;
+      connection.close();
+    }
+  }
+
+  // ── from the nodes ──
+
+  readonly #receive = (frame: Frame): void => {
+    const { kind, bytes, start, end } = frame;
+    if (this.#context.messenger.accept(frame)) return;
+    if (kind === clientFrame.watch) this.#relay.report(frame, this.#connections);
+    else if (kind === clientFrame.hold) this.#holds.answer(frame.source);
+    else if (kind === clientFrame.leaderHint) this.#hinted(frame);
+    else if (kind === gatewayFrame.owner) this.#owners.ask(bytes.toString('latin1', start, end));
+    else if (kind === gatewayFrame.ownerNews) {
+      const at = start + peerOwnerBytes;
+      const head = { ...headOf(frame, 0), kind: clientFrame.lockNews };
+      const client = this.#clients.get(bytes.toString('latin1', start, at));
+      client?.send(head, bytesIn({ bytes, start: at, end }));
+    } else this.#relay.answer(frame);
+  };
+
+  #hinted(frame: Frame): void {
+    this.#tellChanges();
+    this.#relay.noteHint(frame);
+    for (const client of this.#clients.values()) client.send(headOf(frame, 0), bytesIn(frame));
+  }
+
+  /** Tells all clients if a node has started, died or failed, or if the members have changed. */
+  #tellChanges(): void {
+    const { space } = this.#context;
+    const { nodes, failures } = this.#state;
+    const isSame =
+      this.#members.version === this.#membersVersion &&
+      nodes.every(({ actor, incarnation }) => space.incarnation(actor) === incarnation);
+    if (isSame && failures.length === (this.#failures.lostMajority()?.length ?? 0)) return;
+    this.#state = this.#stateOfNodes();
+    for (const client of this.#clients.values()) client.tell(this.#state);
+  }
+
+  #stateOfNodes(): NodesNotice {
+    const { space } = this.#context;
+    // If the table changes meanwhile, the next look finds another version.
+    const { version, all, configuration } = this.#members;
+    this.#membersVersion = version;
+    const nodes = all.map(({ id, actor, slot }) => {
+      this.#toldActors.add(actor);
+      return { id, actor, slot, incarnation: space.incarnation(actor) };
+    });
+    return { kind: 'nodes', nodes, configuration, failures: this.#failures.lostMajority() ?? [] };
+  }
+}

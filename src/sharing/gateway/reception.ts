@@ -1,0 +1,84 @@
+/** Who may connect to the gateway, and what it answers to the notices of those who have. */
+import type { ActorContext } from '../../actor/behavior.js';
+import { packError, RaftError } from '../../errors.js';
+import { isPeerOwner } from '../../protocol/frames.js';
+import {
+  type ClientNotice,
+  checkAgreement,
+  type Hello,
+  notUnderstood,
+  protocolVersion,
+} from '../socket/notices.js';
+import type { ClientConnection } from './connection.js';
+import type { NodeMemories } from './node-memories.js';
+import { OperatorCalls } from './operator-calls.js';
+import type { GatewayRecord } from './record.js';
+import { RevisionFinder } from './revision-finder.js';
+
+/** Clients that are connected at once. */
+export const clientsMax = 1_024;
+/** Calls of one connection that have no result yet. Its further notices wait. */
+const callsMax = 256;
+
+export class GatewayReception {
+  readonly #record: GatewayRecord;
+  readonly #finder: RevisionFinder;
+  readonly #operators: OperatorCalls;
+  readonly #onResult: () => void;
+
+  /** `onResult` is called when a connection has got the result of a call. */
+  constructor(context: ActorContext<GatewayRecord>, nodes: NodeMemories, onResult: () => void) {
+    this.#record = context.data;
+    this.#finder = new RevisionFinder(nodes, context.data.settings.tickMs);
+    this.#operators = new OperatorCalls(context, nodes);
+    this.#onResult = onResult;
+  }
+
+  /** Throws unless this is the hello of a client that may come in beside so many others. */
+  admit(notice: ClientNotice, others: number): asserts notice is Hello {
+    const { access, clusterId, settings } = this.#record;
+    if (notice.kind !== 'hello') throw notUnderstood('no hello');
+    const isProgram = notice.isOperator !== true;
+    if (isProgram && access !== 'shared') throw notShared(this.#record);
+    checkAgreement({ protocol: protocolVersion, clusterId, settings }, notice);
+    const { owner } = notice;
+    if (typeof owner !== 'string' || !isPeerOwner(owner))
+      throw notUnderstood('a hello without a name');
+    if (others < clientsMax) return;
+    const message = `${clientsMax} clients are connected to the store; close some of them`;
+    throw new RaftError('RAFT_OVERLOADED', message, { details: { outcome: 'rejected' } });
+  }
+
+  /** Begins a call. False if it has to wait. */
+  call(
+    connection: ClientConnection,
+    { id, method, args }: ClientNotice & { kind: 'call' },
+  ): boolean {
+    const { calls } = connection;
+    if (calls.size >= callsMax) return false;
+    if (!Array.isArray(args) || calls.has(id)) throw notUnderstood('a call that cannot be read');
+    const ending = new AbortController();
+    calls.set(id, ending);
+    const result =
+      method === 'revisionAt'
+        ? this.#finder.revisionAt(Number(args[0]))
+        : this.#operators.call(method, args, { signal: ending.signal, closed: connection.closed });
+    void result
+      .then((value) => connection.tell({ kind: 'result', id, value }))
+      .catch((error: unknown) => connection.tell({ kind: 'result', id, error: packError(error) }))
+      .finally(() => {
+        calls.delete(id);
+        this.#onResult();
+      });
+    return true;
+  }
+}
+
+function notShared({ access }: GatewayRecord): RaftError {
+  return new RaftError(
+    'RAFT_STORAGE_LOCKED',
+    `process ${process.pid} has opened the directory for itself; expected ` +
+      'openStore({ dataDir, shared: true }) in every process',
+    { details: { pid: process.pid, isCommand: access === 'command' } },
+  );
+}

@@ -1,0 +1,38 @@
+/** What the gateway of a cluster is started with. Structured-cloneable. */
+import type { MemberRow } from '../../memory/member-table.js';
+import type { EndedRun } from '../../store/state.js';
+import type { Settings } from '../socket/notices.js';
+
+/**
+ * Who may connect. Operators always may, and programs only if the store is `shared`. A `command`
+ * has opened a closed directory, and gives it up to a program.
+ */
+export type Access = 'private' | 'shared' | 'command';
+
+export interface GatewayRecord {
+  /** The path of its `SocketFolder`. */
+  readonly folder: string;
+  readonly access: Access;
+  readonly clusterId: string;
+  readonly settings: Settings;
+  /** The memory of the `MemberTable`. */
+  readonly members: SharedArrayBuffer;
+  /** The memory of the `FailureBoard`. */
+  readonly failures: SharedArrayBuffer;
+  readonly nodes: GatewayNodes;
+}
+
+/** The gateway gets this again whenever a node is added or removed. */
+export interface GatewayNodes {
+  readonly all: readonly GatewayNode[];
+  /** The memory of the store of each slot, also of a free one (`cluster/store-memories.ts`). */
+  readonly stores: readonly SharedArrayBuffer[];
+  /** What a removed node knew of the run before this one. A snapshot does not pass that on. */
+  readonly lastRun: EndedRun | undefined;
+}
+
+/** A node, and the memory of its `GaugeBoard` and its `RevisionTimeline`. */
+export interface GatewayNode extends MemberRow {
+  readonly gauges: SharedArrayBuffer;
+  readonly timeline: SharedArrayBuffer;
+}

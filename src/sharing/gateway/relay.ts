@@ -1,0 +1,167 @@
+/**
+ * Carries the frames of clients to the nodes, and their answers back.
+ *
+ * To a node the gateway is one client. So a request gets a new id here, and the channels of watches
+ * get the topics of their connection. Sessions are in the bodies, which the relay does not touch.
+ */
+import type { ActorContext } from '../../actor/behavior.js';
+import type { Frame } from '../../actor/mailbox/mailbox.js';
+import type { ActorId } from '../../actor/space.js';
+import { bytesIn } from '../../protocol/bytes.js';
+import {
+  clientFrame,
+  noActor,
+  partHeaderBytes,
+  refusalBytes,
+  refusalCode,
+  topicsOfClient,
+} from '../../protocol/frames.js';
+import { setTopic, topicOf } from '../../protocol/ordered-channel.js';
+import { systemClock } from '../../time/clock.js';
+import type { FrameReader } from '../socket/frames.js';
+import { notUnderstood } from '../socket/notices.js';
+import type { ClientConnection } from './connection.js';
+
+interface Pending {
+  readonly connection: ClientConnection;
+  /** The id that its client has given it. */
+  readonly requestId: number;
+  readonly isRead: boolean;
+  sinceMs: number;
+}
+
+/** Reads of one connection at the nodes. Each may bring 2 MiB that its client is slow to take. */
+const readsMax = 32;
+/** Requests of all connections at the nodes. */
+const pendingMax = 2 ** 17;
+/** A client has repeated its request long before this. */
+const pendingMsMax = 5_000;
+/** After so long without room, requests are refused, so that those for other nodes get through. */
+const blockedMsMax = 250;
+const requestIdMax = 0x7fffffff;
+
+export class Relay {
+  readonly #context: Pick<ActorContext, 'link' | 'space'>;
+  /** The oldest first. */
+  readonly #pending = new Map<number, Pending>();
+  /** The last `leader-hint` of each node. */
+  readonly #hints = new Map<ActorId, { readonly incarnation: number; readonly body: Buffer }>();
+  #lastId = 0;
+
+  constructor(context: Pick<ActorContext, 'link' | 'space'>) {
+    this.#context = context;
+  }
+
+  get isIdle(): boolean {
+    return this.#pending.size === 0;
+  }
+
+  /** Passes on a `write`, `read` or `watch`. False if it has to wait for room. */
+  forward(connection: ClientConnection, frame: FrameReader): boolean {
+    const { actor, incarnation, kind } = frame;
+    const link = this.#context.link(actor);
+    // The client hears that this incarnation has ended.
+    if (link === undefined || incarnation === 0) return true;
+    const isRequest = kind !== clientFrame.watch;
+    const topic = isRequest ? 0 : topicOf(frame);
+    if (topic === undefined || topic >= topicsOfClient) throw notUnderstood('an unknown topic');
+    const isRead = kind === clientFrame.read;
+    const isFull = this.#pending.size >= pendingMax || (isRead && connection.reads >= readsMax);
+    if (isRequest && isFull) return this.#block(connection, frame);
+    const id = isRequest ? (this.#lastId % requestIdMax) + 1 : frame.correlationId;
+    const body = bytesIn(frame);
+    if (!link.begin('bulk', kind, body.length, id, incarnation)) {
+      if (link.refusal === 'too-large') throw notUnderstood('a frame that no node takes');
+      return link.refusal === 'dead' || this.#block(connection, frame);
+    }
+    link.bytes.set(body, link.offset);
+    if (!isRequest) setTopic(link.bytes, link.offset, connection.number * topicsOfClient + topic);
+    link.end(body.length);
+    connection.blockedSinceMs = undefined;
+    if (isRequest) this.#await(id, connection, frame);
+    else connection.hasWatches = true;
+    return true;
+  }
+
+  /** Passes on a `write-reply`, `part-of-reply` or `refusal`. */
+  answer(frame: Frame): void {
+    const { kind, bytes, start, end, correlationId } = frame;
+    const pending = this.#pending.get(correlationId);
+    if (pending === undefined) return;
+    pending.connection.send(headOf(frame, pending.requestId), bytesIn(frame));
+    const partBytes = end - start - partHeaderBytes;
+    const hasMore =
+      kind === clientFrame.partOfReply &&
+      bytes.readUInt32LE(start) + partBytes < bytes.readUInt32LE(start + 4);
+    if (hasMore) pending.sinceMs = systemClock.nowMs();
+    else this.#forget(correlationId, pending);
+  }
+
+  /** Passes on a `watch` of a node. */
+  report(frame: Frame, connections: ReadonlyMap<number, ClientConnection>): void {
+    const topic = topicOf(frame) ?? 0;
+    setTopic(frame.bytes, frame.start, topic % topicsOfClient);
+    const connection = connections.get(Math.floor(topic / topicsOfClient));
+    connection?.send(headOf(frame, frame.correlationId), bytesIn(frame));
+  }
+
+  /** Keeps a `leader-hint` for clients that come later. */
+  noteHint(frame: Frame): void {
+    const body = Buffer.from(bytesIn(frame));
+    this.#hints.set(frame.source, { incarnation: frame.sourceIncarnation, body });
+  }
+
+  forgetHint(actor: ActorId): void {
+    this.#hints.delete(actor);
+  }
+
+  /** Tells a client what the living nodes have said of the leader. */
+  hint(connection: ClientConnection): void {
+    for (const [actor, { incarnation, body }] of this.#hints) {
+      if (incarnation !== this.#context.space.incarnation(actor)) continue;
+      connection.send({ kind: clientFrame.leaderHint, actor, incarnation, correlationId: 0 }, body);
+    }
+  }
+
+  /** Forgets requests that no node will answer. */
+  expire(nowMs: number): void {
+    for (const [id, pending] of this.#pending) {
+      if (nowMs - pending.sinceMs < pendingMsMax) return;
+      this.#forget(id, pending);
+    }
+  }
+
+  #await(id: number, connection: ClientConnection, { kind, correlationId }: FrameReader): void {
+    const isRead = kind === clientFrame.read;
+    const sinceMs = systemClock.nowMs();
+    this.#lastId = id;
+    this.#pending.set(id, { connection, requestId: correlationId, isRead, sinceMs });
+    if (isRead) connection.reads += 1;
+  }
+
+  #forget(id: number, { connection, isRead }: Pending): void {
+    this.#pending.delete(id);
+    if (isRead) connection.reads -= 1;
+  }
+
+  /** True if the frame has waited long enough. The channel of a watch repeats what is dropped. */
+  #block(connection: ClientConnection, frame: FrameReader): boolean {
+    const nowMs = systemClock.nowMs();
+    connection.blockedSinceMs ??= nowMs;
+    if (nowMs - connection.blockedSinceMs < blockedMsMax) return false;
+    if (frame.kind === clientFrame.watch) return true;
+    const { actor, incarnation, correlationId } = frame;
+    const body = Buffer.alloc(refusalBytes);
+    body.writeUInt32LE(refusalCode.overloaded, 0);
+    body.writeUInt32LE(this.#hints.get(actor)?.body.readUInt32LE(0) ?? noActor, 4);
+    connection.send({ kind: clientFrame.refusal, actor, incarnation, correlationId }, body);
+    return true;
+  }
+}
+
+export function headOf(
+  { kind, source, sourceIncarnation }: Frame,
+  correlationId: number,
+): Parameters<ClientConnection['send']>[0] {
+  return { kind, actor: source, incarnation: sourceIncarnation, correlationId };
+}

@@ -1,0 +1,35 @@
+/** Finds the revision at which a watch of another process begins (`RevisionTimeline`). */
+import { sleep, systemClock } from '../../time/clock.js';
+import type { NodeMemories } from './node-memories.js';
+
+const lookEveryMs = 5;
+
+export class RevisionFinder {
+  readonly #nodes: NodeMemories;
+  readonly #tickMs: number;
+  #caughtUp: Promise<void> | undefined;
+
+  constructor(nodes: NodeMemories, tickMs: number) {
+    this.#nodes = nodes;
+    this.#tickMs = tickMs;
+  }
+
+  /** The newest revision that surely has no change which began after `atMs`. */
+  async revisionAt(atMs: number): Promise<number> {
+    this.#caughtUp ??= this.#catchUp();
+    await this.#caughtUp;
+    const { all, lastRun } = this.#nodes;
+    // The time in a batch may be a tick behind.
+    const isLater = lastRun !== undefined && lastRun.endMs + this.#tickMs < atMs;
+    let revision = isLater ? lastRun.revision : 0;
+    for (const { timeline, store } of all) {
+      revision = Math.max(revision, timeline.revisionAt(atMs, store.newestRevision));
+    }
+    return revision;
+  }
+
+  /** Nodes that still apply the log of the last run would name a revision of long ago. */
+  async #catchUp(): Promise<void> {
+    while (this.#nodes.lastRun === undefined) await sleep(systemClock, lookEveryMs);
+  }
+}

@@ -1,0 +1,100 @@
+/** Questions for the gateway itself, which no node answers. */
+import { onAbort } from '../../api/call-deadline.js';
+import { stopped } from '../../api/refusal.js';
+import { RaftError, unpackError } from '../../errors.js';
+import { limitClock, systemClock } from '../../time/clock.js';
+import type { WaitOptions } from '../../time/waiting.js';
+import { type ClientNotice, type GatewayNotice, noticeBytesMax } from '../socket/notices.js';
+import type { HostConnection } from './host-connection.js';
+
+interface OpenCall {
+  readonly notice: ClientNotice;
+  /** Whether the next host is asked, if this one ends. */
+  readonly isRepeated: boolean;
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (reason: unknown) => void;
+}
+
+export class GatewayCalls {
+  readonly #open = new Map<number, OpenCall>();
+  #connection: HostConnection | undefined;
+  #lastId = 0;
+  #isClosed = false;
+
+  /** See `PeerSetup.findRevision`. It has no time limit, because a watch has none. */
+  readonly findRevision = (onFound: (revision: number) => void): void => {
+    const resolve = (revision: unknown): void => onFound(Number(revision));
+    const call = { isRepeated: true, resolve, reject: () => onFound(0) };
+    this.#begin('revisionAt', [systemClock.nowMs()], call);
+  };
+
+  /**
+   * Waits for a host if there is none. Rejects with `RAFT_NODE_DOWN` if the host ends first, with
+   * `RAFT_TIMEOUT`, with `RAFT_STOPPED`, and with the reason of the signal.
+   */
+  async call(
+    method: string,
+    args: unknown[],
+    { timeoutMs, signal }: WaitOptions & { readonly timeoutMs: number },
+  ): Promise<unknown> {
+    signal?.throwIfAborted();
+    if (this.#isClosed) throw stopped('rejected');
+    if (Buffer.byteLength(JSON.stringify([method, args])) > noticeBytesMax - 64) {
+      const message = `a call of more than ${noticeBytesMax} bytes`;
+      throw new RaftError('RAFT_VALUE_TOO_LARGE', message, { details: { outcome: 'rejected' } });
+    }
+    let id = 0;
+    const result = new Promise((resolve, reject) => {
+      id = this.#begin(method, args, { isRepeated: false, resolve, reject });
+    });
+    const giveUp = (reason: unknown): void => {
+      this.#take(id)?.reject(reason);
+      this.#connection?.tell({ kind: 'cancel', id });
+    };
+    const message = `the process that runs the store did not answer within ${timeoutMs} ms`;
+    using _timer = limitClock.setTimer(timeoutMs, () =>
+      giveUp(new RaftError('RAFT_TIMEOUT', message, { details: { timeoutMs } })),
+    );
+    using _listener = signal && onAbort(signal, () => giveUp(signal.reason));
+    return await result;
+  }
+
+  settle({ id, value, error }: GatewayNotice & { kind: 'result' }): void {
+    const call = this.#take(id);
+    if (error === undefined) call?.resolve(value);
+    else call?.reject(unpackError(error));
+  }
+
+  connect(connection: HostConnection | undefined): void {
+    this.#connection = connection;
+    for (const [id, { notice, isRepeated }] of this.#open) {
+      if (connection !== undefined) connection.tell(notice);
+      else if (!isRepeated) this.#take(id)?.reject(hostEnded());
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const id of this.#open.keys()) this.#take(id)?.reject(stopped('unknown'));
+  }
+
+  #begin(method: string, args: unknown[], call: Omit<OpenCall, 'notice'>): number {
+    this.#lastId += 1;
+    const notice = { kind: 'call', id: this.#lastId, method, args } as const;
+    this.#open.set(notice.id, { ...call, notice });
+    this.#connection?.tell(notice);
+    return notice.id;
+  }
+
+  #take(id: number): OpenCall | undefined {
+    const call = this.#open.get(id);
+    this.#open.delete(id);
+    return call;
+  }
+}
+
+function hostEnded(): RaftError {
+  return new RaftError('RAFT_NODE_DOWN', 'the process that ran the store has ended or closed it', {
+    details: { outcome: 'unknown' },
+  });
+}

@@ -1,0 +1,181 @@
+/**
+ * A client for the command line. It joins the cluster that runs in a directory, shared or not. If
+ * none does, it opens the directory itself, until a program wants it.
+ */
+
+import type { CodecName } from '../../api/codec.js';
+import type { EmbeddedClient } from '../../client/embedded-client.js';
+import { Cluster } from '../../cluster/cluster.js';
+import { type StoredCluster, storedClusterIn } from '../../cluster/directories/stored-cluster.js';
+import { resolveStored } from '../../cluster/directories/stored-nodes.js';
+import type { ClusterOptions } from '../../cluster/options.js';
+import { isRaftError, RaftError } from '../../errors.js';
+import { invalidOption } from '../../options/options.js';
+import { scriptPath } from '../../replica/node/node-script.js';
+import { actAsOwner } from '../../storage/directory/directory-owner.js';
+import { dataFormat, sharedFormat } from '../../storage/format.js';
+import type { WaitOptions } from '../../time/waiting.js';
+import { SocketFolder, socketFolderOf, yieldName } from '../socket/socket-folder.js';
+import type { Hosted } from './host-search.js';
+import { Peer } from './peer.js';
+
+export interface OperatorOptions {
+  /** The time limit of each call. Default 5,000. */
+  readonly timeoutMs?: number | undefined;
+  /** Whether values are their stored bytes. Default false. */
+  readonly isRaw?: boolean;
+  /** Whether it opens a directory that nobody runs. Default true. */
+  readonly mayHost?: boolean;
+  /** Whether it opens a directory of an earlier release, and so upgrades it. Default false. */
+  readonly mayUpgrade?: boolean;
+  /** Ends the wait for a process that has the directory. */
+  readonly signal?: AbortSignal;
+}
+
+export interface Operator extends AsyncDisposable {
+  readonly store: EmbeddedClient;
+  /** The codec of the stored values. */
+  readonly codec: CodecName;
+  /** Whether the nodes run in this process now. */
+  readonly isHost: boolean;
+  /** Asks the gateway (`sharing/gateway/operator-calls.ts`). Rejects as `GatewayCalls.call` does. */
+  call(method: string, args?: unknown[], options?: WaitOptions): Promise<unknown>;
+  close(): Promise<void>;
+}
+
+/** A program that restarts gets so long to open its directory, before an operator does. */
+const graceMs = 1_000;
+
+/**
+ * Rejects as `storedClusterIn` does, with `RAFT_NODE_DOWN` if nobody runs the directory and this
+ * may not, with `RAFT_TIMEOUT` if its process is frozen, and as `createCluster` does.
+ *
+ * If it may host, root acts as the owner of the files until the close. If it cannot, it only joins,
+ * and rejects with `RAFT_ACCESS_DENIED` for a directory that nobody runs.
+ */
+export async function openAsOperator(
+  dataDir: string,
+  options: OperatorOptions = {},
+): Promise<Operator> {
+  const { mayHost = true } = options;
+  const stored = storedClusterIn(dataDir);
+  if (!mayHost || stored.isPartial) {
+    return await open(dataDir, stored, { ...options, mayHost: false });
+  }
+  checkUpgrade(dataDir, stored, options);
+  let owner: Disposable;
+  try {
+    owner = actAsOwner(stored.directory, [scriptPath()]);
+  } catch (denial) {
+    return await open(dataDir, stored, { ...options, mayHost: false }).catch((error: unknown) => {
+      throw isRaftError(error, 'RAFT_NODE_DOWN') ? denial : error;
+    });
+  }
+  try {
+    return await open(dataDir, stored, options, owner);
+  } catch (error) {
+    owner[Symbol.dispose]();
+    throw error;
+  }
+}
+
+/** `owner` is disposed after the close. */
+async function open(
+  dataDir: string,
+  stored: StoredCluster,
+  options: OperatorOptions,
+  owner?: Disposable,
+): Promise<Operator> {
+  const { timeoutMs, isRaw = false, mayHost = true, signal } = options;
+  const limit = timeoutMs === undefined ? {} : { requestTimeoutMs: timeoutMs };
+  const resolved = resolveStored({ ...stored.options, ...limit });
+  const { layout, requestTimeoutMs, startTimeoutMs } = resolved;
+  let peer: Peer | undefined;
+  const host = async (): Promise<Hosted> => {
+    // A program may have run meanwhile, with other limits or more machines.
+    const present = storedClusterIn(dataDir);
+    checkUpgrade(dataDir, present, options);
+    if (peer !== undefined && present.format < dataFormat && !options.mayUpgrade) {
+      // The program that it had joined may only be restarting, and an upgrade would lock it out.
+      throw new RaftError('RAFT_NODE_DOWN', `no program runs ${dataDir}`);
+    }
+    return await hostUntilAsked({ ...present.options, ...limit }, () => peer?.yield());
+  };
+  const plan = {
+    founders: layout?.founders ?? {},
+    directories: () => resolveStored(stored.options).dataDir ?? {},
+    host: mayHost ? host : undefined,
+    isOperator: true,
+    settings: {},
+    options: { requestTimeoutMs, ...(isRaw && { codec: 'bytes' as const }) },
+    requestTimeoutMs,
+    startTimeoutMs,
+    graceMs,
+  };
+  peer = await Peer.open(plan, signal);
+  const { store, codec, calls } = peer;
+  const close = (): Promise<void> => store.close().finally(() => owner?.[Symbol.dispose]());
+  return {
+    store,
+    codec,
+    get isHost() {
+      return store.isHost;
+    },
+    call: (method, args = [], wait = {}) =>
+      calls.call(method, args, { ...wait, timeoutMs: wait.timeoutMs ?? requestTimeoutMs }),
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+}
+
+/** The earlier release cannot open an upgraded directory, and an upgrade needs the machines. */
+function checkUpgrade(
+  dataDir: string,
+  { format, hasMachines }: StoredCluster,
+  { mayUpgrade = false }: OperatorOptions,
+): void {
+  // Scripts that write to such a directory have never needed `--upgrade`.
+  if (format >= sharedFormat) return;
+  if (hasMachines) {
+    const message =
+      `${dataDir} is of an earlier release, and has a custom state machine; ` +
+      'expected that its program upgrades it first';
+    throw new RaftError('RAFT_WRONG_MACHINE', message, { details: { outcome: 'rejected' } });
+  }
+  if (mayUpgrade) return;
+  const found = `names ${dataDir}, which an earlier release has written`;
+  const expected = 'that its program upgrades it first, or --upgrade for set, delete and lock';
+  throw invalidOption('dataDir', found, expected);
+}
+
+/** `onAsked` is called whenever a program wants the directory. */
+async function hostUntilAsked(given: ClusterOptions, onAsked: () => void): Promise<Hosted> {
+  const options = resolveStored(given);
+  const folder = new SocketFolder(socketFolderOf(options.layout?.founders ?? {}));
+  // It listens for as long as it has a lock, so that no program is refused in between.
+  const listener = await folder.listen(yieldName, (socket) => {
+    socket.destroy();
+    onAsked();
+  });
+  const stopListening = (): void => {
+    folder.remove(yieldName);
+    listener[Symbol.dispose]();
+  };
+  try {
+    const cluster = await Cluster.open({ ...options, codec: 'bytes', isRaw: true }, 'command');
+    await untilServing(cluster);
+    return { port: () => cluster.port(), close: () => cluster.close().finally(stopListening) };
+  } catch (error) {
+    stopListening();
+    throw error;
+  }
+}
+
+/**
+ * The election and the replay of the log belong to the start, and not to the time limit of the
+ * first call. Never rejects: that call says what is wrong.
+ */
+export async function untilServing(cluster: Cluster): Promise<void> {
+  const { startTimeoutMs: timeoutMs } = cluster.options;
+  await cluster.count({ lte: '' }, { timeoutMs }).catch(() => undefined);
+}

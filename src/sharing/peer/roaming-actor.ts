@@ -1,0 +1,197 @@
+/**
+ * The actor of a client whose cluster moves from process to process.
+ *
+ * Its frames take the socket, or the rings if the cluster is in this process. To the client a move
+ * looks like a restart of all nodes: they die, and come back in new incarnations. So it repeats its
+ * writes in their sessions and resumes its watches, as it does after any crash.
+ *
+ * The client has one table of members for all hosts. It is a copy of what the gateway has last
+ * said, or of the real table if the cluster is in this process.
+ */
+import type { ActorContext } from '../../actor/behavior.js';
+import type { Lane, Refusal } from '../../actor/mailbox/link.js';
+import type { Frame } from '../../actor/mailbox/mailbox.js';
+import type { ActorId } from '../../actor/space.js';
+import type { ClientActor, ClientLink } from '../../client/batches/sender.js';
+import {
+  createMemberTable,
+  type Member,
+  type Membership,
+  type MemberTable,
+  publishMembership,
+} from '../../memory/member-table.js';
+import { clientFrame } from '../../protocol/frames.js';
+import type { FrameReader } from '../socket/frames.js';
+import type { GatewayNotice, NodesNotice } from '../socket/notices.js';
+import type { HostConnection } from './host-connection.js';
+
+/** The incarnations of one connection are below those of the next one. */
+const incarnationsOfEpoch = 2 ** 24;
+/** Room for the longest names of all nodes that later hosts may have. */
+const spareBytes = 2 ** 15;
+const empty = Buffer.alloc(0);
+
+type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+
+export class RoamingActor implements ClientActor {
+  readonly id: ActorId;
+  readonly members: MemberTable;
+  /** Hears the notices that come while the mailbox is drained. */
+  onNotice: (notice: GatewayNotice) => void = () => {};
+  #connection: HostConnection | undefined;
+  #local: ActorContext | undefined;
+  /** The table of the cluster in this process, and the version that was copied. */
+  #original: { readonly table: MemberTable; version: number } | undefined;
+  #epoch = 0;
+  /** By actor: what the gateway has said. */
+  #incarnations: number[] = [];
+  readonly #links = new Map<ActorId, ClientLink>();
+  /** The nodes of a new run have to hear which history the client needs. */
+  #areHoldsDue = false;
+  #isWaiting = false;
+  readonly #frame: Mutable<Frame> = {
+    source: 0,
+    sourceIncarnation: 0,
+    destination: 0,
+    kind: 0,
+    lane: 'bulk',
+    correlationId: 0,
+    bytes: empty,
+    start: 0,
+    end: 0,
+  };
+
+  /** `id` only makes its back-off differ from that of other clients. */
+  constructor(id: ActorId, nodes: readonly Member[]) {
+    this.id = id;
+    this.members = createMemberTable(nodes, spareBytes);
+  }
+
+  get isLocal(): boolean {
+    return this.#local !== undefined;
+  }
+
+  readonly space: ClientActor['space'] = {
+    incarnation: (actor) => {
+      const own = this.#local ? this.#local.space.incarnation(actor) : this.#incarnations[actor];
+      return own ? this.#epoch + own : 0;
+    },
+    setWaiting: (_, isWaiting) => {
+      this.#isWaiting = isWaiting;
+      this.#local?.space.setWaiting(this.#local.id, isWaiting);
+    },
+  };
+
+  readonly mailbox: ClientActor['mailbox'] = {
+    drain: (handler) => {
+      if (this.#areHoldsDue) this.#askForHolds(handler);
+      const onFrame = (frame: FrameReader): void => {
+        // In the process of the nodes, only the news of locks comes this way.
+        if (!this.#local || frame.kind === clientFrame.lockNews) handler(this.#frameOf(frame));
+      };
+      const count = this.#connection?.drain(onFrame, this.onNotice) ?? 0;
+      return count + (this.#local?.mailbox.drain(handler) ?? 0);
+    },
+    release: () => this.#local?.mailbox.release(),
+  };
+
+  link(peer: ActorId): ClientLink | undefined {
+    if (this.#local ? !this.#local.link(peer) : !this.#connection) return undefined;
+    let link = this.#links.get(peer);
+    if (link === undefined) {
+      link = this.#linkTo(peer);
+      this.#links.set(peer, link);
+    }
+    return link;
+  }
+
+  /** Uses this connection from now on. Without one, all nodes of another process count as dead. */
+  connect(connection: HostConnection | undefined, state?: NodesNotice): void {
+    this.#connection = connection;
+    if (this.#local === undefined) this.#begin({ hasNodes: state !== undefined });
+    if (state !== undefined) this.noteNodes(state);
+  }
+
+  /** Uses the rings of a cluster in this process from now on, or none any more. */
+  moveIn(cluster?: { readonly context: ActorContext; readonly members: MemberTable }): void {
+    this.#local = cluster?.context;
+    this.#original = cluster && { table: cluster.members, version: 0 };
+    this.#begin({ hasNodes: cluster !== undefined });
+    this.followTable();
+    if (this.#isWaiting) this.space.setWaiting(this.id, true);
+  }
+
+  /** Copies the table of the cluster in this process, if that has changed. */
+  followTable(): void {
+    const original = this.#original;
+    if (original === undefined || original.table.version === original.version) return;
+    const { version, all: members, configuration } = original.table;
+    original.version = version;
+    this.#copy({ members, configuration });
+  }
+
+  noteNodes({ nodes, configuration }: NodesNotice): void {
+    if (this.#local !== undefined) {
+      this.followTable();
+      return;
+    }
+    this.#incarnations = [];
+    for (const { actor, incarnation } of nodes) this.#incarnations[actor] = incarnation;
+    this.#copy({ members: nodes, configuration });
+  }
+
+  #begin({ hasNodes }: { readonly hasNodes: boolean }): void {
+    this.#epoch += incarnationsOfEpoch;
+    this.#incarnations = [];
+    this.#links.clear();
+    if (hasNodes) this.#areHoldsDue = true;
+  }
+
+  #copy({ members, configuration }: Membership): void {
+    const rows = members.map(({ id, actor, slot }) => ({ id, actor, slot }));
+    publishMembership(this.members.memory, { members: rows, configuration });
+  }
+
+  #askForHolds(handler: (frame: Frame) => void): void {
+    this.#areHoldsDue = false;
+    const question = { ...this.#frame, kind: clientFrame.hold, bytes: empty, start: 0, end: 0 };
+    for (const source of this.members.actors) handler({ ...question, source });
+  }
+
+  #frameOf({ actor, kind, correlationId, bytes, start, end }: FrameReader): Frame {
+    const frame = this.#frame;
+    frame.source = actor;
+    frame.kind = kind;
+    frame.correlationId = correlationId;
+    frame.bytes = bytes;
+    frame.start = start;
+    frame.end = end;
+    return frame;
+  }
+
+  #linkTo(actor: ActorId): ClientLink {
+    const link = {
+      destinationIncarnation: 0,
+      isDetoured: false,
+      refusal: 'full' as Refusal,
+      send: (lane: Lane, kind: number, body: Uint8Array, correlationId: number): boolean => {
+        const ring = this.#local?.link(actor);
+        if (ring !== undefined) {
+          const isSent = ring.send(lane, kind, body, correlationId);
+          link.destinationIncarnation = this.#epoch + ring.destinationIncarnation;
+          link.isDetoured = ring.isDetoured;
+          link.refusal = ring.refusal;
+          return isSent;
+        }
+        const connection = this.#connection;
+        const incarnation = this.#incarnations[actor] ?? 0;
+        link.destinationIncarnation = this.#epoch + incarnation;
+        link.refusal = connection === undefined || incarnation === 0 ? 'dead' : 'full';
+        if (connection === undefined || incarnation === 0 || connection.isFull) return false;
+        connection.send({ kind, actor, correlationId, incarnation }, body);
+        return true;
+      },
+    };
+    return link;
+  }
+}

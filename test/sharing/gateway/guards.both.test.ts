@@ -1,0 +1,214 @@
+/** Whatever a connection sends or fails to read, the gateway goes on serving the others. */
+import { once } from 'node:events';
+import { readdirSync } from 'node:fs';
+import type { Socket } from 'node:net';
+import { join } from 'node:path';
+import type { ExecutionContext } from 'ava';
+import { Prng } from '../../../src/prng.js';
+import { BatchWriter } from '../../../src/protocol/batch-writer.js';
+import { op } from '../../../src/protocol/command.js';
+import { clientFrame, readHeaderBytes } from '../../../src/protocol/frames.js';
+import { FrameReader, FrameWriter } from '../../../src/sharing/socket/frames.js';
+import {
+  addNotice,
+  type GatewayNotice,
+  noticeKind,
+  protocolVersion,
+  readNotice,
+} from '../../../src/sharing/socket/notices.js';
+import { newOwner, SocketFolder } from '../../../src/sharing/socket/socket-folder.js';
+import { sized, soak, times } from '../../soak.js';
+import { until } from '../../until.js';
+import { type Machine, machineOf } from '../peer/puppet.js';
+
+interface Raw {
+  readonly socket: Socket;
+  readonly writer: FrameWriter;
+  /** The notices that have come. */
+  readonly notices: GatewayNotice[];
+  /** How many other frames have come. */
+  frames: number;
+  readonly closed: Promise<unknown>;
+}
+
+async function dial(t: ExecutionContext, { dataDir }: Machine): Promise<Raw> {
+  const socket = await new SocketFolder(join(dataDir, '.sockets')).connect('host');
+  t.teardown(() => socket.destroy());
+  const reader = new FrameReader(2 ** 25);
+  const closed = new Promise((resolve) => socket.once('close', resolve));
+  const raw = { socket, writer: new FrameWriter(socket, () => {}), notices: [], frames: 0, closed };
+  socket.on('data', (chunk) => {
+    for (reader.push(chunk); reader.peek(); reader.skip()) {
+      if (reader.kind === noticeKind) raw.notices.push(readNotice(reader));
+      else raw.frames += 1;
+    }
+  });
+  return raw;
+}
+
+async function greet(t: ExecutionContext, machine: Machine, hello = {}): Promise<Raw> {
+  const raw = await dial(t, machine);
+  const usual = { protocol: protocolVersion, owner: newOwner(), isOperator: false, settings: {} };
+  addNotice(raw.writer, { kind: 'hello', ...usual, ...hello });
+  raw.writer.flush();
+  await once(raw.socket, 'data');
+  return raw;
+}
+
+function readOf(key: string, { isPinned }: { isPinned: boolean }): Buffer {
+  const bytes = Buffer.alloc(256);
+  const writer = new BatchWriter();
+  writer.reset(bytes, readHeaderBytes, bytes.length);
+  writer.add(op.get, key);
+  bytes.writeUInt32LE(Number(isPinned), 4);
+  return bytes.subarray(0, writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 }));
+}
+
+const toNode = { actor: 1, incarnation: 1, correlationId: 1 };
+
+sized(
+  'garbage gets a refusal or no answer, and hurts neither the nodes nor the data',
+  async (t) => {
+    const machine = machineOf(t, { size: 1, syncPolicy: 'none' });
+    const host = await machine.open();
+    const guest = await machine.open();
+    await guest.set('a', 1);
+    const prng = new Prng(25);
+    const bytesOf = (length: number) => Buffer.from(Array.from({ length }, () => prng.int(0, 255)));
+    const kinds = [...Object.values(clientFrame), noticeKind, 1, 96, 97, 240];
+
+    for (const text of [
+      'GET / HTTP/1.1\r\nHost: localhost\r\n\r\n',
+      '*1\r\n$4\r\nPING\r\n\r\n\r\n',
+    ]) {
+      const raw = await dial(t, machine);
+      raw.socket.write(text);
+      await raw.closed;
+      t.like(raw.notices, [{ kind: 'refused', error: { code: 'RAFT_VALUE_TOO_LARGE' } }]);
+    }
+    for (let left = times(30, 600); left > 0; left -= 1) {
+      const raw = await greet(t, machine);
+      for (let frames = 0; frames < 8; frames += 1) {
+        const kind =
+          frames < 7 ? [64, 66, 80, 81][prng.int(0, 3)] : kinds[prng.int(0, kinds.length - 1)];
+        const damaged = readOf('a', { isPinned: prng.int(0, 1) === 0 });
+        damaged[prng.int(0, damaged.length - 1)] = prng.int(0, 255);
+        const body = kind === clientFrame.read ? damaged : bytesOf(prng.int(0, 100));
+        if (kind === clientFrame.watch && body.length >= 24) body.fill(0, 0, 8).fill(0, 20, 24);
+        raw.writer.add({ ...toNode, kind }, body);
+      }
+      raw.writer.flush();
+      raw.socket.end();
+      await raw.closed;
+    }
+
+    t.is(await guest.increment('a'), 2);
+    t.is(await host.get('a', { node: 'n1' }), 2);
+    t.is((await greet(t, machine)).notices[0].state.nodes[0].incarnation, 1);
+  },
+);
+
+soak(
+  'another version, a frame that is too long and a hello without a name are refused',
+  async (t) => {
+    const machine = machineOf(t, { size: 1 });
+    await machine.open();
+    const refusalOf = async (raw: Raw): Promise<string> => {
+      await raw.closed;
+      return raw.notices.at(-1).error.code;
+    };
+
+    t.is(await refusalOf(await greet(t, machine, { protocol: 2 })), 'RAFT_WRONG_SERVER');
+    t.is(await refusalOf(await greet(t, machine, { owner: '../n1' })), 'RAFT_WRONG_SERVER');
+    const raw = await greet(t, machine);
+    raw.socket.write(Buffer.alloc(16, 0x7f));
+    t.is(await refusalOf(raw), 'RAFT_VALUE_TOO_LARGE');
+  },
+);
+
+soak('a client refuses a host that speaks another protocol', async (t) => {
+  const machine = machineOf(t, { size: 1 });
+  await (await machine.open()).close();
+  const folder = new SocketFolder(join(machine.dataDir, '.sockets'));
+  const answers = [
+    (socket: Socket) => {
+      const writer = new FrameWriter(socket, () => {});
+      addNotice(writer, { kind: 'welcome', protocol: 2 });
+      writer.flush();
+    },
+    (socket: Socket) => socket.write('HTTP/1.1 400 Bad Request\r\n\r\n'),
+  ];
+
+  for (const answer of answers) {
+    using _ = await folder.listen('host', (socket) =>
+      answer(socket.on('error', () => {}).resume()),
+    );
+    await t.throwsAsync(machine.open(), { code: 'RAFT_WRONG_SERVER' });
+  }
+});
+
+for (const isPinned of [false, true]) {
+  const from = isPinned ? 'a node' : 'memory';
+  soak(
+    `a client that reads no answers from ${from} is not read, and gets them later`,
+    async (t) => {
+      const machine = machineOf(t, { size: 1 });
+      const host = await machine.fork();
+      const guest = await machine.open();
+      await guest.set('long', 'x'.repeat(200_000));
+      const raw = await greet(t, machine);
+      raw.socket.pause();
+      const before = await host.run(() => process.memoryUsage.rss());
+
+      // The answers have 400 MB.
+      const read = readOf('long', { isPinned });
+      for (let left = 2_000; left > 0; left -= 1)
+        raw.writer.add({ ...toNode, kind: clientFrame.read }, read);
+      raw.writer.flush();
+      for (let count = 1; count <= 300; count += 1) t.is(await guest.increment('n'), count);
+
+      t.true((await host.run(() => process.memoryUsage.rss())) - before < 2 ** 27);
+      raw.socket.resume();
+      await until(() => raw.frames >= 2_000);
+    },
+  );
+}
+
+soak('connections that hold too much memory together are closed', async (t) => {
+  const machine = machineOf(t, { size: 1 });
+  await machine.fork();
+  const guest = await machine.open();
+  const unfinished = Buffer.alloc(2 ** 20);
+  unfinished.writeUInt32LE(2 ** 20);
+  let closed = 0;
+
+  for (let left = 200; left > 0; left -= 1) {
+    const raw = await greet(t, machine);
+    raw.socket.write(unfinished);
+    void raw.closed.then(() => closed++);
+  }
+
+  await until(() => closed >= 50);
+  t.is(await guest.increment('n'), 1);
+});
+
+soak('500 stores work at once, leave nothing behind, and beyond 1,024 are refused', async (t) => {
+  const machine = machineOf(t, { size: 1, syncPolicy: 'none' });
+  await machine.fork();
+  const stores = await Promise.all(Array.from({ length: 500 }, () => machine.open()));
+
+  const counts = stores.map(async (store) => {
+    await using _ = await store.lock('turn');
+    const count = ((await store.get('n')) ?? 0) + 1;
+    await store.set('n', count);
+    return count;
+  });
+
+  t.is(new Set(await Promise.all(counts)).size, 500);
+  const others = [];
+  while (others.length < 523) others.push(await greet(t, machine));
+  await t.throwsAsync(machine.open(), { code: 'RAFT_OVERLOADED' });
+  await Promise.all(stores.map((store) => store.close()));
+  t.is(readdirSync(join(machine.dataDir, '.sockets')).length, 3);
+  t.is(await (await machine.open()).get('n'), 500);
+});

@@ -1,0 +1,178 @@
+/** The Express example, as it lies in an installed package, under node:cluster and under PM2. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readFileSync } from 'node:fs';
+import { Agent, get, type IncomingMessage } from 'node:http';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import test, { type ExecutionContext } from 'ava';
+import { directoryOf } from '../../directory.js';
+import { addPackages, emptyProject, link, run, unpacked } from '../../package/project.js';
+import { until } from '../../until.js';
+
+const example = 'node_modules/balsa/examples/express';
+const workerCount = 3;
+const limit = 1_000_000;
+const settings = { PORT: '0', WORKERS: String(workerCount), RATE_LIMIT: String(limit) };
+
+interface Reply {
+  readonly status: number | undefined;
+  readonly cookie: string | undefined;
+  /** The number that the rate limit has given the request. */
+  readonly number: number;
+  readonly visits?: number;
+  readonly pid?: number;
+  readonly error?: string;
+}
+
+async function project(t: ExecutionContext): Promise<string> {
+  const cwd = await unpacked(t);
+  for (const name of ['express', 'express-session', 'express-rate-limit']) link(cwd, name);
+  return cwd;
+}
+
+/** Resolves to the address when all workers have printed it. */
+async function addressIn(output: () => string): Promise<string> {
+  const addresses = () => output().match(/http:\S+(?=\n)/g) ?? [];
+  await until(() => addresses().length >= workerCount);
+  return addresses()[0] as string;
+}
+
+async function visit(url: string, agent: Agent, cookie = ''): Promise<Reply> {
+  const request = get(url, { agent, headers: { cookie } });
+  const response: IncomingMessage | undefined = await once(request, 'response').then(
+    ([first]) => first,
+    (error) => {
+      // HTTP lets a server close an idle connection, and the client then sends its request again.
+      if (!request.reusedSocket || error.code !== 'ECONNRESET') throw error;
+    },
+  );
+  if (response === undefined) return await visit(url, agent, cookie);
+  const { statusCode: status, headers } = response;
+  const body = await text(response);
+  return {
+    status,
+    cookie: headers['set-cookie']?.[0]?.split(';')[0],
+    number: Number(headers['x-ratelimit-limit']) - Number(headers['x-ratelimit-remaining']),
+    ...(status === 200 ? JSON.parse(body) : { error: body }),
+  };
+}
+
+/** Visitors send one request after the other while all workers are replaced twice. */
+async function checkReloads(
+  t: ExecutionContext,
+  url: string,
+  reload: () => Promise<unknown>,
+): Promise<void> {
+  const pids = new Set<number | undefined>();
+  let isOver = false;
+  const browse = async (keepAlive: boolean): Promise<Reply[]> => {
+    const agent = new Agent({ keepAlive });
+    const replies: Reply[] = [];
+    while (!isOver) {
+      replies.push(await visit(url, agent, replies[0]?.cookie));
+      pids.add(replies.at(-1)?.pid);
+    }
+    agent.destroy();
+    return replies;
+  };
+  const reloadTwice = async (): Promise<void> => {
+    for (let generation = 1; generation <= 3; generation += 1) {
+      if (generation > 1) await reload();
+      await until(() => isOver || pids.size >= generation * workerCount);
+    }
+  };
+  const end = (): void => {
+    isOver = true;
+  };
+
+  const visitors = Promise.all([false, false, false, false, true, true].map(browse)).finally(end);
+  const [sessions] = await Promise.all([visitors, reloadTwice().finally(end)]);
+
+  const all = sessions.flat();
+  const isOutOfTurn = (number: number | undefined, at: number): boolean => number !== at + 1;
+  t.is(
+    all.find(({ status }) => status !== 200),
+    undefined,
+  );
+  t.is(pids.size, 3 * workerCount);
+  for (const replies of sessions) {
+    t.is(replies.map(({ visits }) => visits).findIndex(isOutOfTurn), -1, 'no visit is lost');
+    t.true(new Set(replies.map(({ pid }) => pid)).size >= 3, 'each session has moved');
+  }
+  const numbers = all.map(({ number }) => number).sort((a, b) => a - b);
+  t.is(numbers.findIndex(isOutOfTurn), -1, 'each request is counted once');
+  t.log(`${all.length} requests`);
+}
+
+async function startCluster(t: ExecutionContext, cwd: string, more = {}) {
+  const env = { ...process.env, ...settings, ...more };
+  const primary = spawn(process.execPath, [join(example, 'cluster.js')], { cwd, env });
+  const printed = { stdout: '', stderr: '' };
+  for (const name of ['stdout', 'stderr'] as const) {
+    primary[name].on('data', (chunk) => {
+      printed[name] += chunk;
+    });
+  }
+  const closed = once(primary, 'close');
+  const stop = async (): Promise<unknown> => {
+    primary.kill('SIGTERM');
+    return (await closed)[0];
+  };
+  t.teardown(stop);
+  const reload = async (): Promise<void> => {
+    const { length } = printed.stdout;
+    primary.kill('SIGHUP');
+    await until(() => printed.stdout.includes('reloaded', length));
+  };
+  return { url: await addressIn(() => printed.stdout), printed, reload, stop };
+}
+
+test.serial('a rolling restart loses no session and counts no request twice', async (t) => {
+  const cwd = await project(t);
+  const { url, printed, reload, stop } = await startCluster(t, cwd);
+
+  await checkReloads(t, url, reload);
+
+  t.is(await stop(), 0);
+  t.is(printed.stderr, '');
+  t.false(existsSync(join(cwd, 'data/.sockets')));
+});
+
+test.serial('all workers have one limit in a burst, and keep it over a restart', async (t) => {
+  const cwd = await project(t);
+  const agent = new Agent();
+  const first = await startCluster(t, cwd, { RATE_LIMIT: '50' });
+
+  const replies = await Promise.all(Array.from({ length: 200 }, () => visit(first.url, agent)));
+  await first.stop();
+  const second = await startCluster(t, cwd, { RATE_LIMIT: '50' });
+
+  const countOf = (wanted: number) => replies.filter(({ status }) => status === wanted).length;
+  t.deepEqual([countOf(200), countOf(429)], [50, 150]);
+  t.like(await visit(second.url, agent), { status: 429 });
+});
+
+test.serial('pm2 reload loses no session and counts no request twice', async (t) => {
+  const tools = emptyProject(t);
+  const [cwd] = await Promise.all([project(t), addPackages(tools, 'tools')]);
+  const home = directoryOf(t);
+  // The last two keep PM2 from asking a server for its newest version.
+  const env = { ...settings, PM2_HOME: home, PM2_DISCRETE_MODE: 1, PM2_DISABLE_VERSION_CHECK: 1 };
+  const words = Object.entries(env).map(([name, value]) => `${name}=${value}`);
+  const pm2 = (line: string) =>
+    run(cwd, 'env', ...words, join(tools, 'node_modules/.bin/pm2'), ...line.split(' '));
+  t.teardown(() => pm2('kill'));
+  const pathOf = (name: string): string => join(home, `logs/app-${name}.log`);
+  const log = (name: string): string => readFileSync(pathOf(name), 'utf8');
+  const limits = '--listen-timeout 60000 --kill-timeout 60000';
+
+  await pm2(`start ${example}/app.js --instances ${workerCount} --merge-logs ${limits}`);
+  // The command may end before the daemon has made its logs.
+  await until(() => existsSync(pathOf('out')));
+  await checkReloads(t, await addressIn(() => log('out')), () => pm2('reload app'));
+  await pm2('stop app');
+
+  t.is(log('error'), '');
+  t.false(existsSync(join(cwd, 'data/.sockets')));
+});

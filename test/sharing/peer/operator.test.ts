@@ -1,0 +1,42 @@
+/** An operator joins any cluster with a directory, and stands in no program's way. */
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { createCluster } from '../../../src/cluster/create-cluster.js';
+import { openStore } from '../../../src/open-store.js';
+import { openAsOperator } from '../../../src/sharing/peer/operator.js';
+import { directoryOf } from '../../directory.js';
+
+test('an operator opens a closed directory, gives it up to a program, and keeps its lock', async (t) => {
+  const dataDir = directoryOf(t);
+  const options = { dataDir, requestTimeoutMs: 60_000 };
+  await (await createCluster({ ...options, size: 1 })).close();
+  const operator = await openAsOperator(dataDir, { timeoutMs: 60_000 });
+  const { token } = await operator.store.lock('deploy', { ttlMs: 50 });
+  const changes = operator.store.watch('a');
+  t.true(operator.isHost);
+
+  const cluster = await createCluster(options);
+  await cluster.set('a', 1);
+
+  t.false(operator.isHost);
+  t.like((await changes.next()).value?.changes[0], { key: 'a', value: 1 });
+  t.deepEqual(await cluster.locks(), [{ name: 'deploy', token, waiters: 0 }]);
+  await operator.close();
+  await cluster.close();
+  t.deepEqual(readdirSync(dataDir), ['n1']);
+});
+
+test.serial('an operator reaches nodes on several disks through the first one', async (t) => {
+  const root = directoryOf(t);
+  const dataDir = { n1: join(root, 'one'), n2: join(root, 'other') };
+  const store = await openStore({ dataDir, size: 2, shared: true, requestTimeoutMs: 60_000 });
+  await store.set('a', 1);
+
+  const operator = await openAsOperator(dataDir.n1, { timeoutMs: 60_000 });
+
+  t.is(await operator.store.get('a'), 1);
+  await operator.close();
+  await store.close();
+  await t.throwsAsync(openAsOperator(dataDir.n1), { message: /directory of one node/ });
+});

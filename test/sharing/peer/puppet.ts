@@ -1,0 +1,76 @@
+/** Other processes with a shared store, which a test tells what to do. */
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ExecutionContext } from 'ava';
+import { unpackError } from '../../../src/errors.js';
+import { type OpenOptions, openStore, type SharedStore } from '../../../src/open-store.js';
+
+export interface Puppet {
+  readonly child: ChildProcess;
+  /** Runs a function there. It sees no variable of the test, but `kept` stays between calls. */
+  run<T>(work: (store: SharedStore, kept, ...args) => T, ...args: unknown[]): Promise<Awaited<T>>;
+  kill(): Promise<void>;
+}
+
+export interface Machine {
+  readonly dataDir: string;
+  /** Opens the store in this process. */
+  open(options?: OpenOptions): Promise<SharedStore>;
+  /** Resolves when another process has opened it. */
+  fork(options?: OpenOptions): Promise<Puppet>;
+}
+
+/** A directory, and the stores and processes that use it. They end with the test. */
+export function machineOf(t: ExecutionContext, common: OpenOptions = {}): Machine {
+  const root = mkdtempSync(join(tmpdir(), 'balsa-test-'));
+  const dataDir = join(root, 'data');
+  const base = { dataDir, shared: true, requestTimeoutMs: 60_000, ...common } as const;
+  const puppets: Puppet[] = [];
+  const stores: Promise<SharedStore | undefined>[] = [];
+  t.teardown(async () => {
+    for (const { child } of puppets) child.kill('SIGCONT');
+    await Promise.all(stores.map(async (store) => (await store)?.close()));
+    await Promise.all(puppets.map((puppet) => puppet.kill()));
+    rmSync(root, { recursive: true, force: true });
+  });
+  return {
+    dataDir,
+    open: (options) => {
+      const opening = openStore({ ...base, ...options } as typeof base & { shared: true });
+      stores.push(opening.catch(() => undefined));
+      return opening;
+    },
+    fork: async (options) => {
+      const puppet = puppetOf({ ...base, ...options });
+      puppets.push(puppet);
+      await puppet.run(() => undefined);
+      return puppet;
+    },
+  };
+}
+
+function puppetOf(options: OpenOptions): Puppet {
+  const file = new URL('./fixtures/puppet.js', import.meta.url);
+  const child = fork(file, [JSON.stringify(options)], { execArgv: [], serialization: 'advanced' });
+  const exit = once(child, 'exit');
+  const answers = new Map<number, (answer) => void>();
+  child.on('message', (answer) => answers.get(answer.id)?.(answer));
+  return {
+    child,
+    run: (work, ...args) =>
+      new Promise((resolve, reject) => {
+        const id = answers.size;
+        answers.set(id, ({ value, error }) =>
+          error ? reject(unpackError(error)) : resolve(value),
+        );
+        child.send({ id, text: `${work}`, args });
+      }),
+    kill: async () => {
+      child.kill('SIGKILL');
+      await exit;
+    },
+  };
+}

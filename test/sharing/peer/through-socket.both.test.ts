@@ -1,0 +1,39 @@
+/** A shared store keeps all promises of `Store` through the socket. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { openStore } from '../../../src/open-store.js';
+import { systemClock } from '../../../src/time/clock.js';
+import { soak, test } from '../../soak.js';
+import { testStore } from '../../store/suite.js';
+
+const supports = { visibleRevisions: true, namedWrites: true, operationsMax: 1_024, ttlMsMin: 50 };
+
+for (const codec of ['balsa', 'json'] as const) {
+  let dataDir: string | undefined;
+  let host: ReturnType<typeof open> | undefined;
+  const open = () => {
+    dataDir ??= mkdtempSync(join(tmpdir(), 'balsa-test-'));
+    return openStore({
+      dataDir,
+      shared: true,
+      codec,
+      syncPolicy: 'none',
+      requestTimeoutMs: 60_000,
+    });
+  };
+  test.after.always(async () => {
+    await (await host)?.close();
+    if (dataDir !== undefined) rmSync(dataDir, { recursive: true });
+  });
+  testStore(`through the socket, ${codec}`, {
+    open: async () => {
+      host ??= open();
+      await host;
+      return await open();
+    },
+    supports: { ...supports, clock: systemClock, peek: false, anyValue: codec === 'balsa' },
+    registerLong: soak,
+    register: codec === 'balsa' ? test.serial : soak,
+  });
+}
