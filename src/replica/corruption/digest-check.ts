@@ -4,7 +4,8 @@
  *
  * The log says which entries, so the nodes need no message to agree, and an idle one does nothing:
  *
- * - the no-op of the first leader that the node follows, which finds a difference in stored data;
+ * - in the first interval, the no-op of each leader that the node follows. That finds a difference
+ *   in stored data. One leader would not do: a slow node may never follow the first one;
  * - the first entry of each interval, by the time in its batches.
  */
 import { pieceBytes } from '../../protocol/snapshot-format.js';
@@ -32,7 +33,8 @@ export class DigestCheck {
   #running: Running | undefined;
   /** The interval of the entry that was applied last. */
   #interval: number;
-  #hasBegun = false;
+  /** The last term whose first entry it has applied while that term was the present one. */
+  #begunTerm = 0;
 
   constructor(options: ReplicaOptions) {
     this.#options = options;
@@ -49,9 +51,11 @@ export class DigestCheck {
     if (limits.corruptionCheck === undefined) return;
     const before = this.#interval;
     this.#interval = this.#presentInterval();
-    const isFirst = !this.#hasBegun && this.#beginsPresentTerm(index);
+    const isFirst =
+      (this.#begunTerm === 0 || this.#interval === 0) && this.#beginsPresentTerm(index);
     if (!isFirst && !this.#hasCrossed(before)) return;
-    if (this.isRunning || index === 1 || members.all.length === 1) return;
+    if ((this.isRunning && !isFirst) || index === 1 || members.all.length === 1) return;
+    this.#running?.work.return(undefined);
     const work = machine.digestingInBackground();
     const dueBytes = machine.records.history.bytesWritten;
     this.#running = { index, work, tick: raft.ticks, dueBytes };
@@ -76,9 +80,10 @@ export class DigestCheck {
 
   #beginsPresentTerm(index: number): boolean {
     const { storage, raft } = this.#options;
-    const term = storage.log.termAt(index);
-    this.#hasBegun = term === raft.currentTerm;
-    return this.#hasBegun && storage.log.termAt(index - 1) !== term;
+    const term = raft.currentTerm;
+    if (term === this.#begunTerm || storage.log.termAt(index) !== term) return false;
+    this.#begunTerm = term;
+    return storage.log.termAt(index - 1) !== term;
   }
 
   #hasCrossed(before: number): boolean {

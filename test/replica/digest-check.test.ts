@@ -1,0 +1,41 @@
+/** At which entries a node computes the digest of its state. */
+import test from 'ava';
+import { DigestCheck } from '../../src/replica/corruption/digest-check.js';
+
+/** The log of a start with two elections: index 3 and 4 are the no-ops of their leaders. */
+const terms = [0, 1, 1, 2, 3];
+
+/** The indexes that a node reports, if its term is `present[i]` when it applies entry i + 1. */
+function reportsOf(present: number[], { pieces }) {
+  const indexes = [];
+  const raft = { currentTerm: 0, ticks: 0 };
+  const check = new DigestCheck({
+    raft,
+    machine: {
+      *digestingInBackground() {
+        yield* Array(pieces);
+        return 'digest';
+      },
+      records: { history: { bytesWritten: 0 } },
+      time: { run: 'the last run' },
+    },
+    clock: { run: 'this run' },
+    storage: { log: { termAt: (index) => terms[index] } },
+    limits: { corruptionCheck: { intervalMs: 1_000, sinceMs: 0 } },
+    members: { all: ['n1', 'n2', 'n3'] },
+    onDigest: ({ index }) => indexes.push(index),
+  });
+  for (const [at, term] of present.entries()) {
+    raft.currentTerm = term;
+    check.applied(at + 1);
+  }
+  for (raft.ticks = 1; check.isRunning; raft.ticks += 1) check.step();
+  return indexes;
+}
+
+for (const pieces of [0, 5]) {
+  test(`a node that missed the first leader meets the others, with ${pieces} further pieces`, (t) => {
+    t.is(reportsOf([2, 2, 2, 3], { pieces }).at(-1), 4);
+    t.deepEqual(reportsOf([3, 3, 3, 3], { pieces }), [4]);
+  });
+}
