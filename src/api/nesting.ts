@@ -5,7 +5,7 @@
  * code runs in a function with a name of its own, and the name is looked for in the stack. An
  * `AsyncLocalStorage` would make every promise of the thread slower on Node.js 20.
  */
-import type { CallDeadline } from './call-deadline.js';
+import type { CallDeadline } from '../time/call-deadline.js';
 
 export class Nesting {
   readonly #names = new Set<string>();

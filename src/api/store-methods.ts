@@ -9,9 +9,9 @@
  */
 
 import { anyList, checkOption, copyOptions } from '../options/options.js';
+import { onAbort } from '../time/call-deadline.js';
 import type { Clock } from '../time/clock.js';
 import { AtomicWrite } from './atomic.js';
-import { onAbort } from './call-deadline.js';
 import {
   type CheckedCall,
   type MethodOptions,

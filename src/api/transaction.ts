@@ -7,7 +7,7 @@
  */
 import { RaftError, type Settled } from '../errors.js';
 import { callback, checkOption, invalidOption } from '../options/options.js';
-import { CallDeadline } from './call-deadline.js';
+import { CallDeadline } from '../time/call-deadline.js';
 import type { CheckedCall } from './call-options.js';
 import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';
 import { keyBytes } from './key-range.js';

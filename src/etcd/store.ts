@@ -1,7 +1,6 @@
 /** The store on a real etcd: what `StoreMethods` asks of an engine. */
 
 import { step } from '../api/atomic.js';
-import { CallDeadline } from '../api/call-deadline.js';
 import type { CheckedCall, CheckedLease, ReadCall } from '../api/call-options.js';
 import { OutstandingBytes, tooManyWatches } from '../api/client-limits.js';
 import { checkValue, codecs } from '../api/codec.js';
@@ -16,6 +15,7 @@ import { bytesOfWrite } from '../api/write-limits.js';
 import { failureOf } from '../api/write-outcome.js';
 import { RaftError } from '../errors.js';
 import { checkOption, invalidOption, whole } from '../options/options.js';
+import { CallDeadline } from '../time/call-deadline.js';
 import { limitClock, sleep, systemClock } from '../time/clock.js';
 import { refuseClusterMethods } from './cluster-methods.js';
 import { Connection } from './connection/connection.js';

@@ -2,7 +2,8 @@
 
 import { RaftError } from '../errors.js';
 import { abortSignal, decimal, type OptionTable, optional } from '../options/options.js';
-import type { Clock, Timer } from './clock.js';
+import { CallDeadline } from './call-deadline.js';
+import { type Clock, sleep } from './clock.js';
 
 /** How long to wait. */
 export interface WaitOptions {
@@ -36,24 +37,19 @@ interface Wait<T> extends WaitLimit {
 }
 
 const lookEveryMs = 2;
-/** The same with `onChange`, which leaves only the time limit and the signal to check. */
+/** The same with `onChange`. */
 const lookSeldomMs = 50;
 
 export async function waitUntil<T>(wait: Wait<T>): Promise<T> {
   const { clock, what, look, onChange, timeoutMs, signal, closing } = wait;
-  const deadlineMs = clock.nowMs() + timeoutMs;
+  const late = (): RaftError => timedOut(what, timeoutMs);
+  using deadline = new CallDeadline({ clock, signals: [signal, closing], timeoutMs, late });
   for (;;) {
-    signal?.throwIfAborted();
-    closing?.throwIfAborted();
+    deadline.throwIfReached();
     const found = look();
     if (found !== undefined) return found;
-    if (clock.nowMs() >= deadlineMs) throw timedOut(what, timeoutMs);
-    let timer: Timer | undefined;
-    await new Promise<void>((resolve) => {
-      timer = clock.setTimer(onChange ? lookSeldomMs : lookEveryMs, resolve);
-      onChange?.(resolve);
-    });
-    timer?.[Symbol.dispose]();
+    const until = onChange && new Promise<void>(onChange);
+    await sleep(clock, onChange ? lookSeldomMs : lookEveryMs, { signal: deadline.signal, until });
   }
 }
 

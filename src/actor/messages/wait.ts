@@ -1,7 +1,8 @@
 /** How a question ends: once, by its answer, a time limit, an abort, or a death. */
 
 import { RaftError } from '../../errors.js';
-import type { Clock, Timer } from '../../time/clock.js';
+import { CallDeadline } from '../../time/call-deadline.js';
+import type { Clock } from '../../time/clock.js';
 
 /** How long to wait for an answer. */
 export interface AskOptions {
@@ -25,10 +26,11 @@ export interface WaitSetup extends AskOptions {
 export class Wait {
   readonly promise: Promise<unknown>;
   readonly #setup: WaitSetup;
-  readonly #timer: Timer | undefined;
+  readonly #deadline: CallDeadline;
   #resolve: (value: unknown) => void = () => undefined;
   #reject: (error: unknown) => void = () => undefined;
 
+  /** The signal must not be aborted yet. */
   constructor(setup: WaitSetup) {
     const { clock, name, timeoutMs, signal } = setup;
     this.#setup = setup;
@@ -36,13 +38,13 @@ export class Wait {
       this.#resolve = resolve;
       this.#reject = reject;
     });
-    signal?.addEventListener('abort', this.#abort);
-    if (timeoutMs === undefined) return;
-    this.#timer = clock.setTimer(timeoutMs, () => {
-      const details = { outcome: 'unknown', nodeId: name, timeoutMs } as const;
+    const late = (): RaftError => {
+      const details = { outcome: 'unknown', nodeId: name, timeoutMs: timeoutMs ?? 0 } as const;
       const message = `${name} did not answer within ${timeoutMs} ms`;
-      this.reject(new RaftError('RAFT_TIMEOUT', message, { details }));
-    });
+      return new RaftError('RAFT_TIMEOUT', message, { details });
+    };
+    const onReach = (reason: unknown): void => this.reject(reason);
+    this.#deadline = new CallDeadline({ clock, signals: [signal], timeoutMs, late, onReach });
   }
 
   resolve(value: unknown): void {
@@ -55,11 +57,8 @@ export class Wait {
     this.#reject(error);
   }
 
-  readonly #abort = (): void => this.reject(this.#setup.signal?.reason);
-
   #end(): void {
-    this.#setup.signal?.removeEventListener('abort', this.#abort);
-    this.#timer?.[Symbol.dispose]();
+    this.#deadline[Symbol.dispose]();
     this.#setup.onEnd();
   }
 }

@@ -20,6 +20,7 @@ import { BatchWriter } from '../../protocol/batch-writer.js';
 import { batchHeaderBytes } from '../../protocol/command.js';
 import type { Consistency, RefusalReason } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
+import { ExponentialBackoff } from '../../time/backoff.js';
 
 export type Resolve = (value: unknown) => void;
 export type Reject = (reason: unknown) => void;
@@ -207,9 +208,8 @@ export class ClientRoute {
   }
 }
 
-/** The first wait after a refusal, in ms. Each further refusal doubles it. */
-const backOffMs = 5;
-const backOffMsMax = 100;
+/** The wait after a refusal. */
+const backOffMs = { min: 5, max: 100 } as const;
 
 /** Batches that wait to be sent. Bounded by the calls that a client may have under way. */
 export class WaitingBatches {
@@ -220,20 +220,19 @@ export class WaitingBatches {
   notBeforeMs = 0;
   /** What the last node that refused has said. Cleared when a node accepts. */
   lastWord: LastWord | undefined;
-  #backOffs = 0;
+  readonly #backoff = new ExponentialBackoff(backOffMs);
 
   /** Waits before the next attempt. Many refusals at once cause one wait. */
   backOff(nowMs: number, prng: Prng): void {
     if (this.notBeforeMs > nowMs) return;
-    const delayMs = Math.min(backOffMsMax, backOffMs * 2 ** this.#backOffs);
-    if (delayMs < backOffMsMax) this.#backOffs += 1;
+    const delayMs = this.#backoff.next();
     // Half of it is jitter: clients that were refused together should not come back together.
     this.notBeforeMs = nowMs + delayMs * (0.5 + prng.next() / 2);
   }
 
   endBackOff(): void {
     this.notBeforeMs = 0;
-    this.#backOffs = 0;
+    this.#backoff.reset();
   }
 
   accepted(): void {

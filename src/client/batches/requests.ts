@@ -10,7 +10,6 @@
  */
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
-import { onAbort } from '../../api/call-deadline.js';
 import { OutstandingBytes } from '../../api/client-limits.js';
 import { type Codec, codecs } from '../../api/codec.js';
 import { stopped } from '../../api/refusal.js';
@@ -27,6 +26,7 @@ import {
   refusalReason,
 } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
+import { onAbort } from '../../time/call-deadline.js';
 import { type Clock, systemClock, type Timer } from '../../time/clock.js';
 import type { ClientCounters } from '../client.js';
 import {

@@ -9,7 +9,6 @@
  * lost nothing yet. The answer is not trusted, and the call begins again with another ticket.
  */
 
-import { onAbort } from '../../api/call-deadline.js';
 import { lockLost, notFree, stopped } from '../../api/refusal.js';
 import type { Lease, Lock } from '../../api/store.js';
 import { failureOf } from '../../api/write-outcome.js';
@@ -17,6 +16,7 @@ import { isRaftError } from '../../errors.js';
 import { op } from '../../protocol/command.js';
 import { ticketState } from '../../protocol/ticket.js';
 import { EncodedValue } from '../../protocol/value.js';
+import { onAbort } from '../../time/call-deadline.js';
 import type { Clock, Timer } from '../../time/clock.js';
 import type { CommandAnswer } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';

@@ -6,10 +6,10 @@
  * stream of short scans costs a few frames a second, and not six for each scan.
  */
 
-import { onAbort } from '../../api/call-deadline.js';
 import type { Hold } from '../../api/pages.js';
 import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
+import { onAbort } from '../../time/call-deadline.js';
 import type { Clock, Timer } from '../../time/clock.js';
 import type { ClientActor } from '../batches/sender.js';
 import type { Routing } from '../routing/routing.js';

@@ -6,10 +6,10 @@
  * It ends by `return`, by a signal, by an error, or when the program has dropped its iterator.
  */
 
-import { onAbort } from '../../api/call-deadline.js';
 import type { Codec } from '../../api/codec.js';
 import type { RevisionChanges } from '../../api/store.js';
 import type { KeyString } from '../../protocol/watch-message.js';
+import { onAbort } from '../../time/call-deadline.js';
 import type { Backlog } from './backlog.js';
 
 type Result = IteratorResult<RevisionChanges, undefined>;

@@ -14,6 +14,7 @@ import { isMember } from '../../raft/configuration.js';
 import type { MemberChange, NodeId } from '../../raft/index.js';
 import { majorityOf } from '../../raft/quorum.js';
 import type { LeaderView } from '../../replica/membership/leader-changes.js';
+import { untilAborted } from '../../time/call-deadline.js';
 import { systemClock } from '../../time/clock.js';
 import type { Assembly } from '../assembly.js';
 import type { LeaderLine } from './leader-line.js';
@@ -182,14 +183,4 @@ export async function settle(
     const steps = gone.map((id) => ({ kind: 'remove', id }) as const);
     if (!(await line.propose(view, steps, signal))?.accepted) await line.pause(retryMs, signal);
   }
-}
-
-/** The work goes on after the signal, and nobody hears of its end. */
-export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason);
-    if (signal.aborted) abort();
-    signal.addEventListener('abort', abort);
-    work.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort));
-  });
 }

@@ -1,23 +1,20 @@
 /** Lets one change run at a time, keeps its time limit, and cleans up after one that has failed. */
+
 import { failureOf } from '../../api/write-outcome.js';
 import { RaftError, type Settled } from '../../errors.js';
 import { invalidOption } from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
+import { CallDeadline } from '../../time/call-deadline.js';
 import { timedOut, type WaitLimit } from '../../time/waiting.js';
 import type { Assembly } from '../assembly.js';
 import { electable } from '../faults/leader-wait.js';
 import type { ClusterObserver } from '../observer.js';
-import { RunningChange, settle, untilAborted } from './change.js';
+import { RunningChange, settle } from './change.js';
 import { LeaderLine } from './leader-line.js';
 import { checkPlan, emptyPlan, isCarriedOut, type Plan } from './plan.js';
 
 /** The wait after a disk has refused the roster. */
 const retryMs = 1_000;
-
-/** The signal of one call: its own, its time limit, and the close of the cluster. */
-interface Limit extends Disposable {
-  readonly signal: AbortSignal;
-}
 
 export class Coordinator {
   readonly #assembly: Assembly;
@@ -41,7 +38,7 @@ export class Coordinator {
     if (electable(assembly, this.#observer.status().nodes).length === 0) return;
     const timeoutMs = assembly.options.startTimeoutMs;
     using limit = this.#limitOf({ timeoutMs, signal: undefined }, () => undefined);
-    await untilAborted(settling, limit.signal).catch(() => undefined);
+    await limit.race(settling).catch(() => undefined);
   }
 
   /** Resolves when nothing works on directories or threads any more. The cluster is closing. */
@@ -114,7 +111,7 @@ export class Coordinator {
     if (electable(this.#assembly, this.#observer.status().nodes).length === 0) throw refusal();
     const timeoutMs = this.#assembly.options.requestTimeoutMs;
     using limit = this.#limitOf({ timeoutMs, signal }, refusal);
-    await untilAborted(settling, limit.signal);
+    await limit.race(settling);
   }
 
   /** Begins to settle, and returns the `settle` of the error. */
@@ -131,7 +128,7 @@ export class Coordinator {
       const { requestTimeoutMs: timeoutMs } = assembly.options;
       const stays = (): RaftError => timedOut('the outcome of the change', timeoutMs);
       using limit = this.#limitOf({ timeoutMs, signal: undefined }, stays);
-      const found = await untilAborted(known, limit.signal).catch((error: unknown) => {
+      const found = await limit.race(known).catch((error: unknown) => {
         throw failureOf(error, 'unknown', undefined, 'change');
       });
       if (found !== undefined) return found;
@@ -159,24 +156,10 @@ export class Coordinator {
     }
   }
 
-  #limitOf({ timeoutMs, signal }: WaitLimit, lateError: () => unknown): Limit {
+  /** The limit of one call: its signal, its time, and the close of the cluster. */
+  #limitOf({ timeoutMs, signal }: WaitLimit, late: () => unknown): CallDeadline {
     const { clock, closing } = this.#assembly;
-    const controller = new AbortController();
-    const sources = signal === undefined ? [closing] : [signal, closing];
-    const follow = (): void => {
-      const source = sources.find(({ aborted }) => aborted);
-      if (source !== undefined) controller.abort(source.reason);
-    };
-    for (const source of sources) source.addEventListener('abort', follow);
-    follow();
-    const timer = clock.setTimer(timeoutMs, () => controller.abort(lateError()));
-    return {
-      signal: controller.signal,
-      [Symbol.dispose]: () => {
-        timer[Symbol.dispose]();
-        for (const source of sources) source.removeEventListener('abort', follow);
-      },
-    };
+    return new CallDeadline({ clock, signals: [signal, closing], timeoutMs, late });
   }
 }
 

@@ -9,6 +9,7 @@
 import { isRaftError } from '../../errors.js';
 import type { MemberChange, NodeId } from '../../raft/index.js';
 import type { ChangeAnswer, LeaderView } from '../../replica/membership/leader-changes.js';
+import { ExponentialBackoff } from '../../time/backoff.js';
 import { sleep } from '../../time/clock.js';
 import type { Assembly } from '../assembly.js';
 import { electable } from '../faults/leader-wait.js';
@@ -37,7 +38,7 @@ export class LeaderLine {
     signal: AbortSignal,
     isWanted: (view: LeaderView) => boolean = () => true,
   ): Promise<LeaderView> {
-    for (let ms: number = pauseMs.min; ; ms = Math.min(pauseMs.max, 2 * ms)) {
+    for (const backoff = new ExponentialBackoff(pauseMs); ; ) {
       const { leaderId } = this.#observer.status();
       const view = await this.#call<LeaderView>(leaderId, ['leaderView'], signal);
       if (view !== undefined && view.term >= this.#term) {
@@ -47,7 +48,7 @@ export class LeaderLine {
         this.#assembly.noteConfiguration(view);
         if (view.isStable && isWanted(view)) return view;
       }
-      await this.pause(ms, signal);
+      await this.pause(backoff.next(), signal);
     }
   }
 

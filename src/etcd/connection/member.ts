@@ -1,6 +1,8 @@
 /** One address of the URL: a member of etcd, or a proxy or load balancer before several. */
+
 import type { Metadata } from '@grpc/grpc-js';
-import { CallDeadline, onAbort } from '../../api/call-deadline.js';
+import { ExponentialBackoff } from '../../time/backoff.js';
+import { CallDeadline, onAbort } from '../../time/call-deadline.js';
 import type { Clock } from '../../time/clock.js';
 import { answerIn, type FailureMeaning, meaningOf } from '../failure.js';
 import type { ResolvedEtcdOptions } from '../options.js';
@@ -28,8 +30,7 @@ export interface MemberCall {
 /** etcd checks a password slowly, on purpose. */
 const loginTimeoutMs = 10_000;
 /** A connection is replaced at this age at the earliest. It doubles while nothing is answered. */
-const redialMsMin = 250;
-const redialMsMax = 8_000;
+const redialMs = { min: 250, max: 8_000 } as const;
 
 export class EtcdMember {
   /** `HOST:PORT` */
@@ -43,7 +44,7 @@ export class EtcdMember {
   readonly #calls = new Set<{ cancel(): void }>();
   #client: GrpcChannel;
   #dialedAtMs: number;
-  #redialMs = redialMsMin;
+  readonly #redials = new ExponentialBackoff(redialMs);
   #isClosed = false;
 
   constructor(clock: Clock, grpc: GrpcPackage, address: string, options: ResolvedEtcdOptions) {
@@ -105,11 +106,11 @@ export class EtcdMember {
    */
   redial(): void {
     const nowMs = this.#clock.nowMs();
-    if (this.#isClosed || nowMs < this.#dialedAtMs + this.#redialMs) return;
+    if (this.#isClosed || nowMs < this.#dialedAtMs + this.#redials.pauseMs) return;
     this.#client.close();
     this.#client = this.#dialer.dial();
     this.#dialedAtMs = nowMs;
-    this.#redialMs = Math.min(2 * this.#redialMs, redialMsMax);
+    this.#redials.next();
     this.login.giveUp();
   }
 
@@ -154,14 +155,14 @@ export class EtcdMember {
     if (keyMethods.has(method) && answer.header === undefined) {
       throw new Error('the answer is not from etcd: it has no header');
     }
-    this.#redialMs = redialMsMin;
+    this.#redials.reset();
     return answer;
   }
 
   #failed(failure: unknown, metadata: Metadata, request: Buffer): unknown {
     const answer = answerIn(failure);
     if (answer === 'badToken' || answer === 'noUser') this.login.expire(metadata);
-    if (answer !== undefined) this.#redialMs = redialMsMin;
+    if (answer !== undefined) this.#redials.reset();
     return Object.assign(failure ?? new Error('no answer'), { requestBytes: request.length });
   }
 }

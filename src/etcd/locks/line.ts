@@ -8,9 +8,10 @@
  * Only the first waiter of this store asks etcd. The others wait until it has left. They share what
  * it has read, because no key can join the line before one that is there.
  */
-import { onAbort } from '../../api/call-deadline.js';
+
 import type { CheckedCall } from '../../api/call-options.js';
 import { isRaftError } from '../../errors.js';
+import { onAbort } from '../../time/call-deadline.js';
 import type { Connection } from '../connection/connection.js';
 import type { EtcdSpan } from '../key-space.js';
 import type { EtcdTimeline } from '../newest.js';

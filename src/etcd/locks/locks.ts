@@ -4,7 +4,7 @@
  * Each caller has a lease, and a key that hangs on it. So a lock that nobody releases ends with
  * that lease. `line.ts` has the waiting.
  */
-import { CallDeadline } from '../../api/call-deadline.js';
+
 import type { CheckedBreak, CheckedCall, CheckedLease } from '../../api/call-options.js';
 import { keyBytes, keyText } from '../../api/key-range.js';
 import { leaseEnded, notFree } from '../../api/refusal.js';
@@ -12,6 +12,7 @@ import type { Lease, Lock, LockInfo } from '../../api/store.js';
 import { failureOf } from '../../api/write-outcome.js';
 import type { RaftError } from '../../errors.js';
 import { checkOption, text } from '../../options/options.js';
+import { CallDeadline } from '../../time/call-deadline.js';
 import { sleep } from '../../time/clock.js';
 import type { Connection } from '../connection/connection.js';
 import { createdAt } from '../connection/request.js';

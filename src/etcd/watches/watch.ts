@@ -9,10 +9,11 @@
  * misses the deletes of that revision. So such a stream starts one revision earlier than it has to.
  * Then etcd refuses it.
  */
-import { CallDeadline, onAbort } from '../../api/call-deadline.js';
+
 import type { CheckedCall, CheckedWatch } from '../../api/call-options.js';
 import { compacted } from '../../api/refusal.js';
 import type { Change, RevisionChanges } from '../../api/store.js';
+import { CallDeadline, onAbort } from '../../time/call-deadline.js';
 import { sleep } from '../../time/clock.js';
 import { timedOut } from '../../time/waiting.js';
 import type { Connection } from '../connection/connection.js';

@@ -1,8 +1,8 @@
 /** Runs the processes of a workload against stores, and records what they asked and were told. */
 
-import { onAbort } from '../../api/call-deadline.js';
 import type { Store } from '../../api/store.js';
 import { Prng } from '../../prng.js';
+import { onAbort } from '../../time/call-deadline.js';
 import { type Clock, sleep } from '../../time/clock.js';
 import type { HistoryEvent } from '../check/event.js';
 import { Caller } from './call.js';

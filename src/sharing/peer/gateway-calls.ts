@@ -1,7 +1,8 @@
 /** Questions for the gateway itself, which no node answers. */
-import { onAbort } from '../../api/call-deadline.js';
+
 import { stopped } from '../../api/refusal.js';
 import { RaftError, unpackError } from '../../errors.js';
+import { CallDeadline } from '../../time/call-deadline.js';
 import { limitClock, systemClock } from '../../time/clock.js';
 import type { WaitOptions } from '../../time/waiting.js';
 import { type ClientNotice, type GatewayNotice, noticeBytesMax } from '../socket/notices.js';
@@ -52,10 +53,13 @@ export class GatewayCalls {
       this.#connection?.tell({ kind: 'cancel', id });
     };
     const message = `the process that runs the store did not answer within ${timeoutMs} ms`;
-    using _timer = limitClock.setTimer(timeoutMs, () =>
-      giveUp(new RaftError('RAFT_TIMEOUT', message, { details: { timeoutMs } })),
-    );
-    using _listener = signal && onAbort(signal, () => giveUp(signal.reason));
+    using _deadline = new CallDeadline({
+      clock: limitClock,
+      signals: [signal],
+      timeoutMs,
+      late: () => new RaftError('RAFT_TIMEOUT', message, { details: { timeoutMs } }),
+      onReach: giveUp,
+    });
     return await result;
   }
 

@@ -8,6 +8,7 @@
  * The lock of the folder only saves the others the cost of trying. That there are never two hosts
  * follows from the locks of the nodes' directories, which a frozen process keeps.
  */
+
 import { dirname } from 'node:path';
 import type { ClientPort } from '../../client/port.js';
 import type { Directories } from '../../cluster/directories/layout.js';
@@ -16,6 +17,7 @@ import { isLocked, lockDirectory } from '../../storage/directory/directory-lock.
 import { readIdentity } from '../../storage/directory/identity.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { storageFailure } from '../../storage/storage-error.js';
+import { ExponentialBackoff } from '../../time/backoff.js';
 import { limitClock, sleep } from '../../time/clock.js';
 import { type Hello, storeReplaced, type Welcome } from '../socket/notices.js';
 import { askToYield, type SocketFolder } from '../socket/socket-folder.js';
@@ -72,7 +74,7 @@ export class HostSearch {
     const { folder, host, silenceMsMax } = this.#plan;
     const beganMs = limitClock.nowMs();
     this.#locked = undefined;
-    for (let waitMs: number = pauseMs.min; ; waitMs = Math.min(pauseMs.max, 2 * waitMs)) {
+    for (const backoff = new ExponentialBackoff(pauseMs); ; ) {
       signal.throwIfAborted();
       const found = await this.#join(hello, signal);
       if (typeof found === 'object') return found;
@@ -83,7 +85,7 @@ export class HostSearch {
       if (host && mayOpen && (await this.#open(host, hello))) continue;
       this.#checkLocked(silenceMsMax);
       if (limitClock.nowMs() - beganMs >= timeoutMs) throw silent(folder, timeoutMs);
-      await sleep(limitClock, waitMs, { signal });
+      await sleep(limitClock, backoff.next(), { signal });
     }
   }
 

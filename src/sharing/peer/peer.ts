@@ -2,6 +2,7 @@
  * A peer: one client of a directory, from its opening to its close, whichever process runs the
  * cluster in that time. When it loses its host, it looks for the next one, and may become that.
  */
+
 import { type Guest, openGuest } from '../../actor/guest.js';
 import type { CodecName } from '../../api/codec.js';
 import { stopped } from '../../api/refusal.js';
@@ -19,6 +20,7 @@ import { MemberTable } from '../../memory/member-table.js';
 import { atExit } from '../../runtime/exit.js';
 import { slotsMax } from '../../store/memory/published.js';
 import { StoreReader } from '../../store/reader.js';
+import { ExponentialBackoff } from '../../time/backoff.js';
 import { calendarMs, limitClock, sleep, systemClock } from '../../time/clock.js';
 import {
   type GatewayNotice,
@@ -161,7 +163,7 @@ export class Peer {
     const { signal } = this.#closing;
     const { graceMs, startTimeoutMs: timeoutMs, silenceMsMax } = this.#plan;
     const beganMs = limitClock.nowMs();
-    for (let waitMs: number = retryMs.min; !signal.aborted; ) {
+    for (const backoff = new ExponentialBackoff(retryMs); !signal.aborted; ) {
       let found: Found | undefined;
       try {
         await this.#sign.renew();
@@ -174,8 +176,7 @@ export class Peer {
         this.#detach();
         // Another process may still succeed. If none does, calls say why.
         if (limitClock.nowMs() - beganMs >= silenceMsMax) this.#report(error);
-        await sleep(limitClock, waitMs, { signal });
-        waitMs = Math.min(retryMs.max, 2 * waitMs);
+        await sleep(limitClock, backoff.next(), { signal });
       }
     }
     return undefined;

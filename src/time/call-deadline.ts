@@ -1,5 +1,5 @@
 /** The first of several reasons to stop: a signal, or the end of a time. */
-import type { Clock, Timer } from '../time/clock.js';
+import type { Clock, Timer } from './clock.js';
 
 export interface CallDeadlineOptions {
   readonly clock: Pick<Clock, 'setTimer'>;
@@ -8,18 +8,22 @@ export interface CallDeadlineOptions {
   readonly timeoutMs: number | undefined;
   /** The reason when the time is over. */
   readonly late: () => unknown;
+  /** Hears the first reason. With a signal that is aborted already, the constructor calls it. */
+  readonly onReach?: (reason: unknown) => void;
 }
 
 /** Disposing it removes its timer and its listeners. */
 export class CallDeadline implements Disposable {
   readonly #listeners: Disposable[] = [];
   readonly #timer: Timer | undefined;
+  readonly #onReach: CallDeadlineOptions['onReach'];
   /** Made when somebody asks for it: it costs more than all the rest. */
   #controller: AbortController | undefined;
   #end: { readonly reason: unknown } | undefined;
   #interrupt: ((reason: unknown) => void) | undefined;
 
-  constructor({ clock, signals, timeoutMs, late }: CallDeadlineOptions) {
+  constructor({ clock, signals, timeoutMs, late, onReach }: CallDeadlineOptions) {
+    this.#onReach = onReach;
     for (const given of signals) {
       if (given) this.#listeners.push(onAbort(given, () => this.#reach(given.reason)));
     }
@@ -55,7 +59,16 @@ export class CallDeadline implements Disposable {
     this.#end = { reason };
     this.#interrupt?.(reason);
     this.#controller?.abort(reason);
+    this.#onReach?.(reason);
   }
+}
+
+/** Settles as the work does, or rejects with the reason of the signal. The work goes on. */
+export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const listener = onAbort(signal, () => reject(signal.reason));
+    work.then(resolve, reject).finally(() => listener[Symbol.dispose]());
+  });
 }
 
 /** Who waits for a signal. */
