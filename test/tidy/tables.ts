@@ -1,7 +1,7 @@
 /** Who may import whom. Change it with the design. */
 import type { ImportTable } from './rules.js';
 
-const leaves = ['built-file', 'errors', 'memory', 'options', 'prng', 'runtime', 'time'];
+const leaves = ['built-file', 'errors', 'memory', 'options', 'prng', 'runtime', 'system', 'time'];
 
 /** Who may import whom. `(types)`: types only. A new module gets a row, or nothing may be in it. */
 export const importTable: ImportTable = {
@@ -12,6 +12,7 @@ export const importTable: ImportTable = {
   options: ['errors'],
   time: ['errors', 'options'],
   runtime: ['options', 'time'],
+  system: ['runtime', 'time'],
   memory: ['raft (types)', 'actor (types)', 'errors', 'time'],
   raft: [],
   actor: ['errors', 'memory', 'options', 'runtime', 'time'],

@@ -11,7 +11,6 @@ import { Prng } from '../../prng.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { type DigestReport, DigestTally } from '../../replica/corruption/digest-tally.js';
 import { failoverCandidate } from '../../replica/failover.js';
-import { nextTick } from '../../time/clock.js';
 import { Invariants } from './checks/invariants.js';
 import type { Report } from './checks/ledger.js';
 import { type ClientWorld, SimClient } from './client.js';
@@ -26,7 +25,7 @@ import { ProcessHost } from './process-host.js';
 import type { Probe } from './recording/probe.js';
 import { diskSizesOf, type ScenarioOptions } from './scenario.js';
 import { nodeText, Trace } from './trace.js';
-import { VirtualTime } from './virtual-time.js';
+import { untilSettled, VirtualTime } from './virtual-time.js';
 import { type End, Wiring } from './wire.js';
 
 /** An invariant that did not hold. */
@@ -399,13 +398,6 @@ export class World implements NodeWorld, ClientWorld {
       drawKept: (writes) => prng.int(0, writes),
     });
   }
-}
-
-/** Resolves when no promise is left that can settle: ticks of Node.js come after all of these. */
-function untilSettled(): Promise<void> {
-  return new Promise((resolve) => {
-    nextTick(resolve);
-  });
 }
 
 function textOf(error: unknown): string {

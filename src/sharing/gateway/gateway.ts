@@ -5,7 +5,7 @@
  *     client ── socket ──> gateway ── ring ──> node        writes, watches, ranges
  *     client ── socket ──> gateway ── look ──> memory      single keys
  */
-import type { Socket } from 'node:net';
+
 import { runActor } from '../../actor/actor.js';
 import type { ActorContext, Behavior } from '../../actor/behavior.js';
 import type { ControlMethods } from '../../actor/control.js';
@@ -23,6 +23,7 @@ import {
   topicsOfClient,
 } from '../../protocol/frames.js';
 import { storageFailure } from '../../storage/storage-error.js';
+import type { Connection } from '../../system/system.js';
 import { systemClock } from '../../time/clock.js';
 import type { FrameReader } from '../socket/frames.js';
 import {
@@ -137,7 +138,7 @@ class Gateway implements Behavior, ConnectionOwner {
     this.#relay.forgetHint(actor);
   }
 
-  accept(socket: Socket): void {
+  accept(socket: Connection): void {
     this.#lastNumber += 1;
     const connection = new ClientConnection(socket, this.#lastNumber, this);
     this.#connections.set(connection.number, connection);
