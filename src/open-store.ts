@@ -2,11 +2,11 @@
 import type { Store } from './api/store.js';
 import { copyClusterOptions, createCluster } from './cluster/create-cluster.js';
 import type { ClusterOptions } from './cluster/options.js';
+import { openShared } from './cluster/shared/shared-store.js';
 import type { EtcdCredentials, EtcdOptions } from './etcd/options.js';
 import { openEtcdStore } from './etcd/store.js';
 import { checkOption, flag, invalidOption } from './options/options.js';
 import type { SharedStore } from './sharing/peer/shared-client.js';
-import { openShared } from './sharing/peer/shared-store.js';
 
 export type { EtcdCredentials, EtcdOptions, SharedStore };
 

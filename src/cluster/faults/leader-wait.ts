@@ -6,9 +6,9 @@ import { isRaftError, RaftError } from '../../errors.js';
 import { isVoter } from '../../raft/configuration.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
+import type { NodeStatus } from '../../status/status.js';
 import type { Assembly } from '../assembly.js';
 import type { ClusterObserver } from '../observer.js';
-import type { NodeStatus } from '../status.js';
 import type { Waits } from '../waits.js';
 
 export interface LeaderWaitParts {

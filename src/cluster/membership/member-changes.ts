@@ -6,11 +6,11 @@ import { RaftError } from '../../errors.js';
 import { needsLeader, type Selector } from '../../network/selector.js';
 import { checkOption, checkOptions, invalidValue, text, whole } from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
+import type { NodeStatus } from '../../status/status.js';
 import type { Assembly } from '../assembly.js';
 import { refuseNobody } from '../faults/fault-scope.js';
 import { electable } from '../faults/leader-wait.js';
 import type { ClusterObserver } from '../observer.js';
-import type { NodeStatus } from '../status.js';
 import { Coordinator } from './coordinator.js';
 import {
   type AddNodeOptions,

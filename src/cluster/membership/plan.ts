@@ -3,11 +3,11 @@ import { RaftError } from '../../errors.js';
 import { invalidOption } from '../../options/options.js';
 import { isMember } from '../../raft/configuration.js';
 import type { Configuration, MemberChange, NodeId } from '../../raft/index.js';
+import type { NodeStatus } from '../../status/status.js';
 import { slotsMax } from '../../store/memory/published.js';
 import type { Assembly } from '../assembly.js';
 import { electable } from '../faults/leader-wait.js';
 import { assertSpaceForNodes } from '../reservation.js';
-import type { NodeStatus } from '../status.js';
 
 export interface NewNode {
   readonly id: NodeId;

@@ -11,7 +11,6 @@
 
 import { dirname } from 'node:path';
 import type { ClientPort } from '../../client/port.js';
-import type { Directories } from '../../cluster/directories/layout.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import { isLocked, lockDirectory } from '../../storage/directory/directory-lock.js';
 import { readIdentity } from '../../storage/directory/identity.js';
@@ -31,7 +30,7 @@ export interface Hosted {
 
 export interface SearchPlan {
   /** Reads the directory of each node anew, because a host may have changed the members. */
-  readonly directories: () => Directories;
+  readonly directories: () => Readonly<Record<string, string>>;
   readonly folder: SocketFolder;
   /** Opens the cluster here. Absent: it only joins. */
   readonly host: (() => Promise<Hosted>) | undefined;

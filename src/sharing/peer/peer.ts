@@ -14,7 +14,6 @@ import {
   FailureBoard,
   type NodeFailure,
 } from '../../client/routing/failure-board.js';
-import type { Directories } from '../../cluster/directories/layout.js';
 import { isRaftError } from '../../errors.js';
 import { MemberTable } from '../../memory/member-table.js';
 import { atExit } from '../../runtime/exit.js';
@@ -39,7 +38,7 @@ import { type Sign, showSign } from './sign.js';
 
 export interface PeerOptions extends Pick<SearchPlan, 'directories' | 'host'> {
   /** The directories of the founders, also of those that are gone. They place the sockets. */
-  readonly founders: Directories;
+  readonly founders: Readonly<Record<string, string>>;
   readonly isOperator: boolean;
   /**
    * What it expects of the first host. All later ones must have the founders and the codec of that.

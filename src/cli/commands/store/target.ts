@@ -3,6 +3,7 @@
 import { type CodecName, codecOption } from '../../../api/codec.js';
 import type { Store } from '../../../api/store.js';
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
+import { openAsOperator, untilServing } from '../../../cluster/shared/operator.js';
 import { isRaftError } from '../../../errors.js';
 import { openEtcdStore } from '../../../etcd/store.js';
 import {
@@ -14,7 +15,6 @@ import {
   whole,
 } from '../../../options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../../options/setting.js';
-import { openAsOperator, untilServing } from '../../../sharing/peer/operator.js';
 import { checkCodec } from '../../../storage/directory/identity.js';
 import { dataFormat, sharedFormat } from '../../../storage/format.js';
 import { openCopy } from '../../closed-cluster.js';

@@ -5,19 +5,19 @@
 
 import type { CodecName } from '../../api/codec.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
-import { Cluster } from '../../cluster/cluster.js';
-import { type StoredCluster, storedClusterIn } from '../../cluster/directories/stored-cluster.js';
-import { resolveStored } from '../../cluster/directories/stored-nodes.js';
-import type { ClusterOptions } from '../../cluster/options.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import { invalidOption } from '../../options/options.js';
 import { scriptPath } from '../../replica/node/node-script.js';
+import type { Hosted } from '../../sharing/peer/host-search.js';
+import { Peer } from '../../sharing/peer/peer.js';
+import { SocketFolder, socketFolderOf, yieldName } from '../../sharing/socket/socket-folder.js';
 import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import { dataFormat, sharedFormat } from '../../storage/format.js';
 import type { WaitOptions } from '../../time/waiting.js';
-import { SocketFolder, socketFolderOf, yieldName } from '../socket/socket-folder.js';
-import type { Hosted } from './host-search.js';
-import { Peer } from './peer.js';
+import { Cluster } from '../cluster.js';
+import { type StoredCluster, storedClusterIn } from '../directories/stored-cluster.js';
+import { resolveStored } from '../directories/stored-nodes.js';
+import type { ClusterOptions } from '../options.js';
 
 export interface OperatorOptions {
   /** The time limit of each call. Default 5,000. */

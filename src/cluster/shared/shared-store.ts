@@ -1,13 +1,13 @@
 /** Opens a store that the processes of a machine share: `openStore({ shared: true })`. */
 import { resolve } from 'node:path';
-import { Cluster } from '../../cluster/cluster.js';
-import { resolveStored } from '../../cluster/directories/stored-nodes.js';
-import { settingsOf } from '../../cluster/gateway-thread.js';
-import { openWith } from '../../cluster/opening.js';
-import type { ClusterOptions, ResolvedOptions } from '../../cluster/options.js';
 import { invalidOption } from '../../options/options.js';
-import { Peer } from './peer.js';
-import type { SharedStore } from './shared-client.js';
+import { Peer } from '../../sharing/peer/peer.js';
+import type { SharedStore } from '../../sharing/peer/shared-client.js';
+import { Cluster } from '../cluster.js';
+import { resolveStored } from '../directories/stored-nodes.js';
+import { settingsOf } from '../gateway-thread.js';
+import { openWith } from '../opening.js';
+import type { ClusterOptions, ResolvedOptions } from '../options.js';
 
 export async function openShared(given: ClusterOptions): Promise<SharedStore> {
   const options = resolveStored(given);

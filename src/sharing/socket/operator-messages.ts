@@ -11,12 +11,12 @@ import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
 import type { Selector } from '../../network/selector.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
+import type { ClusterEvent } from '../../status/event.js';
+import type { FaultEffect, SeenMessage } from '../../status/network-status.js';
+import type { LogTail, NodeStatus } from '../../status/status.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { SnapshotName } from '../../storage/storage.js';
-import type { ClusterEvent } from '../event.js';
-import type { Fault, SeenMessage } from '../faults/network-faults.js';
-import type { LogTail, NodeStatus } from '../status.js';
 
 /** The calls on the socket. What a connection has begun ends with it, except for a `change`. */
 export interface OperatorMethods {
@@ -81,8 +81,10 @@ export interface OrderOutcome {
   readonly condition: FaultCondition;
 }
 
-export interface NumberedFault extends Pick<Fault, 'name' | 'effect'> {
+export interface NumberedFault {
   readonly number: number;
+  readonly name: string;
+  readonly effect: FaultEffect;
 }
 
 /** What only the supervisor knows. */
