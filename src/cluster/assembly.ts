@@ -38,7 +38,8 @@ import { storedRoster } from './directories/stored-roster.js';
 import { Elections } from './elections.js';
 import { NetworkFaults } from './faults/network-faults.js';
 import { GatewayThread } from './gateway-thread.js';
-import { ClusterMembers, type MemberNode, type ReportedMembership } from './members.js';
+import { ClusterMembers, type MemberNode } from './members.js';
+import type { ReportedMembership } from './membership/member-list.js';
 import { inheritanceOf } from './node-preloads.js';
 import {
   bulkBytesOf,

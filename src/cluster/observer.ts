@@ -42,7 +42,7 @@ export class ClusterObserver {
       const diskFaults = this.#assembly.diskFaults.get(node.id);
       const starts = startsOf(node, this.#assembly.supervisor.incarnationsOf(node.actor));
       // A node that is being added exists a moment before its first start.
-      const isNew = starts === 0 && this.#assembly.members.tentative.has(node.id);
+      const isNew = starts === 0 && this.#assembly.members.list.tentative.has(node.id);
       const isPaused = this.#assembly.supervisor.space.isPaused(node.actor);
       const facts: NodeFacts = {
         id: node.id,

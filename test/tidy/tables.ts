@@ -114,7 +114,15 @@ export const importTable: ImportTable = {
     'options',
   ],
   // The laboratory imports the database, never the reverse.
-  'lab/faults': ['raft/quorum', 'storage (types)', 'api', 'network', 'lab/check', ...leaves],
+  'lab/faults': [
+    'cluster/membership/plan',
+    'raft/quorum',
+    'storage (types)',
+    'api',
+    'network',
+    'lab/check',
+    ...leaves,
+  ],
   'lab/text': [],
   'lab/test': [
     'status',
@@ -134,6 +142,8 @@ export const importTable: ImportTable = {
   ],
   'lab/check': ['lab/text', ...leaves],
   'lab/sim': [
+    'cluster',
+    'status (types)',
     'raft',
     'storage',
     'store',
