@@ -21,6 +21,7 @@ export const failedSeeds = {
   'simulated programs': [],
   'lease reads': [],
   'failing disks': [],
+  'damaged directories': [],
   'torn tails': [],
   /** Of fast-check, for the properties of storage/power.both.test.ts. */
   'power cuts': [532_465_235],
