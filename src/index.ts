@@ -75,11 +75,13 @@ export {
   type EtcdOptions,
   type OpenOptions,
   openStore,
+  type SharedStatus,
   type SharedStore,
 } from './open-store.js';
 export type { Machine, MachineContext, MachineFactory } from './protocol/custom-machine.js';
 export type { ClusterEvent, DownReason } from './status/event.js';
 export type { FaultEffect, HeldMessage, SeenMessage } from './status/network-status.js';
+export type { HostEvent, SharedEvent } from './status/shared-event.js';
 export type {
   ClusterMetrics,
   ClusterStatus,

@@ -188,6 +188,7 @@ export class Assembly implements AsyncDisposable {
 
   emit(event: ClusterEvent): void {
     this.networkFaults.notice(event);
+    this.#gateway?.publish(event);
     this.events.emit(event);
   }
 

@@ -250,6 +250,8 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   readonly statedLogBytesMax: number | undefined;
   /** Whether clients get values as their stored bytes, whatever codec these have. */
   readonly isRaw: boolean;
+  /** @internal In a shared store: the version of each custom machine that has one. */
+  readonly machineVersions?: Readonly<Record<string, string>>;
   /** @internal Absent: the data is in memory. */
   readonly layout: Layout | undefined;
   /** @deprecated Read `dataDir`, `syncPolicy` and `syncIntervalMs`. */

@@ -39,6 +39,7 @@ function makeFolders(path: string): void {
   if (parent !== path && !fs.existsSync(parent)) makeFolders(parent);
   try {
     fs.mkdirSync(path, { mode: 0o700 });
+    orUndefined(() => giveToOwnerOfFolder(path));
   } catch (error) {
     if (codeOf(error) !== 'EEXIST' || !fs.existsSync(`${path}/.`)) throw error;
   }

@@ -89,7 +89,7 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   etcd: ['protocol', 'api', 'actor', ...leaves],
-  'open-store': ['cluster', 'sharing/peer (types)', 'api (types)', 'etcd', 'options'],
+  'open-store': ['cluster', 'api (types)', 'etcd', 'options'],
   index: [
     'status (types)',
     'open-store',
@@ -202,6 +202,7 @@ export const importTable: ImportTable = {
   cli: ['*'],
   // The rest of the project stands outside; only `cli`, the threads and the tests look into it.
   workers: [
+    'cli/host-process',
     'sharing/gateway',
     'replica',
     'etcd',

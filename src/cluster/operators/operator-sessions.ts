@@ -50,6 +50,7 @@ export class OperatorSessions {
 
   async #answer(message: MessageTo<OperatorHandlers>): Promise<unknown> {
     if (message.kind === 'operator-leave') return this.#end(message.id);
+    if (message.kind === 'operator-metrics') return await this.#observer.metrics();
     if (message.kind === 'operator-change') {
       return await carryOutChange(this.#assembly, this.#changes, message);
     }

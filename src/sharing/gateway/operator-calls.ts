@@ -89,6 +89,8 @@ export class OperatorCalls {
   readonly #methods: Methods = {
     nodes: () => this.#nodes(),
     members: () => this.#view(),
+    metrics: (_args, { signal }) =>
+      this.#context.ask(supervisor, { kind: 'operator-metrics' }, { timeoutMs: askMsMax, signal }),
     ping: async ([node, timeoutMs], { signal }) => {
       const limit = { timeoutMs: checkOption(duration, 'timeoutMs', timeoutMs), signal };
       await this.#context.ask(this.#node(node), { kind: 'ping' }, limit);

@@ -10,6 +10,8 @@ export interface Sign {
   readonly owner: string;
   /** Shows it again, if somebody has removed it. */
   renew(): Promise<void>;
+  /** Resolves when somebody connects. Only the promise of the last call does. */
+  nextVisit(): Promise<void>;
   remove(): void;
   /** The same after a start that was refused. Directories that it has made go, too. */
   withdraw(): void;
@@ -25,7 +27,13 @@ export async function showSign(folder: SocketFolder): Promise<Sign> {
     made.push(path);
   }
   const gateways = new Set<Connection>();
+  let onVisit = (): void => {};
+  const nextVisit = (): Promise<void> =>
+    new Promise((resolve) => {
+      onVisit = resolve;
+    });
   const keep = (socket: Connection): void => {
+    onVisit();
     gateways.add(socket);
     socket.on('error', () => {}).on('close', () => gateways.delete(socket));
     socket.resume();
@@ -50,7 +58,7 @@ export async function showSign(folder: SocketFolder): Promise<Sign> {
   try {
     files.makeFolders(directory);
     listener = await folder.listen(owner, keep);
-    return { owner, renew, remove, withdraw };
+    return { owner, renew, nextVisit, remove, withdraw };
   } catch (error) {
     withdraw();
     throw storageFailure(error, 'making a socket', directory);

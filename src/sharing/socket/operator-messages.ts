@@ -13,7 +13,7 @@ import type { Selector } from '../../network/selector.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
 import type { ClusterEvent } from '../../status/event.js';
 import type { FaultEffect, SeenMessage } from '../../status/network-status.js';
-import type { LogTail, NodeStatus } from '../../status/status.js';
+import type { ClusterMetrics, LogTail, NodeStatus } from '../../status/status.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { SnapshotName } from '../../storage/storage.js';
@@ -24,6 +24,7 @@ export interface OperatorMethods {
   nodes(): readonly NodeStatus[];
   /** The same with the configuration. */
   members(): MembersView;
+  metrics(): ClusterMetrics;
   /** Rejects with the reason if the node cannot serve. */
   ping(node: NodeId, timeoutMs: number): void;
   log(node: NodeId, timeoutMs: number): LogTail;
@@ -108,6 +109,7 @@ export interface ClusterNews {
 
 /** What the gateway asks the supervisor. An `id` stands for a connection. */
 export type OperatorHandlers = {
+  readonly 'operator-metrics': (message: object) => ClusterMetrics;
   readonly 'operator-look': (message: { readonly id: string }) => ClusterNews;
   /** After `untilMs` nobody waits for the order, and it is not carried out. */
   readonly 'operator-order': (message: {

@@ -4,6 +4,7 @@
  *
  *     host          the gateway of the running cluster
  *     @0123…cdef    the sign of life of each client that may hold leases
+ *     busy          a process that opens or closes the directory; the others sleep there
  *     yield         a command that has the directory gives it up when somebody connects here
  *
  * Windows has no sockets in folders. There they are named pipes, whose names follow from the path.
