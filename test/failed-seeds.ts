@@ -22,6 +22,7 @@ export const failedSeeds = {
   'lease reads': [],
   'failing disks': [],
   'torn tails': [],
+  ownership: [],
   /** Of fast-check, for the properties of storage/power.both.test.ts. */
   'power cuts': [532_465_235],
 } satisfies Record<string, readonly number[]>;

@@ -23,7 +23,6 @@ const ownChance = [
   'src/cluster/options.ts',
   'src/cli/sim/sim.ts',
   'src/lab/live/gate.ts',
-  'src/storage/directory/process-mark.ts',
 ];
 
 /** Code that also runs under virtual time: it does all its work in the call. */

@@ -278,6 +278,13 @@ export class Assembly implements AsyncDisposable {
     assertSyncAllowed(Object.values(dataDir).join(', '));
     this.#data = new NodeDirectories(directoryOptionsOf(this.options, dataDir));
     this.#data.noteFootprint();
+    // An idle node does not look at its disk, but its memory answers reads.
+    this.#data.onLost = (nodeId, error) => {
+      const isUp = this.supervisor.children.some(
+        ({ id, state }) => id === nodeId && state === 'ready',
+      );
+      if (isUp && this.members.table.withId(nodeId) !== undefined) this.fail(nodeId, error);
+    };
     const { supervisor, members, options } = this;
     const access = this.#access;
     this.#gateway = access && new GatewayThread({ supervisor, members, options, access });

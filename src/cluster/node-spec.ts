@@ -186,6 +186,7 @@ function storageOf(
   const { logBytesMax, entryBytesMax } = capacity ?? options;
   return {
     kind: 'file',
+    claimFile: data?.claimFileOf(id),
     recorded: {
       limits: limitsToRecord(options),
       initialLimits: data && initialLimitsIn(data, options),

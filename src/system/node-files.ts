@@ -3,6 +3,9 @@ import * as fs from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { codeOf, type Files, orUndefined } from './system.js';
 
+/** systemd-tmpfiles leaves a file with this bit alone, however old it is. */
+export const stickyBit: number = process.platform === 'linux' ? 0o1000 : 0;
+
 export const nodeFiles: Files = {
   list: (folder) =>
     fs.readdirSync(folder, { withFileTypes: true }).map((entry) => ({
@@ -10,8 +13,13 @@ export const nodeFiles: Files = {
       kind: entry.isSocket() ? 'socket' : entry.isDirectory() ? 'folder' : 'file',
     })),
   exists: (path) => fs.existsSync(path),
+  idOf: (path) => {
+    const { dev, ino } = fs.statSync(path, { bigint: true });
+    return `${dev}:${ino}`;
+  },
   read: (path) => fs.readFileSync(path, 'utf8'),
-  create: (path, text = '') => fs.writeFileSync(path, text, { flag: 'wx', mode: 0o600 }),
+  create: (path, text = '') =>
+    fs.writeFileSync(path, text, { flag: 'wx', mode: stickyBit | 0o600 }),
   rename: (from, to) => fs.renameSync(from, to),
   remove,
   makeFolders: (path) => makeFolders(resolve(path)),

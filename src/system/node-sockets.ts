@@ -5,7 +5,7 @@ import { connect as connectTo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { afterInput, systemClock } from '../time/clock.js';
-import { giveToOwnerOfFolder } from './node-files.js';
+import { giveToOwnerOfFolder, stickyBit } from './node-files.js';
 import {
   type Connection,
   codeOf,
@@ -20,10 +20,9 @@ export const hasPipes: boolean = process.platform === 'win32';
 const addressBytesMax = 103;
 /** Connections that may wait for a thread that is busy. */
 const backlog = 1_024;
-/** systemd-tmpfiles leaves a file with this bit alone. */
-const stickyBit = process.platform === 'linux' ? 0o1000 : 0;
-/** A connection to a pipe whose process is frozen may take 30 s to fail. */
 const lookAgainMs = 20;
+/** A pipe has room for four connections. A further one would wait 30 s for a frozen process. */
+const pipeWaitMsMax = 1_000;
 
 /**
  * The socket is bound to a draft name, and gets its own only when it listens. So a refused
@@ -65,8 +64,12 @@ export async function connect(path: string, onread?: Reading): Promise<Connectio
   // The event of an error needs `nextTick`, which may be a fake.
   let isConnected = false;
   await new Promise<void>((resolve) => {
-    const look = (): unknown =>
-      socket.connecting ? systemClock.setTimer(lookAgainMs, look) : resolve();
+    let looksLeft = hasPipes ? pipeWaitMsMax / lookAgainMs : Number.POSITIVE_INFINITY;
+    const look = (): void => {
+      looksLeft -= 1;
+      if (socket.connecting && looksLeft > 0) systemClock.setTimer(lookAgainMs, look);
+      else resolve();
+    };
     socket.once('connect', () => {
       isConnected = true;
       resolve();
@@ -77,8 +80,9 @@ export async function connect(path: string, onread?: Reading): Promise<Connectio
   });
   if (isConnected) return socket;
   const code = codeOf(socket.errored);
-  // No cleaner can remove a pipe: it goes with its listener. One that is busy times out.
-  if (hasPipes && code === 'ETIMEDOUT') throw systemError('EAGAIN', path);
+  socket.destroy();
+  if (code === undefined) throw systemError('EAGAIN', path);
+  // No cleaner can remove a pipe: it goes with its listener.
   const hasEnded = code === 'ENOTSOCK' || (hasPipes && code === 'ENOENT');
   throw hasEnded ? systemError('ECONNREFUSED', path) : socket.errored;
 }

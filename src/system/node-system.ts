@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { atExit } from '../runtime/exit.js';
 import { limitClock } from '../time/clock.js';
 import { nodeFiles } from './node-files.js';
+import { diskOf, isRunning, lockFile, markOf } from './node-machine.js';
 import { connect, hasPipes, listen } from './node-sockets.js';
 import { watch } from './node-watch.js';
 import type { System } from './system.js';
@@ -15,5 +16,9 @@ export const nodeSystem: System = {
   connect,
   watch,
   atExit,
+  markOf,
+  isRunning,
+  diskOf,
+  lockFile,
   randomHex: (byteCount) => randomBytes(byteCount).toString('hex'),
 };

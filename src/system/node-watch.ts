@@ -1,6 +1,6 @@
 /** Notices that a file of this machine has lost its name, without polling. */
 import * as fs from 'node:fs';
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { systemClock, type Timer } from '../time/clock.js';
 import { orUndefined } from './system.js';
 
@@ -13,10 +13,6 @@ const settleMs = 200;
 const withoutWatchMs = 5_000;
 
 export function watch(path: string, onChange: () => void): Disposable {
-  // Linux watches the file, because a watch of its folder would report each write to a log. The
-  // others cannot open a socket, and report only the names in a folder.
-  const isFolder = process.platform !== 'linux' && process.platform !== 'win32';
-  const target = isFolder ? dirname(path) : path;
   let watcher: fs.FSWatcher | undefined;
   let timer: Timer | undefined;
   const renewIn = (delayMs: number): void => {
@@ -25,9 +21,7 @@ export function watch(path: string, onChange: () => void): Disposable {
   };
   const notice = (): void => renewIn(settleMs);
   const renew = (): void => {
-    watcher = orUndefined(() =>
-      fs.watch(target, { persistent: false }, notice).on('error', notice),
-    );
+    watcher = orUndefined(() => begin(path, notice)?.on('error', notice));
     if (watcher === undefined) renewIn(withoutWatchMs);
     onChange();
   };
@@ -38,4 +32,15 @@ export function watch(path: string, onChange: () => void): Disposable {
   };
   notice();
   return { [Symbol.dispose]: stop };
+}
+
+function begin(path: string, notice: () => void): fs.FSWatcher | undefined {
+  const options = { persistent: false };
+  // Windows watches only folders. It would report each write to a log, and forbid their renaming.
+  if (process.platform === 'win32') return undefined;
+  if (process.platform === 'linux') return fs.watch(path, options, notice);
+  // The others cannot open a socket.
+  return fs.watch(dirname(path), options, (_event, name) => {
+    if (name === null || name === basename(path)) notice();
+  });
 }

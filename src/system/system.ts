@@ -42,6 +42,43 @@ export interface System {
 
   /** Twice so many hexadecimal digits, which nobody can guess. */
   randomHex(byteCount: number): string;
+
+  /** The process that has this number here and now. Default: this one. */
+  markOf(pid?: number): ProcessMark;
+  isRunning(pid: number): boolean;
+  diskOf(directory: string): Disk;
+
+  /**
+   * Locks a file until disposed, or until the process ends. `undefined`: another one has locked it.
+   * Where Node.js cannot lock files, as on Linux and Windows, it does nothing.
+   */
+  lockFile(path: string, mode: 'shared' | 'exclusive'): Disposable | undefined;
+}
+
+/** Which process. Only Linux tells all of it. */
+export interface ProcessMark {
+  readonly pid: number;
+  readonly started: string | undefined;
+  /** The namespace in which its number counts. */
+  readonly pidSpace: string | undefined;
+  /** Which start of which kernel. */
+  readonly boot: string | undefined;
+  readonly host: string;
+}
+
+/** Where a directory lies. */
+export interface Disk {
+  /** The absolute path of the directory, without links. */
+  readonly path: string;
+  /** Whether it is a disk of this machine, and not one that it reaches through another. */
+  readonly isLocal: boolean;
+  /** Whether it is one of the usual local file systems of Linux. */
+  readonly isUsual: boolean;
+  /**
+   * Processes that see the same scope reach each other's sockets there, so a refused connection
+   * proves an end. Absent: nothing tells which processes these are.
+   */
+  readonly scope: string | undefined;
 }
 
 export type FileKind = 'socket' | 'folder' | 'file';
@@ -50,6 +87,8 @@ export type FileKind = 'socket' | 'folder' | 'file';
 export interface Files {
   list(folder: string): { readonly name: string; readonly kind: FileKind }[];
   exists(path: string): boolean;
+  /** Its device and inode. */
+  idOf(path: string): string;
   read(path: string): string;
   /** Makes a file that only its owner can read. Throws `EEXIST` if the path is taken. */
   create(path: string, text?: string): void;

@@ -144,6 +144,7 @@ export const importTable: ImportTable = {
   'lab/sim': [
     'cluster',
     'status (types)',
+    'sharing/socket',
     'raft',
     'storage',
     'store',

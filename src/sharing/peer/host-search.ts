@@ -172,7 +172,7 @@ export class HostSearch {
     try {
       this.#lock = await directory.lockFolder();
     } catch (error) {
-      if (!isRaftError(error, 'RAFT_STORAGE_LOCKED')) {
+      if (!isRaftError(error, 'RAFT_STORAGE_LOCKED') || error.details['isUnproven']) {
         checkCluster();
         throw storageFailure(error, 'taking it', dirname(folder.path));
       }
@@ -190,7 +190,7 @@ export class HostSearch {
       return true;
     } catch (error) {
       this.#unlock();
-      if (!isRaftError(error, 'RAFT_STORAGE_LOCKED')) throw error;
+      if (!isRaftError(error, 'RAFT_STORAGE_LOCKED') || error.details['isUnproven']) throw error;
       this.#locked ??= { error, sinceMs: this.#clock.nowMs() };
       return false;
     }

@@ -11,6 +11,7 @@
  */
 import { dirname, join } from 'node:path';
 import { isPeerOwner } from '../../protocol/frames.js';
+import { listenLastingly } from '../../system/lasting-listener.js';
 import { nodeSystem } from '../../system/node-system.js';
 import { type Connection, orUndefined, type Reading, type System } from '../../system/system.js';
 
@@ -53,8 +54,20 @@ export class SocketFolder {
     return this.#names.filter(isPeerOwner);
   }
 
-  /** As `System.listen`. It makes the folder. */
+  /** As `System.listen`. It makes the folder. If either is removed, it makes them again. */
   async listen(name: string, onConnection: (socket: Connection) => void): Promise<Disposable> {
+    const { system } = this;
+    const home = (): string | undefined => orUndefined(() => system.files.idOf(dirname(this.path)));
+    const first = home();
+    return await listenLastingly(system, {
+      path: join(this.path, name),
+      listen: () => this.#listen(name, onConnection),
+      // Another directory at this path has another store.
+      isWanted: () => home() === first,
+    });
+  }
+
+  async #listen(name: string, onConnection: (socket: Connection) => void): Promise<Disposable> {
     const { system } = this;
     for (let tries = 1; ; tries += 1) {
       try {

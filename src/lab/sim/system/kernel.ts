@@ -7,7 +7,12 @@
 import { dirname } from 'node:path/posix';
 import type { Prng } from '../../../prng.js';
 import { untilSettled, type VirtualTime } from '../virtual-time.js';
-import { type Kernel, type SimulatedFile, SimulatedProcess } from './process.js';
+import {
+  type Kernel,
+  type ProcessOptions,
+  type SimulatedFile,
+  SimulatedProcess,
+} from './process.js';
 
 export interface KernelOptions {
   readonly time: VirtualTime;
@@ -21,10 +26,13 @@ export class SimulatedKernel implements Kernel {
   readonly prng: Prng;
   /** By their absolute paths, with `/`. Change them with `put` and `unlink`. */
   readonly files: ReadonlyMap<string, SimulatedFile>;
+  /** Also those that have ended. */
+  readonly processes: SimulatedProcess[] = [];
   /** Called before each call of a process. It may kill that process, or remove files. */
   beforeCall: (process: SimulatedProcess, call: string, path: string) => void = () => {};
   readonly #files = new Map<string, SimulatedFile>([['/', { kind: 'folder' }]]);
   readonly #watches = new Set<{ readonly path: string; readonly notify: () => void }>();
+  readonly #ids = new Map<SimulatedFile, number>();
   readonly #delayMsMax: number;
   #lastPid = 0;
 
@@ -35,9 +43,17 @@ export class SimulatedKernel implements Kernel {
     this.#delayMsMax = delayMsMax;
   }
 
-  spawn(): SimulatedProcess {
+  spawn(options: Partial<ProcessOptions> = {}): SimulatedProcess {
     this.#lastPid += 1;
-    return new SimulatedProcess(this, this.#lastPid);
+    const { pid = this.#lastPid, container = '1', boot = '00000001', isRemote = false } = options;
+    const process = new SimulatedProcess(this, { pid, container, boot, isRemote });
+    this.processes.push(process);
+    return process;
+  }
+
+  idOf(file: SimulatedFile): string {
+    if (!this.#ids.has(file)) this.#ids.set(file, this.#ids.size);
+    return String(this.#ids.get(file));
   }
 
   /** The paths of all socket files, also of dead ones: what a cleaner may remove. */

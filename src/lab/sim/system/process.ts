@@ -8,8 +8,10 @@ import { basename, dirname } from 'node:path/posix';
 import type { Prng } from '../../../prng.js';
 import {
   type Connection,
+  type Disk,
   type FileKind,
   type Files,
+  type ProcessMark,
   type Reading,
   type System,
   systemError,
@@ -22,6 +24,8 @@ export interface Kernel {
   readonly time: Clock;
   readonly prng: Prng;
   readonly files: ReadonlyMap<string, SimulatedFile>;
+  readonly processes: readonly SimulatedProcess[];
+  idOf(file: SimulatedFile): string;
   beforeCall(process: SimulatedProcess, call: string, path: string): void;
   pathsIn(folder: string): string[];
   put(path: string, file: SimulatedFile): void;
@@ -42,11 +46,23 @@ export interface Listener {
   isOpen: boolean;
 }
 
+export interface ProcessOptions {
+  /** Default: a new number. */
+  readonly pid: number;
+  /** Digits that name the namespace in which the number counts. */
+  readonly container: string;
+  /** Eight hexadecimal digits. Under another one, it is another machine, or this one restarted. */
+  readonly boot: string;
+  /** Whether it has the files through a network. */
+  readonly isRemote: boolean;
+}
+
 const exitSteps = ['stop', 'unlock', 'last'] as const;
 type ExitStep = (typeof exitSteps)[number];
 
 export class SimulatedProcess implements System, EndOwner {
   readonly pid: number;
+  readonly options: ProcessOptions;
   readonly hasSocketFiles: boolean = true;
   /** It stands still while the process is frozen. Its `steady` does not. */
   readonly clock: Clock;
@@ -61,10 +77,11 @@ export class SimulatedProcess implements System, EndOwner {
   #frozenSinceMs: number | undefined;
   #frozenMs = 0;
 
-  constructor(kernel: Kernel, pid: number) {
+  constructor(kernel: Kernel, options: ProcessOptions) {
     const { time } = kernel;
     this.#kernel = kernel;
-    this.pid = pid;
+    this.pid = options.pid;
+    this.options = options;
     this.files = this.#makeFiles();
     const steady = this.#clockOf(() => time.nowMs());
     const running = (): number => (this.#frozenSinceMs ?? time.nowMs()) - this.#frozenMs;
@@ -137,7 +154,9 @@ export class SimulatedProcess implements System, EndOwner {
   connect(path: string, reading?: Reading): Promise<Connection> {
     return this.#answer(() => {
       const { listener } = this.#find('connect', path);
-      if (!listener?.isOpen) throw systemError('ECONNREFUSED', path);
+      // Only the kernel that has a socket can connect to it.
+      const isHere = listener?.process.options.boot === this.options.boot;
+      if (!listener?.isOpen || !isHere) throw systemError('ECONNREFUSED', path);
       const { process: server } = listener;
       const [near, far] = [new SimulatedConnection(this, reading), new SimulatedConnection(server)];
       SimulatedConnection.join(near, far);
@@ -166,6 +185,36 @@ export class SimulatedProcess implements System, EndOwner {
   randomHex(byteCount: number): string {
     const draw = (): number => this.#kernel.prng.int(0, 255);
     return Buffer.from(Array.from({ length: byteCount }, draw)).toString('hex');
+  }
+
+  /** All machines have the same name, as Windows and its WSL do. */
+  markOf(pid: number = this.pid): ProcessMark {
+    const { container: pidSpace, boot } = this.options;
+    const at = pid === this.pid ? this.#kernel.processes.indexOf(this) : this.#indexOf(pid);
+    return { pid, started: at < 0 ? undefined : String(at + 1), pidSpace, boot, host: 'machine' };
+  }
+
+  isRunning(pid: number): boolean {
+    return this.#indexOf(pid) >= 0;
+  }
+
+  diskOf(path: string): Disk {
+    this.#find('diskOf', path);
+    const { isRemote, boot } = this.options;
+    return { path, isLocal: !isRemote, isUsual: !isRemote, scope: isRemote ? boot : 'local' };
+  }
+
+  lockFile(): Disposable {
+    return { [Symbol.dispose]: () => {} };
+  }
+
+  #indexOf(pid: number): number {
+    const { container, boot } = this.options;
+    return this.#kernel.processes.findIndex(({ isAlive, options }) => {
+      return (
+        isAlive && options.pid === pid && options.container === container && options.boot === boot
+      );
+    });
   }
 
   #run(run: () => void): void {
@@ -251,6 +300,7 @@ export class SimulatedProcess implements System, EndOwner {
         });
       },
       exists: (path) => this.isAlive && kernel.files.has(path),
+      idOf: (path) => kernel.idOf(this.#find('idOf', path)),
       read: (path) => this.#find('read', path).text ?? '',
       create: (path, text = '') => {
         this.#call('create', path);
