@@ -18,10 +18,14 @@ function kindOf({ changes, coordinator }: Exhibit): SwarmKind {
   return { changes, coordinator };
 }
 
+function simulatorOf({ ownership }: Exhibit): string {
+  return ownership ? 'lab/sim/ownership/simulation.js' : 'lab/sim/simulation.js';
+}
+
 /** Runs seeds 1, 2, … up to `seedsMax` until one breaks something. */
 export async function hunt(pool: Piscina, exhibit: Exhibit, seedsMax: number): Promise<Hunt> {
   await using copy = await copyWith(exhibit);
-  const filename = new URL('lab/sim/simulation.js', copy.root).href;
+  const filename = new URL(simulatorOf(exhibit), copy.root).href;
   let simulatedMs = 0;
   let seeds = 0;
   for (let firstSeed = 1; firstSeed <= seedsMax; ) {
@@ -47,7 +51,7 @@ export async function runSeed(
   seed: number,
 ): Promise<string | undefined> {
   await using copy = await copyWith(exhibit);
-  const filename = new URL('lab/sim/simulation.js', copy.root).href;
+  const filename = new URL(simulatorOf(exhibit), copy.root).href;
   const task: SeedsTask = { firstSeed: seed, count: 1, ...kindOf(exhibit) };
   const [report]: SeedReport[] = await pool.run(task, { filename, name: 'runSeeds' });
   return report?.violation?.invariant;
