@@ -51,7 +51,6 @@ const programs = [
   'src/cli/main',
   'src/cli/chistributed',
   'src/cli/balsa-node',
-  'workers/directory-host',
   'workers/load',
   'workers/run-script',
   'workers/simulate',

@@ -6,43 +6,65 @@
  */
 
 import type { NodeId } from '../../raft/index.js';
-import type { ChangeHost } from './host.js';
+import { systemClock } from '../../time/clock.js';
+import type { Assembly } from '../assembly.js';
+import type { MemberNode } from '../members.js';
 import type { NewNode } from './plan.js';
 
-/** Resolves when the node exists, and is down. If this rejects, `retireNode` may still be needed. */
+/**
+ * Resolves when the node exists, and is down. In a partition, it is on the side of `leaderId`. If
+ * this rejects, `retireNode` may still be needed.
+ */
 export async function createNode(
-  host: ChangeHost,
+  assembly: Assembly,
   { id, dataDir }: NewNode,
   leaderId: NodeId,
 ): Promise<void> {
-  const { list, directories } = host;
-  const { roster } = list;
+  const { members, supervisor, data, gateway } = assembly;
+  const { roster } = members;
   const [nodes, tentative] = [roster.nodes.concat(id), roster.tentative.concat(id)];
-  let admitted: Promise<void>;
+  let node: MemberNode;
   try {
-    await directories?.add(id, dataDir, { ...roster, nodes, tentative });
-    host.closing.throwIfAborted();
-    // A client may have taken the name meanwhile.
-    list.checkName(id);
-    admitted = host.create(id, leaderId);
+    await data?.add(id, dataDir, { ...roster, nodes, tentative });
+    assembly.assertOpen();
+    node = members.add(id, supervisor);
   } catch (error) {
     // The next start removes what is left, because the roster on disk calls it tentative.
-    if (!list.has(id)) await directories?.remove(id, roster).catch(() => undefined);
+    await data?.remove(id, roster).catch(() => undefined);
     throw error;
   }
-  host.emit('node-added', id);
+  const admitted = gateway?.addNode(node);
+  supervisor.prepare(assembly.specOf(node));
+  // A peer that is paused or busy opens its link later. Frames wait for it.
+  for (const peer of [...members.table.actors, ...members.clients.values()]) {
+    if (peer !== node.actor) void supervisor.connect(node.actor, peer);
+  }
+  assembly.networkFaults.addNode(id, leaderId);
+  assembly.emit({ kind: 'node-added', nodeId: id, at: systemClock.nowMs() });
   await admitted;
 }
 
+/** `mayHaveVoted`: a leader may have counted it as a voter, so its name must never come back. */
 export async function retireNode(
-  host: ChangeHost,
+  assembly: Assembly,
   id: NodeId,
-  options: { readonly mayHaveVoted: boolean },
+  { mayHaveVoted }: { readonly mayHaveVoted: boolean },
 ): Promise<void> {
+  const { members, supervisor } = assembly;
+  const node = members.node(id);
+  members.leaving.add(id);
+  // The program may start it again while it ends.
+  do await supervisor.crash(id, { restart: false });
+  while (supervisor.child(id).state !== 'down');
+  assembly.forgetFailures(id);
+  members.remove(id, { mayHaveVoted });
+  assembly.networkFaults.removeNode(id);
+  const forgotten = assembly.gateway?.removeNode(node);
+  supervisor.remove(id);
   try {
-    await host.end(id, options);
-    await host.directories?.remove(id, host.list.roster);
+    await forgotten;
+    await assembly.data?.remove(id, members.roster);
   } finally {
-    if (!host.list.has(id)) host.emit('node-removed', id);
+    assembly.emit({ kind: 'node-removed', nodeId: id, at: systemClock.nowMs() });
   }
 }

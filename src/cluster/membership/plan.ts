@@ -4,8 +4,10 @@ import { invalidOption } from '../../options/options.js';
 import { isMember } from '../../raft/configuration.js';
 import type { Configuration, MemberChange, NodeId } from '../../raft/index.js';
 import { slotsMax } from '../../store/memory/published.js';
-import type { ChangeHost } from './host.js';
-import { electable, obstaclesOf } from './majority.js';
+import type { Assembly } from '../assembly.js';
+import { electable } from '../faults/leader-wait.js';
+import { assertSpaceForNodes } from '../reservation.js';
+import type { NodeStatus } from '../status.js';
 
 export interface NewNode {
   readonly id: NodeId;
@@ -21,7 +23,7 @@ export interface Plan {
 
 export const emptyPlan: Plan = { add: [], promote: [], remove: [] };
 
-/** The most voters of a cluster, at its start and after any change. */
+/** As many as `createCluster` allows. */
 export const votersMax = 9;
 
 export function stepsOf({ promote, remove }: Plan): MemberChange[] {
@@ -31,13 +33,8 @@ export function stepsOf({ promote, remove }: Plan): MemberChange[] {
   ];
 }
 
-export function votersAfter({ voters }: Configuration, steps: readonly MemberChange[]): NodeId[] {
-  const after = new Set(voters);
-  for (const { kind, id } of steps) {
-    if (kind === 'promote') after.add(id);
-    else after.delete(id);
-  }
-  return [...after];
+export function votersAfter({ promote, remove }: Plan, { voters }: Configuration): NodeId[] {
+  return [...voters, ...promote].filter((id) => !remove.includes(id));
 }
 
 export function isCarriedOut({ add, promote, remove }: Plan, found: Configuration): boolean {
@@ -49,32 +46,32 @@ export function isCarriedOut({ add, promote, remove }: Plan, found: Configuratio
 }
 
 /** Throws `RAFT_INVALID_OPTION`, `RAFT_OVERLOADED` or `RAFT_NO_QUORUM`. */
-export function checkPlan(plan: Plan, host: ChangeHost): void {
-  const { list, directories } = host;
-  const { configuration } = list;
-  const voters = votersAfter(configuration, stepsOf(plan));
+export function checkPlan(plan: Plan, assembly: Assembly, nodes: readonly NodeStatus[]): void {
+  const { members, options, data } = assembly;
+  const { configuration } = members.table;
+  const voters = votersAfter(plan, configuration);
   if (voters.length === 0) {
     throw invalidOption('who', 'names every voter', 'that one stays; `close` ends a cluster');
   }
   if (voters.length > votersMax) throw tooMany(voters.length, votersMax, 'voters');
-  const count = list.ids.length + plan.add.length;
+  const count = nodes.length + plan.add.length;
   if (count > slotsMax) throw tooMany(count, slotsMax, 'nodes, with its learners');
   for (const { id, dataDir } of plan.add) {
-    list.checkName(id);
-    if (directories === undefined && dataDir !== undefined) {
+    members.checkNodeName(id);
+    if (data === undefined && dataDir !== undefined) {
       throw invalidOption('dataDir', 'is given', 'none, because this cluster is in memory');
     }
-    directories?.checkNew(id, dataDir);
+    data?.checkNew(id, dataDir);
   }
-  host.checkRoom(plan.add.length);
+  if (plan.add.length > 0) assertSpaceForNodes(options, plan.add.length);
 
   const coming = plan.add.map(({ id }) => id);
   const joint = { voters, outgoing: configuration.voters, learners: [] };
-  const status = host.status();
-  if (electable(status, joint, coming).length > 0) return;
-  const why = obstaclesOf(status, joint, coming);
+  if (electable(assembly, nodes, { configuration: joint, coming }).length > 0) return;
+  const away = nodes.filter(({ state }) => state === 'down' || state === 'paused');
+  const why = away.map(({ id, state }) => `${id} is ${state}`).join(', ') || 'links are cut';
   const message =
-    electable(status, configuration).length > 0
+    electable(assembly, nodes).length > 0
       ? `the voters ${voters.join(', ')} would have no majority, because ${why}`
       : `a change needs a majority of ${configuration.voters.join(', ')}, but ${why}`;
   throw new RaftError('RAFT_NO_QUORUM', message, { details: { outcome: 'rejected' } });

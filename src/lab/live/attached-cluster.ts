@@ -3,7 +3,8 @@
  * and keeps what it has seen. If the process ends, it waits for the next one that runs the cluster.
  */
 
-import { isRaftError, RaftError } from '../../errors.js';
+import type { ClusterEvent } from '../../cluster/event.js';
+import type { SeenMessage } from '../../cluster/faults/network-faults.js';
 import {
   type ChangeOrder,
   type ChangeOutcome,
@@ -16,10 +17,9 @@ import {
   type NumberedFault,
   type OperatorLine,
   type OrderOutcome,
-} from '../../sharing/socket/operator-messages.js';
-import type { ClusterEvent } from '../../status/event.js';
-import type { SeenMessage } from '../../status/network-status.js';
-import type { LinkTraffic, LogTail, NodeStatus } from '../../status/status.js';
+} from '../../cluster/operators/operator-messages.js';
+import type { LinkTraffic, LogTail, NodeStatus } from '../../cluster/status.js';
+import { isRaftError, RaftError } from '../../errors.js';
 import { sleep, systemClock } from '../../time/clock.js';
 import type { LiveCluster, LiveFault, LiveStore, OrderLimit, SeenStatus } from './live-cluster.js';
 

@@ -14,7 +14,6 @@ import {
   openMemoryStorage,
   type Storage,
 } from '../../storage/index.js';
-import { Fence } from '../../storage/owner/fence.js';
 import { systemClock } from '../../time/clock.js';
 
 /** Structured-cloneable. */
@@ -23,8 +22,6 @@ export type NodeStorage =
   | {
       readonly kind: 'file';
       readonly options: Omit<FileStorageOptions, 'nowMs' | 'fileSystem' | 'whenDone'>;
-      /** The node stops when this file is gone (`storage/owner/fence.ts`). */
-      readonly claimFile?: string | undefined;
       /** What the directory is to record. */
       readonly recorded?: Pick<Identity, 'limits' | 'initialLimits' | 'capacity'>;
     }
@@ -55,22 +52,17 @@ export function openNodeStorage(
     case 'memory':
       return { storage: openMemoryStorage(storage.buffers), disk: undefined };
     case 'file': {
-      const { options, claimFile } = storage;
-      const fence = claimFile === undefined ? undefined : new Fence(claimFile);
-      const inner = fence?.disk ?? nodeFileSystem;
-      const queue = isShared ? new QueuedFileSystem(draftNames, inner) : undefined;
+      const { options } = storage;
+      const queue = isShared ? new QueuedFileSystem(draftNames) : undefined;
       const stall = queue ? (ms: number) => queue.stall(ms, systemClock.setTimer) : block;
-      const disk = new FaultyFileSystem(queue ?? inner, stall);
+      const disk = new FaultyFileSystem(queue ?? nodeFileSystem, stall);
       makeSpaceToOpen(disk, options);
       claimDirectory(disk, options.directory, machines, storage.recorded);
       const opened = openFileStorage({
         ...options,
         nowMs: () => systemClock.nowMs(),
         fileSystem: disk,
-        whenDone: (done) => {
-          if (queue === undefined) done(fence?.loss);
-          else queue.whenDone((error) => inTurn(() => done(error ?? fence?.loss)));
-        },
+        ...(queue && { whenDone: (done) => queue.whenDone((error) => inTurn(() => done(error))) }),
       });
       return { storage: opened, disk, queue };
     }

@@ -91,7 +91,7 @@ function readRecord(
 }
 
 /** A record of this segment, in its own place or misplaced. */
-export function readAnyRecord(
+function readAnyRecord(
   bytes: Buffer,
   offset: number,
   { sequence, directoryId }: SegmentName,

@@ -3,7 +3,6 @@
 import { type CodecName, codecOption } from '../../../api/codec.js';
 import type { Store } from '../../../api/store.js';
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
-import { openAsOperator, untilServing } from '../../../cluster/shared/operator.js';
 import { isRaftError } from '../../../errors.js';
 import { openEtcdStore } from '../../../etcd/store.js';
 import {
@@ -15,11 +14,10 @@ import {
   whole,
 } from '../../../options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../../options/setting.js';
-import { copyAtRest } from '../../../storage/directory/directory-copy.js';
+import { openAsOperator, untilServing } from '../../../sharing/peer/operator.js';
 import { checkCodec } from '../../../storage/directory/identity.js';
 import { dataFormat, sharedFormat } from '../../../storage/format.js';
 import { openCopy } from '../../closed-cluster.js';
-import { openAsReader } from '../../host-process.js';
 import { readOptionsFile } from '../../options-file.js';
 
 export const targetFlags: {
@@ -49,11 +47,8 @@ export type TargetFlags = ValuesOf<typeof targetFlags> & {
   readonly upgrade?: boolean;
 };
 
-/**
- * A command that only looks once can do with a copy of a closed directory. Only one that writes
- * once opens it in its own process (`host-process.ts`).
- */
-export type Use = 'look' | 'stay' | 'write';
+/** A command that only looks once can do with a copy of a closed directory. */
+export type Use = 'look' | 'stay';
 
 /** Disposing it closes the store. */
 export interface OpenedTarget extends AsyncDisposable {
@@ -101,12 +96,11 @@ async function openDirectory(
   const stored = storedClusterIn(dataDir);
   checkCodec(stored.codec, flags.codec, dataDir);
   const codec = stored.codec ?? flags.codec;
-  if (stored.format >= sharedFormat || use !== 'look') {
+  if (stored.format >= sharedFormat || use === 'stay') {
     // A look must not upgrade the directory.
-    const mayHost = stored.format === dataFormat || use !== 'look';
+    const mayHost = stored.format === dataFormat || use === 'stay';
     try {
-      const open = use === 'write' ? openAsOperator : openAsReader;
-      const { store, close } = await open(dataDir, {
+      const { store, close } = await openAsOperator(dataDir, {
         timeoutMs,
         isRaw: true,
         mayHost,
@@ -120,7 +114,7 @@ async function openDirectory(
       if (!isDenied && (mayHost || !isRaftError(error, 'RAFT_NODE_DOWN'))) throw error;
     }
   }
-  const copy = await openCopy({ ...stored.options, requestTimeoutMs: timeoutMs }, copyAtRest);
+  const copy = await openCopy({ ...stored.options, requestTimeoutMs: timeoutMs });
   await untilServing(copy.cluster);
   return { ...copy, store: copy.cluster, codec };
 }
