@@ -9,18 +9,8 @@ const museum = new URL('../../museum/', import.meta.url);
 
 /** What the simulator needs, and nothing that starts a thread. */
 const rooms = [
-  ...[
-    'actor',
-    'api',
-    'client',
-    'clock',
-    'protocol',
-    'network',
-    'raft',
-    'replica',
-    'storage',
-    'store',
-  ],
+  ...['actor', 'api', 'client', 'protocol', 'network', 'raft', 'replica', 'storage', 'store'],
+  ...['memory', 'options', 'runtime', 'time'],
   ...['lab/check', 'lab/faults', 'lab/recording', 'lab/sim', 'lab/text', 'legacy'],
 ];
 
