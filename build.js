@@ -51,6 +51,7 @@ const programs = [
   'src/cli/main',
   'src/cli/chistributed',
   'src/cli/balsa-node',
+  'workers/directory-host',
   'workers/load',
   'workers/run-script',
   'workers/simulate',

@@ -1,8 +1,10 @@
 /** What a store costs that processes share, each figure against a reference from the same run. */
+
 import { join } from 'node:path';
 import { count, micros, ms, ratioText } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
+import { stopwatch } from '../src/lab/measure/stopwatch.js';
 import { decimal, whole } from '../src/options/options.js';
 import { setting, type ValuesOf } from '../src/options/setting.js';
 import { systemClock } from '../src/time/clock.js';
@@ -39,6 +41,10 @@ const options = {
     whole({ min: smallKeys, max: settings.keysMax, default: 250_000 }),
   ),
   rounds: setting('takeovers and openings of a directory', whole({ min: 1, max: 100, default: 5 })),
+  waiters: setting(
+    'processes that wait during the crowded takeover',
+    whole({ min: 2, max: 64, default: 16 }),
+  ),
   dataDir: settings.dataDir,
 };
 
@@ -61,12 +67,14 @@ export const processes: Benchmark = benchmark({
       'acknowledged. An opening lasts from the call of `openStore` until the first write is ' +
       'acknowledged. They take turns on one directory, always as a killed process has left it, ' +
       'and no key may be missing afterwards. The figures are medians.',
+    'In the crowded takeover, each of the waiting processes has a write pending. It lasts until ' +
+      'the last of these is acknowledged.',
     'The idle stores are opened first. Their CPU time is measured during the takeovers. That ' +
       `of the shared one is the sum of its host and ${idleJoiners} joined processes.`,
   ].join('\n\n'),
   options,
   examples: { '3 nodes on disk': '' },
-  tiny: `--seconds 0.1 --keys ${smallKeys} --rounds 1`,
+  tiny: `--seconds 0.1 --keys ${smallKeys} --rounds 1 --waiters 2`,
   run: measure,
   rows: (result: { readonly ratios: readonly Row[] }) => result.ratios,
   columns: [
@@ -104,6 +112,8 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
     takeovers.push(takeover);
     alone.push(opening);
   }
+  run.tell(0.9, `takeovers with ${run.waiters} waiting processes`);
+  takeovers.push(await handOverInCrowd(run));
   const what = `CPU in a second, idle host and ${idleJoiners} joined`;
   const idling = rowsOf(
     { what, unit: 'micros', figure: await meters.shared() },
@@ -239,6 +249,33 @@ async function handOver(run: Run): Promise<Record<'takeover' | 'opening', Row>> 
     takeover: rowOf('a takeover', times.takeover),
     opening: rowOf('an opening, shared', times.shared),
   };
+}
+
+/** In a round, a process opens a directory of the same size, and then the host of a crowd dies. */
+async function handOverInCrowd(run: Run): Promise<Row> {
+  using directory = new ScratchDirectory(run.dataDir);
+  await using group = new ParticipantGroup(run.signal);
+  const plain = { dataDir: join(directory.path, 'plain'), shared: false };
+  const shared = { dataDir: join(directory.path, 'shared'), shared: true };
+  let [owner, host] = [await opened(group, plain), await opened(group, shared)];
+  for (const one of [owner, host]) await one.ask('fill', smallKeys);
+  const waiters: ParticipantProcess[] = [];
+  const [openings, takeovers] = [[] as number[], [] as number[]];
+  for (let round = 0; round < run.rounds; round += 1) {
+    while (waiters.length < run.waiters) waiters.push(await opened(group, shared));
+    await owner.kill();
+    owner = await group.start();
+    openings.push(await owner.ask('open', { ...plain, key: 'key0' }));
+    const elapsed = stopwatch();
+    await host.kill();
+    const areHosts = await Promise.all(waiters.map((one) => one.ask('write', 'key0')));
+    takeovers.push(elapsed().ms);
+    [host] = waiters.splice(areHosts.indexOf(true), 1) as [ParticipantProcess];
+    await host.ask('assertCount', smallKeys);
+  }
+  const what = `a takeover with ${run.waiters} waiting, ${count(smallKeys)} keys`;
+  const references = { 'an opening, not shared': spreadOf(openings).median };
+  return rowsOf({ what, unit: 'ms', figure: spreadOf(takeovers).median }, references)[0] as Row;
 }
 
 /** The processes of a shared store, and that of one that is not shared. */

@@ -48,16 +48,9 @@ export type { BackupOptions, ExportedSnapshot } from './cluster/backups/backup.j
 export type { ImportedSnapshot } from './cluster/backups/import.js';
 export type { Cluster } from './cluster/cluster.js';
 export { createCluster } from './cluster/create-cluster.js';
-export type { ClusterEvent, DownReason } from './cluster/event.js';
 export type { OrClient, WithClients } from './cluster/faults/client-objects.js';
 export type { DiskFaults } from './cluster/faults/disk-faults.js';
-export type {
-  Fault,
-  FaultEffect,
-  HeldMessage,
-  InjectedMessage,
-  SeenMessage,
-} from './cluster/faults/network-faults.js';
+export type { Fault, InjectedMessage } from './cluster/faults/network-faults.js';
 export type { SlowMotionOptions } from './cluster/faults/slow-motion.js';
 export type {
   AddNodeOptions,
@@ -71,17 +64,6 @@ export type {
   SyncPolicy,
   TimeoutRange,
 } from './cluster/options.js';
-export type {
-  ClusterMetrics,
-  ClusterStatus,
-  Inspection,
-  LinkTraffic,
-  LogTail,
-  NodeMetrics,
-  NodeState,
-  NodeStatus,
-  TurnReport,
-} from './cluster/status.js';
 export { type ErrorCode, type ErrorDetails, errorCodes, RaftError } from './errors.js';
 export type { Distribution } from './network/distribution.js';
 export type { PartitionOptions, ReleaseOptions } from './network/installed.js';
@@ -93,7 +75,22 @@ export {
   type EtcdOptions,
   type OpenOptions,
   openStore,
+  type SharedStatus,
   type SharedStore,
 } from './open-store.js';
 export type { Machine, MachineContext, MachineFactory } from './protocol/custom-machine.js';
+export type { ClusterEvent, DownReason } from './status/event.js';
+export type { FaultEffect, HeldMessage, SeenMessage } from './status/network-status.js';
+export type { HostEvent, SharedEvent } from './status/shared-event.js';
+export type {
+  ClusterMetrics,
+  ClusterStatus,
+  Inspection,
+  LinkTraffic,
+  LogTail,
+  NodeMetrics,
+  NodeState,
+  NodeStatus,
+  TurnReport,
+} from './status/status.js';
 export type { WaitOptions } from './time/waiting.js';

@@ -2,13 +2,13 @@
 import type { Store } from './api/store.js';
 import { copyClusterOptions, createCluster } from './cluster/create-cluster.js';
 import type { ClusterOptions } from './cluster/options.js';
+import type { SharedStatus, SharedStore } from './cluster/shared/shared-client.js';
+import { openShared } from './cluster/shared/shared-store.js';
 import type { EtcdCredentials, EtcdOptions } from './etcd/options.js';
 import { openEtcdStore } from './etcd/store.js';
 import { checkOption, flag, invalidOption } from './options/options.js';
-import type { SharedStore } from './sharing/peer/shared-client.js';
-import { openShared } from './sharing/peer/shared-store.js';
 
-export type { EtcdCredentials, EtcdOptions, SharedStore };
+export type { EtcdCredentials, EtcdOptions, SharedStatus, SharedStore };
 
 /** The options of `openStore` without a URL. */
 export interface OpenOptions extends ClusterOptions {
@@ -43,6 +43,7 @@ export function openStore(options?: OpenOptions & { readonly shared?: false }): 
  *
  * - `RAFT_INVALID_OPTION` without a `dataDir`, and for an option that differs from that of the host
  * - `RAFT_STORAGE_LOCKED` if a process has the directory without `shared`
+ * - `RAFT_WRONG_MACHINE` if its custom machines could not continue those of the host
  * - `RAFT_WRONG_SERVER` if the host runs a release with another protocol
  * - `RAFT_TIMEOUT` if the host is frozen, and `RAFT_OVERLOADED` if it has 1,024 clients
  *

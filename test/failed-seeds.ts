@@ -14,6 +14,7 @@ export const failedSeeds = {
     ...[800_913, 802_248, 605_677_477_268, 3_079_452_597_200, 3_510_115_642_015],
   ],
   'swarm with changes': [],
+  'swarm with the coordinator': [],
   'changing turmoil': [],
   'store histories': [],
   'silent holders': [],
@@ -21,6 +22,7 @@ export const failedSeeds = {
   'lease reads': [],
   'failing disks': [],
   'torn tails': [],
+  ownership: [],
   /** Of fast-check, for the properties of storage/power.both.test.ts. */
   'power cuts': [532_465_235],
 } satisfies Record<string, readonly number[]>;

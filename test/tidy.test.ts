@@ -18,11 +18,11 @@ const ownClocks = [
 
 /** Seeds that nobody has given, and the name of a file that nobody may guess. */
 const ownChance = [
-  'src/sharing/socket/socket-folder.ts',
+  'src/system/node-sockets.ts',
+  'src/system/node-system.ts',
   'src/cluster/options.ts',
   'src/cli/sim/sim.ts',
   'src/lab/live/gate.ts',
-  'src/storage/directory/process-mark.ts',
 ];
 
 /** Code that also runs under virtual time: it does all its work in the call. */

@@ -79,6 +79,12 @@ export class Participant {
     return elapsed().ms;
   }
 
+  /** Gives whether this process is the host afterwards. */
+  async write(key: string): Promise<boolean> {
+    await this.#store.set(key, value);
+    return (this.#store as SharedStore).isHost;
+  }
+
   async fill(keys: number): Promise<void> {
     await fill(this.#store, { keys });
   }

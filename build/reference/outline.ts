@@ -79,6 +79,7 @@ const cluster: PageOutline = {
       '.status ClusterStatus NodeStatus .metrics ClusterMetrics NodeMetrics .prometheus .traffic ' +
         '.inspect .log .leases .turns .toString',
     ),
+    section('Shared stores', '', 'SharedStore SharedStatus'),
     section('Backups', 'Cluster', '.exportSnapshot .importSnapshot'),
     section(
       'Custom state machines',
@@ -119,10 +120,11 @@ const events: PageOutline = {
     'the same events as `{ cluster, event }`, and `NODE_DEBUG=balsa` prints them. ' +
     '[Monitoring](../operations/monitoring.md) has more ways to see into a cluster.',
   entry: 'balsa',
-  unfolded: ['ClusterEvent'],
+  unfolded: ['ClusterEvent', 'HostEvent'],
   sections: [
     section('Listening', 'Cluster', '.on .onAny .once OnceOptions'),
     section('The events', '', 'ClusterEvent DownReason'),
+    section('The events of a shared store', '', 'SharedEvent HostEvent'),
   ],
 };
 

@@ -25,9 +25,12 @@ export interface OpenedCluster extends AsyncDisposable {
 }
 
 /** The same on a temporary copy, so the directories stay as they are, in their data format. */
-export async function openCopy(options: ClusterOptions): Promise<OpenedCluster> {
+export async function openCopy(
+  options: ClusterOptions,
+  makeCopy: typeof copyDirectories = copyDirectories,
+): Promise<OpenedCluster> {
   const resolved = rawOptionsOf(options);
-  const copy = await copyDirectories(resolved.dataDir ?? {});
+  const copy = await makeCopy(resolved.dataDir ?? {});
   try {
     const cluster = await Cluster.open(onCopy(resolved, copy.directories));
     const dispose = (): Promise<void> => cluster.close().finally(copy[Symbol.asyncDispose]);

@@ -21,6 +21,7 @@ import { lockCommand } from './commands/store/lock.js';
 import { setCommand } from './commands/store/set.js';
 import { watchCommand } from './commands/store/watch.js';
 import { topCommand } from './commands/top/top.js';
+import { unlockCommand } from './commands/unlock.js';
 import { reportCommand } from './report/report.js';
 import { simCommand } from './sim/sim.js';
 import type { Terminal } from './terminal/terminal.js';
@@ -88,6 +89,7 @@ const makers: readonly CommandMaker[] = [
   logCommand,
   snapshotCommand,
   migrateCommand,
+  unlockCommand,
   compileCommand,
 ];
 

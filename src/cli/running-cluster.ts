@@ -1,11 +1,12 @@
 /** Reaches the cluster that another process runs in a directory. It never opens the directory. */
-import type { MembersView } from '../cluster/operators/operator-messages.js';
+
+import { type Operator, openAsOperator } from '../cluster/shared/operator.js';
 import { isRaftError } from '../errors.js';
 import { AttachedCluster } from '../lab/live/attached-cluster.js';
 import { flag, invalidOption } from '../options/options.js';
 import { type Setting, setting } from '../options/setting.js';
 import { hasQuorum } from '../raft/quorum.js';
-import { type Operator, openAsOperator } from '../sharing/peer/operator.js';
+import type { MembersView } from '../sharing/socket/operator-messages.js';
 
 export interface Limit {
   readonly timeoutMs: number;

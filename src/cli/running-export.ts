@@ -3,11 +3,11 @@
  * it and writes the file. So the file is this user's, and lies where this user sees it.
  */
 
-import { callGateway } from '../cluster/operators/operator-messages.js';
-import type { NodeStatus } from '../cluster/status.js';
+import type { Operator } from '../cluster/shared/operator.js';
 import { isRaftError, RaftError } from '../errors.js';
 import { atExit } from '../runtime/exit.js';
-import type { Operator } from '../sharing/peer/operator.js';
+import { callGateway } from '../sharing/socket/operator-messages.js';
+import type { NodeStatus } from '../status/status.js';
 import type { BackupDescription } from '../storage/descriptions.js';
 import { nodeFileSystem } from '../storage/file-system/file-system.js';
 import { BackupWriter, pathsOfBackup } from '../storage/snapshot/backup-file.js';

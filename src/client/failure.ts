@@ -68,8 +68,8 @@ export function majorityLost(batch: Batch, failures: readonly NodeFailure[]): Ra
     });
   }
   const message =
-    `${ids} failed and will not start by themselves, which leaves no majority; repair them and ` +
-    `call restart; ${attemptsOf(batch)}; ${first?.nodeId}: ${first?.message}`;
+    `${ids} failed, which leaves no majority; repair them and call restart, or in a shared store ` +
+    `wait for the host to do so; ${attemptsOf(batch)}; ${first?.nodeId}: ${first?.message}`;
   return new RaftError('RAFT_NO_QUORUM', message, {
     cause,
     details: {

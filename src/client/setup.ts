@@ -13,6 +13,8 @@ export interface PeerSetup {
   readonly owner: string;
   /** It has the memory of the nodes while they are in this process. */
   readonly reader: StoreReader;
+  /** False during a takeover. Its end is told with `peerDown`. */
+  readonly hasHost: () => boolean;
   /** Finds out a revision that has no change which begins after this call. 0 will always do. */
   readonly findRevision: (onFound: (revision: number) => void) => void;
 }

@@ -22,6 +22,7 @@ import type { StorageNotice } from '../replica/node/refused-node.js';
 import { EventHub } from '../runtime/events.js';
 import { atExit } from '../runtime/exit.js';
 import type { Access } from '../sharing/gateway/record.js';
+import { type ClusterEvent, eventKinds } from '../status/event.js';
 import { assertSyncAllowed } from '../storage/directory/directory-lock.js';
 import type { DiskFaults } from '../storage/file-system/faulty.js';
 import { withRecovery } from '../storage/storage-error.js';
@@ -35,10 +36,10 @@ import { NodeDirectories } from './directories/node-directories.js';
 import { withStoredCodec } from './directories/stored-codec.js';
 import { storedRoster } from './directories/stored-roster.js';
 import { Elections } from './elections.js';
-import { type ClusterEvent, eventKinds } from './event.js';
 import { NetworkFaults } from './faults/network-faults.js';
 import { GatewayThread } from './gateway-thread.js';
-import { ClusterMembers, type MemberNode, type ReportedMembership } from './members.js';
+import { ClusterMembers, type MemberNode } from './members.js';
+import type { ReportedMembership } from './membership/member-list.js';
 import { inheritanceOf } from './node-preloads.js';
 import {
   bulkBytesOf,
@@ -187,6 +188,7 @@ export class Assembly implements AsyncDisposable {
 
   emit(event: ClusterEvent): void {
     this.networkFaults.notice(event);
+    this.#gateway?.publish(event);
     this.events.emit(event);
   }
 
@@ -276,6 +278,13 @@ export class Assembly implements AsyncDisposable {
     assertSyncAllowed(Object.values(dataDir).join(', '));
     this.#data = new NodeDirectories(directoryOptionsOf(this.options, dataDir));
     this.#data.noteFootprint();
+    // An idle node does not look at its disk, but its memory answers reads.
+    this.#data.onLost = (nodeId, error) => {
+      const isUp = this.supervisor.children.some(
+        ({ id, state }) => id === nodeId && state === 'ready',
+      );
+      if (isUp && this.members.table.withId(nodeId) !== undefined) this.fail(nodeId, error);
+    };
     const { supervisor, members, options } = this;
     const access = this.#access;
     this.#gateway = access && new GatewayThread({ supervisor, members, options, access });

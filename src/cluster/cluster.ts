@@ -17,22 +17,8 @@ import type { NodeId } from '../raft/index.js';
 import type { ExportedSnapshot } from '../replica/snapshots/export-job.js';
 import type { EventOf, EventSource, Listener, OnceOptions } from '../runtime/events.js';
 import type { Access } from '../sharing/gateway/record.js';
-import type { WaitLimit, WaitOptions } from '../time/waiting.js';
-import type { Assembly } from './assembly.js';
-import { type BackupOptions, exportSnapshot } from './backups/backup.js';
-import { type ImportedSnapshot, importSnapshot } from './backups/import.js';
-import type { ClusterEvent } from './event.js';
-import type { OrClient, WithClients } from './faults/client-objects.js';
-import type { DiskFaults } from './faults/disk-faults.js';
-import { endLeases } from './faults/lease-revocation.js';
-import type { Fault, HeldMessage, InjectedMessage, SeenMessage } from './faults/network-faults.js';
-import { type CrashOptions, NodeFaults } from './faults/node-faults.js';
-import type { SlowMotionOptions } from './faults/slow-motion.js';
-import { transferLeadership } from './leadership-transfer.js';
-import type { AddNodeOptions, ChangeLimit, ReplaceNodeOptions } from './membership/options.js';
-import type { ClusterObserver } from './observer.js';
-import { type ClusterParts, type Listing, startParts } from './opening.js';
-import type { ResolvedOptions } from './options.js';
+import type { ClusterEvent } from '../status/event.js';
+import type { HeldMessage, SeenMessage } from '../status/network-status.js';
 import type {
   ClusterMetrics,
   ClusterStatus,
@@ -40,7 +26,22 @@ import type {
   LinkTraffic,
   LogTail,
   TurnReport,
-} from './status.js';
+} from '../status/status.js';
+import type { WaitLimit, WaitOptions } from '../time/waiting.js';
+import type { Assembly } from './assembly.js';
+import { type BackupOptions, exportSnapshot } from './backups/backup.js';
+import { type ImportedSnapshot, importSnapshot } from './backups/import.js';
+import type { OrClient, WithClients } from './faults/client-objects.js';
+import type { DiskFaults } from './faults/disk-faults.js';
+import { endLeases } from './faults/lease-revocation.js';
+import type { Fault, InjectedMessage } from './faults/network-faults.js';
+import { type CrashOptions, NodeFaults } from './faults/node-faults.js';
+import type { SlowMotionOptions } from './faults/slow-motion.js';
+import { transferLeadership } from './leadership-transfer.js';
+import type { AddNodeOptions, ChangeLimit, ReplaceNodeOptions } from './membership/options.js';
+import type { ClusterObserver } from './observer.js';
+import { type ClusterParts, type Listing, startParts } from './opening.js';
+import type { ResolvedOptions } from './options.js';
 import { type LeaderOptions, Waits } from './waits.js';
 
 /** A running cluster. Closing it settles every request, stops every thread and frees everything. */

@@ -10,12 +10,12 @@ import type { NodeId } from '../raft/index.js';
 import { DigestTally } from '../replica/corruption/digest-tally.js';
 import type { DigestNotice } from '../replica/node/node.js';
 import type { ReplicaLimits } from '../replica/parts.js';
+import type { ClusterEvent } from '../status/event.js';
 import { diverged, withRepair } from '../storage/storage-error.js';
 import { MemoryView } from '../store/memory/memory.js';
 import { withdrawState } from '../store/memory/published.js';
 import { systemClock } from '../time/clock.js';
 import type { NodeDirectories } from './directories/node-directories.js';
-import type { ClusterEvent } from './event.js';
 import type { ClusterMembers, MemberNode } from './members.js';
 
 interface MonitoredCluster {

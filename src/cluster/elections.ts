@@ -4,8 +4,8 @@ import { isVoter } from '../raft/configuration.js';
 import type { NodeId } from '../raft/index.js';
 import { failoverCandidate } from '../replica/failover.js';
 import type { LeadershipNotice } from '../replica/node/node.js';
+import type { ClusterEvent } from '../status/event.js';
 import { systemClock } from '../time/clock.js';
-import type { ClusterEvent } from './event.js';
 import type { ClusterMembers } from './members.js';
 
 /** The parts of `Assembly` that are needed here. */

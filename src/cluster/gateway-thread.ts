@@ -1,5 +1,7 @@
 /** Starts the gateway of a cluster that has a `dataDir` (`sharing/gateway/gateway.ts`). */
+
 import { existsSync } from 'node:fs';
+import type { Child } from '../actor/supervisor/child.js';
 import type { Inheritance } from '../actor/supervisor/preloads.js';
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import { builtFile } from '../built-file.js';
@@ -16,6 +18,7 @@ import type {
 } from '../sharing/gateway/record.js';
 import type { Settings } from '../sharing/socket/notices.js';
 import { hostName, SocketFolder, socketFolderOf } from '../sharing/socket/socket-folder.js';
+import type { ClusterEvent } from '../status/event.js';
 import type { EndedRun } from '../store/state.js';
 import type { ClusterMembers, MemberNode } from './members.js';
 import type { ResolvedOptions } from './options.js';
@@ -91,9 +94,20 @@ export class GatewayThread {
     return { all: [...this.#nodes.values()], stores, lastRun: this.#lastRun };
   }
 
+  get #child(): Child | undefined {
+    return this.#parts.supervisor.children.find(({ actor }) => actor === this.actor);
+  }
+
+  /** Tells the processes of a shared store. They hear nothing while the thread is down. */
+  publish(event: ClusterEvent): void {
+    const child = this.#child;
+    if (this.#parts.access !== 'shared' || child?.state !== 'ready') return;
+    child.call('publish', [event]).catch(() => undefined);
+  }
+
   /** A thread that is down, or dies now, finds the nodes in the record of its next start. */
   async #sendNodes(): Promise<void> {
-    const child = this.#parts.supervisor.children.find(({ actor }) => actor === this.actor);
+    const child = this.#child;
     if (child?.state === 'starting') await this.#untilStarted();
     if (child?.state !== 'ready') return;
     try {
@@ -122,6 +136,8 @@ export class GatewayThread {
       access,
       clusterId,
       settings: settingsOf(options),
+      pid: process.pid,
+      machineVersions: options.machineVersions,
       members: members.table.memory,
       failures: members.failures,
       nodes: this.#present,

@@ -107,14 +107,14 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
   const { recordTo, newClusterId } = options;
   const record: Omit<NodeRecord, 'storage' | 'startedAtMs'> = {
     self: { id: node.id, actor: node.actor },
-    founders: members.founders,
+    founders: members.list.founders,
     members: members.table.memory,
     gauges: node.gaugeMemory,
     shortages: members.shortages,
     seed: options.seed,
     isOneProcess: true,
     isShared: host !== undefined,
-    isFirst: isNew(options) && node.id === members.founders[0],
+    isFirst: isNew(options) && node.id === members.list.founders[0],
     machines: options.machines,
     memory: node.storeMemory,
     ...gateway?.describeTo(node),
@@ -186,6 +186,7 @@ function storageOf(
   const { logBytesMax, entryBytesMax } = capacity ?? options;
   return {
     kind: 'file',
+    claimFile: data?.claimFileOf(id),
     recorded: {
       limits: limitsToRecord(options),
       initialLimits: data && initialLimitsIn(data, options),

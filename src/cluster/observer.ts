@@ -2,16 +2,15 @@
  * Observes a cluster and changes nothing: status, counters, digests and logs of its nodes. The
  * methods of the same names in `Cluster` describe the results.
  */
+
 import type { ChildState } from '../actor/supervisor/child.js';
 import type { LeaseId } from '../api/store.js';
 import { startsOf } from '../memory/member-table.js';
 import { checkOption, checkOptions, copyOptions, type Option, whole } from '../options/options.js';
 import { votersOf } from '../raft/configuration.js';
-import type { Configuration, NodeId } from '../raft/index.js';
-import { nextTurn, systemClock } from '../time/clock.js';
-import { type WaitOptions, waitOptions } from '../time/waiting.js';
-import type { Assembly } from './assembly.js';
-import { prometheusText } from './prometheus.js';
+import type { NodeId } from '../raft/index.js';
+import { prometheusText } from '../status/prometheus.js';
+import { clusterStatusOf, type NodeFacts, nodeStatusOf } from '../status/reading.js';
 import type {
   ClusterMetrics,
   ClusterStatus,
@@ -21,7 +20,10 @@ import type {
   NodeState,
   NodeStatus,
   TurnReport,
-} from './status.js';
+} from '../status/status.js';
+import { nextTurn, systemClock } from '../time/clock.js';
+import { type WaitOptions, waitOptions } from '../time/waiting.js';
+import type { Assembly } from './assembly.js';
 
 export const logLength: Option<number> = whole({ min: 1, max: 1_000, default: 20 });
 
@@ -40,27 +42,19 @@ export class ClusterObserver {
       const diskFaults = this.#assembly.diskFaults.get(node.id);
       const starts = startsOf(node, this.#assembly.supervisor.incarnationsOf(node.actor));
       // A node that is being added exists a moment before its first start.
-      const isNew = starts === 0 && this.#assembly.members.tentative.has(node.id);
+      const isNew = starts === 0 && this.#assembly.members.list.tentative.has(node.id);
       const isPaused = this.#assembly.supervisor.space.isPaused(node.actor);
-      return {
-        ...node.gauges(),
+      const facts: NodeFacts = {
         id: node.id,
-        isLearner: configuration.learners.includes(node.id),
         incarnation: startsOf(node, incarnation),
-        ...(failure && { failure: { code: failure.code, message: failure.message } }),
-        ...(node.board.isDiverged && { isDiverged: true }),
-        ...(diskFaults && { diskFaults }),
         state: isNew && !failure ? 'starting' : stateOf(state, isPaused),
+        isDiverged: node.board.isDiverged,
+        failure,
+        diskFaults,
       };
+      return nodeStatusOf(node.gauges(), facts, configuration);
     });
-    const leaders = nodes.filter(({ role, state }) => role === 'leader' && state === 'running');
-    const newest = leaders.sort((a, b) => b.currentTerm - a.currentTerm)[0];
-    return {
-      leaderId: newest?.id,
-      currentTerm: Math.max(...nodes.map(({ currentTerm }) => currentTerm)),
-      configuration: copyOf(configuration),
-      nodes,
-    };
+    return clusterStatusOf(nodes, configuration);
   }
 
   traffic(): LinkTraffic[] {
@@ -168,15 +162,6 @@ export class ClusterObserver {
     const limit = { timeoutMs, ...(signal && { signal }) };
     return await this.#assembly.supervisor.child(node).call(method, args, limit);
   }
-}
-
-/** The program may change what it gets. */
-function copyOf({ voters, outgoing, learners }: Configuration): Configuration {
-  return {
-    voters: [...voters],
-    ...(outgoing && { outgoing: [...outgoing] }),
-    learners: [...learners],
-  };
 }
 
 function stateOf(state: ChildState, isPaused: boolean): NodeState {

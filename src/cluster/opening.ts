@@ -4,6 +4,7 @@ import { openClusters } from '../client/open-clusters.js';
 import { openClient } from '../client/port.js';
 import { isRaftError } from '../errors.js';
 import type { Access } from '../sharing/gateway/record.js';
+import { publishEvent } from '../status/event.js';
 import { copyDirectories } from '../storage/directory/directory-copy.js';
 import { readIdentity } from '../storage/directory/identity.js';
 import { refuseNewerFiles } from '../storage/directory/newer-files.js';
@@ -12,7 +13,7 @@ import { dataFormat } from '../storage/format.js';
 import { Assembly } from './assembly.js';
 import { orNothing } from './directories/stored-codec.js';
 import { onCopy, resolveStored } from './directories/stored-nodes.js';
-import { publishEvent } from './event.js';
+import { LiveHost } from './membership/live-host.js';
 import { MemberChanges } from './membership/member-changes.js';
 import { ClusterObserver } from './observer.js';
 import { OperatorSessions } from './operators/operator-sessions.js';
@@ -65,7 +66,7 @@ export async function startParts(
 ): Promise<ClusterParts> {
   const assembly: Assembly = new Assembly(options, () => observer.status().leaderId, access);
   const observer = new ClusterObserver(assembly);
-  const changes = new MemberChanges(assembly, observer);
+  const changes = new MemberChanges(new LiveHost(assembly, observer));
   assembly.onClosing = () => changes.coordinator.ended();
   const operators = new OperatorSessions(assembly, observer, changes);
   assembly.onOperator = (delivered) => operators.receive(delivered);

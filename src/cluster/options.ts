@@ -23,6 +23,7 @@ import type { SyncPolicy } from '../storage/index.js';
 import { storeBytesDefault } from '../store/capacity.js';
 import { defaultHistoryLimits as history } from '../store/keys/history.js';
 import type { Layout } from './directories/layout.js';
+import { votersMax } from './membership/plan.js';
 import { withinAddressSpace } from './reservation.js';
 
 export type { SyncPolicy };
@@ -249,6 +250,8 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   readonly statedLogBytesMax: number | undefined;
   /** Whether clients get values as their stored bytes, whatever codec these have. */
   readonly isRaw: boolean;
+  /** @internal In a shared store: the version of each custom machine that has one. */
+  readonly machineVersions?: Readonly<Record<string, string>>;
   /** @internal Absent: the data is in memory. */
   readonly layout: Layout | undefined;
   /** @deprecated Read `dataDir`, `syncPolicy` and `syncIntervalMs`. */
@@ -271,7 +274,7 @@ const dayMs = 86_400_000;
 const mebibyte = 2 ** 20;
 
 /** How many nodes a cluster may have. Each one adds to the CPU time of every write. */
-export const clusterSize: Option<number> = whole({ min: 1, max: 9, default: 3 });
+export const clusterSize: Option<number> = whole({ min: 1, max: votersMax, default: 3 });
 
 /** The seed that fixes the random choices of a cluster. */
 export const clusterSeed: Option<number> = whole({ min: 0, max: 2 ** 32 - 1 });
@@ -395,7 +398,7 @@ function machineUrls(): Option<Readonly<Record<string, string>>> {
 
 function nodeNames(): Option<readonly string[]> {
   return {
-    expected: '1 to 9 different names that are not empty, or how many nodes',
+    expected: `1 to ${votersMax} different names that are not empty, or how many nodes`,
     accept: (nodes) => {
       const names = clusterSize.accept(nodes, '') === undefined ? nodes : namesOf(nodes as number);
       if (!Array.isArray(names) || clusterSize.accept(names.length, '') === undefined) return;

@@ -1,7 +1,9 @@
 /** What a cluster that is not shared does about other processes. */
+
 import { existsSync } from 'node:fs';
 import { isRaftError, RaftError } from '../errors.js';
 import { invalidOption } from '../options/options.js';
+import { sleepWhileBusy } from '../sharing/peer/busy-signal.js';
 import { askToYield, SocketFolder, socketFolderOf } from '../sharing/socket/socket-folder.js';
 import { limitClock, mainProcess, sleep } from '../time/clock.js';
 import type { ResolvedOptions } from './options.js';
@@ -32,7 +34,7 @@ export async function openAfterCommands<T>(
       const isGone = (): boolean => typeof file === 'string' && !existsSync(file);
       let mayOpen = false;
       for (; limitClock.nowMs() < endMs && (await askToYield(folder)); mayOpen = true) {
-        await sleep(limitClock, askEveryMs);
+        if (!(await sleepWhileBusy(folder))) await sleep(limitClock, askEveryMs);
       }
       if (!(mayOpen || isGone()) || limitClock.nowMs() >= endMs) throw withAdvice(error);
     }

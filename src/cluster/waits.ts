@@ -13,6 +13,7 @@ import {
   whole,
 } from '../options/options.js';
 import type { NodeId } from '../raft/index.js';
+import type { Inspection, NodeStatus } from '../status/status.js';
 import {
   timedOut,
   type WaitLimit,
@@ -22,7 +23,6 @@ import {
 } from '../time/waiting.js';
 import type { Assembly } from './assembly.js';
 import type { ClusterObserver } from './observer.js';
-import type { Inspection, NodeStatus } from './status.js';
 
 /** Which leader to wait for, and how long. */
 export interface LeaderOptions extends WaitOptions {

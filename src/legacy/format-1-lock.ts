@@ -4,8 +4,8 @@
  *
  * An upgrade must not replace files that such a process writes to, or begins to write to.
  */
-import * as fs from 'node:fs';
 import { join } from 'node:path';
+import { codeOf, type Files, orUndefined } from '../system/system.js';
 
 /** A process as that release describes it. What the system does not tell is absent. */
 export interface Format1Holder {
@@ -20,36 +20,40 @@ export interface Format1Holder {
 
 export interface Format1Lock {
   readonly number: number;
-  readonly file: string;
+  readonly name: string;
   /** Absent: the directory was given back. */
   readonly holder: Format1Holder | undefined;
 }
 
 /** The newest lock; `undefined` if that release has never had the directory. */
-export function readFormat1Lock(directory: string): Format1Lock | undefined {
-  const numbers = fs.readdirSync(directory).map((name) => /^holder-(\d+)\.lock$/.exec(name)?.[1]);
+export function readFormat1Lock(
+  files: Files,
+  directory: string,
+  entries: readonly { readonly name: string }[] = files.list(directory),
+): Format1Lock | undefined {
+  const numbers = entries.map(({ name }) => /^holder-(\d+)\.lock$/.exec(name)?.[1]);
   const number = numbers.reduce((max, found) => Math.max(max, Number(found ?? 0)), 0);
   if (number === 0) return undefined;
-  const file = lockPath(directory, number);
-  try {
-    const holder = JSON.parse(fs.readFileSync(file, 'utf8')) as Format1Holder;
-    return { number, file, holder: holder.pid > 0 ? holder : undefined };
-  } catch {
-    return { number, file, holder: undefined };
-  }
+  const name = nameOf(number);
+  const holder = orUndefined(() => JSON.parse(files.read(join(directory, name))) as Format1Holder);
+  return { number, name, holder: holder && holder.pid > 0 ? holder : undefined };
 }
 
-/** Takes the number after a lock, and returns its file; `undefined` if another was first. */
+/**
+ * Takes the number after a lock, and returns its file; `undefined` if another was first. Without a
+ * holder it gives the directory back.
+ */
 export function takeFormat1Lock(
+  files: Files,
   directory: string,
   { number }: Format1Lock,
-  holder: Format1Holder,
+  holder: Format1Holder | undefined,
 ): string | undefined {
-  const file = lockPath(directory, number + 1);
+  const file = join(directory, nameOf(number + 1));
   try {
-    fs.writeFileSync(file, JSON.stringify(holder), { flag: 'wx', mode: 0o600 });
+    files.create(file, JSON.stringify(holder));
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
+    const code = codeOf(error);
     if (code === 'EEXIST') return undefined;
     // On a full disk that release cannot take the directory either.
     if (code !== 'ENOSPC' && code !== 'EDQUOT') throw error;
@@ -57,6 +61,6 @@ export function takeFormat1Lock(
   return file;
 }
 
-function lockPath(directory: string, number: number): string {
-  return join(directory, `holder-${number}.lock`);
+function nameOf(number: number): string {
+  return `holder-${number}.lock`;
 }

@@ -17,6 +17,7 @@ import { identityPath } from './directory/identity.js';
 import { DiskSpace } from './disk-space.js';
 import type { FileStorageOptions } from './file-storage-options.js';
 import { type FileSystem, holding, nodeFileSystem } from './file-system/file-system.js';
+import { readBack } from './read-back.js';
 import { type RecoveredState, recoverState } from './recovery.js';
 import {
   listSnapshots,
@@ -278,6 +279,19 @@ class FileStorage implements Storage {
       if (needsSpace || (isInterval && this.#isSyncDue())) this.#syncNow();
       return this.#wal.maintain() || (isInterval && !this.#wal.isDurable);
     });
+  }
+
+  *verify(): Generator<undefined, void, undefined> {
+    this.saveHardState(this.log.hardState);
+    this.#attempt(writingLog, () => this.#assertInPlace());
+    const { snapshotIndex: index, snapshotTerm: term } = this.log;
+    const stored = { ...this.#wal.extent, snapshot: { index, term } };
+    let isDurable = false;
+    this.sync(() => {
+      isDurable = true;
+    });
+    for (; !isDurable; this.#assertUsable()) yield;
+    yield* readBack(this.#fs, this.#options, stored);
   }
 
   close(): void {

@@ -200,6 +200,13 @@ export interface Storage {
    */
   maintain(): boolean;
 
+  /**
+   * Proves that the next start will find what is stored: writes to the disk, and reads everything
+   * from it. The storage may be used between the steps. Throws `RAFT_STORAGE_CORRUPT`, `_LOST` or
+   * `_FAILED`. What cannot be read does not end the storage. Absent: there is no disk.
+   */
+  verify?(): Generator<undefined, void, undefined>;
+
   /** Frees the resources of this object, but keeps the stored data. May be repeated. */
   close(): void;
 

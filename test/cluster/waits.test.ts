@@ -1,8 +1,8 @@
 import test from 'ava';
 import type { Assembly } from '../../src/cluster/assembly.js';
-import type { ClusterStatus, Inspection } from '../../src/cluster/status.js';
 import { Waits } from '../../src/cluster/waits.js';
 import { RaftError } from '../../src/errors.js';
+import type { ClusterStatus, Inspection } from '../../src/status/status.js';
 import { type Clock, systemClock } from '../../src/time/clock.js';
 
 const assembly = { closing: new AbortController().signal, clock: systemClock as Clock } as Assembly;

@@ -7,12 +7,8 @@ const sources = new URL('../../src/', import.meta.url);
 /** Beside dist/src, so that packages are found from there. */
 const museum = new URL('../../museum/', import.meta.url);
 
-/** What the simulator needs, and nothing that starts a thread. */
-const rooms = [
-  ...['actor', 'api', 'client', 'protocol', 'network', 'raft', 'replica', 'storage', 'store'],
-  ...['memory', 'options', 'runtime', 'time'],
-  ...['lab/check', 'lab/faults', 'lab/recording', 'lab/sim', 'lab/text', 'legacy'],
-];
+/** The simulator needs none of these. */
+const unused = ['adapters', 'cli', 'etcd'];
 
 /**
  * The changed files of an exhibit by their names, with their new texts. Rejects if an edit finds
@@ -37,8 +33,7 @@ export async function copyWith(exhibit: Exhibit): Promise<{ root: URL } & AsyncD
   const root = new URL(`${exhibit.id}/`, museum);
   await rm(root, { recursive: true, force: true });
   await mkdir(root, { recursive: true });
-  const leaves = (await readdir(sources)).filter((name) => name.endsWith('.js'));
-  for (const room of [...rooms, ...leaves]) {
+  for (const room of (await readdir(sources)).filter((name) => !unused.includes(name))) {
     await cp(new URL(room, sources), new URL(room, root), {
       recursive: true,
       filter: (path) => !/\.(?:d\.ts|map)$/.test(path),

@@ -22,6 +22,8 @@ export interface Exhibit {
   readonly edits: readonly Edit[];
   /** The seeds of `balsa sim --changes` look for it. Default: the ordinary ones. */
   readonly changes?: true;
+  /** The seeds of `balsa sim --coordinator` look for it. */
+  readonly coordinator?: true;
   /** Why neither a seed nor a scenario may show it: another safeguard makes up for it. */
   readonly safeguard?: string;
   /** Shows the bug where random search takes long to reach it. */

@@ -1,6 +1,7 @@
 /** Everything that the museum shows. */
 
 import { clients } from './bugs/clients.js';
+import { coordinator } from './bugs/coordinator.js';
 import { disks } from './bugs/disks.js';
 import { elections } from './bugs/elections.js';
 import { everyday } from './bugs/everyday.js';
@@ -20,6 +21,7 @@ export const exhibits: readonly Exhibit[] = [
   ...disks,
   ...memory,
   ...members,
+  ...coordinator,
   ...clients,
   ...store,
   ...outcomes,

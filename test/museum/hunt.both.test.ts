@@ -5,6 +5,7 @@ import { readScore } from '../../src/cli/report/museum-score.js';
 import { runScenario } from '../../src/lab/sim/simulation.js';
 import { inTurn } from '../seeds.js';
 import { soak, test, times } from '../soak.js';
+import { coordinator } from './bugs/coordinator.js';
 import { members } from './bugs/members.js';
 import { differencesOf } from './differences.js';
 import type { Exhibit } from './exhibit.js';
@@ -68,7 +69,7 @@ for (const id of inTurn(early)) {
   });
 }
 
-for (const exhibit of inTurn(members)) {
+for (const exhibit of inTurn([...members, ...coordinator])) {
   soak(`the swarm with changes finds ${exhibit.id} within ${changingSeedsMax} seeds`, async (t) => {
     t.timeout(180_000);
     const { seed, invariant } = await find(t, exhibit, changingSeedsMax);

@@ -1,6 +1,7 @@
 /** Lets the swarm look for a bug that is surely there. */
 import type { Piscina } from 'piscina';
 import type { RunResult, SeedReport, SeedsTask } from '../../src/lab/sim/simulation.js';
+import type { SwarmKind } from '../../src/lab/sim/swarm/swarm.js';
 import { copyWith } from './copy.js';
 import type { Exhibit } from './exhibit.js';
 
@@ -13,6 +14,10 @@ interface Hunt {
   readonly simulatedHours: number;
 }
 
+function kindOf({ changes, coordinator }: Exhibit): SwarmKind {
+  return { changes, coordinator };
+}
+
 /** Runs seeds 1, 2, … up to `seedsMax` until one breaks something. */
 export async function hunt(pool: Piscina, exhibit: Exhibit, seedsMax: number): Promise<Hunt> {
   await using copy = await copyWith(exhibit);
@@ -22,7 +27,7 @@ export async function hunt(pool: Piscina, exhibit: Exhibit, seedsMax: number): P
   for (let firstSeed = 1; firstSeed <= seedsMax; ) {
     // Most are found at once; for the others a task should be worth its journey.
     const count = Math.min(seedsMax - firstSeed + 1, firstSeed < 16 ? 4 : 32);
-    const task: SeedsTask = { firstSeed, count, changes: exhibit.changes };
+    const task: SeedsTask = { firstSeed, count, ...kindOf(exhibit) };
     const reports: SeedReport[] = await pool.run(task, { filename, name: 'runSeeds' });
     firstSeed += count;
     seeds += reports.length;
@@ -43,7 +48,7 @@ export async function runSeed(
 ): Promise<string | undefined> {
   await using copy = await copyWith(exhibit);
   const filename = new URL('lab/sim/simulation.js', copy.root).href;
-  const task: SeedsTask = { firstSeed: seed, count: 1, changes: exhibit.changes };
+  const task: SeedsTask = { firstSeed: seed, count: 1, ...kindOf(exhibit) };
   const [report]: SeedReport[] = await pool.run(task, { filename, name: 'runSeeds' });
   return report?.violation?.invariant;
 }

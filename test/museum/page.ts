@@ -25,7 +25,8 @@ export function pageOf(score: MuseumScore): string {
     'the compiled sources; the product itself has no switch for any of them. The simulator then',
     'runs seeds 1, 2, … on the copy until something breaks. A bug that random search takes long',
     'to reach also has a pinned scenario, which plays its exact sequence. Without the bug, the',
-    'scenario breaks nothing. "(changes)" marks a seed of `balsa sim --changes`.',
+    'scenario breaks nothing. "(changes)" marks a seed of `balsa sim --changes`, and',
+    '"(coordinator)" one of `balsa sim --coordinator`.',
     '',
     '`npm run museum` writes this page and its figures, [museum.json](museum.json); do not edit',
     'them. `npm run museum -- --check` runs only the recorded seed and scenario of each bug, and',
@@ -62,7 +63,9 @@ function rowOf(bug: ScoredBug): string {
     pitfall ?? '',
     title,
     seen,
-    swarm === null ? 'no seed' : `${swarm.seed}${bug.changes ? ' (changes)' : ''}`,
+    swarm === null
+      ? 'no seed'
+      : `${swarm.seed}${bug.changes ? ' (changes)' : ''}${bug.coordinator ? ' (coordinator)' : ''}`,
     simulatedMinutes.toFixed(1),
     swarm?.invariant ?? (safeguard === null ? '' : `nothing: ${safeguard}`),
     pinned === null ? '' : (pinned.invariant ?? 'nothing broke'),

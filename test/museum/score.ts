@@ -114,6 +114,7 @@ async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {
     ...{ id, pitfall, title, seen },
     swarm: seed === undefined || invariant === undefined ? null : { seed, invariant },
     ...(exhibit.changes && { changes: true }),
+    ...(exhibit.coordinator && { coordinator: true }),
     simulatedMinutes: rounded(60 * simulatedHours),
     pinned: pinned === undefined ? null : { invariant: pinned.invariant ?? null },
     safeguard,

@@ -30,7 +30,7 @@ for (const [who, fields, expected] of [
 test('a name that a process made is read again; others are nobody’s', (t) => {
   const name = markedName('a~b.part');
 
-  t.deepEqual(readMarkedName(name), { what: 'a~b.part', mark: markOf(process.pid) });
+  t.like(readMarkedName(name), { what: 'a~b.part', mark: markOf(process.pid) });
   t.not(markedName('a'), markedName('a'));
   for (const other of ['0000000001.wal', 'a~b', name.slice(8)]) {
     t.is(readMarkedName(other), undefined, other);

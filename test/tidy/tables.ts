@@ -1,7 +1,7 @@
 /** Who may import whom. Change it with the design. */
 import type { ImportTable } from './rules.js';
 
-const leaves = ['built-file', 'errors', 'memory', 'options', 'prng', 'runtime', 'time'];
+const leaves = ['built-file', 'errors', 'memory', 'options', 'prng', 'runtime', 'system', 'time'];
 
 /** Who may import whom. `(types)`: types only. A new module gets a row, or nothing may be in it. */
 export const importTable: ImportTable = {
@@ -12,6 +12,7 @@ export const importTable: ImportTable = {
   options: ['errors'],
   time: ['errors', 'options'],
   runtime: ['options', 'time'],
+  system: ['runtime', 'time'],
   memory: ['raft (types)', 'actor (types)', 'errors', 'time'],
   raft: [],
   actor: ['errors', 'memory', 'options', 'runtime', 'time'],
@@ -25,9 +26,25 @@ export const importTable: ImportTable = {
   // A client reads keys in the memory of the nodes.
   client: ['raft (types)', 'raft/quorum', 'api', 'store', 'protocol', 'actor', ...leaves],
   replica: ['raft', 'storage', 'store', 'protocol', 'actor', 'network', ...leaves],
-  'sharing/socket': ['api (types)', 'client (types)', 'raft (types)', 'protocol', ...leaves],
+  status: [
+    'raft (types)',
+    'actor (types)',
+    'network (types)',
+    'replica (types)',
+    'storage (types)',
+  ],
+  'sharing/socket': [
+    'api (types)',
+    'client (types)',
+    'raft (types)',
+    'network (types)',
+    'storage (types)',
+    'status (types)',
+    'protocol',
+    ...leaves,
+  ],
   'sharing/gateway': [
-    'cluster (types)',
+    'status',
     'raft (types)',
     'storage',
     'store',
@@ -39,7 +56,9 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   'sharing/peer': [
-    'replica/node/node-script',
+    'status',
+    'raft (types)',
+    'raft/quorum',
     'storage',
     'store',
     'protocol',
@@ -47,10 +66,11 @@ export const importTable: ImportTable = {
     'client',
     'actor',
     'sharing/socket',
-    'cluster',
     ...leaves,
   ],
   cluster: [
+    'status',
+    'sharing/peer',
     'sharing/socket',
     'sharing/gateway (types)',
     'raft (types)',
@@ -69,8 +89,9 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   etcd: ['protocol', 'api', 'actor', ...leaves],
-  'open-store': ['cluster', 'sharing/peer', 'api (types)', 'etcd', 'options'],
+  'open-store': ['cluster', 'api (types)', 'etcd', 'options'],
   index: [
+    'status (types)',
     'open-store',
     'cluster',
     'api',
@@ -93,9 +114,18 @@ export const importTable: ImportTable = {
     'options',
   ],
   // The laboratory imports the database, never the reverse.
-  'lab/faults': ['raft/quorum', 'storage (types)', 'api', 'network', 'lab/check', ...leaves],
+  'lab/faults': [
+    'cluster/membership/plan',
+    'raft/quorum',
+    'storage (types)',
+    'api',
+    'network',
+    'lab/check',
+    ...leaves,
+  ],
   'lab/text': [],
   'lab/test': [
+    'status',
     'raft/quorum',
     'api',
     'client',
@@ -112,6 +142,9 @@ export const importTable: ImportTable = {
   ],
   'lab/check': ['lab/text', ...leaves],
   'lab/sim': [
+    'cluster',
+    'status (types)',
+    'sharing/socket',
     'raft',
     'storage',
     'store',
@@ -127,6 +160,7 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   'lab/chistributed': [
+    'status (types)',
     'raft (types)',
     'cluster',
     'storage',
@@ -143,7 +177,8 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   'lab/live': [
-    'cluster/operators/operator-messages',
+    'sharing/socket/operator-messages',
+    'status (types)',
     'cluster (types)',
     'storage (types)',
     'api (types)',
@@ -154,13 +189,21 @@ export const importTable: ImportTable = {
     'lab/check',
     ...leaves,
   ],
-  'lab/load': ['raft (types)', 'cluster (types)', 'api (types)', 'client', ...leaves],
+  'lab/load': [
+    'status (types)',
+    'raft (types)',
+    'cluster (types)',
+    'api (types)',
+    'client',
+    ...leaves,
+  ],
   'lab/measure': leaves,
   'lab/recording': ['raft/quorum', 'lab/check', 'lab/faults'],
   lab: ['lab/check', 'runtime/disposal'],
   cli: ['*'],
   // The rest of the project stands outside; only `cli`, the threads and the tests look into it.
   workers: [
+    'cli/host-process',
     'sharing/gateway',
     'replica',
     'etcd',
@@ -171,6 +214,7 @@ export const importTable: ImportTable = {
     'benchmarks',
   ],
   benchmarks: [
+    'status (types)',
     'format',
     'open-store (types)',
     'lab/load',

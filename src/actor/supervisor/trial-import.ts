@@ -1,12 +1,18 @@
 /** Finds out whether a thread can import some modules, in a thread that does nothing else. */
 import { Worker, workerData } from 'node:worker_threads';
-import { sleep, systemClock } from '../../time/clock.js';
+import { CallDeadline } from '../../time/call-deadline.js';
+import { systemClock } from '../../time/clock.js';
 import type { Inheritance } from './preloads.js';
 
 const trialMark = 'a trial import of balsa';
 
 /** Whether this thread is such a trial. */
 export const isTrial: boolean = workerData === trialMark;
+
+interface Trial {
+  readonly inheritance: Inheritance;
+  readonly timeoutMs: number;
+}
 
 /** False if the thread cannot start, or if an import throws or takes longer than `timeoutMs`. */
 export async function canImport(
@@ -15,19 +21,27 @@ export async function canImport(
   timeoutMs: number,
 ): Promise<boolean> {
   const imports = urls.map((url) => `await import(${JSON.stringify(url)});`).join('');
-  const report = `(await import('node:worker_threads')).parentPort.postMessage('${trialMark}')`;
-  const entry = new URL(`data:text/javascript,${encodeURIComponent(imports + report)}`);
-  let thread: Worker | undefined;
-  let hasImported = false;
-  const until = new Promise((resolve) => {
-    thread = new Worker(entry, { ...inheritance, workerData: trialMark });
-    thread.on('error', resolve).on('exit', resolve);
-    thread.on('message', (message) => {
-      hasImported ||= message === trialMark;
-      if (hasImported) resolve(undefined);
-    });
-  }).catch(() => undefined);
-  await sleep(systemClock, timeoutMs, { until });
-  await thread?.terminate();
-  return hasImported;
+  return await runTrial(imports, { inheritance, timeoutMs }).then(
+    () => true,
+    () => false,
+  );
+}
+
+/** Runs the body of an async function in such a thread, and settles as that does. */
+export async function runTrial(body: string, { inheritance, timeoutMs }: Trial): Promise<unknown> {
+  const source = `const result = await (async () => {${body}})();
+    (await import('node:worker_threads')).parentPort.postMessage(['${trialMark}', result]);`;
+  const entry = new URL(`data:text/javascript,${encodeURIComponent(source)}`);
+  const thread = new Worker(entry, { ...inheritance, workerData: trialMark });
+  const late = (): Error => new Error(`it took longer than ${timeoutMs} ms`);
+  using deadline = new CallDeadline({ clock: systemClock, signals: [], timeoutMs, late });
+  const result = new Promise((resolve, reject) => {
+    thread.on('error', reject).on('exit', (code) => reject(new Error(`it exits with ${code}`)));
+    thread.on('message', (message) => message?.[0] === trialMark && resolve(message[1]));
+  });
+  try {
+    return await deadline.race(result);
+  } finally {
+    await thread.terminate();
+  }
 }

@@ -1,4 +1,5 @@
 /** `balsa snapshot`: the state of a cluster on disk as a file, and back. */
+
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { checkBackupPath } from '../../cluster/backups/backup-path.js';
@@ -12,6 +13,7 @@ import { clusterSize } from '../../cluster/options.js';
 import { type ErrorCode, isRaftError, RaftError } from '../../errors.js';
 import { flag, text, whole } from '../../options/options.js';
 import { setting, type ValuesOf } from '../../options/setting.js';
+import { copyAtRest } from '../../storage/directory/directory-copy.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { actAsOwner, hasOtherOwner } from '../../storage/directory/directory-owner.js';
 import {
@@ -29,9 +31,10 @@ import {
   type KnownDirectory,
   pathsOfBackup,
 } from '../../storage/snapshot/backup-file.js';
-import { openCopy, openInPlace } from '../closed-cluster.js';
+import { openCopy } from '../closed-cluster.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
+import { openAsReader } from '../host-process.js';
 import { flagsFor, machineFlags, modulesFor } from '../machine-flags.js';
 import { refuseOther } from '../output-file.js';
 import { joinRunning, type Limit } from '../running-cluster.js';
@@ -179,17 +182,21 @@ const passing: readonly ErrorCode[] = ['RAFT_NODE_DOWN', 'RAFT_STOPPED', 'RAFT_S
 
 async function exportClosed(plan: ExportPlan, limit: Limit): Promise<Shortfall | undefined> {
   const known = nodesIn(plan.dataDir);
-  const { options, hasMachines } = storedClusterIn(plan.dataDir);
+  const { options, hasMachines, codec } = storedClusterIn(plan.dataDir);
   const modules = modulesFor(options, plan);
   if (modules === undefined) {
     const advice = `Start its program, or give the code with ${flagsFor(options)}`;
     return { why: 'is closed and has a custom state machine', advice };
   }
-  // A backup before an upgrade must leave the directories to the earlier release. A file that root
-  // makes in them would lock their owner out. And a wrong module must not save its state there.
+  // A backup before an upgrade must leave the directories to the earlier release. Root may be unable
+  // to act as their owner. And a wrong module must not save its state there.
   const isForeign = known.some(({ directory }) => hasOtherOwner(directory));
-  const open = isOld(known) || isForeign || hasMachines ? openCopy : openInPlace;
-  await using opened = await open({ ...options, ...modules, snapshotBytesMax });
+  if (!isOld(known) && !isForeign && !hasMachines) {
+    await using operator = await openAsReader(plan.dataDir, limit);
+    await exportRunning(operator, { file: plan.file, codec }, limit);
+    return undefined;
+  }
+  await using opened = await openCopy({ ...options, ...modules, snapshotBytesMax }, copyAtRest);
   await opened.cluster.exportSnapshot(plan.file, { signal: limit.signal });
   return undefined;
 }

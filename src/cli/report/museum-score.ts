@@ -31,6 +31,8 @@ export interface ScoredBug {
   readonly swarm: { readonly seed: number; readonly invariant: string } | null;
   /** The seeds are those of `balsa sim --changes`. */
   readonly changes?: true;
+  /** The seeds are those of `balsa sim --coordinator`. */
+  readonly coordinator?: true;
   /** Until that seed, or else of all seeds. */
   readonly simulatedMinutes: number;
   /** What the scenario of this bug broke, if anything. `null`: it has no scenario. */

@@ -2,7 +2,7 @@
 
 import { type RecordedRun, recordScenario } from '../../lab/sim/recording/recorded-run.js';
 import { type RunResult, runScenario } from '../../lab/sim/simulation.js';
-import { drawScenario } from '../../lab/sim/swarm/swarm.js';
+import { drawScenario, type SwarmKind } from '../../lab/sim/swarm/swarm.js';
 import { flag, type Option, whole } from '../../options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../options/setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
@@ -11,14 +11,17 @@ import { tryFile } from '../output-file.js';
 import { pageSetting, writeRecording } from '../pages/recording-page.js';
 import type { Terminal } from '../terminal/terminal.js';
 
-/** A seed stands for another scenario with this flag. */
-export const changesSetting: Setting<boolean> = setting(
-  'use short scenarios in which the members change all the time',
-  flag(false),
-);
+/** A seed stands for another scenario with each of these flags. */
+export const swarmSettings: Readonly<Record<keyof SwarmKind, Setting<boolean>>> = {
+  changes: setting('use short scenarios in which the members change all the time', flag(false)),
+  coordinator: setting(
+    'use short scenarios in which a process changes its members, and is killed or frozen meanwhile',
+    flag(false),
+  ),
+};
 
 const options = {
-  changes: changesSetting,
+  ...swarmSettings,
   trace: setting(
     'print a line for every frame that arrives, every fault and every call',
     flag(false),

@@ -16,10 +16,10 @@ import { tryFolder } from '../output-file.js';
 import { writeRecording } from '../pages/recording-page.js';
 import { createProgress } from '../terminal/progress.js';
 import type { Terminal } from '../terminal/terminal.js';
-import { changesSetting, seedOption } from './replay.js';
+import { seedOption, swarmSettings } from './replay.js';
 
 const options = {
-  changes: changesSetting,
+  ...swarmSettings,
   runs: setting('most runs to try', whole({ min: 1, max: 1_000_000, default: 2_000 })),
   out: { help: 'where to write the three files', ...text('a directory'), default: '.' },
 };
@@ -38,14 +38,14 @@ export const shrinkCommand: CommandMaker = define({
 });
 
 async function run(
-  { changes, runs, out }: ValuesOf<typeof options>,
+  { runs, out, ...kind }: ValuesOf<typeof options>,
   terminal: Terminal,
   word: string,
 ): Promise<number> {
   const seed = readWord(seedOption, 'seed', word);
   await tryFolder('--out', out);
   using progress = createProgress(terminal.stderr);
-  const shrunk = await shrinkScenario(drawScenario(seed, { changes }), {
+  const shrunk = await shrinkScenario(drawScenario(seed, kind), {
     runsMax: runs,
     signal: terminal.signal,
     run: async (scenario) => {

@@ -12,7 +12,7 @@ import { define } from '../define-command.js';
 import { createProgress } from '../terminal/progress.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { playbackCommand } from './playback.js';
-import { changesSetting, replayCommand, seedMax } from './replay.js';
+import { replayCommand, seedMax, swarmSettings } from './replay.js';
 import { shrinkCommand } from './shrink.js';
 import { type Swarm, swarmJson, swarmText } from './summary.js';
 
@@ -38,7 +38,7 @@ const seedRange: Option<SeedRange> = {
 
 const options = {
   seeds: setting(`the seeds to run, by default ${freshSeeds} new ones`, optional(seedRange)),
-  changes: changesSetting,
+  ...swarmSettings,
   parallel: setting(
     'threads',
     whole({
@@ -76,6 +76,7 @@ Examples:
   balsa sim
   balsa sim --seeds 1..10000 --minutes 5
   balsa sim --changes
+  balsa sim --coordinator
   balsa sim replay 4711 --trace
   balsa sim shrink 4711
 
@@ -110,7 +111,7 @@ export async function runSwarm(
   flags: SwarmLimits,
   { stderr, signal }: Pick<Terminal, 'stderr' | 'signal'>,
 ): Promise<Swarm> {
-  const { changes } = flags;
+  const { changes, coordinator } = flags;
   const startedMs = systemClock.nowMs();
   const deadlineMs = startedMs + (flags.minutes ?? Number.POSITIVE_INFINITY) * 60_000;
   const sums: Record<string, number> = {};
@@ -125,7 +126,7 @@ export async function runSwarm(
     // After a violation no further seed is begun; what runs may still find an earlier one.
     while (failure === undefined && !isOver()) {
       const count = Math.min(seedsPerTask, range.last - next + 1);
-      const task: SeedsTask = { firstSeed: next, count, changes };
+      const task: SeedsTask = { firstSeed: next, count, changes, coordinator };
       next += count;
       const reports: SeedReport[] = await pool.run(task, { signal });
       for (const report of reports) {
@@ -142,7 +143,7 @@ export async function runSwarm(
   };
   await Promise.all(Array.from({ length: flags.parallel }, work));
   const seconds = (systemClock.nowMs() - startedMs) / 1_000;
-  return { seeds, sums, reached, undecided, seconds, failure, changes };
+  return { seeds, sums, reached, undecided, seconds, failure, changes, coordinator };
 }
 
 /** Adds each number to the one of the same name. */

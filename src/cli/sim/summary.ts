@@ -67,8 +67,9 @@ export function swarmJson(swarm: Swarm, range: object): string {
   return `${JSON.stringify(report)}\n`;
 }
 
-function replayOf({ seed }: SeedReport, { changes }: SwarmKind): string {
-  return `balsa sim replay ${seed}${changes ? ' --changes' : ''} --trace`;
+function replayOf({ seed }: SeedReport, { changes, coordinator }: SwarmKind): string {
+  const kind = coordinator ? ' --coordinator' : changes ? ' --changes' : '';
+  return `balsa sim replay ${seed}${kind} --trace`;
 }
 
 /** Faults by kind, and what they and the load led to. */

@@ -64,6 +64,8 @@ export interface Background {
 }
 
 const passMs = 5;
+/** The same while a shared store has no host. */
+const dozeMsMax = 1_000;
 /** An attempt is given up after this long, or after a third of the call's time. */
 const attemptMs = 500;
 
@@ -97,9 +99,12 @@ export class Requests {
   #doomed: { readonly batch: Batch; readonly reason: unknown }[] = [];
   #pendingCalls = 0;
   #timer: Timer | undefined;
+  #isDozing = false;
+  readonly #hasHost: () => boolean;
   #isClosed = false;
 
-  constructor({ actor, members, options, clock = systemClock, failures }: ClientSetup) {
+  constructor({ actor, members, options, clock = systemClock, failures, peer }: ClientSetup) {
+    this.#hasHost = peer?.hasHost ?? (() => true);
     this.limits = resolveClientOptions(options);
     const bytesMax = this.limits.outstandingBytesMax;
     this.#outstanding = {
@@ -107,7 +112,7 @@ export class Requests {
       writes: new OutstandingBytes(bytesMax),
     };
     this.clock = clock;
-    this.routing = new Routing(members, actor.space, (peer) => actor.link(peer) !== undefined);
+    this.routing = new Routing(members, actor.space, (node) => actor.link(node) !== undefined);
     this.#codec = codecs[this.limits.codec];
     this.#actor = actor;
     this.#failures = failures;
@@ -192,6 +197,7 @@ export class Requests {
 
   /** A node has died, or another one leads: the requests of a dead node are repeated at once. */
   lookForDeaths(): void {
+    if (this.#isDozing) this.passSoon();
     this.#findDeaths();
     this.#actOn(this.#sender.pumpAll());
   }
@@ -347,13 +353,25 @@ export class Requests {
 
   /** While calls are pending, the nodes are told that somebody waits. */
   passSoon(): void {
-    if (this.#timer !== undefined || this.#isClosed) return;
+    if ((this.#timer !== undefined && !this.#isDozing) || this.#isClosed) return;
+    this.#timer?.[Symbol.dispose]();
+    this.#isDozing = false;
     this.#timer = this.clock.setTimer(passMs, this.#pass);
     this.#actor.space.setWaiting(this.#actor.id, true);
   }
 
+  /** Without a host, only a deadline can pass. A new call, or the next host, ends the pause. */
+  #doze(nowMs: number): void {
+    if (this.#timer !== undefined || this.#isClosed) return;
+    let untilMs = nowMs + dozeMsMax;
+    for (const { deadlineMs } of this.#unsettled) untilMs = Math.min(untilMs, deadlineMs);
+    this.#isDozing = true;
+    this.#timer = this.clock.setTimer(Math.max(passMs, untilMs - nowMs), this.#pass);
+  }
+
   readonly #pass = (): void => {
     this.#timer = undefined;
+    this.#isDozing = false;
     // Answers that have arrived count, even if this thread was too busy to read them until now.
     this.turn();
     const doomed = this.#doomed;
@@ -371,7 +389,8 @@ export class Requests {
     this.background?.review();
     if (this.#pendingCalls > 0 || this.background?.pursue(nowMs)) {
       this.#actOn(this.#sender.pumpAll());
-      this.passSoon();
+      if (this.#hasHost()) this.passSoon();
+      else this.#doze(nowMs);
       return;
     }
     this.#actor.space.setWaiting(this.#actor.id, false);

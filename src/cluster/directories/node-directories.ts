@@ -8,7 +8,11 @@ import { isRaftError, RaftError } from '../../errors.js';
 import type { NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { Identity, StoredCodec } from '../../storage/descriptions.js';
-import { lockDirectories } from '../../storage/directory/directory-lock.js';
+import {
+  type DirectoryLock,
+  lockDirectories,
+  takeDirectory,
+} from '../../storage/directory/directory-lock.js';
 import { Footprint } from '../../storage/directory/footprint.js';
 import { GradualRemoval } from '../../storage/directory/gradual-removal.js';
 import {
@@ -26,7 +30,7 @@ import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/f
 import { dataFormat, sharedFormat } from '../../storage/format.js';
 import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
-import { storageFailure, withRecovery } from '../../storage/storage-error.js';
+import { removed, storageFailure, withRecovery } from '../../storage/storage-error.js';
 import type { Roster } from '../membership/roster.js';
 import { allLost, assertUnchanged } from './changed-cluster.js';
 import {
@@ -85,12 +89,14 @@ export interface NodeDirectoryOptions {
 export class NodeDirectories {
   /** What the directories record, once they are open. */
   initialLimits: Identity['initialLimits'];
+  /** Called when somebody has removed the claim on the directory of a node. */
+  onLost: (nodeId: NodeId, error: RaftError) => void = () => {};
   readonly #options: NodeDirectoryOptions;
   readonly #layout: Layout;
   readonly #keeper: RosterKeeper;
   readonly #removal = new GradualRemoval();
   readonly #nodes = new Map<NodeId, NodeDirectory>();
-  readonly #locks = new Map<NodeId, Disposable>();
+  readonly #locks = new Map<NodeId, DirectoryLock>();
   readonly #taking = new Map<NodeId, Promise<void>>();
   /** Why a directory could not be locked, or not be brought up to date. */
   readonly #failures = new Map<NodeId, unknown>();
@@ -193,7 +199,7 @@ export class NodeDirectories {
     return this.#inTurn(async () => {
       const directory = newDirectoryOf({ nodeId, dataDir }, this.#layout, this.directories);
       try {
-        this.#locks.set(nodeId, await lockDirectories([directory]));
+        await this.#lock(nodeId, directory);
         assertUnused(directory);
         await inSteps((fs) => this.#keeper.add(fs, { nodeId, directory }, roster));
       } catch (error) {
@@ -249,6 +255,17 @@ export class NodeDirectories {
     return this.#nodes.get(nodeId);
   }
 
+  /** The file that makes this process the owner of a node's directory. */
+  claimFileOf(nodeId: NodeId): string | undefined {
+    return this.#locks.get(nodeId)?.file;
+  }
+
+  async #lock(nodeId: NodeId, directory: string): Promise<void> {
+    const lock = await takeDirectory(directory);
+    this.#locks.set(nodeId, lock);
+    lock.onLost(() => this.onLost(nodeId, removed(lock.file)));
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.allSettled([this.#changing, ...this.#taking.values()]);
@@ -273,7 +290,7 @@ export class NodeDirectories {
     this.#locks.delete(nodeId);
     this.#failures.delete(nodeId);
     try {
-      this.#locks.set(nodeId, await lockDirectories([directory]));
+      await this.#lock(nodeId, directory);
     } catch (error) {
       this.#failures.set(nodeId, error);
     }

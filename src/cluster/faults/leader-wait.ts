@@ -3,12 +3,12 @@
  * also right after a write, so a program cannot know that there is a leader when it calls.
  */
 import { isRaftError, RaftError } from '../../errors.js';
-import { isVoter } from '../../raft/configuration.js';
-import type { Configuration, NodeId } from '../../raft/index.js';
-import { hasQuorum } from '../../raft/quorum.js';
+import type { NodeId } from '../../raft/index.js';
+import type { NodeStatus } from '../../status/status.js';
 import type { Assembly } from '../assembly.js';
+import type { Reach } from '../membership/host.js';
+import { electable } from '../membership/majority.js';
 import type { ClusterObserver } from '../observer.js';
-import type { NodeStatus } from '../status.js';
 import type { Waits } from '../waits.js';
 
 export interface LeaderWaitParts {
@@ -25,8 +25,9 @@ export async function nextLeader({ assembly, observer, waits }: LeaderWaitParts)
   const timeoutMs = assembly.options.requestTimeoutMs;
   try {
     return await waits.until('a leader', { timeoutMs, signal: undefined }, () => {
-      const { leaderId, nodes } = observer.status();
-      if (leaderId !== undefined || electable(assembly, nodes).length > 0) return leaderId;
+      const { leaderId, nodes, configuration } = observer.status();
+      if (leaderId !== undefined) return leaderId;
+      if (electable(reachOf(assembly, nodes), configuration).length > 0) return undefined;
       throw noLeader('no majority of the nodes runs and is connected; resume, restart or heal');
     });
   } catch (error) {
@@ -35,30 +36,14 @@ export async function nextLeader({ assembly, observer, waits }: LeaderWaitParts)
   }
 }
 
-/** Other voters than the present ones. The `coming` nodes do not exist yet, and reach everybody. */
-interface Prospect {
-  readonly configuration: Configuration;
-  readonly coming?: readonly NodeId[];
-}
-
-/** The voters that can get the votes of a majority. What rules and bad links do is not foreseen. */
-export function electable(
-  { members, networkFaults }: Assembly,
-  nodes: readonly NodeStatus[],
-  { configuration, coming = [] }: Prospect = members.table,
-): NodeId[] {
-  const awake = nodes.filter(({ state }) => state === 'running' || state === 'starting');
-  const ids = awake.map(({ id }) => id);
+/** Only partitions count as cuts. */
+export function reachOf({ networkFaults }: Assembly, nodes: readonly NodeStatus[]): Reach {
   const cut = networkFaults.all.flatMap(({ effect }) =>
     effect.kind === 'partition' ? effect.links : [],
   );
-  const reaches = (from: NodeId, to: NodeId): boolean =>
-    !cut.some(({ source, destination }) => source === from && destination === to);
-  const votesFor = (candidate: NodeId, id: NodeId): boolean =>
-    coming.includes(id) || (ids.includes(id) && reaches(candidate, id) && reaches(id, candidate));
-  return ids
-    .filter((candidate) => isVoter(configuration, candidate))
-    .filter((candidate) => hasQuorum(configuration, (id) => votesFor(candidate, id)));
+  const isCut = (from: NodeId, to: NodeId): boolean =>
+    cut.some(({ source, destination }) => source === from && destination === to);
+  return { nodes, isCut };
 }
 
 function noLeader(why: string): RaftError {

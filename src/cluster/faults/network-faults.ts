@@ -10,12 +10,11 @@ import type { Supervisor } from '../../actor/supervisor/supervisor.js';
 import { RaftError } from '../../errors.js';
 import {
   type Installed,
-  type PartitionMode,
   type PartitionOptions,
   partitionOptions,
   type ReleaseOptions,
 } from '../../network/installed.js';
-import type { Link, TrafficCounters } from '../../network/link.js';
+import type { TrafficCounters } from '../../network/link.js';
 import type { PartitionShape } from '../../network/partition.js';
 import { Router } from '../../network/router.js';
 import type { LinkOptions, Rule } from '../../network/rule.js';
@@ -28,8 +27,9 @@ import type { NodeId } from '../../raft/index.js';
 import { type MessageRecord, recordOf } from '../../replica/records/message-record.js';
 import { frameOfRecord } from '../../replica/records/record-frame.js';
 import { decodeMessage, frameName } from '../../replica/wire.js';
+import type { ClusterEvent } from '../../status/event.js';
+import type { FaultEffect, HeldMessage, SeenMessage } from '../../status/network-status.js';
 import type { Clock } from '../../time/clock.js';
-import type { ClusterEvent } from '../event.js';
 import type { ClusterMembers } from '../members.js';
 import type { ResolvedOptions } from '../options.js';
 import type { WithClients } from './client-objects.js';
@@ -49,34 +49,6 @@ export interface Fault extends Disposable {
   readonly isInstalled: boolean;
   /** Heals it; `deliver: false` drops the messages that it held. */
   release(options?: ReleaseOptions): void;
-}
-
-/** What a fault does, in the words of the method that installed it. Roles are replaced by nodes. */
-export type FaultEffect =
-  | { readonly kind: 'partition'; readonly links: readonly Link[]; readonly mode: PartitionMode }
-  | { readonly kind: 'link'; readonly options: LinkOptions }
-  | { readonly kind: 'rule'; readonly rule: Rule };
-
-/** A message between two nodes that a partition or a rule holds back. */
-export interface HeldMessage {
-  /** The node that sent it. */
-  readonly source: NodeId;
-  /** The node that it is for. */
-  readonly destination: NodeId;
-  /** The content of the message, decoded at each access. */
-  readonly record: MessageRecord;
-}
-
-/** A message between two nodes whose link has a fault or is in slow motion. */
-export interface SeenMessage extends HeldMessage {
-  /** What rules call it: `append-entries`. */
-  readonly kind: string;
-  /** Its size in bytes. */
-  readonly byteLength: number;
-  /** When it was sent, in monotonic ms. */
-  readonly at: number;
-  /** When it arrives if no fault begins or ends meanwhile. Absent: it is lost or held. */
-  readonly arrivesAt: number | undefined;
 }
 
 /** A message that was written by hand. */

@@ -1,8 +1,8 @@
 /**
  * One change of members, from its plan to its outcome.
  *
- *     new nodes start ─> learners ─> caught up ─> joint ─> final ─> removed nodes end
- *     └────────── a failure is `rejected` ──────┘ └─ `unknown` ─┘
+ *     new nodes start ─> learners ─> caught up ─> copies checked ─> joint ─> final ─> removed nodes end
+ *     └─────────────────── a failure is `rejected` ───────────────┘ └─ `unknown` ─┘
  *
  * A learner counts for nothing, so a new one may be ended at any time before it is proposed as a
  * voter. That is why the first part can always be taken back, even without a leader.
@@ -15,8 +15,8 @@ import type { MemberChange, NodeId } from '../../raft/index.js';
 import { majorityOf } from '../../raft/quorum.js';
 import type { LeaderView } from '../../replica/membership/leader-changes.js';
 import { untilAborted } from '../../time/call-deadline.js';
-import { systemClock } from '../../time/clock.js';
-import type { Assembly } from '../assembly.js';
+import type { CopyCheck } from './copies.js';
+import type { ChangeHost } from './host.js';
 import type { LeaderLine } from './leader-line.js';
 import { createNode, retireNode } from './node-lifecycle.js';
 import { isCarriedOut, type Plan, stepsOf, votersAfter } from './plan.js';
@@ -29,40 +29,49 @@ const passing: readonly string[] = [
   ...['change-in-progress', 'log-full'],
 ];
 
+/** What the steps of one call work with. */
+export interface ChangeParts {
+  readonly host: ChangeHost;
+  readonly line: LeaderLine;
+  readonly copies: CopyCheck;
+}
+
 export class RunningChange {
   /** Whether the cluster may still carry the plan out, or has done so. */
   isInDoubt = false;
   /** What it waits for, in the words of an error. */
   awaited = 'a leader';
-  readonly #assembly: Assembly;
+  readonly #host: ChangeHost;
+  readonly #copies: CopyCheck;
   readonly #line: LeaderLine;
   readonly #plan: Plan;
   readonly #indexesToApply = new Map<NodeId, number>();
   #wasProposed = false;
 
-  constructor(assembly: Assembly, line: LeaderLine, plan: Plan) {
-    this.#assembly = assembly;
+  constructor({ host, line, copies }: ChangeParts, plan: Plan) {
+    this.#host = host;
+    this.#copies = copies;
     this.#line = line;
     this.#plan = plan;
   }
 
   /** Resolves when the final configuration is committed. Then `settle` must follow. */
   async carryOut(signal: AbortSignal): Promise<void> {
-    const { members, data } = this.#assembly;
+    const { list, directories } = this.#host;
     const { add } = this.#plan;
     const leaderId = await this.#line.leader(signal);
-    members.isSettled = false;
-    if (add.length === 0) await data?.record(members.roster);
+    list.isSettled = false;
+    if (add.length === 0) await directories?.record(list.roster);
     else await this.#addLearners(leaderId, signal);
     if (stepsOf(this.#plan).length > 0) await this.#changeVoters(signal);
     this.isInDoubt = true;
-    members.tentative.clear();
+    list.tentative.clear();
   }
 
   /** Ends the new nodes. Call it only while nothing is in doubt. Then `settle` must follow. */
   async takeBack(): Promise<void> {
-    for (const id of [...this.#assembly.members.tentative]) {
-      await retireNode(this.#assembly, id, { mayHaveVoted: this.#wasProposed });
+    for (const id of [...this.#host.list.tentative]) {
+      await retireNode(this.#host, id, { mayHaveVoted: this.#wasProposed });
     }
   }
 
@@ -72,9 +81,9 @@ export class RunningChange {
     this.awaited = `${ids.join(', ')} to start`;
     for (const node of add) {
       signal.throwIfAborted();
-      await createNode(this.#assembly, node, leaderId);
+      await createNode(this.#host, node, leaderId);
     }
-    await untilAborted(this.#assembly.restart(ids), signal);
+    await untilAborted(this.#host.start(ids), signal);
     this.awaited = `a leader to add ${ids.join(', ')}`;
     const steps = ids.map((id) => ({ kind: 'add-learner', id }) as const);
     for (;;) {
@@ -94,6 +103,7 @@ export class RunningChange {
         return this.#isReady(seen);
       });
       if (isCarriedOut(plan, view.configuration)) return;
+      if (!(await this.#mayRemove(view, signal))) continue;
       signal.throwIfAborted();
       this.isInDoubt = true;
       this.#wasProposed = true;
@@ -102,14 +112,22 @@ export class RunningChange {
     }
   }
 
+  async #mayRemove({ configuration }: LeaderView, signal: AbortSignal): Promise<boolean> {
+    const staying = votersAfter(configuration, stepsOf(this.#plan));
+    if (await this.#copies.allows({ staying, removed: this.#plan.remove }, signal)) return true;
+    this.awaited = `a majority of ${staying.join(', ')} to run`;
+    await this.#line.pause(retryMs, signal);
+    return false;
+  }
+
   /** Whether the new voters have caught up, and a majority of all next voters has, too. */
   #isReady(view: LeaderView): boolean {
     const { promote } = this.#plan;
     for (const id of promote) {
-      const failure = this.#assembly.failures.get(id);
-      if (failure !== undefined) throw failure.error;
+      const failure = this.#host.failureOf(id);
+      if (failure !== undefined) throw failure;
     }
-    const voters = votersAfter(this.#plan, view.configuration);
+    const voters = votersAfter(view.configuration, stepsOf(this.#plan));
     const late = voters.filter((id) => {
       return !view.caughtUp.includes(id) || (promote.includes(id) && !this.#hasApplied(id, view));
     });
@@ -153,31 +171,29 @@ export class RunningChange {
 
 /**
  * Makes the nodes that exist and the committed configuration agree, whatever became of the last
- * change. It needs a leader.
+ * change. It needs a leader, and nothing else may work on the members meanwhile.
  */
 export async function settle(
-  assembly: Assembly,
+  host: ChangeHost,
   line: LeaderLine,
   signal: AbortSignal,
 ): Promise<void> {
-  const { members } = assembly;
+  const { list } = host;
   for (;;) {
     const view = await line.stableView(signal);
     const { voters, learners } = view.configuration;
     // A node that is removed proves that the change was made, so its successor stays.
-    const old = members.table.ids.filter((id) => !members.tentative.has(id));
-    if (old.some((id) => !isMember(view.configuration, id))) members.tentative.clear();
-    for (const nodeId of members.notePromotions(voters)) {
-      assembly.emit({ kind: 'node-promoted', nodeId, at: systemClock.nowMs() });
+    const old = list.ids.filter((id) => !list.tentative.has(id));
+    if (old.some((id) => !isMember(view.configuration, id))) list.tentative.clear();
+    for (const id of list.notePromotions(voters)) host.emit('node-promoted', id);
+    for (const id of list.ids) {
+      const stays = voters.includes(id) || (learners.includes(id) && !list.tentative.has(id));
+      if (!stays) await retireNode(host, id, { mayHaveVoted: true });
     }
-    for (const id of members.table.ids) {
-      const stays = voters.includes(id) || (learners.includes(id) && !members.tentative.has(id));
-      if (!stays) await retireNode(assembly, id, { mayHaveVoted: true });
-    }
-    const gone = learners.filter((id) => members.table.withId(id) === undefined);
+    const gone = learners.filter((id) => !list.has(id));
     if (gone.length === 0) {
-      await assembly.data?.record({ ...members.roster, isSettled: true });
-      members.isSettled = true;
+      await host.directories?.record({ ...list.roster, isSettled: true });
+      list.isSettled = true;
       return;
     }
     const steps = gone.map((id) => ({ kind: 'remove', id }) as const);

@@ -11,9 +11,8 @@ import type { MemberChange, NodeId } from '../../raft/index.js';
 import type { ChangeAnswer, LeaderView } from '../../replica/membership/leader-changes.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
 import { sleep } from '../../time/clock.js';
-import type { Assembly } from '../assembly.js';
-import { electable } from '../faults/leader-wait.js';
-import type { ClusterObserver } from '../observer.js';
+import type { CallLimit, ChangeHost } from './host.js';
+import { electable } from './majority.js';
 
 /** The first waits between two questions are short, because most steps take a few ms. */
 const pauseMs = { min: 1, max: 25 } as const;
@@ -21,13 +20,11 @@ const pauseMs = { min: 1, max: 25 } as const;
 const answerMsMax = 500;
 
 export class LeaderLine {
-  readonly #assembly: Assembly;
-  readonly #observer: ClusterObserver;
+  readonly #host: ChangeHost;
   #term = 0;
 
-  constructor(assembly: Assembly, observer: ClusterObserver) {
-    this.#assembly = assembly;
-    this.#observer = observer;
+  constructor(host: ChangeHost) {
+    this.#host = host;
   }
 
   /**
@@ -39,13 +36,15 @@ export class LeaderLine {
     isWanted: (view: LeaderView) => boolean = () => true,
   ): Promise<LeaderView> {
     for (const backoff = new ExponentialBackoff(pauseMs); ; ) {
-      const { leaderId } = this.#observer.status();
-      const view = await this.#call<LeaderView>(leaderId, ['leaderView'], signal);
+      signal.throwIfAborted();
+      const { leaderId } = this.#host.status();
+      const view =
+        leaderId === undefined
+          ? undefined
+          : await answerTo(this.#host.call(leaderId, ['leaderView'], limitOf(signal)), signal);
       if (view !== undefined && view.term >= this.#term) {
         this.#term = view.term;
-        // The leader has told of each configuration before this one, and each is an event.
-        this.#assembly.supervisor.readMail();
-        this.#assembly.noteConfiguration(view);
+        this.#host.noteConfiguration(view);
         if (view.isStable && isWanted(view)) return view;
       }
       await this.pause(backoff.next(), signal);
@@ -55,46 +54,48 @@ export class LeaderLine {
   /** Waits for a leader with a majority. One that was cut off a moment ago does not know it yet. */
   async leader(signal: AbortSignal): Promise<NodeId> {
     const canLead = ({ leaderId }: LeaderView): boolean =>
-      electable(this.#assembly, this.#observer.status().nodes).includes(leaderId);
+      electable(this.#host.status(), this.#host.list.configuration).includes(leaderId);
     return (await this.stableView(signal, canLead)).leaderId;
   }
 
   /** Undefined: no answer came, so the leader may have accepted it. */
-  propose(
+  async propose(
     { leaderId, term, index }: LeaderView,
     steps: readonly MemberChange[],
     signal: AbortSignal,
   ): Promise<ChangeAnswer | undefined> {
-    return this.#call(leaderId, ['proposeChange', steps, { term, expectedIndex: index }], signal);
+    const call = ['proposeChange', steps, { term, expectedIndex: index }] as const;
+    return await answerTo(this.#host.call(leaderId, call, limitOf(signal)), signal);
   }
 
   /** The last index that a node has applied. */
   appliedBy(nodeId: NodeId): number {
-    return this.#observer.status().nodes.find(({ id }) => id === nodeId)?.lastApplied ?? 0;
+    return this.#host.status().nodes.find(({ id }) => id === nodeId)?.lastApplied ?? 0;
   }
 
   /** Rejects with the reason of the signal. */
   async pause(ms: number, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    await sleep(this.#assembly.clock, ms, { signal });
+    await sleep(this.#host.clock, ms, { signal });
     signal.throwIfAborted();
   }
+}
 
-  async #call<Answer>(
-    nodeId: string | undefined,
-    [method, ...args]: [string, ...unknown[]],
-    signal: AbortSignal,
-  ): Promise<Answer | undefined> {
+function limitOf(signal: AbortSignal): CallLimit {
+  signal.throwIfAborted();
+  return { timeoutMs: answerMsMax, signal };
+}
+
+async function answerTo<Answer>(
+  call: Promise<Answer>,
+  signal: AbortSignal,
+): Promise<Answer | undefined> {
+  try {
+    return await call;
+  } catch (error) {
     signal.throwIfAborted();
-    if (nodeId === undefined) return undefined;
-    try {
-      const child = this.#assembly.supervisor.child(nodeId);
-      return (await child.call(method, args, { timeoutMs: answerMsMax, signal })) as Answer;
-    } catch (error) {
-      signal.throwIfAborted();
-      // The node is down, silent, being restarted, or has lost its storage.
-      if (isRaftError(error)) return undefined;
-      throw error;
-    }
+    // The node is down, silent, being restarted, or has lost its storage.
+    if (isRaftError(error)) return undefined;
+    throw error;
   }
 }

@@ -4,14 +4,20 @@
  */
 import { RaftError } from '../../errors.js';
 import { needsLeader, type Selector } from '../../network/selector.js';
-import { checkOption, checkOptions, invalidValue, text, whole } from '../../options/options.js';
+import {
+  checkOption,
+  checkOptions,
+  invalidValue,
+  text,
+  unknownNode,
+  whole,
+} from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
-import type { Assembly } from '../assembly.js';
 import { refuseNobody } from '../faults/fault-scope.js';
-import { electable } from '../faults/leader-wait.js';
-import type { ClusterObserver } from '../observer.js';
-import type { NodeStatus } from '../status.js';
 import { Coordinator } from './coordinator.js';
+import type { CopyCheck } from './copies.js';
+import type { ChangeHost, HostedNode } from './host.js';
+import { electable } from './majority.js';
 import {
   type AddNodeOptions,
   addNodeOptions,
@@ -27,13 +33,11 @@ const nameTriesMax = 32;
 
 export class MemberChanges {
   readonly coordinator: Coordinator;
-  readonly #assembly: Assembly;
-  readonly #observer: ClusterObserver;
+  readonly #host: ChangeHost;
 
-  constructor(assembly: Assembly, observer: ClusterObserver) {
-    this.#assembly = assembly;
-    this.#observer = observer;
-    this.coordinator = new Coordinator(assembly, observer);
+  constructor(host: ChangeHost) {
+    this.#host = host;
+    this.coordinator = new Coordinator(host);
   }
 
   async addNode(name?: string, options: AddNodeOptions = {}): Promise<NodeId> {
@@ -50,9 +54,12 @@ export class MemberChanges {
   async promoteNode(name: NodeId, options: ChangeLimit = {}): Promise<void> {
     const id = checkOption(text('the name of a learner'), 'name', name);
     await this.coordinator.run(checkOptions(changeLimit, options), () => {
-      this.#assembly.members.node(id);
-      const node = this.#observer.status().nodes.find((one) => one.id === id);
-      if (!node?.isLearner) throw invalidValue('name', id, 'a learner, but it votes already');
+      const { list } = this.#host;
+      const node = this.#host.status().nodes.find((one) => one.id === id);
+      if (node === undefined) throw unknownNode(id, list.ids);
+      if (!list.configuration.learners.includes(id)) {
+        throw invalidValue('name', id, 'a learner, but it votes already');
+      }
       if (node.state !== 'down') return { ...emptyPlan, promote: [id] };
       throw new RaftError('RAFT_NODE_DOWN', `${id} is down, so it cannot catch up; restart it`, {
         details: { outcome: 'rejected', nodeId: id },
@@ -70,13 +77,13 @@ export class MemberChanges {
 
   async replaceNode(who: Selector, options: ReplaceNodeOptions = {}): Promise<NodeId> {
     const { name, dataDir, ...limit } = checkOptions(replaceNodeOptions, options);
-    const { members } = this.#assembly;
+    const { list } = this.#host;
     let id = '';
     await this.coordinator.run(limit, async (signal) => {
       const remove = await this.#select(who, signal);
       if (remove.length !== 1) throw invalidValue('who', who, 'exactly one node');
       id = name ?? this.#nextName(dataDir);
-      const isVoter = remove.some((old) => members.table.configuration.voters.includes(old));
+      const isVoter = remove.some((old) => list.configuration.voters.includes(old));
       return { add: [{ id, dataDir }], promote: isVoter ? [id] : [], remove };
     });
     return id;
@@ -84,50 +91,60 @@ export class MemberChanges {
 
   async resize(size: number, options: ChangeLimit = {}): Promise<NodeId[]> {
     const wanted = checkOption(whole({ min: 1, max: votersMax }), 'size', size);
-    const { members } = this.#assembly;
-    await this.coordinator.run(checkOptions(changeLimit, options), () => {
-      const { length } = members.table.configuration.voters;
-      if (wanted <= length) return { ...emptyPlan, remove: this.#votersByWorth().slice(wanted) };
+    const { list } = this.#host;
+    await this.coordinator.run(checkOptions(changeLimit, options), async (signal, copies) => {
+      const { length } = list.configuration.voters;
+      if (wanted < length) {
+        await copies.check(list.configuration.voters, signal);
+        return { ...emptyPlan, remove: this.#votersByWorth(copies).slice(wanted) };
+      }
       const ids: NodeId[] = [];
       while (length + ids.length < wanted) ids.push(this.#nextName(undefined, ids));
       return { add: ids.map((id) => ({ id })), promote: ids, remove: [] };
     });
-    return [...members.table.configuration.voters];
+    return [...list.configuration.voters];
   }
 
   /** Passes over names whose directories are taken. If all are, the plan's check says why. */
   #nextName(dataDir: string | undefined, others: readonly NodeId[] = []): NodeId {
-    const { members, data } = this.#assembly;
+    const { list, directories } = this.#host;
     const passed = [...others];
     for (let tries = 0; tries < nameTriesMax; tries += 1) {
-      const id = members.nextName(passed);
+      const id = list.nextName(passed);
       try {
-        data?.checkNew(id, dataDir);
+        directories?.checkNew(id, dataDir);
         return id;
       } catch {
         passed.push(id);
       }
     }
-    return members.nextName(others);
+    return list.nextName(others);
   }
 
-  /** Those that work come first, and the leader before them. Among equals the older one does. */
-  #votersByWorth(): NodeId[] {
-    const { leaderId, nodes } = this.#observer.status();
-    const connected = electable(this.#assembly, nodes);
-    const worth = ({ id, state }: NodeStatus): number =>
+  /**
+   * Those with a sound copy come first, then those that work, and the leader before the others.
+   * Among equals the older one does. A voter without a node comes last.
+   */
+  #votersByWorth(copies: CopyCheck): NodeId[] {
+    const { configuration } = this.#host.list;
+    const status = this.#host.status();
+    const connected = electable(status, configuration);
+    const worth = ({ id, state }: HostedNode): number =>
+      8 * Number(copies.isSound(id)) +
       4 * Number(connected.includes(id)) +
       2 * Number(state === 'running') +
-      Number(id === leaderId);
-    const voters = nodes.filter(({ isLearner }) => !isLearner);
-    return voters.toSorted((a, b) => worth(b) - worth(a)).map(({ id }) => id);
+      Number(id === status.leaderId);
+    const nodes = status.nodes.toSorted((a, b) => worth(b) - worth(a)).map(({ id }) => id);
+    const { voters } = configuration;
+    return [...new Set([...nodes.filter((id) => voters.includes(id)), ...voters])];
   }
 
   async #select(who: Selector, signal: AbortSignal): Promise<NodeId[]> {
-    const assembly = this.#assembly;
+    const { list } = this.#host;
     refuseNobody('who', who);
-    const isLeaderNeeded = needsLeader(who, assembly.members.table.ids);
-    const leaderId = isLeaderNeeded ? await this.coordinator.leader(signal) : undefined;
-    return assembly.networkFaults.resolve(who, leaderId);
+    // A voter may have no node, if its directory was not found at the start.
+    if (typeof who === 'string' && list.configuration.voters.includes(who)) return [who];
+    const leaderId = needsLeader(who, list.ids) ? await this.coordinator.leader(signal) : undefined;
+    return this.#host.resolve(who, leaderId);
   }
 }

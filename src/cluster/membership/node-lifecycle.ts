@@ -6,65 +6,43 @@
  */
 
 import type { NodeId } from '../../raft/index.js';
-import { systemClock } from '../../time/clock.js';
-import type { Assembly } from '../assembly.js';
-import type { MemberNode } from '../members.js';
+import type { ChangeHost } from './host.js';
 import type { NewNode } from './plan.js';
 
-/**
- * Resolves when the node exists, and is down. In a partition, it is on the side of `leaderId`. If
- * this rejects, `retireNode` may still be needed.
- */
+/** Resolves when the node exists, and is down. If this rejects, `retireNode` may still be needed. */
 export async function createNode(
-  assembly: Assembly,
+  host: ChangeHost,
   { id, dataDir }: NewNode,
   leaderId: NodeId,
 ): Promise<void> {
-  const { members, supervisor, data, gateway } = assembly;
-  const { roster } = members;
+  const { list, directories } = host;
+  const { roster } = list;
   const [nodes, tentative] = [roster.nodes.concat(id), roster.tentative.concat(id)];
-  let node: MemberNode;
+  let admitted: Promise<void>;
   try {
-    await data?.add(id, dataDir, { ...roster, nodes, tentative });
-    assembly.assertOpen();
-    node = members.add(id, supervisor);
+    await directories?.add(id, dataDir, { ...roster, nodes, tentative });
+    host.closing.throwIfAborted();
+    // A client may have taken the name meanwhile.
+    list.checkName(id);
+    admitted = host.create(id, leaderId);
   } catch (error) {
     // The next start removes what is left, because the roster on disk calls it tentative.
-    await data?.remove(id, roster).catch(() => undefined);
+    if (!list.has(id)) await directories?.remove(id, roster).catch(() => undefined);
     throw error;
   }
-  const admitted = gateway?.addNode(node);
-  supervisor.prepare(assembly.specOf(node));
-  // A peer that is paused or busy opens its link later. Frames wait for it.
-  for (const peer of [...members.table.actors, ...members.clients.values()]) {
-    if (peer !== node.actor) void supervisor.connect(node.actor, peer);
-  }
-  assembly.networkFaults.addNode(id, leaderId);
-  assembly.emit({ kind: 'node-added', nodeId: id, at: systemClock.nowMs() });
+  host.emit('node-added', id);
   await admitted;
 }
 
-/** `mayHaveVoted`: a leader may have counted it as a voter, so its name must never come back. */
 export async function retireNode(
-  assembly: Assembly,
+  host: ChangeHost,
   id: NodeId,
-  { mayHaveVoted }: { readonly mayHaveVoted: boolean },
+  options: { readonly mayHaveVoted: boolean },
 ): Promise<void> {
-  const { members, supervisor } = assembly;
-  const node = members.node(id);
-  members.leaving.add(id);
-  // The program may start it again while it ends.
-  do await supervisor.crash(id, { restart: false });
-  while (supervisor.child(id).state !== 'down');
-  assembly.forgetFailures(id);
-  members.remove(id, { mayHaveVoted });
-  assembly.networkFaults.removeNode(id);
-  const forgotten = assembly.gateway?.removeNode(node);
-  supervisor.remove(id);
   try {
-    await forgotten;
-    await assembly.data?.remove(id, members.roster);
+    await host.end(id, options);
+    await host.directories?.remove(id, host.list.roster);
   } finally {
-    assembly.emit({ kind: 'node-removed', nodeId: id, at: systemClock.nowMs() });
+    if (!host.list.has(id)) host.emit('node-removed', id);
   }
 }

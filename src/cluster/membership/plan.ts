@@ -4,10 +4,8 @@ import { invalidOption } from '../../options/options.js';
 import { isMember } from '../../raft/configuration.js';
 import type { Configuration, MemberChange, NodeId } from '../../raft/index.js';
 import { slotsMax } from '../../store/memory/published.js';
-import type { Assembly } from '../assembly.js';
-import { electable } from '../faults/leader-wait.js';
-import { assertSpaceForNodes } from '../reservation.js';
-import type { NodeStatus } from '../status.js';
+import type { ChangeHost } from './host.js';
+import { electable, obstaclesOf } from './majority.js';
 
 export interface NewNode {
   readonly id: NodeId;
@@ -23,7 +21,7 @@ export interface Plan {
 
 export const emptyPlan: Plan = { add: [], promote: [], remove: [] };
 
-/** As many as `createCluster` allows. */
+/** The most voters of a cluster, at its start and after any change. */
 export const votersMax = 9;
 
 export function stepsOf({ promote, remove }: Plan): MemberChange[] {
@@ -33,8 +31,13 @@ export function stepsOf({ promote, remove }: Plan): MemberChange[] {
   ];
 }
 
-export function votersAfter({ promote, remove }: Plan, { voters }: Configuration): NodeId[] {
-  return [...voters, ...promote].filter((id) => !remove.includes(id));
+export function votersAfter({ voters }: Configuration, steps: readonly MemberChange[]): NodeId[] {
+  const after = new Set(voters);
+  for (const { kind, id } of steps) {
+    if (kind === 'promote') after.add(id);
+    else after.delete(id);
+  }
+  return [...after];
 }
 
 export function isCarriedOut({ add, promote, remove }: Plan, found: Configuration): boolean {
@@ -46,32 +49,32 @@ export function isCarriedOut({ add, promote, remove }: Plan, found: Configuratio
 }
 
 /** Throws `RAFT_INVALID_OPTION`, `RAFT_OVERLOADED` or `RAFT_NO_QUORUM`. */
-export function checkPlan(plan: Plan, assembly: Assembly, nodes: readonly NodeStatus[]): void {
-  const { members, options, data } = assembly;
-  const { configuration } = members.table;
-  const voters = votersAfter(plan, configuration);
+export function checkPlan(plan: Plan, host: ChangeHost): void {
+  const { list, directories } = host;
+  const { configuration } = list;
+  const voters = votersAfter(configuration, stepsOf(plan));
   if (voters.length === 0) {
     throw invalidOption('who', 'names every voter', 'that one stays; `close` ends a cluster');
   }
   if (voters.length > votersMax) throw tooMany(voters.length, votersMax, 'voters');
-  const count = nodes.length + plan.add.length;
+  const count = list.ids.length + plan.add.length;
   if (count > slotsMax) throw tooMany(count, slotsMax, 'nodes, with its learners');
   for (const { id, dataDir } of plan.add) {
-    members.checkNodeName(id);
-    if (data === undefined && dataDir !== undefined) {
+    list.checkName(id);
+    if (directories === undefined && dataDir !== undefined) {
       throw invalidOption('dataDir', 'is given', 'none, because this cluster is in memory');
     }
-    data?.checkNew(id, dataDir);
+    directories?.checkNew(id, dataDir);
   }
-  if (plan.add.length > 0) assertSpaceForNodes(options, plan.add.length);
+  host.checkRoom(plan.add.length);
 
   const coming = plan.add.map(({ id }) => id);
   const joint = { voters, outgoing: configuration.voters, learners: [] };
-  if (electable(assembly, nodes, { configuration: joint, coming }).length > 0) return;
-  const away = nodes.filter(({ state }) => state === 'down' || state === 'paused');
-  const why = away.map(({ id, state }) => `${id} is ${state}`).join(', ') || 'links are cut';
+  const status = host.status();
+  if (electable(status, joint, coming).length > 0) return;
+  const why = obstaclesOf(status, joint, coming);
   const message =
-    electable(assembly, nodes).length > 0
+    electable(status, configuration).length > 0
       ? `the voters ${voters.join(', ')} would have no majority, because ${why}`
       : `a change needs a majority of ${configuration.voters.join(', ')}, but ${why}`;
   throw new RaftError('RAFT_NO_QUORUM', message, { details: { outcome: 'rejected' } });

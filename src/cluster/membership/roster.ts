@@ -4,7 +4,7 @@ import type { Configuration, NodeId } from '../../raft/index.js';
 export interface Roster {
   /** The voters that the cluster began with. */
   readonly founders: readonly NodeId[];
-  /** The nodes that exist. Every member of a configuration that may still count is among them. */
+  /** The nodes that exist. Every voter of a configuration that may still count is among them. */
   readonly nodes: readonly NodeId[];
   /** The new nodes of a change that is not complete. If it fails, they are removed again. */
   readonly tentative: readonly NodeId[];

@@ -1,9 +1,9 @@
 /** Keeps the elections and the messages of a cluster until an operator looks again. */
 import { isRaftError } from '../../errors.js';
+import type { ClusterNews } from '../../sharing/socket/operator-messages.js';
+import type { ClusterEvent } from '../../status/event.js';
+import type { SeenMessage } from '../../status/network-status.js';
 import type { Assembly } from '../assembly.js';
-import type { ClusterEvent } from '../event.js';
-import type { SeenMessage } from '../faults/network-faults.js';
-import type { ClusterNews } from './operator-messages.js';
 
 const eventsMax = 16;
 const messagesMax = 200;

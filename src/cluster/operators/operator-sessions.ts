@@ -2,13 +2,17 @@
 import type { MessageTo } from '../../actor/messages/message.js';
 import type { Delivered } from '../../actor/messages/messenger.js';
 import { RaftError } from '../../errors.js';
+import type {
+  FaultCondition,
+  NumberedFault,
+  OperatorHandlers,
+} from '../../sharing/socket/operator-messages.js';
 import { systemClock, type Timer } from '../../time/clock.js';
 import type { Assembly } from '../assembly.js';
 import type { Fault } from '../faults/network-faults.js';
 import type { MemberChanges } from '../membership/member-changes.js';
 import type { ClusterObserver } from '../observer.js';
 import { NewsBuffer } from './news-buffer.js';
-import type { FaultCondition, NumberedFault, OperatorHandlers } from './operator-messages.js';
 import { busyTooLong, carryOutChange } from './ordered-change.js';
 import { OrderedFaults } from './ordered-faults.js';
 
@@ -46,6 +50,7 @@ export class OperatorSessions {
 
   async #answer(message: MessageTo<OperatorHandlers>): Promise<unknown> {
     if (message.kind === 'operator-leave') return this.#end(message.id);
+    if (message.kind === 'operator-metrics') return await this.#observer.metrics();
     if (message.kind === 'operator-change') {
       return await carryOutChange(this.#assembly, this.#changes, message);
     }

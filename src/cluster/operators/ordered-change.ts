@@ -5,12 +5,16 @@
 
 import { RaftError } from '../../errors.js';
 import { invalidValue } from '../../options/options.js';
+import type {
+  ChangeOrder,
+  ChangeOutcome,
+  OperatorHandlers,
+} from '../../sharing/socket/operator-messages.js';
 import { systemClock } from '../../time/clock.js';
 import type { Assembly } from '../assembly.js';
 import type { ClusterMembers } from '../members.js';
 import type { MemberChanges } from '../membership/member-changes.js';
 import type { AddNodeOptions, ReplaceNodeOptions } from '../membership/options.js';
-import type { ChangeOrder, ChangeOutcome, OperatorHandlers } from './operator-messages.js';
 
 /** An order that has waited longer than this for the program's thread loses that time. */
 const delayMsMax = 1_000;

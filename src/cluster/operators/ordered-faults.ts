@@ -5,6 +5,7 @@
 import { assertNever } from '../../errors.js';
 import { checkOptions } from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
+import type { FaultOrder } from '../../sharing/socket/operator-messages.js';
 import type { Assembly } from '../assembly.js';
 import type { Fault } from '../faults/network-faults.js';
 import { NodeFaults } from '../faults/node-faults.js';
@@ -12,7 +13,6 @@ import { slowMotionOptions } from '../faults/slow-motion.js';
 import { transferLeadership } from '../leadership-transfer.js';
 import type { ClusterObserver } from '../observer.js';
 import { Waits } from '../waits.js';
-import type { FaultOrder } from './operator-messages.js';
 
 export interface OrderParts {
   readonly assembly: Assembly;

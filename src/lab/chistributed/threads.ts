@@ -1,8 +1,8 @@
 /** Scripts on threads: a cluster in this process, by the clock of the machine. */
 
 import { createCluster } from '../../cluster/create-cluster.js';
-import type { ClusterEvent } from '../../cluster/event.js';
 import { resolveOptions } from '../../cluster/options.js';
+import type { ClusterEvent } from '../../status/event.js';
 import { systemClock } from '../../time/clock.js';
 import type { Printer } from './printer.js';
 import type { OpenCluster, Runtime } from './runtime.js';

@@ -1,9 +1,6 @@
 /** A change of members as a fault: what an operator tries while other faults come and go. */
 import type { Selector } from '../../network/selector.js';
 
-/** As many as a live cluster may have. */
-export const votersMax = 9;
-
 /** The operator gives up when the fault ends. What is committed by then stays. */
 export interface ChangeFault {
   readonly kind: 'change';

@@ -3,8 +3,7 @@
  * and keeps what it has seen. If the process ends, it waits for the next one that runs the cluster.
  */
 
-import type { ClusterEvent } from '../../cluster/event.js';
-import type { SeenMessage } from '../../cluster/faults/network-faults.js';
+import { isRaftError, RaftError } from '../../errors.js';
 import {
   type ChangeOrder,
   type ChangeOutcome,
@@ -17,9 +16,10 @@ import {
   type NumberedFault,
   type OperatorLine,
   type OrderOutcome,
-} from '../../cluster/operators/operator-messages.js';
-import type { LinkTraffic, LogTail, NodeStatus } from '../../cluster/status.js';
-import { isRaftError, RaftError } from '../../errors.js';
+} from '../../sharing/socket/operator-messages.js';
+import type { ClusterEvent } from '../../status/event.js';
+import type { SeenMessage } from '../../status/network-status.js';
+import type { LinkTraffic, LogTail, NodeStatus } from '../../status/status.js';
 import { sleep, systemClock } from '../../time/clock.js';
 import type { LiveCluster, LiveFault, LiveStore, OrderLimit, SeenStatus } from './live-cluster.js';
 

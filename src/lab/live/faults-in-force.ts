@@ -1,10 +1,10 @@
 /** Everything that is wrong with a live cluster now, as sentences about it. */
 
-import type { FaultEffect } from '../../cluster/faults/network-faults.js';
-import type { NodeStatus } from '../../cluster/status.js';
 import { assertNever } from '../../errors.js';
 import type { Link } from '../../network/link.js';
 import type { Rule } from '../../network/rule.js';
+import type { FaultEffect } from '../../status/network-status.js';
+import type { NodeStatus } from '../../status/status.js';
 import type { FaultSpec } from '../faults/fault.js';
 import { faultSentence, linksOf } from '../faults/sentence.js';
 import { standingOf } from '../recording/members.js';

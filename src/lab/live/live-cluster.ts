@@ -4,9 +4,9 @@
  */
 import type { Cluster } from '../../cluster/cluster.js';
 import type { Fault } from '../../cluster/faults/network-faults.js';
-import type { ClusterStatus } from '../../cluster/status.js';
 import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
+import type { ClusterStatus } from '../../status/status.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { WaitOptions } from '../../time/waiting.js';
 

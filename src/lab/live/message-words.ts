@@ -1,6 +1,7 @@
 /** A message between two nodes in a few words. */
-import type { SeenMessage } from '../../cluster/faults/network-faults.js';
+
 import { isRaftError } from '../../errors.js';
+import type { SeenMessage } from '../../status/network-status.js';
 import type { MessageEvent } from '../recording/recording.js';
 
 /** A longer message is not read: the values in it could be large. */

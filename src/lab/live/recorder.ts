@@ -10,10 +10,10 @@
  * Nothing of this exists while nobody records.
  */
 import { setMaxListeners } from 'node:events';
-import type { ClusterEvent } from '../../cluster/event.js';
-import type { SeenMessage } from '../../cluster/faults/network-faults.js';
-import type { NodeStatus } from '../../cluster/status.js';
 import { isRaftError } from '../../errors.js';
+import type { ClusterEvent } from '../../status/event.js';
+import type { SeenMessage } from '../../status/network-status.js';
+import type { NodeStatus } from '../../status/status.js';
 import { systemClock, type Timer } from '../../time/clock.js';
 import { membersEvent } from '../recording/members.js';
 import type {

@@ -1,9 +1,9 @@
 /** Kills the leader of a cluster that is under load, and times the failover. */
 
 import type { Cluster } from '../../cluster/cluster.js';
-import type { NodeStatus } from '../../cluster/status.js';
 import { RaftError } from '../../errors.js';
 import type { NodeId } from '../../raft/index.js';
+import type { NodeStatus } from '../../status/status.js';
 import { systemClock } from '../../time/clock.js';
 import type { SteadyLoad } from './steady-load.js';
 

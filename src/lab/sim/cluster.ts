@@ -23,6 +23,8 @@ import { World } from './world.js';
 export class SimulatedCluster extends World implements FaultTarget {
   /** Called when `get` or `set` has its answer. */
   onAnswer: () => void = () => {};
+  /** Called when the process has ended, and when the next one has begun, before its nodes start. */
+  onProcess: () => void = () => {};
 
   get options(): { readonly seed: number } {
     return { seed: this.setup.seed };
@@ -182,11 +184,13 @@ export class SimulatedCluster extends World implements FaultTarget {
     if (!host.isRunning) return () => {};
     for (const node of nodes) node.crash();
     host.end();
+    this.onProcess();
     for (const client of clients) client.exit();
     const upMs = isReboot ? host.reboot() : 0;
     for (const { clock } of nodes) clock.jump(-upMs);
     return () => {
       host.begin();
+      this.onProcess();
       for (const client of clients) client.start({ isNewProcess: true });
       for (const node of nodes) node.start();
     };

@@ -36,6 +36,7 @@ export interface NodeWorld extends SimEnvironment {
     readonly shortages: SharedArrayBuffer;
     report(membership: RaftMembership): void;
   };
+  readonly onMembership?: ((reported: RaftMembership & { term: number }) => void) | undefined;
   turned(node: SimNode): void;
   digested(node: SimNode, report: DigestReport): void;
   refused(node: SimNode, error: unknown): void;
@@ -56,6 +57,8 @@ export class SimNode {
   incarnation: number;
   /** Whether the node is down because of its storage. */
   isRefused = false;
+  /** Whether it has ended for this run of its process. Its disk stays. */
+  isShelved = false;
   readonly #firstBytes = this.memory.byteLength;
   readonly #world: NodeWorld;
   /** Draws how long it takes until a node that was woken runs. */
@@ -111,8 +114,9 @@ export class SimNode {
   }
 
   start(): void {
-    const { wiring, ends, host, members, setup, slots } = this.#world;
+    const { wiring, ends, host, members, setup } = this.#world;
     if (this.#booted !== undefined || !host.isRunning || this.#isLost || this.#isDiscarded) return;
+    if (this.isShelved) return;
     this.isRefused = false;
     this.incarnation += 1;
     const { incarnation } = this;
@@ -146,7 +150,7 @@ export class SimNode {
           .map(({ actor }) => [actor, wiring.space.incarnation(actor)] as const)
           .filter(([, known]) => known > 0),
         onLeadership: () => {},
-        onMembership: (membership) => slots.report(membership),
+        onMembership: (membership) => this.#report(membership),
         onDigest: (report) => this.#world.digested(this, report),
         onDurable: () => this.wake(),
       });
@@ -161,6 +165,11 @@ export class SimNode {
       });
     });
     this.wake();
+  }
+
+  #report(membership: RaftMembership): void {
+    this.#world.slots.report(membership);
+    this.#world.onMembership?.({ ...membership, term: this.#booted?.raft.currentTerm ?? 0 });
   }
 
   /** What this incarnation is started with. */
@@ -188,6 +197,11 @@ export class SimNode {
 
   crash(): void {
     if (this.#booted !== undefined) this.#die();
+  }
+
+  shelve(): void {
+    this.crash();
+    this.isShelved = true;
   }
 
   /** The node dies, and its disk is gone. It never runs again. */

@@ -69,7 +69,9 @@ export class Process {
   readonly #untilMs: number;
   /** The value of each key as it was seen last: what a cas expects. */
   readonly #seen = new Map<string, Json>();
-  readonly #caller: Caller;
+  #caller: Caller;
+  /** The store of `#caller`. The next run of the process has another one. */
+  #store: SimClient['store'];
   /** The revision that the own watch has told last. */
   #since: number | undefined;
   /** The revision that any answer has told last. */
@@ -92,6 +94,7 @@ export class Process {
     this.#client = client;
     this.#plan = plan;
     this.#caller = new Caller(client.store, client.clock);
+    this.#store = client.store;
     this.#untilMs = untilMs;
     this.#number = writer.nextProcess();
     this.#name = `c${this.#number + 1}`;
@@ -159,6 +162,10 @@ export class Process {
       this.goOn();
     };
     this.#isBusy = true;
+    if (this.#store !== this.#client.store) {
+      this.#store = this.#client.store;
+      this.#caller = new Caller(this.#store, this.#client.clock);
+    }
     writer.add({ ...who, type: 'invoke', ...request });
     this.#caller.ask(request, options, earlyEnd).then(
       ({ answer, index, outcome }) => {

@@ -9,6 +9,7 @@ import { snapshotBytesFor } from '../../store/capacity.js';
 import type { OperationName } from '../check/event.js';
 import type { EarlyEnd } from '../faults/early-end.js';
 import type { PlannedFault } from '../faults/fault.js';
+import type { PlannedOrder } from './coordinator/order.js';
 import type { DiskSizes } from './disk/disk.js';
 import type { End } from './wire.js';
 
@@ -24,6 +25,8 @@ export interface Scenario {
   readonly clockRates: readonly number[];
   readonly faults: readonly PlannedFault[];
   readonly operations: readonly PlannedOperation[];
+  /** Calls of the coordinator of a live cluster. No fault may be a `change` then. Default: none. */
+  readonly orders?: readonly PlannedOrder[];
   /** At most one of each kind. Their calls are not in the history. Default: none. */
   readonly programs?: readonly PlannedProgram[];
   /**

@@ -61,6 +61,7 @@ class Shrinker {
       await this.#shorten();
       await this.#reduceFaults();
       await this.#reduce('operations');
+      await this.#reduce('orders');
       await this.#reducePrograms();
       await this.#simplify();
     }
@@ -130,7 +131,7 @@ class Shrinker {
   }
 
   /** Leaves out halves, quarters, … and at last single elements (Zeller's ddmin). */
-  async #reduce(name: 'faults' | 'operations' | 'programs'): Promise<void> {
+  async #reduce(name: 'faults' | 'operations' | 'orders' | 'programs'): Promise<void> {
     const listOf = (): readonly unknown[] => this.#current[name] ?? [];
     let chunk = listOf().length;
     while (chunk >= 1 && this.#hasRuns) {
@@ -168,8 +169,11 @@ class Shrinker {
 
 /** How much there is to read in a scenario. */
 function sizeOf({ nodes, clients, faults, operations, ...rest }: Scenario): number {
-  const { clockRates, safetyMs, options, programs = [] } = rest;
-  const load = programs.reduce((sum, one) => sum + 200 + one.count + one.valueBytes / 100, 0);
+  const { clockRates, safetyMs, options, programs = [], orders = [] } = rest;
+  const load = programs.reduce(
+    (sum, one) => sum + 200 + one.count + one.valueBytes / 100,
+    200 * orders.length,
+  );
   const skewed = clockRates.filter((rate) => rate !== 1).length;
   const words = operations.reduce((sum, one) => sum + Object.keys(one).length, 0);
   const processes = new Set(operations.map(({ process }) => process)).size;

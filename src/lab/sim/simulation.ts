@@ -6,7 +6,8 @@
  *     liveness   everything heals and nobody calls any more: the cluster has to agree, answer
  *                everybody and come to rest, within a bound and without a new write; at first,
  *                now and then, without a minority that stays down
- *     restoring  if members were to change, the cluster has to get its first size back
+ *     restoring  if members were to change, the cluster has to get its first size back; a
+ *                coordinator has to settle its last change, and to make two more
  *     settling   `settle()` is asked about every outcome that is still unknown
  *     reading    every key is read once, and every lock that nobody holds is taken
  *     finishing  programs do their last checks; then no table may have a row for any of their calls
@@ -25,6 +26,7 @@ import { KeyObserver } from './checks/observer.js';
 import type { OpenCall } from './checks/unsettled-calls.js';
 import { type HistoryVerdict, verdictOf } from './checks/verdict.js';
 import { SimulatedCluster } from './cluster.js';
+import { Orderer } from './coordinator/orderer.js';
 import { HistoryWriter, Process } from './process.js';
 import { Programs } from './programs/programs.js';
 import type { Probe } from './recording/probe.js';
@@ -118,6 +120,7 @@ class Simulation {
   readonly #writer: HistoryWriter;
   readonly #observer: KeyObserver | undefined;
   readonly #programs: Programs;
+  readonly #orderer: Orderer | undefined;
   #agreedAfterMs = 0;
   #verdict: HistoryVerdict['verdict'] = 'unknown';
 
@@ -138,6 +141,7 @@ class Simulation {
     this.#writer = new HistoryWriter(world, scenario);
     const { ended } = this.#writer;
     this.#programs = new Programs(world, { untilMs: scenario.safetyMs, ended });
+    this.#orderer = scenario.orders && new Orderer(world, scenario.orders);
     const [client] = world.clients;
     if (scenario.isObserved && client) this.#observer = new KeyObserver(this.#writer, client);
     this.#nemesis = new Nemesis({
@@ -163,9 +167,12 @@ class Simulation {
     for (const process of processes) process.goOn();
     this.#observer?.goOn();
     for (const plan of programs) this.#programs.start(plan);
+    this.#orderer?.goOn();
     await this.#world.runUntil(safetyMs);
     this.#nemesis.stop();
+    this.#orderer?.heal();
     this.#world.heal(absent);
+    await this.#orderer?.finish((isWaiting) => this.#waitWhile(isWaiting));
     await this.#agree(absent);
     for (const node of this.#world.nodes) if (!node.isUp) node.start();
     await this.#agree([]);

@@ -4,7 +4,7 @@
  * Timers that are due at the same moment run in the order in which they were set. The simulator has
  * no other clock.
  */
-import type { Clock, Timer } from '../../time/clock.js';
+import { type Clock, nextTick, type Timer } from '../../time/clock.js';
 import { DueHeap } from '../../time/due-heap.js';
 
 class Appointment implements Disposable {
@@ -91,4 +91,11 @@ export class LocalClock {
   trueMs(ms: number): number {
     return ms / this.#rate;
   }
+}
+
+/** Resolves when no promise is left that can settle: ticks of Node.js come after all of these. */
+export function untilSettled(): Promise<void> {
+  return new Promise((resolve) => {
+    nextTick(resolve);
+  });
 }

@@ -6,12 +6,13 @@
  * other work of the thread can come in between.
  */
 
+import type { ReportedMembership } from '../../cluster/membership/member-list.js';
 import type { MemberRow, MemberTable } from '../../memory/member-table.js';
 import { Prng } from '../../prng.js';
 import type { Machine } from '../../protocol/custom-machine.js';
+import type { MemberChange } from '../../raft/index.js';
 import { type DigestReport, DigestTally } from '../../replica/corruption/digest-tally.js';
 import { failoverCandidate } from '../../replica/failover.js';
-import { nextTick } from '../../time/clock.js';
 import { Invariants } from './checks/invariants.js';
 import type { Report } from './checks/ledger.js';
 import { type ClientWorld, SimClient } from './client.js';
@@ -26,7 +27,7 @@ import { ProcessHost } from './process-host.js';
 import type { Probe } from './recording/probe.js';
 import { diskSizesOf, type ScenarioOptions } from './scenario.js';
 import { nodeText, Trace } from './trace.js';
-import { VirtualTime } from './virtual-time.js';
+import { untilSettled, VirtualTime } from './virtual-time.js';
 import { type End, Wiring } from './wire.js';
 
 /** An invariant that did not hold. */
@@ -86,6 +87,8 @@ export class World implements NodeWorld, ClientWorld {
   readonly ends: { readonly clients: End[] };
   /** Hears of each frame that a client sends, before the network judges it. */
   onClientFrame: ((frame: SimFrame) => void) | undefined;
+  /** Hears of each configuration that a leader counts with. */
+  onMembership: ((reported: ReportedMembership) => void) | undefined;
   readonly #digests = new DigestTally();
   #deliveries = 0;
   #violation: Violation | undefined;
@@ -147,6 +150,13 @@ export class World implements NodeWorld, ClientWorld {
 
   /** Starts a new node. It is no member until a leader adds it. */
   addNode(name?: string): SimNode {
+    const node = this.makeNode(name);
+    node.start();
+    return node;
+  }
+
+  /** Makes a new node that is down. */
+  makeNode(name?: string): SimNode {
     const row = this.slots.nextRow(name);
     if (row.incarnationsBefore) this.reach('slot used again');
     this.wiring.addNode(row);
@@ -154,8 +164,14 @@ export class World implements NodeWorld, ClientWorld {
     // The machine may have rebooted.
     node.clock.jump(this.host.clockMs - this.time.nowMs());
     this.note(`${row.id} is made in slot ${row.slot}`);
-    node.start();
     return node;
+  }
+
+  /** A leader has just accepted a change that is to end with these voters. */
+  proposed(node: SimNode, steps: readonly MemberChange[], voters: readonly string[]): void {
+    const text = steps.map(({ kind, id }) => `${kind} ${id}`).join(', ');
+    this.note(`${node.id} begins change ${node.booted?.raft.membership.index}: ${text}`);
+    this.invariants.configurations.proposed(node, voters);
   }
 
   /** Ends a node for good. No configuration that counts may have it. */
@@ -399,13 +415,6 @@ export class World implements NodeWorld, ClientWorld {
       drawKept: (writes) => prng.int(0, writes),
     });
   }
-}
-
-/** Resolves when no promise is left that can settle: ticks of Node.js come after all of these. */
-function untilSettled(): Promise<void> {
-  return new Promise((resolve) => {
-    nextTick(resolve);
-  });
 }
 
 function textOf(error: unknown): string {

@@ -12,7 +12,7 @@ import { notedStore } from './calls.js';
 import type { FaultLog } from './faults/fault-log.js';
 import { NetworkByHand } from './faults/network-by-hand.js';
 import { NodesByHand } from './faults/nodes-by-hand.js';
-import { MembersByHand } from './members-by-hand.js';
+import { memberMethodsOf } from './member-methods.js';
 import type { TestBed } from './test-bed.js';
 
 /** The store of the test itself. Its other methods do what those of a `Cluster` do. */
@@ -62,15 +62,11 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
   });
   const nodes = new NodesByHand(bed, log, resolver);
   const network = new NetworkByHand(bed, log, resolver);
-  const members = new MembersByHand(bed, nodes, resolver);
   const methods: Omit<SimCluster, keyof Client> = {
     nodes: [],
     status: () => world.status(),
     waitForLeader: () => nodes.waitForLeader(),
-    addNode: (name, options) => members.addNode(name, options),
-    promoteNode: (name) => members.promoteNode(name),
-    removeNode: (who) => members.removeNode(who),
-    replaceNode: (who, options) => members.replaceNode(who, options),
+    ...memberMethodsOf(bed, resolver),
     crash: (who, options) => nodes.crash(who, options),
     restart: (who) => nodes.restart(who),
     pause: (who) => nodes.pause(who),

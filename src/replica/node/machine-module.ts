@@ -13,7 +13,7 @@ interface MachineModule {
   readonly createStateMachine?: unknown;
 }
 
-const methods = ['apply', 'query', 'snapshot', 'restore'] as const;
+export const machineMethods: readonly (keyof Machine)[] = ['apply', 'query', 'snapshot', 'restore'];
 
 /** Rejects with `RAFT_MACHINE_FAILED` if the module, its factory or the machine is not right. */
 export async function loadMachine(url: string): Promise<Machine> {
@@ -24,12 +24,13 @@ export async function loadMachine(url: string): Promise<Machine> {
 /** Loads the module once, for any number of machines. Both steps fail as `loadMachine` does. */
 export async function loadMachineMaker(url: string): Promise<() => Machine> {
   const factory = await factoryOf(url);
-  return () => checked(url, make(url, factory));
+  return () => checkMachine(url, make(url, factory));
 }
 
-function checked(url: string, made: unknown): Machine {
+/** Throws `RAFT_MACHINE_FAILED` unless this is a machine. */
+export function checkMachine(url: string, made: unknown): Machine {
   const machine = made as Partial<Machine> | null | undefined;
-  const lacking = methods.find((method) => typeof machine?.[method] !== 'function');
+  const lacking = machineMethods.find((method) => typeof machine?.[method] !== 'function');
   if (lacking !== undefined) throw failed(`the machine of ${url} has no method ${lacking}`);
   const name: unknown = machine?.name;
   if (name === undefined || (typeof name === 'string' && name !== '')) return machine as Machine;

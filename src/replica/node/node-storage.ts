@@ -14,6 +14,7 @@ import {
   openMemoryStorage,
   type Storage,
 } from '../../storage/index.js';
+import { Fence } from '../../storage/owner/fence.js';
 import { systemClock } from '../../time/clock.js';
 
 /** Structured-cloneable. */
@@ -22,6 +23,8 @@ export type NodeStorage =
   | {
       readonly kind: 'file';
       readonly options: Omit<FileStorageOptions, 'nowMs' | 'fileSystem' | 'whenDone'>;
+      /** The node stops when this file is gone (`storage/owner/fence.ts`). */
+      readonly claimFile?: string | undefined;
       /** What the directory is to record. */
       readonly recorded?: Pick<Identity, 'limits' | 'initialLimits' | 'capacity'>;
     }
@@ -52,17 +55,22 @@ export function openNodeStorage(
     case 'memory':
       return { storage: openMemoryStorage(storage.buffers), disk: undefined };
     case 'file': {
-      const { options } = storage;
-      const queue = isShared ? new QueuedFileSystem(draftNames) : undefined;
+      const { options, claimFile } = storage;
+      const fence = claimFile === undefined ? undefined : new Fence(claimFile);
+      const inner = fence?.disk ?? nodeFileSystem;
+      const queue = isShared ? new QueuedFileSystem(draftNames, inner) : undefined;
       const stall = queue ? (ms: number) => queue.stall(ms, systemClock.setTimer) : block;
-      const disk = new FaultyFileSystem(queue ?? nodeFileSystem, stall);
+      const disk = new FaultyFileSystem(queue ?? inner, stall);
       makeSpaceToOpen(disk, options);
       claimDirectory(disk, options.directory, machines, storage.recorded);
       const opened = openFileStorage({
         ...options,
         nowMs: () => systemClock.nowMs(),
         fileSystem: disk,
-        ...(queue && { whenDone: (done) => queue.whenDone((error) => inTurn(() => done(error))) }),
+        whenDone: (done) => {
+          if (queue === undefined) done(fence?.loss);
+          else queue.whenDone((error) => inTurn(() => done(error ?? fence?.loss)));
+        },
       });
       return { storage: opened, disk, queue };
     }

@@ -9,11 +9,11 @@ import { nodeDown } from '../../actor/failure.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { actorRef } from '../../actor/messages/message.js';
 import { supervisorId } from '../../actor/space.js';
-import { type ErrorRecord, isRaftError, RaftError } from '../../errors.js';
+import { isRaftError, RaftError } from '../../errors.js';
 import { collector } from '../../memory/collection.js';
 import { MemberTable } from '../../memory/member-table.js';
 import type { Machine } from '../../protocol/custom-machine.js';
-import type { MemberChange, Raft, RaftMembership, Ready } from '../../raft/index.js';
+import type { MemberChange, RaftMembership, Ready } from '../../raft/index.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import { nodeFileSystem } from '../../storage/file-system/file-system.js';
@@ -33,8 +33,8 @@ import {
   type LoggedReplica,
   notRecordable,
 } from '../input-log/logged-boot.js';
-import { type LogTail, tailOf } from '../log-tail.js';
-import type { ChangeAnswer, ChangeCondition, LeaderView } from '../membership/leader-changes.js';
+import { tailOf } from '../log-tail.js';
+import type { ChangeCondition } from '../membership/leader-changes.js';
 import {
   type ExportedSnapshot,
   ExportJob,
@@ -44,6 +44,7 @@ import type { UsageNotice } from '../usage-warning.js';
 import { isAbsentMachine } from './absent-machine.js';
 import { type ClosingNode, saveBriefly, saveLargeState, saveThrough } from './closing-save.js';
 import { loadMachine } from './machine-module.js';
+import type { NodeCalls } from './node-calls.js';
 import { NodeQuestions } from './node-questions.js';
 import {
   isStorageFailure,
@@ -54,7 +55,7 @@ import {
 import { packRefusal, RefusedNode, type StorageNotice } from './refused-node.js';
 import { RevisionTimeline } from './revision-timeline.js';
 import { Timekeeper } from './timekeeper.js';
-import { TurnMeter, type TurnReport } from './turn-meter.js';
+import { TurnMeter } from './turn-meter.js';
 
 /** What a node is started with. Structured-cloneable. */
 export interface NodeRecord extends ReplicaRecord, StorageRecord {
@@ -108,38 +109,6 @@ export type ClusterHandlers = {
 };
 
 export type NodeNotice = Parameters<ClusterHandlers[keyof ClusterHandlers]>[0];
-
-/** What the cluster can call in a node. */
-export interface NodeControl {
-  inspect(): Promise<{ lastApplied: number; digest: string; keys: number }>;
-  /** Pieces with pairs of numbers: a lease, and the ms until it ends. */
-  leases(): Promise<Float64Array[]>;
-  /** Whether a thread has a lease with this ticket or an earlier one. */
-  hasLeases(owner: string, lastTicket: number): boolean;
-  /** The last entries of the log, at most so many. */
-  logTail(entriesMax: number): LogTail;
-  transferLeadership(to: string): ReturnType<Raft['transferLeadership']>;
-  leaderView(): LeaderView | undefined;
-  proposeChange(steps: readonly MemberChange[], condition: ChangeCondition): ChangeAnswer;
-  /** See `Raft.leaderEnded`. */
-  leaderEnded(term: number, campaigns: boolean): void;
-  /** What kept the node busy since the last call. The first call starts the measurement. */
-  turns(): TurnReport;
-  /** Why the node does not serve, if its storage or its state machine could not be opened. */
-  refusal(): ErrorRecord | undefined;
-  /** Writes the state to a file; rejects with `RAFT_STORAGE_FAILED`. */
-  exportSnapshot(options: ExportJobOptions): Promise<ExportedSnapshot>;
-  /** Gives up the file that goes to this path: nobody waits for it. */
-  cancelExport(partPath: string): void;
-  /** The cluster is about to close. Saves the state if a long log follows the last snapshot. */
-  saveLargeState(): Promise<void>;
-  /** If a custom machine has a version: takes no more writes, and returns the end of its log. */
-  seal(): number | undefined;
-  /** After `seal`: saves a state that has this entry. */
-  saveThrough(index: number): Promise<void>;
-  /** Makes the disk of this node fail like this from now on; false if it has none. */
-  failDisk(faults: DiskFaults): boolean;
-}
 
 /** Ends only with the thread. */
 export function runNode(): Promise<void> {
@@ -291,7 +260,7 @@ class Node implements Behavior {
     this.#booted.replica.receive(frame, lateTicks);
   };
 
-  readonly control: NodeControl & Record<string, (...args: never[]) => unknown> = {
+  readonly control: NodeCalls & Record<string, (...args: never[]) => unknown> = {
     inspect: () => this.#inPieces(this.#booted.replica.inspect()),
     leases: () => this.#inPieces(this.#booted.machine.timesLeft()),
     hasLeases: (owner: string, lastTicket: number) => {
@@ -305,6 +274,7 @@ class Node implements Behavior {
       return this.#meter.take();
     },
     refusal: () => undefined,
+    checkStorage: () => this.#checkStorage(),
     saveLargeState: () => this.#save(saveLargeState),
     seal: () => {
       const { machine, replica, raft } = this.#booted;
@@ -392,8 +362,14 @@ class Node implements Behavior {
     for (let step = work.next(); ; step = work.next()) {
       if (step.done) return step.value;
       await nextTurn();
-      if (this.#isAbandoned || this.#refused) throw nodeDown(this.#context.data.self.id);
+      if (this.#isAbandoned || this.#refused) work.throw(nodeDown(this.#context.data.self.id));
     }
+  }
+
+  async #checkStorage(): Promise<void> {
+    const work = this.#opened.storage.verify?.();
+    // If the write has failed, the next turn ends the node.
+    if (work !== undefined) await this.#inPieces(work).finally(() => this.#context.wake());
   }
 
   async #export(options: ExportJobOptions): Promise<ExportedSnapshot> {

@@ -1,6 +1,7 @@
 /** One connection to the gateway: its frames in both directions, and the back-pressure on it. */
-import type { Socket } from 'node:net';
+
 import { packError } from '../../errors.js';
+import type { Connection } from '../../system/system.js';
 import { type FrameHead, FrameReader, FrameWriter } from '../socket/frames.js';
 import { addNotice, type GatewayNotice, noticeBytesMax } from '../socket/notices.js';
 
@@ -35,13 +36,13 @@ export class ClientConnection {
   /** Its calls that have no result yet, by their ids. */
   readonly calls: Map<number, AbortController> = new Map();
   isClosed = false;
-  readonly #socket: Socket;
+  readonly #socket: Connection;
   readonly #gateway: ConnectionOwner;
   readonly #writer: FrameWriter;
   #isPaused = false;
   #closing: AbortController | undefined;
 
-  constructor(socket: Socket, number: number, gateway: ConnectionOwner) {
+  constructor(socket: Connection, number: number, gateway: ConnectionOwner) {
     this.number = number;
     this.#socket = socket;
     this.#gateway = gateway;

@@ -5,7 +5,7 @@
  *     client ── socket ──> gateway ── ring ──> node        writes, watches, ranges
  *     client ── socket ──> gateway ── look ──> memory      single keys
  */
-import type { Socket } from 'node:net';
+
 import { runActor } from '../../actor/actor.js';
 import type { ActorContext, Behavior } from '../../actor/behavior.js';
 import type { ControlMethods } from '../../actor/control.js';
@@ -22,8 +22,11 @@ import {
   readHeaderBytes,
   topicsOfClient,
 } from '../../protocol/frames.js';
+import type { ClusterEvent } from '../../status/event.js';
 import { storageFailure } from '../../storage/storage-error.js';
-import { systemClock } from '../../time/clock.js';
+import { nodeSystem } from '../../system/node-system.js';
+import type { Connection, System } from '../../system/system.js';
+import type { Clock } from '../../time/clock.js';
 import type { FrameReader } from '../socket/frames.js';
 import {
   type ClientNotice,
@@ -57,12 +60,17 @@ const sumEvery = 16;
 /** Makes this thread the gateway. */
 export function runGateway(): void {
   // The supervisor hears why it did not start.
-  runActor(startGateway, { canBlock: false }).catch(() => undefined);
+  const start = (context: ActorContext<GatewayRecord>): Promise<Behavior> =>
+    startGateway(context, nodeSystem);
+  runActor(start, { canBlock: false }).catch(() => undefined);
 }
 
 /** Resolves when it listens. */
-async function startGateway(context: ActorContext<GatewayRecord>): Promise<Behavior> {
-  const folder = new SocketFolder(context.data.folder);
+export async function startGateway(
+  context: ActorContext<GatewayRecord>,
+  system: System,
+): Promise<Behavior> {
+  const folder = new SocketFolder(context.data.folder, system);
   const gateway = new Gateway(context, folder);
   try {
     await folder.listen(hostName, (socket) => gateway.accept(socket));
@@ -76,6 +84,7 @@ async function startGateway(context: ActorContext<GatewayRecord>): Promise<Behav
 
 class Gateway implements Behavior, ConnectionOwner {
   readonly #context: ActorContext<GatewayRecord>;
+  readonly #clock: Clock;
   readonly #members: MemberTable;
   readonly #failures: FailureBoard;
   readonly #routing: Routing;
@@ -106,16 +115,18 @@ class Gateway implements Behavior, ConnectionOwner {
 
   constructor(context: ActorContext<GatewayRecord>, folder: SocketFolder) {
     const { data, space, incarnation } = context;
+    const clock = folder.system.clock.steady ?? folder.system.clock;
     this.#context = context;
+    this.#clock = clock;
     this.#members = new MemberTable(data.members);
     this.#failures = new FailureBoard(data.failures, this.#members);
     this.#routing = new Routing(this.#members, space, () => true);
     this.#links = new NodeLinks(context, this.#members);
-    this.#relay = new Relay(context);
+    this.#relay = new Relay(context, clock);
     this.#holds = new GatewayHolds(this.#links, incarnation);
     this.#memories = new NodeMemories(data.nodes, space.clock);
     this.#memory = new MemoryAnswers(this.#memories.reader);
-    this.#reception = new GatewayReception(context, this.#memories, () => context.wake());
+    this.#reception = new GatewayReception(context, this.#memories, clock);
     const onEnd = (owner: string): void => this.#holds.forget(owner);
     this.#owners = new Owners({ folder, links: this.#links, onEnd });
     this.#state = this.#stateOfNodes();
@@ -130,6 +141,10 @@ class Gateway implements Behavior, ConnectionOwner {
       this.#memories.replace(nodes);
       this.#context.wake();
     },
+    publish: (event: ClusterEvent) => {
+      for (const client of this.#clients.values()) client.tell({ kind: 'event', event });
+      this.#context.wake();
+    },
   };
 
   linkDetached(actor: ActorId): void {
@@ -137,14 +152,14 @@ class Gateway implements Behavior, ConnectionOwner {
     this.#relay.forgetHint(actor);
   }
 
-  accept(socket: Socket): void {
+  accept(socket: Connection): void {
     this.#lastNumber += 1;
     const connection = new ClientConnection(socket, this.#lastNumber, this);
     this.#connections.set(connection.number, connection);
     const closeIfMute = (): unknown => connection.owner ?? connection.close();
     // Beside the clients there is room for as many that say hello and hear why they are refused.
     if (this.#connections.size > 2 * clientsMax) connection.close();
-    else systemClock.setTimer(helloMsMax, closeIfMute, { keepsAlive: false });
+    else this.#clock.setTimer(helloMsMax, closeIfMute, { keepsAlive: false });
   }
 
   turn(): boolean {
@@ -155,7 +170,7 @@ class Gateway implements Behavior, ConnectionOwner {
     messenger.flush();
     this.#links.flush();
     if (this.#awaitedUntilMs > 0 && space.clock.nowMs() >= this.#awaitedUntilMs) {
-      this.#relay.expire(systemClock.nowMs());
+      this.#relay.expire(this.#clock.nowMs());
       this.#awaitedUntilMs = this.#relay.isIdle ? 0 : space.clock.nowMs() + passMs;
       if (this.#awaitedUntilMs === 0) space.setWaiting(id, false);
     }
@@ -263,7 +278,7 @@ class Gateway implements Behavior, ConnectionOwner {
   #welcome(connection: ClientConnection, hello: ClientNotice): void {
     const reception: GatewayReception = this.#reception;
     reception.admit(hello, this.#clients.size);
-    const { clusterId, settings } = this.#context.data;
+    const { clusterId, settings, pid, machineVersions } = this.#context.data;
     const { owner } = hello;
     this.#clients.get(owner)?.close();
     this.#tellChanges();
@@ -280,6 +295,8 @@ class Gateway implements Behavior, ConnectionOwner {
       settings,
       state,
       wasGivenUp,
+      pid,
+      machineVersions,
     });
     this.#relay.hint(connection);
   }

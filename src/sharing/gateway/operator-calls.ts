@@ -1,11 +1,20 @@
 /**
- * The calls of operators (`cluster/operators/operator-messages.ts`). They come from another
+ * The calls of operators (`sharing/socket/operator-messages.ts`). They come from another
  * process, so each argument is checked.
  */
+
 import type { ActorContext } from '../../actor/behavior.js';
 import { type ActorRef, actorRef } from '../../actor/messages/message.js';
 import { supervisorId } from '../../actor/space.js';
 import { FailureBoard } from '../../client/routing/failure-board.js';
+import { isRaftError, RaftError } from '../../errors.js';
+import { MemberTable, startsOf } from '../../memory/member-table.js';
+import { checkOption, invalidValue, unknownNode, whole } from '../../options/options.js';
+import { GaugeBoard } from '../../replica/gauges.js';
+import type { NodeHandlers } from '../../replica/node/node-questions.js';
+import { type NodeFacts, nodeStatusOf } from '../../status/reading.js';
+import type { NodeStatus } from '../../status/status.js';
+import { sleep, systemClock } from '../../time/clock.js';
 import type {
   ChangeOrder,
   ClusterNews,
@@ -13,14 +22,7 @@ import type {
   MembersView,
   OperatorHandlers,
   OperatorMethods,
-} from '../../cluster/operators/operator-messages.js';
-import type { NodeStatus } from '../../cluster/status.js';
-import { isRaftError, RaftError } from '../../errors.js';
-import { MemberTable, startsOf } from '../../memory/member-table.js';
-import { checkOption, invalidValue, unknownNode, whole } from '../../options/options.js';
-import { GaugeBoard } from '../../replica/gauges.js';
-import type { NodeHandlers } from '../../replica/node/node-questions.js';
-import { sleep, systemClock } from '../../time/clock.js';
+} from '../socket/operator-messages.js';
 import type { NodeMemories } from './node-memories.js';
 import type { GatewayRecord } from './record.js';
 
@@ -87,6 +89,8 @@ export class OperatorCalls {
   readonly #methods: Methods = {
     nodes: () => this.#nodes(),
     members: () => this.#view(),
+    metrics: (_args, { signal }) =>
+      this.#context.ask(supervisor, { kind: 'operator-metrics' }, { timeoutMs: askMsMax, signal }),
     ping: async ([node, timeoutMs], { signal }) => {
       const limit = { timeoutMs: checkOption(duration, 'timeoutMs', timeoutMs), signal };
       await this.#context.ask(this.#node(node), { kind: 'ping' }, limit);
@@ -143,15 +147,14 @@ export class OperatorCalls {
       const board = new GaugeBoard(memory.gauges, this.#members);
       const gauges = board.read();
       if (gauges === undefined) throw new RaftError('RAFT_OVERLOADED', `${id} cannot be seen now`);
-      return {
-        ...gauges,
+      const facts: NodeFacts = {
         id,
-        isLearner: this.#members.configuration.learners.includes(id),
         incarnation: startsOf(row, incarnation),
         state: incarnation === 0 ? 'down' : space.isPaused(actor) ? 'paused' : 'running',
-        ...(board.isDiverged && { isDiverged: true as const }),
-        ...(failure && { failure: { code: failure.code, message: failure.message } }),
+        isDiverged: board.isDiverged,
+        failure,
       };
+      return nodeStatusOf(gauges, facts, this.#members.configuration);
     });
   }
 

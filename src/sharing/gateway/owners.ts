@@ -5,14 +5,14 @@
  * The system accepts a connection there even while the process is busy or frozen, and ends it when
  * the process does. So no timer decides, and no process has to send heartbeats.
  */
-import type { Socket } from 'node:net';
+
 import { gatewayFrame, type OwnerState, ownerState } from '../../protocol/frames.js';
-import { systemClock } from '../../time/clock.js';
+import type { Connection } from '../../system/system.js';
 import type { SocketFolder } from '../socket/socket-folder.js';
 import type { NodeLinks } from './node-links.js';
 
 export interface OwnersParts {
-  readonly folder: Pick<SocketFolder, 'connect' | 'remove'>;
+  readonly folder: Pick<SocketFolder, 'connect' | 'remove' | 'system'>;
   readonly links: Pick<NodeLinks, 'tellAll'>;
   /** Called when an owner is found dead or lost. */
   readonly onEnd: (owner: string) => void;
@@ -25,7 +25,7 @@ const againMs = 100;
 
 /** The look at the sign of an owner that is not connected. */
 interface Probe {
-  socket?: Socket;
+  socket?: Connection;
 }
 
 export class Owners {
@@ -88,9 +88,9 @@ export class Owners {
       },
       ({ code }: NodeJS.ErrnoException) => {
         if (!isCurrent()) return;
-        if (code === 'ECONNREFUSED' || code === 'ENOTSOCK') this.#end(owner, ownerState.dead);
+        if (code === 'ECONNREFUSED') this.#end(owner, ownerState.dead);
         else if (code === 'ENOENT') this.#end(owner, ownerState.lost);
-        else systemClock.setTimer(againMs, again, { keepsAlive: false });
+        else this.#parts.folder.system.clock.setTimer(againMs, again, { keepsAlive: false });
       },
     );
   }

@@ -1,7 +1,9 @@
 /** Who may connect to the gateway, and what it answers to the notices of those who have. */
+
 import type { ActorContext } from '../../actor/behavior.js';
 import { packError, RaftError } from '../../errors.js';
 import { isPeerOwner } from '../../protocol/frames.js';
+import type { Clock } from '../../time/clock.js';
 import {
   type ClientNotice,
   checkAgreement,
@@ -26,12 +28,11 @@ export class GatewayReception {
   readonly #operators: OperatorCalls;
   readonly #onResult: () => void;
 
-  /** `onResult` is called when a connection has got the result of a call. */
-  constructor(context: ActorContext<GatewayRecord>, nodes: NodeMemories, onResult: () => void) {
+  constructor(context: ActorContext<GatewayRecord>, nodes: NodeMemories, clock: Clock) {
     this.#record = context.data;
-    this.#finder = new RevisionFinder(nodes, context.data.settings.tickMs);
+    this.#finder = new RevisionFinder(nodes, clock, context.data.settings.tickMs);
     this.#operators = new OperatorCalls(context, nodes);
-    this.#onResult = onResult;
+    this.#onResult = () => context.wake();
   }
 
   /** Throws unless this is the hello of a client that may come in beside so many others. */
@@ -74,11 +75,11 @@ export class GatewayReception {
   }
 }
 
-function notShared({ access }: GatewayRecord): RaftError {
+function notShared({ access, pid }: GatewayRecord): RaftError {
   return new RaftError(
     'RAFT_STORAGE_LOCKED',
-    `process ${process.pid} has opened the directory for itself; expected ` +
+    `process ${pid} has opened the directory for itself; expected ` +
       'openStore({ dataDir, shared: true }) in every process',
-    { details: { pid: process.pid, isCommand: access === 'command' } },
+    { details: { pid, isCommand: access === 'command' } },
   );
 }

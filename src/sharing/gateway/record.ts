@@ -1,7 +1,7 @@
 /** What the gateway of a cluster is started with. Structured-cloneable. */
 import type { MemberRow } from '../../memory/member-table.js';
 import type { EndedRun } from '../../store/state.js';
-import type { Settings } from '../socket/notices.js';
+import type { Settings, Welcome } from '../socket/notices.js';
 
 /**
  * Who may connect. Operators always may, and programs only if the store is `shared`. A `command`
@@ -15,6 +15,8 @@ export interface GatewayRecord {
   readonly access: Access;
   readonly clusterId: string;
   readonly settings: Settings;
+  readonly pid: number;
+  readonly machineVersions: Welcome['machineVersions'];
   /** The memory of the `MemberTable`. */
   readonly members: SharedArrayBuffer;
   /** The memory of the `FailureBoard`. */

@@ -17,7 +17,7 @@ import {
   topicsOfClient,
 } from '../../protocol/frames.js';
 import { setTopic, topicOf } from '../../protocol/ordered-channel.js';
-import { systemClock } from '../../time/clock.js';
+import type { Clock } from '../../time/clock.js';
 import type { FrameReader } from '../socket/frames.js';
 import { notUnderstood } from '../socket/notices.js';
 import type { ClientConnection } from './connection.js';
@@ -42,14 +42,16 @@ const requestIdMax = 0x7fffffff;
 
 export class Relay {
   readonly #context: Pick<ActorContext, 'link' | 'space'>;
+  readonly #clock: Clock;
   /** The oldest first. */
   readonly #pending = new Map<number, Pending>();
   /** The last `leader-hint` of each node. */
   readonly #hints = new Map<ActorId, { readonly incarnation: number; readonly body: Buffer }>();
   #lastId = 0;
 
-  constructor(context: Pick<ActorContext, 'link' | 'space'>) {
+  constructor(context: Pick<ActorContext, 'link' | 'space'>, clock: Clock) {
     this.#context = context;
+    this.#clock = clock;
   }
 
   get isIdle(): boolean {
@@ -93,7 +95,7 @@ export class Relay {
     const hasMore =
       kind === clientFrame.partOfReply &&
       bytes.readUInt32LE(start) + partBytes < bytes.readUInt32LE(start + 4);
-    if (hasMore) pending.sinceMs = systemClock.nowMs();
+    if (hasMore) pending.sinceMs = this.#clock.nowMs();
     else this.#forget(correlationId, pending);
   }
 
@@ -133,7 +135,7 @@ export class Relay {
 
   #await(id: number, connection: ClientConnection, { kind, correlationId }: FrameReader): void {
     const isRead = kind === clientFrame.read;
-    const sinceMs = systemClock.nowMs();
+    const sinceMs = this.#clock.nowMs();
     this.#lastId = id;
     this.#pending.set(id, { connection, requestId: correlationId, isRead, sinceMs });
     if (isRead) connection.reads += 1;
@@ -146,7 +148,7 @@ export class Relay {
 
   /** True if the frame has waited long enough. The channel of a watch repeats what is dropped. */
   #block(connection: ClientConnection, frame: FrameReader): boolean {
-    const nowMs = systemClock.nowMs();
+    const nowMs = this.#clock.nowMs();
     connection.blockedSinceMs ??= nowMs;
     if (nowMs - connection.blockedSinceMs < blockedMsMax) return false;
     if (frame.kind === clientFrame.watch) return true;

@@ -1,15 +1,17 @@
 /** Finds the revision at which a watch of another process begins (`RevisionTimeline`). */
-import { sleep, systemClock } from '../../time/clock.js';
+import { type Clock, sleep } from '../../time/clock.js';
 import type { NodeMemories } from './node-memories.js';
 
 const lookEveryMs = 5;
 
 export class RevisionFinder {
   readonly #nodes: NodeMemories;
+  readonly #clock: Clock;
   readonly #tickMs: number;
   #caughtUp: Promise<void> | undefined;
 
-  constructor(nodes: NodeMemories, tickMs: number) {
+  constructor(nodes: NodeMemories, clock: Clock, tickMs: number) {
+    this.#clock = clock;
     this.#nodes = nodes;
     this.#tickMs = tickMs;
   }
@@ -30,6 +32,6 @@ export class RevisionFinder {
 
   /** Nodes that still apply the log of the last run would name a revision of long ago. */
   async #catchUp(): Promise<void> {
-    while (this.#nodes.lastRun === undefined) await sleep(systemClock, lookEveryMs);
+    while (this.#nodes.lastRun === undefined) await sleep(this.#clock, lookEveryMs);
   }
 }

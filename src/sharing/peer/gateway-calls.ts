@@ -3,7 +3,7 @@
 import { stopped } from '../../api/refusal.js';
 import { RaftError, unpackError } from '../../errors.js';
 import { CallDeadline } from '../../time/call-deadline.js';
-import { limitClock, systemClock } from '../../time/clock.js';
+import type { Clock } from '../../time/clock.js';
 import type { WaitOptions } from '../../time/waiting.js';
 import { type ClientNotice, type GatewayNotice, noticeBytesMax } from '../socket/notices.js';
 import type { HostConnection } from './host-connection.js';
@@ -16,27 +16,34 @@ interface OpenCall {
   readonly reject: (reason: unknown) => void;
 }
 
+type CallLimit = WaitOptions & Partial<Pick<OpenCall, 'isRepeated'>>;
+
 export class GatewayCalls {
+  readonly #clock: Clock;
   readonly #open = new Map<number, OpenCall>();
   #connection: HostConnection | undefined;
   #lastId = 0;
   #isClosed = false;
 
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
   /** See `PeerSetup.findRevision`. It has no time limit, because a watch has none. */
   readonly findRevision = (onFound: (revision: number) => void): void => {
     const resolve = (revision: unknown): void => onFound(Number(revision));
     const call = { isRepeated: true, resolve, reject: () => onFound(0) };
-    this.#begin('revisionAt', [systemClock.nowMs()], call);
+    this.#begin('revisionAt', [(this.#clock.steady ?? this.#clock).nowMs()], call);
   };
 
   /**
-   * Waits for a host if there is none. Rejects with `RAFT_NODE_DOWN` if the host ends first, with
-   * `RAFT_TIMEOUT`, with `RAFT_STOPPED`, and with the reason of the signal.
+   * Waits for a host if there is none. Rejects with `RAFT_NODE_DOWN` if the host ends first and
+   * the call is not repeated, with `RAFT_TIMEOUT`, `RAFT_STOPPED`, and the reason of the signal.
    */
   async call(
     method: string,
-    args: unknown[],
-    { timeoutMs, signal }: WaitOptions & { readonly timeoutMs: number },
+    args: unknown[] = [],
+    { timeoutMs, signal, isRepeated = false }: CallLimit = {},
   ): Promise<unknown> {
     signal?.throwIfAborted();
     if (this.#isClosed) throw stopped('rejected');
@@ -46,7 +53,7 @@ export class GatewayCalls {
     }
     let id = 0;
     const result = new Promise((resolve, reject) => {
-      id = this.#begin(method, args, { isRepeated: false, resolve, reject });
+      id = this.#begin(method, args, { isRepeated, resolve, reject });
     });
     const giveUp = (reason: unknown): void => {
       this.#take(id)?.reject(reason);
@@ -54,10 +61,11 @@ export class GatewayCalls {
     };
     const message = `the process that runs the store did not answer within ${timeoutMs} ms`;
     using _deadline = new CallDeadline({
-      clock: limitClock,
+      clock: this.#clock,
       signals: [signal],
       timeoutMs,
-      late: () => new RaftError('RAFT_TIMEOUT', message, { details: { timeoutMs } }),
+      late: () =>
+        new RaftError('RAFT_TIMEOUT', message, { details: { timeoutMs: timeoutMs ?? 0 } }),
       onReach: giveUp,
     });
     return await result;

@@ -1,6 +1,7 @@
 /** A connection to the gateway of the process that runs the cluster. */
-import type { Socket } from 'node:net';
+
 import { isRaftError, unpackError } from '../../errors.js';
+import type { Connection } from '../../system/system.js';
 import { type FrameHead, FrameReader, FrameWriter } from '../socket/frames.js';
 import {
   addNotice,
@@ -28,13 +29,13 @@ export class HostConnection {
   readonly closed: Promise<Error | undefined>;
   /** Called when frames have come, and when there is room again. */
   onActivity: () => void = () => {};
-  readonly #socket: Socket;
+  readonly #socket: Connection;
   readonly #reader: FrameReader;
   readonly #writer: FrameWriter;
   #refusal: Error | undefined;
   #isWelcomed = false;
 
-  private constructor(socket: Socket, reader: FrameReader) {
+  private constructor(socket: Connection, reader: FrameReader) {
     this.#socket = socket;
     this.#reader = reader;
     this.#writer = new FrameWriter(socket, () => this.onActivity());

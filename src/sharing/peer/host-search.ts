@@ -1,40 +1,32 @@
 /**
  * Finds the process that runs the cluster of a directory, or becomes that process.
  *
- *     connect to the gateway ── nobody listens ──> lock the folder ── got it ──> open the cluster
- *               ^                                        │ another was first            │
- *               └────────────────────────────────────────┴──────────────────────────────┘
+ *     connect to the gateway ── nobody ──> is a process busy? ── no ──> lock the folder, and open
+ *               ^                                 │ sleep until it is not          │
+ *               └─────────────────────────────────┴────────────────────────────────┘
  *
  * The lock of the folder only saves the others the cost of trying. That there are never two hosts
  * follows from the locks of the nodes' directories, which a frozen process keeps.
  */
 
 import { dirname } from 'node:path';
-import type { ClientPort } from '../../client/port.js';
-import type { Directories } from '../../cluster/directories/layout.js';
 import { isRaftError, RaftError } from '../../errors.js';
-import { isLocked, lockDirectory } from '../../storage/directory/directory-lock.js';
-import { readIdentity } from '../../storage/directory/identity.js';
-import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { storageFailure } from '../../storage/storage-error.js';
+import type { Connection } from '../../system/system.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
-import { limitClock, sleep } from '../../time/clock.js';
+import { type Clock, sleep } from '../../time/clock.js';
 import { type Hello, storeReplaced, type Welcome } from '../socket/notices.js';
-import { askToYield, type SocketFolder } from '../socket/socket-folder.js';
+import { askToYield, type SocketFolder, yieldName } from '../socket/socket-folder.js';
+import { showBusy, sleepWhileBusy } from './busy-signal.js';
 import { HostConnection } from './host-connection.js';
-
-/** A cluster that runs in this process. */
-export interface Hosted {
-  port(): Promise<ClientPort>;
-  close(): Promise<void>;
-}
+import type { Hosted, SharedDirectory } from './hosted.js';
 
 export interface SearchPlan {
-  /** Reads the directory of each node anew, because a host may have changed the members. */
-  readonly directories: () => Directories;
-  readonly folder: SocketFolder;
+  readonly directory: SharedDirectory;
   /** Opens the cluster here. Absent: it only joins. */
   readonly host: (() => Promise<Hosted>) | undefined;
+  /** Without `host`: has another process open the cluster. */
+  readonly delegate?: (() => Promise<void>) | undefined;
   /** How long a process that has the directory may stay silent. */
   readonly silenceMsMax: number;
 }
@@ -54,55 +46,82 @@ export interface Found {
   readonly welcome: Welcome;
 }
 
-/** The time between two attempts grows from the first to the second. */
-const pauseMs = { min: 2, max: 20 } as const;
+/** Between two attempts, when there is no event to wait for: another release has the directory. */
+const pauseMs = { min: 2, max: 100 } as const;
+/** Time for a thread that was busy to read its sockets. */
+const readingMs = 20;
 
 export class HostSearch {
   /** The cluster, while it runs in this process. */
   hosted: Hosted | undefined;
+  /** Called whenever a program wants the directory that an operator has opened here. */
+  onAsked: () => void = () => {};
   readonly #plan: SearchPlan;
+  readonly #folder: SocketFolder;
+  readonly #clock: Clock;
   #lock: Disposable | undefined;
+  #yieldListener: Disposable | undefined;
   /** Why the directory could not be had, and since when a process without a gateway has it. */
   #locked: { readonly error: RaftError; readonly sinceMs: number } | undefined;
 
   constructor(plan: SearchPlan) {
     this.#plan = plan;
+    this.#folder = plan.directory.folder;
+    this.#clock = this.#folder.system.clock;
   }
 
   /** Rejects with a refusal of the host, as opening the cluster does, and with `RAFT_TIMEOUT`. */
   async find({ hello, signal, timeoutMs, graceMs }: SearchOptions): Promise<Found> {
-    const { folder, host, silenceMsMax } = this.#plan;
-    const beganMs = limitClock.nowMs();
+    const { silenceMsMax } = this.#plan;
+    const [folder, clock] = [this.#folder, this.#clock];
+    let sinceMs = clock.nowMs();
     this.#locked = undefined;
     for (const backoff = new ExponentialBackoff(pauseMs); ; ) {
       signal.throwIfAborted();
       const found = await this.#join(hello, signal);
       if (typeof found === 'object') return found;
-      signal.throwIfAborted();
-      const isFree = found === 'nobody' && this.hosted === undefined;
-      if (isFree && host === undefined) await this.#checkComing();
-      const mayOpen = isFree && limitClock.nowMs() - beganMs >= graceMs;
-      if (host && mayOpen && (await this.#open(host, hello))) continue;
-      this.#checkLocked(silenceMsMax);
-      if (limitClock.nowMs() - beganMs >= timeoutMs) throw silent(folder, timeoutMs);
-      await sleep(limitClock, backoff.next(), { signal });
+      if (this.hosted === undefined && (await sleepWhileBusy(folder, signal))) {
+        backoff.reset();
+      } else if (found === 'nobody' && this.hosted === undefined) {
+        signal.throwIfAborted();
+        const mayOpen = clock.nowMs() - sinceMs >= graceMs;
+        if (await this.#take(hello, { mayOpen })) {
+          sinceMs = clock.nowMs();
+          continue;
+        }
+      }
+      this.#checkLocked();
+      // The gateway of this process has ended for good, or its socket is gone.
+      const limitMs = this.hosted === undefined ? timeoutMs : silenceMsMax;
+      if (clock.nowMs() - sinceMs >= limitMs) throw silent(folder, limitMs);
+      await sleep(clock, backoff.next(), { signal });
     }
   }
 
   /** Closes the cluster, if it runs here. */
   async release(): Promise<void> {
     const { hosted } = this;
+    if (hosted === undefined) return;
     this.hosted = undefined;
     try {
-      await hosted?.close();
+      using _busy = await showBusy(this.#folder);
+      await hosted.close();
     } finally {
-      this.#lock?.[Symbol.dispose]();
-      this.#lock = undefined;
+      this.#unlock();
     }
   }
 
+  #unlock(): void {
+    if (this.#yieldListener) this.#folder.remove(yieldName);
+    this.#yieldListener?.[Symbol.dispose]();
+    this.#yieldListener = undefined;
+    this.#lock?.[Symbol.dispose]();
+    this.#lock = undefined;
+  }
+
   async #join(hello: Hello, signal: AbortSignal): Promise<Found | 'nobody' | 'later'> {
-    const { folder, silenceMsMax } = this.#plan;
+    const { silenceMsMax } = this.#plan;
+    const folder = this.#folder;
     const connection = await HostConnection.open(folder).catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT' || error.code === 'ECONNREFUSED') return 'nobody' as const;
       if (error.code === 'EAGAIN' || error.code === 'ECONNRESET') return 'later' as const;
@@ -111,9 +130,8 @@ export class HostSearch {
     if (typeof connection === 'string') return connection;
     const greeting = connection.greet(hello);
     const until = greeting.catch(() => undefined);
-    if (!(await sleep(limitClock, silenceMsMax, { signal, until }))) {
-      // This thread may have been busy itself.
-      if (!(await sleep(limitClock, pauseMs.max, { signal, until }))) {
+    if (!(await sleep(this.#clock, silenceMsMax, { signal, until }))) {
+      if (!(await sleep(this.#clock, readingMs, { signal, until }))) {
         connection.close();
         signal.throwIfAborted();
         throw silent(folder, silenceMsMax);
@@ -129,27 +147,33 @@ export class HostSearch {
     }
   }
 
-  /** Throws unless a process has the directory. Its gateway may not listen yet. */
-  async #checkComing(): Promise<void> {
-    const { directories, folder } = this.#plan;
-    for (const directory of Object.values(directories())) {
-      if (!(await isLocked(directory))) continue;
-      this.#locked ??= { error: withoutGateway(folder), sinceMs: limitClock.nowMs() };
-      return;
+  /** True if the cluster runs now. Throws if nobody has the directory, and this peer only joins. */
+  async #take(hello: Hello, { mayOpen }: { readonly mayOpen: boolean }): Promise<boolean> {
+    const { directory, host, delegate } = this.#plan;
+    if (host !== undefined) return mayOpen && (await this.#open(host, hello));
+    if (await directory.isInUse()) {
+      // Its gateway may not listen yet.
+      this.#locked ??= { error: withoutGateway(this.#folder), sinceMs: this.#clock.nowMs() };
+      return false;
     }
-    throw nobodyRuns(folder);
+    if (delegate === undefined) throw nobodyRuns(this.#folder);
+    this.#locked = undefined;
+    if (mayOpen) await delegate();
+    return mayOpen;
   }
 
   /** False if another process has the directory. */
   async #open(host: () => Promise<Hosted>, { isOperator, clusterId }: Hello): Promise<boolean> {
-    const { directories, folder } = this.#plan;
-    if (clusterId !== undefined && !Object.values(directories()).some(mayBeOf(clusterId))) {
-      throw storeReplaced();
-    }
+    const { directory } = this.#plan;
+    const folder = this.#folder;
+    const checkCluster = (): void => {
+      if (clusterId !== undefined && !directory.mayHold(clusterId)) throw storeReplaced();
+    };
     try {
-      this.#lock = await lockDirectory(folder.path);
+      this.#lock = await directory.lockFolder();
     } catch (error) {
-      if (!isRaftError(error, 'RAFT_STORAGE_LOCKED')) {
+      if (!isRaftError(error, 'RAFT_STORAGE_LOCKED') || error.details['isUnproven']) {
+        checkCluster();
         throw storageFailure(error, 'taking it', dirname(folder.path));
       }
       this.#locked = undefined;
@@ -157,36 +181,35 @@ export class HostSearch {
       return false;
     }
     try {
+      using _busy = await showBusy(folder);
+      checkCluster();
+      // It listens for as long as it has a lock, so that no program is refused in between.
+      if (isOperator) this.#yieldListener = await folder.listen(yieldName, this.#hearProgram);
       this.hosted = await host();
       this.#locked = undefined;
       return true;
     } catch (error) {
-      await this.release();
-      if (!isRaftError(error, 'RAFT_STORAGE_LOCKED')) throw error;
-      this.#locked ??= { error, sinceMs: limitClock.nowMs() };
+      this.#unlock();
+      if (!isRaftError(error, 'RAFT_STORAGE_LOCKED') || error.details['isUnproven']) throw error;
+      this.#locked ??= { error, sinceMs: this.#clock.nowMs() };
       return false;
     }
   }
+
+  readonly #hearProgram = (socket: Connection): void => {
+    socket.destroy();
+    this.onAsked();
+  };
 
   /**
    * A process that is not shared may be starting or closing. One of an earlier release never
    * answers.
    */
-  #checkLocked(silenceMsMax: number): void {
+  #checkLocked(): void {
     const locked = this.#locked;
-    if (locked && limitClock.nowMs() - locked.sinceMs >= silenceMsMax) throw locked.error;
+    if (locked === undefined) return;
+    if (this.#clock.nowMs() - locked.sinceMs >= this.#plan.silenceMsMax) throw locked.error;
   }
-}
-
-/** Whoever opens a damaged directory reports what is wrong with it. */
-function mayBeOf(clusterId: string): (directory: string) => boolean {
-  return (directory) => {
-    try {
-      return readIdentity(readOnlyFileSystem, directory)?.clusterId === clusterId;
-    } catch {
-      return true;
-    }
-  };
 }
 
 function withoutGateway(folder: SocketFolder): RaftError {

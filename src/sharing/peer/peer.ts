@@ -3,25 +3,24 @@
  * cluster in that time. When it loses its host, it looks for the next one, and may become that.
  */
 
-import { type Guest, openGuest } from '../../actor/guest.js';
 import type { CodecName } from '../../api/codec.js';
 import { stopped } from '../../api/refusal.js';
+import type { EmbeddedClient } from '../../client/embedded-client.js';
 import { lostHost } from '../../client/failure.js';
 import type { ClientOptions } from '../../client/options.js';
-import { type FeedRecord, MemoryFeed } from '../../client/reads/memory-feed.js';
 import {
   allocateFailures,
   FailureBoard,
   type NodeFailure,
 } from '../../client/routing/failure-board.js';
-import type { Directories } from '../../cluster/directories/layout.js';
-import { isRaftError } from '../../errors.js';
-import { MemberTable } from '../../memory/member-table.js';
-import { atExit } from '../../runtime/exit.js';
+import type { ClientSetup } from '../../client/setup.js';
+import { isRaftError, packError } from '../../errors.js';
+import { EventHub } from '../../runtime/events.js';
+import { type SharedEvent, sharedEventKinds } from '../../status/shared-event.js';
 import { slotsMax } from '../../store/memory/published.js';
 import { StoreReader } from '../../store/reader.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
-import { calendarMs, limitClock, sleep, systemClock } from '../../time/clock.js';
+import { type Clock, sleep } from '../../time/clock.js';
 import {
   type GatewayNotice,
   type Hello,
@@ -29,64 +28,87 @@ import {
   type Settings,
   type Welcome,
 } from '../socket/notices.js';
-import { SocketFolder, socketFolderOf } from '../socket/socket-folder.js';
 import { GatewayCalls } from './gateway-calls.js';
+import { Healer } from './healer.js';
 import type { HostConnection } from './host-connection.js';
-import { type Found, type Hosted, HostSearch, type SearchPlan } from './host-search.js';
+import { type Found, HostSearch, type SearchPlan } from './host-search.js';
+import type { Hosted } from './hosted.js';
 import { RoamingActor } from './roaming-actor.js';
-import { SharedClient } from './shared-client.js';
 import { type Sign, showSign } from './sign.js';
 
-export interface PeerOptions extends Pick<SearchPlan, 'directories' | 'host'> {
-  /** The directories of the founders, also of those that are gone. They place the sockets. */
-  readonly founders: Directories;
+export interface PeerOptions<Store> extends Omit<SearchPlan, 'silenceMsMax'> {
+  /** An operator may also join a cluster that is not shared. It does not restart failed nodes. */
   readonly isOperator: boolean;
   /**
    * What it expects of the first host. All later ones must have the founders and the codec of that.
    */
   readonly settings: Partial<Settings>;
+  /** Called if the first host is another process. It rejects if this one could not follow that. */
+  readonly checkFit?: (welcome: Welcome) => Promise<void>;
   /** Its own limits. `codec` is the one by which it reads values. Default: that of the store. */
   readonly options: ClientOptions;
+  /** Adds the clocks, and makes the client. */
+  readonly createStore: (setup: ClientSetup, peer: PeerView) => Store;
   readonly requestTimeoutMs: number;
   readonly startTimeoutMs: number;
   /** How long it leaves the directory to others when its host has ended. */
   readonly graceMs: number;
 }
 
-type PeerPlan = PeerOptions & SearchPlan;
+/** What a store may show of its peer. */
+export type PeerView = Pick<Peer<EmbeddedClient>, 'calls' | 'events' | 'hostPid' | 'isHost'>;
+
+type PeerPlan<Store> = PeerOptions<Store> & SearchPlan;
 
 /** A host gets at least so long for its welcome, however short the time limit of calls is. */
 const silenceMsMin = 2_000;
 /** After an attempt has failed, the next one waits for so long, and then longer. */
 const retryMs = { min: 50, max: 1_000 } as const;
+/** A peer that only joins sleeps until a gateway starts. It also looks after so long. */
+const withoutHostMs = 30_000;
+/** A host that has stepped down leaves the directory to the others for so long. */
+const steppedDownMs = 500;
 
-export class Peer {
-  readonly store: SharedClient;
+export class Peer<Store extends EmbeddedClient> {
+  readonly store: Store;
   /** The codec of the stored values. */
   readonly codec: CodecName;
-  readonly calls: GatewayCalls = new GatewayCalls();
-  readonly #plan: PeerPlan;
+  readonly calls: GatewayCalls;
+  readonly events: EventHub<SharedEvent> = new EventHub(sharedEventKinds);
+  /** Of the last host. One of an earlier release does not say it. */
+  hostPid: number | undefined;
+  readonly #plan: PeerPlan<Store>;
+  readonly #clock: Clock;
+  /** It also runs while the process is frozen, so its times compare with those of the host. */
+  readonly #steady: Clock;
   readonly #sign: Sign;
   readonly #search: HostSearch;
   readonly #hello: Hello;
   readonly #actor: RoamingActor;
   readonly #failures: FailureBoard;
-  readonly #reader = new StoreReader([], systemClock);
+  readonly #reader: StoreReader;
   readonly #closing = new AbortController();
   readonly #exit: Disposable;
   #connection: HostConnection | undefined;
-  #guest: Guest | undefined;
+  #guest: { close(): Promise<void> } | undefined;
+  #healer: Healer | undefined;
   #haveNodesChanged = false;
   #following: Promise<void> = Promise.resolve();
   #yielding: Promise<void> | undefined;
 
-  private constructor(plan: PeerPlan, sign: Sign, search: HostSearch, welcome: Welcome) {
+  private constructor(plan: PeerPlan<Store>, sign: Sign, search: HostSearch, welcome: Welcome) {
+    const { system } = plan.directory.folder;
+    this.#clock = system.clock;
+    this.#steady = system.clock.steady ?? system.clock;
+    this.calls = new GatewayCalls(system.clock);
+    this.#reader = new StoreReader([], this.#steady);
     const { clusterId, settings, state } = welcome;
     const { nodes, codec, machines, tickMs } = settings;
     const { owner } = sign;
     this.#plan = plan;
     this.#sign = sign;
     this.#search = search;
+    search.onAsked = () => this.#yield();
     this.#hello = {
       ...helloOf(plan, sign),
       clusterId,
@@ -100,30 +122,29 @@ export class Peer {
     const failures = new FailureBoard(allocateFailures(slotsMax), members);
     this.#failures = failures;
     const options = { ...limitsOf(settings), ...plan.options };
-    const peer = { owner, reader: this.#reader, findRevision: this.calls.findRevision };
+    const hasHost = (): boolean => this.#connection !== undefined || actor.isLocal;
+    const peer = { owner, reader: this.#reader, findRevision: this.calls.findRevision, hasHost };
     const leave = (): Promise<void> => this.#leave();
-    this.store = new SharedClient(
-      { actor, members, failures, options, machines, tickMs, peer, calendar: calendarMs, leave },
-      () => actor.isLocal,
-    );
-    this.#exit = atExit('last', () => this.#leaveAtExit());
+    const setup = { actor, members, failures, options, machines, tickMs, peer, leave };
+    this.store = plan.createStore(setup, this);
+    // The gateway, or the next one, ends its leases and removes the file.
+    this.#exit = system.atExit('last', () => plan.directory.folder.markEnded(owner));
   }
 
-  /** Rejects as `HostSearch.find` does. Then nothing of it is left in the directory. */
-  static async open(
-    options: PeerOptions,
+  /** Rejects as `HostSearch.find` and `checkFit` do. Then nothing of it is left in the directory. */
+  static async open<Store extends EmbeddedClient>(
+    options: PeerOptions<Store>,
     signal: AbortSignal = new AbortController().signal,
-  ): Promise<Peer> {
-    const folder = new SocketFolder(socketFolderOf(options.founders));
-    const silenceMsMax = Math.max(silenceMsMin, options.requestTimeoutMs);
-    const plan = { ...options, folder, silenceMsMax };
-    const sign = await showSign(plan.folder);
+  ): Promise<Peer<Store>> {
+    const plan = { ...options, silenceMsMax: Math.max(silenceMsMin, options.requestTimeoutMs) };
+    const sign = await showSign(plan.directory.folder);
     const search = new HostSearch(plan);
     let found: Found | undefined;
-    let peer: Peer;
+    let peer: Peer<Store>;
     try {
       const timeoutMs = plan.startTimeoutMs;
       found = await search.find({ hello: helloOf(plan, sign), signal, timeoutMs, graceMs: 0 });
+      if (search.hosted === undefined) await plan.checkFit?.(found.welcome);
       peer = new Peer(plan, sign, search, found.welcome);
     } catch (error) {
       found?.connection.close();
@@ -137,8 +158,12 @@ export class Peer {
     return peer;
   }
 
+  get isHost(): boolean {
+    return this.#actor.isLocal;
+  }
+
   /** Closes the cluster if it runs here, and goes on as a client of the next host. */
-  yield(): void {
+  #yield(): void {
     if (this.#guest === undefined) return;
     this.#yielding ??= this.#moveOut().catch(() => undefined);
   }
@@ -150,10 +175,9 @@ export class Peer {
     for (let connection: HostConnection | undefined = first; connection !== undefined; ) {
       const refusal = await connection.closed;
       this.#detach();
-      await this.#yielding;
-      this.#yielding = undefined;
+      if (!signal.aborted) this.events.emit({ kind: 'host-lost', at: this.#steady.nowMs() });
       // A gateway that ends each connection must not be asked without a pause.
-      if (refusal !== undefined) await sleep(limitClock, retryMs.min, { signal });
+      if (refusal !== undefined) await sleep(this.#clock, retryMs.min, { signal });
       connection = await this.#findNext();
     }
   }
@@ -161,9 +185,14 @@ export class Peer {
   /** `undefined` once it closes. */
   async #findNext(): Promise<HostConnection | undefined> {
     const { signal } = this.#closing;
-    const { graceMs, startTimeoutMs: timeoutMs, silenceMsMax } = this.#plan;
-    const beganMs = limitClock.nowMs();
+    const { startTimeoutMs: timeoutMs, silenceMsMax, host, delegate } = this.#plan;
+    const beganMs = this.#clock.nowMs();
     for (const backoff = new ExponentialBackoff(retryMs); !signal.aborted; ) {
+      const graceMs = Math.max(this.#plan.graceMs, this.#yielding ? steppedDownMs : 0);
+      await this.#yielding;
+      this.#yielding = undefined;
+      // Each gateway that starts looks at all signs.
+      const visit = this.#sign.nextVisit();
       let found: Found | undefined;
       try {
         await this.#sign.renew();
@@ -174,9 +203,15 @@ export class Peer {
       } catch (error) {
         found?.connection.close();
         this.#detach();
+        if (signal.aborted) break;
+        // Nobody can reach the nodes of a host that cannot reach its own gateway.
+        if (this.#search.hosted) this.#yielding ??= this.#moveOut().catch(() => undefined);
+        this.#tellOf('takeover-failed', packError(error));
         // Another process may still succeed. If none does, calls say why.
-        if (limitClock.nowMs() - beganMs >= silenceMsMax) this.#report(error);
-        await sleep(limitClock, backoff.next(), { signal });
+        if (this.#clock.nowMs() - beganMs >= silenceMsMax) this.#report(error);
+        const canOnlyWait = !host && !delegate && isRaftError(error, 'RAFT_NODE_DOWN');
+        const alarms = { signal, until: canOnlyWait ? visit : undefined };
+        await sleep(this.#clock, canOnlyWait ? withoutHostMs : backoff.next(), alarms);
       }
     }
     return undefined;
@@ -186,9 +221,12 @@ export class Peer {
     const { hosted } = this.#search;
     if (hosted !== undefined && this.#guest === undefined) await this.#moveIn(hosted);
     this.#connection = connection;
+    this.hostPid = welcome.pid;
     this.#actor.connect(connection, welcome.state);
     this.#noteFailures(welcome.state.failures);
     this.calls.connect(connection);
+    const { isHost, hostPid } = this;
+    this.events.emit({ kind: 'host-found', isHost, hostPid, at: this.#steady.nowMs() });
     connection.onActivity = this.#turn;
     this.#haveNodesChanged = true;
     this.#turn();
@@ -206,25 +244,25 @@ export class Peer {
 
   /** The cluster runs here, so the client takes its rings and reads its memory. */
   async #moveIn(hosted: Hosted): Promise<void> {
-    const port = await hosted.port();
-    this.#guest = await openGuest(port.guest, (context) => {
-      this.#actor.moveIn({ context, members: new MemberTable(port.members) });
-      const feed = new MemoryFeed(context.data as FeedRecord);
-      this.#reader.open(feed);
-      return {
-        turn: () => {
-          this.#turn();
-          return false;
-        },
-        peerDown: () => this.store.peerDown(),
-        close: () => feed.close(),
-      };
+    this.#guest = await hosted.enter({
+      begin: (context, stores) => {
+        this.#actor.moveIn({ context, members: hosted.members });
+        this.#reader.open(stores);
+      },
+      turn: this.#turn,
+      peerDown: () => this.store.peerDown(),
+    });
+    if (this.#plan.isOperator) return;
+    this.#healer = new Healer(hosted, this.#clock, (reason) => {
+      this.#tellOf('host-stepped-down', reason);
+      this.#yield();
     });
   }
 
   async #moveOut(): Promise<void> {
     const guest = this.#guest;
     this.#guest = undefined;
+    this.#healer?.[Symbol.dispose]();
     this.#reader.close();
     this.#connection?.close();
     this.#actor.moveIn();
@@ -233,6 +271,13 @@ export class Peer {
     } finally {
       await this.#search.release();
     }
+  }
+
+  #tellOf(
+    kind: 'takeover-failed' | 'host-stepped-down',
+    { code = 'RAFT_WORKER_FAILED', message }: { readonly code?: string; readonly message: string },
+  ): void {
+    this.events.emit({ kind, code, message, at: this.#steady.nowMs() });
   }
 
   readonly #turn = (): void => {
@@ -248,10 +293,16 @@ export class Peer {
 
   #hear(notice: GatewayNotice): void {
     if (notice.kind === 'result') this.calls.settle(notice);
+    if (notice.kind === 'event') this.#passOn(notice.event);
     if (notice.kind !== 'nodes') return;
     this.#actor.noteNodes(notice);
     this.#noteFailures(notice.failures);
     this.#haveNodesChanged = true;
+  }
+
+  /** A listener may call the store, which is reading its mail now. */
+  #passOn(event: SharedEvent): void {
+    void Promise.resolve().then(() => this.events.emit(event));
   }
 
   #noteFailures(failures: readonly NodeFailure[]): void {
@@ -275,21 +326,19 @@ export class Peer {
     this.#connection?.tell({ kind: 'bye' });
     this.#connection?.close();
     await this.#following;
+    await this.#yielding;
     try {
       await this.#moveOut();
     } finally {
       this.#exit[Symbol.dispose]();
       this.#sign.remove();
+      this.events.emit({ kind: 'closed', at: this.#steady.nowMs() });
+      this.events.close(stopped('rejected'));
     }
-  }
-
-  /** The gateway, or the next one, ends its leases and removes the file. */
-  #leaveAtExit(): void {
-    this.#plan.folder.markEnded(this.#sign.owner);
   }
 }
 
-function helloOf({ isOperator, settings }: PeerPlan, { owner }: Sign): Hello {
+function helloOf({ isOperator, settings }: PeerPlan<unknown>, { owner }: Sign): Hello {
   return { kind: 'hello', protocol: protocolVersion, owner, isOperator, settings };
 }
 

@@ -8,7 +8,6 @@
  * The client has one table of members for all hosts. It is a copy of what the gateway has last
  * said, or of the real table if the cluster is in this process.
  */
-import type { ActorContext } from '../../actor/behavior.js';
 import type { Lane, Refusal } from '../../actor/mailbox/link.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
@@ -39,7 +38,7 @@ export class RoamingActor implements ClientActor {
   /** Hears the notices that come while the mailbox is drained. */
   onNotice: (notice: GatewayNotice) => void = () => {};
   #connection: HostConnection | undefined;
-  #local: ActorContext | undefined;
+  #local: ClientActor | undefined;
   /** The table of the cluster in this process, and the version that was copied. */
   #original: { readonly table: MemberTable; version: number } | undefined;
   #epoch = 0;
@@ -113,7 +112,7 @@ export class RoamingActor implements ClientActor {
   }
 
   /** Uses the rings of a cluster in this process from now on, or none any more. */
-  moveIn(cluster?: { readonly context: ActorContext; readonly members: MemberTable }): void {
+  moveIn(cluster?: { readonly context: ClientActor; readonly members: MemberTable }): void {
     this.#local = cluster?.context;
     this.#original = cluster && { table: cluster.members, version: 0 };
     this.#begin({ hasNodes: cluster !== undefined });

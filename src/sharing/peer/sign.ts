@@ -1,10 +1,8 @@
 /** The sign of life of a peer: a socket that listens as long as its leases shall last. */
-import { existsSync } from 'node:fs';
-import type { Socket } from 'node:net';
+
 import { dirname } from 'node:path';
-import { Footprint } from '../../storage/directory/footprint.js';
-import { nodeFileSystem } from '../../storage/file-system/file-system.js';
 import { storageFailure } from '../../storage/storage-error.js';
+import { type Connection, orUndefined } from '../../system/system.js';
 import { newOwner, type SocketFolder } from '../socket/socket-folder.js';
 
 export interface Sign {
@@ -12,6 +10,8 @@ export interface Sign {
   readonly owner: string;
   /** Shows it again, if somebody has removed it. */
   renew(): Promise<void>;
+  /** Resolves when somebody connects. Only the promise of the last call does. */
+  nextVisit(): Promise<void>;
   remove(): void;
   /** The same after a start that was refused. Directories that it has made go, too. */
   withdraw(): void;
@@ -19,11 +19,21 @@ export interface Sign {
 
 /** It keeps the process alive, as a cluster does. Rejects with `RAFT_STORAGE_FAILED`. */
 export async function showSign(folder: SocketFolder): Promise<Sign> {
-  const owner = newOwner();
+  const { files } = folder.system;
+  const owner = newOwner(folder.system);
   const directory = dirname(folder.path);
-  const footprint = new Footprint([directory], '');
-  const gateways = new Set<Socket>();
-  const keep = (socket: Socket): void => {
+  const made: string[] = [];
+  for (let path = directory; !files.exists(path) && !made.includes(path); path = dirname(path)) {
+    made.push(path);
+  }
+  const gateways = new Set<Connection>();
+  let onVisit = (): void => {};
+  const nextVisit = (): Promise<void> =>
+    new Promise((resolve) => {
+      onVisit = resolve;
+    });
+  const keep = (socket: Connection): void => {
+    onVisit();
     gateways.add(socket);
     socket.on('error', () => {}).on('close', () => gateways.delete(socket));
     socket.resume();
@@ -43,27 +53,14 @@ export async function showSign(folder: SocketFolder): Promise<Sign> {
   };
   const withdraw = (): void => {
     remove();
-    footprint.removeDirectories();
+    for (const path of made) orUndefined(() => files.removeFolder(path));
   };
   try {
-    makeTogether(directory);
+    files.makeFolders(directory);
     listener = await folder.listen(owner, keep);
-    return { owner, renew, remove, withdraw };
+    return { owner, renew, nextVisit, remove, withdraw };
   } catch (error) {
     withdraw();
     throw storageFailure(error, 'making a socket', directory);
-  }
-}
-
-/** Other processes may be making the same folders. */
-function makeTogether(directory: string): void {
-  for (;;) {
-    try {
-      nodeFileSystem.makeDirectory(directory);
-      return;
-    } catch (error) {
-      const { code, path = '' } = error as NodeJS.ErrnoException;
-      if (code !== 'EEXIST' || !existsSync(`${path}/.`)) throw error;
-    }
   }
 }

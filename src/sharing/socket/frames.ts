@@ -10,9 +10,10 @@
  * Actor and incarnation are those of the node that the frame is for, or comes from. This header is
  * the same in all versions of the protocol, so that a version can refuse another one.
  */
-import type { Socket } from 'node:net';
+
 import { RaftError } from '../../errors.js';
 import type { ByteRange } from '../../protocol/bytes.js';
+import type { Connection } from '../../system/system.js';
 
 export const headerBytes = 16;
 
@@ -95,14 +96,17 @@ export class FrameReader implements FrameHead, ByteRange {
 
 /** Gathers frames, and writes them together. While the socket is busy, they wait here. */
 export class FrameWriter {
-  readonly #socket: Pick<Socket, 'write' | 'writableLength' | 'destroyed'>;
+  readonly #socket: Pick<Connection, 'write' | 'writableLength' | 'destroyed'>;
   readonly #onRoom: () => void;
   #bytes: Buffer = Buffer.allocUnsafeSlow(smallBytes);
   #filled = 0;
   #isBehind = false;
 
   /** `onRoom` is called when the system has taken bytes for which it had no room at first. */
-  constructor(socket: Pick<Socket, 'write' | 'writableLength' | 'destroyed'>, onRoom: () => void) {
+  constructor(
+    socket: Pick<Connection, 'write' | 'writableLength' | 'destroyed'>,
+    onRoom: () => void,
+  ) {
     this.#socket = socket;
     this.#onRoom = onRoom;
   }

@@ -2,10 +2,11 @@
  * What a client in another process and the gateway say to each other, beside the frames for nodes.
  * Each notice is one frame with JSON.
  *
- *     client ── hello ──> gateway          call ──>  <── result        <── nodes
+ *     client ── hello ──> gateway          call ──>  <── result        <── nodes, event
  *            <── welcome, or refused
  *            ── ready ──>                  bye ──>
  */
+
 import type { CodecName } from '../../api/codec.js';
 import type { NodeFailure } from '../../client/routing/failure-board.js';
 import { type ErrorRecord, RaftError } from '../../errors.js';
@@ -13,9 +14,13 @@ import type { MemberRow } from '../../memory/member-table.js';
 import { invalidOption } from '../../options/options.js';
 import type { ByteRange } from '../../protocol/bytes.js';
 import type { Configuration } from '../../raft/index.js';
+import type { ClusterEvent } from '../../status/event.js';
 import type { FrameHead, FrameWriter } from './frames.js';
 
-/** Raise it with every change of a notice, a frame, a command or an answer. */
+/**
+ * Raise it with every change of a notice, a frame, a command or an answer that the last release
+ * would misread. A client ignores notices and fields of the gateway that it does not know.
+ */
 export const protocolVersion = 1;
 
 export const noticeKind = 256;
@@ -82,11 +87,17 @@ export interface Welcome {
   readonly state: NodesNotice;
   /** Its sign of life was missing, so its leases were given a deadline. */
   readonly wasGivenUp: boolean;
+  /** Of the host. Release 0.2.0 does not say it. */
+  readonly pid?: number;
+  /** The version of each custom machine of a shared store that has one. */
+  readonly machineVersions?: Readonly<Record<string, string>> | undefined;
 }
 
 export type GatewayNotice =
   | Welcome
   | NodesNotice
+  /** Only a shared store sends it. */
+  | { readonly kind: 'event'; readonly event: ClusterEvent }
   /** The gateway closes the connection. */
   | { readonly kind: 'refused'; readonly error: ErrorRecord }
   | {

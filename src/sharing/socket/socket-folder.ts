@@ -4,28 +4,22 @@
  *
  *     host          the gateway of the running cluster
  *     @0123…cdef    the sign of life of each client that may hold leases
+ *     busy          a process that opens or closes the directory; the others sleep there
  *     yield         a command that has the directory gives it up when somebody connects here
  *
  * Windows has no sockets in folders. There they are named pipes, whose names follow from the path.
  */
-import { createHash, randomBytes } from 'node:crypto';
-import * as fs from 'node:fs';
-import { connect, createServer, type OnReadOpts, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { isPeerOwner } from '../../protocol/frames.js';
-import { afterInput } from '../../time/clock.js';
+import { listenLastingly } from '../../system/lasting-listener.js';
+import { nodeSystem } from '../../system/node-system.js';
+import { type Connection, orUndefined, type Reading, type System } from '../../system/system.js';
 
 export const hostName = 'host';
 export const yieldName = 'yield';
 
-/** The shortest limit for the address of a socket is that of macOS and the BSDs. */
-const addressBytesMax = 103;
 /** Somebody who leaves may remove the folder between its making and its first socket. */
 const triesMax = 20;
-/** Connections that may wait for a thread that is busy. */
-const backlog = 1_024;
-const hasPipes = process.platform === 'win32';
 
 /**
  * The folder for the nodes with these directories: beside them if they are the folders of one
@@ -42,15 +36,17 @@ export function socketFolderOf(directories: Readonly<Record<string, string>>): s
 }
 
 /** A name for a peer and its sign. No other one has had it. */
-export function newOwner(): string {
-  return `@${randomBytes(8).toString('hex')}`;
+export function newOwner(system: System = nodeSystem): string {
+  return `@${system.randomHex(8)}`;
 }
 
 export class SocketFolder {
   readonly path: string;
+  readonly system: System;
 
-  constructor(path: string) {
+  constructor(path: string, system: System = nodeSystem) {
     this.path = path;
+    this.system = system;
   }
 
   /** The names of the signs of life. Their processes may have died. */
@@ -58,55 +54,49 @@ export class SocketFolder {
     return this.#names.filter(isPeerOwner);
   }
 
-  /**
-   * Listens until disposed, in place of whoever had the name. It never takes connections of
-   * node:cluster. Rejects with the error of the system.
-   */
-  async listen(name: string, onConnection: (socket: Socket) => void): Promise<Disposable> {
+  /** As `System.listen`. It makes the folder. If either is removed, it makes them again. */
+  async listen(name: string, onConnection: (socket: Connection) => void): Promise<Disposable> {
+    const { system } = this;
+    const home = (): string | undefined => orUndefined(() => system.files.idOf(dirname(this.path)));
+    const first = home();
+    return await listenLastingly(system, {
+      path: join(this.path, name),
+      listen: () => this.#listen(name, onConnection),
+      // Another directory at this path has another store.
+      isWanted: () => home() === first,
+    });
+  }
+
+  async #listen(name: string, onConnection: (socket: Connection) => void): Promise<Disposable> {
+    const { system } = this;
     for (let tries = 1; ; tries += 1) {
       try {
-        this.#make();
-        return await this.#listen(name, onConnection);
+        system.files.makePrivateFolder(this.path);
+        return await system.listen(join(this.path, name), onConnection);
       } catch (error) {
-        if (tries === triesMax || !fs.existsSync(dirname(this.path))) throw error;
+        if (tries === triesMax || !system.files.exists(dirname(this.path))) throw error;
       }
     }
   }
 
-  /**
-   * Resolves when the system has made the connection, which it also does for a process that is
-   * frozen. Rejects with `ECONNREFUSED` if the listener has ended, and `ENOENT` if there is none.
-   */
-  async connect(name: string, onread?: OnReadOpts): Promise<Socket> {
-    const socket = this.#at(name, (path) => connect({ path, ...(onread && { onread }) }));
-    socket.on('error', () => {});
-    // The event of an error needs `nextTick`, which may be a fake.
-    let isConnected = false;
-    await new Promise<void>((resolve) => {
-      const look = (): unknown => (socket.connecting ? afterInput(look) : resolve());
-      socket.once('connect', () => {
-        isConnected = true;
-        resolve();
-      });
-      look();
-    });
-    if (!isConnected) throw socket.errored;
-    return socket;
+  /** As `System.connect`. */
+  connect(name: string, reading?: Reading): Promise<Connection> {
+    return this.system.connect(join(this.path, name), reading);
   }
 
   has(name: string): boolean {
-    return hasPipes || fs.existsSync(join(this.path, name));
+    return !this.system.hasSocketFiles || this.system.files.exists(join(this.path, name));
   }
 
   /** Puts an empty file in the place of a socket. It refuses connections, and can be copied. */
   markEnded(name: string): void {
     const draft = join(this.path, `${name}.ended`);
-    fs.writeFileSync(draft, '', { mode: 0o600 });
-    fs.renameSync(draft, join(this.path, name));
+    this.system.files.create(draft);
+    this.system.files.rename(draft, join(this.path, name));
   }
 
   remove(name: string): void {
-    attempt(() => fs.unlinkSync(join(this.path, name)));
+    orUndefined(() => this.system.files.remove(join(this.path, name)));
   }
 
   /** Removes what a listener of this name has left, also one that was ended while it began. */
@@ -115,90 +105,11 @@ export class SocketFolder {
   }
 
   removeIfEmpty(): void {
-    attempt(() => fs.rmdirSync(this.path));
+    orUndefined(() => this.system.files.removeFolder(this.path));
   }
 
   get #names(): string[] {
-    return attempt(() => fs.readdirSync(this.path)) ?? [];
-  }
-
-  #make(): void {
-    try {
-      fs.mkdirSync(this.path, { mode: 0o700 });
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
-      // A copy of the directory may have lost the mode.
-      if ((fs.statSync(this.path).mode & 0o077) !== 0) fs.chmodSync(this.path, 0o700);
-      return;
-    }
-    if (process.getuid?.() !== 0) return;
-    // A command of the administrator must not lock the owner of the data out.
-    const { uid, gid } = fs.statSync(dirname(this.path));
-    if (uid !== 0) attempt(() => fs.lchownSync(this.path, uid, gid));
-  }
-
-  /**
-   * A socket gets its name only when it listens, so a refused connection proves that it has ended.
-   * And Node.js, which removes the first name of a socket at its end, never hits that of a
-   * successor.
-   */
-  async #listen(name: string, onConnection: (socket: Socket) => void): Promise<Disposable> {
-    const draft = hasPipes ? name : `${name}.${randomBytes(3).toString('hex')}`;
-    const server = createServer(onConnection);
-    const failure = new Promise<Error>((resolve) => server.on('error', resolve));
-    this.#at(draft, (path) => server.listen({ path, backlog, exclusive: true }));
-    if (!server.listening) throw await failure;
-    try {
-      if (!hasPipes) this.#publish(draft, name);
-    } catch (error) {
-      server.close();
-      throw error;
-    }
-    return { [Symbol.dispose]: () => void server.close() };
-  }
-
-  #publish(draft: string, name: string): void {
-    const path = join(this.path, draft);
-    if (process.getuid?.() === 0) {
-      const { uid, gid } = fs.statSync(this.path);
-      if (uid !== 0) fs.lchownSync(path, uid, gid);
-    } else {
-      fs.chmodSync(path, 0o600);
-    }
-    fs.renameSync(path, join(this.path, name));
-  }
-
-  /** Calls `use` with an address for a name. The address is valid only during the call. */
-  #at<T>(name: string, use: (address: string) => T): T {
-    if (hasPipes) {
-      const hash = createHash('sha256').update(fs.realpathSync.native(dirname(this.path)));
-      return use(`\\\\.\\pipe\\balsa-${hash.digest('hex')}${basename(this.path)}-${name}`);
-    }
-    const path = join(this.path, name);
-    if (Buffer.byteLength(path) <= addressBytesMax) return use(path);
-    using shortcut = shortcutTo(this.path, addressBytesMax - 1 - name.length);
-    return use(`${shortcut.path}/${name}`);
-  }
-}
-
-/** Another path of a folder, with at most so many bytes: a link, or on Linux an open file. */
-function shortcutTo(folder: string, bytesMax: number): Disposable & { readonly path: string } {
-  if (process.platform === 'linux' && fs.existsSync('/proc/self/fd')) {
-    const file = fs.openSync(folder, 'r');
-    return { path: `/proc/self/fd/${file}`, [Symbol.dispose]: () => fs.closeSync(file) };
-  }
-  const name = `balsa-${randomBytes(8).toString('hex')}`;
-  const fits = Buffer.byteLength(join(tmpdir(), name)) <= bytesMax;
-  const path = join(fits ? tmpdir() : '/tmp', name);
-  fs.symlinkSync(folder, path);
-  return { path, [Symbol.dispose]: () => fs.unlinkSync(path) };
-}
-
-function attempt<T>(work: () => T): T | undefined {
-  try {
-    return work();
-  } catch {
-    return undefined;
+    return orUndefined(() => this.system.files.list(this.path))?.map(({ name }) => name) ?? [];
   }
 }
 

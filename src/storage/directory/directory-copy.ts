@@ -1,10 +1,12 @@
 /** A temporary copy of a closed cluster, for whoever must open it without changing it. */
-import { existsSync } from 'node:fs';
+
+import { existsSync, statSync } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { RaftError } from '../../errors.js';
 import { storageFailure } from '../storage-error.js';
-import { lockDirectories } from './directory-lock.js';
+import { isLocked, lockDirectories } from './directory-lock.js';
 
 /** Disposing it removes the copy, and unlocks the originals. */
 export interface DirectoryCopy extends AsyncDisposable {
@@ -14,19 +16,71 @@ export interface DirectoryCopy extends AsyncDisposable {
   aboutOriginals(error: unknown): unknown;
 }
 
+type Originals = Readonly<Record<string, string>>;
+
 const nodeFile = /\.(?:wal|snapshot|json)(?:\.staged)?$/;
 
 /**
  * Locks the directories of these nodes and copies them. A missing one is missing in the copy, too.
  * Rejects with `RAFT_STORAGE_LOCKED` and `RAFT_STORAGE_FAILED`.
  */
-export async function copyDirectories(
-  originals: Readonly<Record<string, string>>,
+export async function copyDirectories(originals: Originals): Promise<DirectoryCopy> {
+  return await copyUnder(await lockDirectories(existing(originals)), originals);
+}
+
+/**
+ * The same without a lock, so a program may start at any time. Rejects with `RAFT_STORAGE_LOCKED`
+ * if one runs, or has changed a file meanwhile.
+ */
+export async function copyAtRest(originals: Originals): Promise<DirectoryCopy> {
+  const before = await stampOf(originals);
+  const assertAtRest = async (): Promise<void> => {
+    if ((await stampOf(originals)) !== before) throw inUse(existing(originals).join(', '));
+  };
+  const copy = await copyUnder(undefined, originals).catch(async (error: unknown) => {
+    await assertAtRest();
+    throw error;
+  });
+  await assertAtRest().catch(async (error: unknown) => {
+    await copy[Symbol.asyncDispose]();
+    throw error;
+  });
+  return copy;
+}
+
+/** Differs after any write to the files of these nodes. Rejects if a process has one of them. */
+async function stampOf(originals: Originals): Promise<string> {
+  const stamps: string[] = [];
+  for (const directory of existing(originals)) {
+    try {
+      if (await isLocked(directory)) throw inUse(directory);
+      for (const name of (await readdir(directory)).filter((one) => nodeFile.test(one)).sort()) {
+        const file = statSync(join(directory, name), { bigint: true, throwIfNoEntry: false });
+        stamps.push(`${name} ${file?.ino} ${file?.size} ${file?.mtimeNs}`);
+      }
+    } catch (error) {
+      throw storageFailure(error, 'listing its files', directory);
+    }
+  }
+  return stamps.join('\n');
+}
+
+function existing(originals: Originals): string[] {
+  return Object.values(originals).filter((path) => existsSync(path));
+}
+
+function inUse(directory: string): RaftError {
+  const message = `${directory} is in use by another process; expected a closed cluster`;
+  return new RaftError('RAFT_STORAGE_LOCKED', message, { details: { directory } });
+}
+
+async function copyUnder(
+  locks: Disposable | undefined,
+  originals: Originals,
 ): Promise<DirectoryCopy> {
-  const locks = await lockDirectories(Object.values(originals).filter((path) => existsSync(path)));
   let root: string | undefined;
   const dispose = async (): Promise<void> => {
-    locks[Symbol.dispose]();
+    locks?.[Symbol.dispose]();
     if (root !== undefined) await rm(root, { recursive: true, force: true });
   };
   const nodes: { nodeId: string; from: string; to: string }[] = [];

@@ -7,7 +7,8 @@
  */
 
 import * as fs from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
+import { orUndefined } from '../../system/system.js';
 import { removed } from '../storage-error.js';
 
 /** A file that is open for reading and writing, until it is disposed. */
@@ -140,9 +141,29 @@ export function makeDirectory(disk: FileSystem, directory: string): void {
     missing.push(above);
     if (above === dirname(above)) break;
   }
-  for (const made of missing.toReversed()) fs.mkdirSync(made, { mode: 0o700 });
+  for (const made of missing.toReversed()) {
+    fs.mkdirSync(made, { mode: 0o700 });
+    const owner = ownerToInherit(made);
+    if (owner) orUndefined(() => fs.lchownSync(made, owner.uid, owner.gid));
+  }
   // The name of each new directory is an entry of its parent.
   for (const made of missing) disk.syncDirectory(dirname(made));
+}
+
+/**
+ * What root makes in the directory of another user is given to that user. Files are for their owner
+ * alone, so one file of root would lock a service out of its own store.
+ */
+function ownerToInherit(path: string): fs.Stats | undefined {
+  if (process.geteuid?.() !== 0) return undefined;
+  const folder = orUndefined(() => fs.statSync(dirname(path)));
+  return folder?.uid === 0 ? undefined : folder;
+}
+
+/** Not a backup: that stays with whoever has made it. A node writes its identity first. */
+function isOfStore(path: string): boolean {
+  const isRecord = /^(?:identity|members.*)\.json/.test(basename(path));
+  return isRecord || fs.existsSync(join(dirname(path), 'identity.json'));
 }
 
 function refuseChange(path: string): never {
@@ -160,6 +181,9 @@ class NodeFile implements OpenFile {
     this.path = path;
     this.#descriptor = fs.openSync(path, flags | O_NONBLOCK, 0o600);
     this.#stats = fs.fstatSync(this.#descriptor, { bigint: true });
+    const owner = flags & O_EXCL && ownerToInherit(path);
+    if (owner && isOfStore(path))
+      orUndefined(() => fs.fchownSync(this.#descriptor, owner.uid, owner.gid));
     if (this.#stats.isFile()) return;
     this[Symbol.dispose]();
     throw Object.assign(new Error(`EINVAL: no regular file, open '${path}'`), { code: 'EINVAL' });

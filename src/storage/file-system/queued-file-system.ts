@@ -52,6 +52,8 @@ export async function readAhead(directory: string): Promise<void> {
 }
 
 export class QueuedFileSystem implements FileSystem {
+  /** What carries the calls out. */
+  readonly inner: FileSystem;
   #queue: Step[] = [];
   /** Whether the pool is at work. */
   #isBusy = false;
@@ -63,7 +65,8 @@ export class QueuedFileSystem implements FileSystem {
   readonly #pending = new Map<string, number>();
   #earlyDrafts = 0;
 
-  constructor(draftNames: readonly string[] = []) {
+  constructor(draftNames: readonly string[] = [], inner: FileSystem = nodeFileSystem) {
+    this.inner = inner;
     this.#draftNames = draftNames;
   }
 
@@ -78,20 +81,20 @@ export class QueuedFileSystem implements FileSystem {
 
   /** This looks at the disk now, and ignores the queue. But a draft in the queue may exist. */
   exists(path: string): boolean {
-    return this.#pending.has(path) || nodeFileSystem.exists(path);
+    return this.#pending.has(path) || this.inner.exists(path);
   }
 
   list(directory: string): string[] {
-    return nodeFileSystem.list(directory);
+    return this.inner.list(directory);
   }
 
   rename(from: string, to: string): void {
-    this.#runOn(from, () => nodeFileSystem.rename(from, to));
+    this.#runOn(from, () => this.inner.rename(from, to));
   }
 
   remove(path: string): void {
     // A caller that lists the directory before this is done may remove the file twice.
-    const remove = (): unknown => nodeFileSystem.exists(path) && nodeFileSystem.remove(path);
+    const remove = (): unknown => this.inner.exists(path) && this.inner.remove(path);
     const isFree = this.#isDraft(path) && !this.#pending.has(path) && this.#failure === undefined;
     if (isFree) remove();
     else this.#runOn(path, remove);
@@ -186,11 +189,11 @@ export class QueuedFileSystem implements FileSystem {
   }
 
   #createDraft(path: string): OpenFile {
-    if (!this.#pending.has(path)) return nodeFileSystem.open(path, 'create');
+    if (!this.#pending.has(path)) return this.inner.open(path, 'create');
     this.#earlyDrafts += 1;
     const early = `${path}~${this.#earlyDrafts}`;
-    const file = nodeFileSystem.open(early, 'create');
-    this.#runOn(path, () => nodeFileSystem.rename(early, path));
+    const file = this.inner.open(early, 'create');
+    this.#runOn(path, () => this.inner.rename(early, path));
     return file;
   }
 
@@ -240,10 +243,10 @@ class QueuedFile implements OpenFile {
     this.#disk = disk;
     this.#isDraft = typeof source !== 'string';
     const open = (): void => {
-      this.#file = typeof source === 'string' ? nodeFileSystem.open(path, source) : source;
+      this.#file = typeof source === 'string' ? disk.inner.open(path, source) : source;
     };
     // An existing file is complete, so it can be read at once.
-    if (this.#isDraft || (source === 'existing' && nodeFileSystem.exists(path))) open();
+    if (this.#isDraft || (source === 'existing' && disk.inner.exists(path))) open();
     else disk.run(open);
   }
 

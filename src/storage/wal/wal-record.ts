@@ -91,7 +91,7 @@ function readRecord(
 }
 
 /** A record of this segment, in its own place or misplaced. */
-function readAnyRecord(
+export function readAnyRecord(
   bytes: Buffer,
   offset: number,
   { sequence, directoryId }: SegmentName,

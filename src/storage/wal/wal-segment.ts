@@ -56,7 +56,12 @@ export function readSegment(
 }
 
 /** The name of a segment, from its first bytes. Throws as `readSegment` does. */
-export function readSegmentHeader(bytes: Buffer, sequence: number, path: string): SegmentName {
+export function readSegmentHeader(
+  bytes: Buffer,
+  sequence: number,
+  path: string,
+  fileBytes: number = bytes.length,
+): SegmentName {
   const isHeader =
     bytes.length >= segmentHeaderBytes &&
     bytes.toString('latin1', 0, magic.length) === magic &&
@@ -70,8 +75,8 @@ export function readSegmentHeader(bytes: Buffer, sequence: number, path: string)
   if (found.sequence !== sequence) {
     throw corrupt(path, 12, `it is segment ${found.sequence} under the name of ${sequence}`);
   }
-  if (bytes.length < segmentBytesOf(bytes)) {
-    throw corrupt(path, bytes.length, 'the file ends here and not where its segment does');
+  if (fileBytes < segmentBytesOf(bytes)) {
+    throw corrupt(path, fileBytes, 'the file ends here and not where its segment does');
   }
   return { sequence, directoryId: bytes.readUInt32LE(16) };
 }

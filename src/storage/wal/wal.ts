@@ -120,6 +120,12 @@ export class Wal implements Disposable {
     return this.#state.bounds;
   }
 
+  /** The segments, the oldest first, and where the records of the newest end. */
+  get extent(): { readonly sequences: readonly number[]; readonly end: number } {
+    const sequences = this.#segments.map(({ sequence }) => sequence);
+    return { sequences, end: this.#writtenTo + this.#staged };
+  }
+
   saveHardState(hardState: HardState): void {
     this.#record(recordType.hardState, hardStateBody(hardState));
     this.#state = { ...this.#state, hardState };

@@ -28,6 +28,7 @@ test.serial('without redis its cells say so, and all other rows have a ratio', a
       'sets a second from another process / redis: not installed',
       'sets a second from another process / redis, pipelined: not installed',
       'a takeover, 1,000 keys / an opening, not shared',
+      'a takeover with 2 waiting, 1,000 keys / an opening, not shared',
       'sets a second, shared but alone / not shared',
       'gets a second, shared but alone / not shared',
       'an opening, shared, 1,000 keys / an opening, not shared',

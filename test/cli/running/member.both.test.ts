@@ -2,11 +2,11 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { startParts } from '../../../src/cluster/opening.js';
-import { changeMembers } from '../../../src/cluster/operators/operator-messages.js';
 import { carryOutChange } from '../../../src/cluster/operators/ordered-change.js';
 import { resolveOptions } from '../../../src/cluster/options.js';
+import { openAsOperator } from '../../../src/cluster/shared/operator.js';
 import { createCluster } from '../../../src/index.js';
-import { openAsOperator } from '../../../src/sharing/peer/operator.js';
+import { changeMembers } from '../../../src/sharing/socket/operator-messages.js';
 import { systemClock } from '../../../src/time/clock.js';
 import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';

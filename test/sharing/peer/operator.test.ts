@@ -3,8 +3,8 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
+import { openAsOperator } from '../../../src/cluster/shared/operator.js';
 import { openStore } from '../../../src/open-store.js';
-import { openAsOperator } from '../../../src/sharing/peer/operator.js';
 import { directoryOf } from '../../directory.js';
 
 test('an operator opens a closed directory, gives it up to a program, and keeps its lock', async (t) => {

@@ -1,14 +1,14 @@
 /** `balsa member add`, `promote`, `remove` and `replace`: each orders one change of members. */
 import { resolve } from 'node:path';
+import { openAsOperator } from '../../../cluster/shared/operator.js';
+import { isRaftError } from '../../../errors.js';
+import { flag, optional, text, whole } from '../../../options/options.js';
+import { setting, type ValuesOf } from '../../../options/setting.js';
 import {
   type ChangeOrder,
   type ChangeOutcome,
   changeMembers,
-} from '../../../cluster/operators/operator-messages.js';
-import { isRaftError } from '../../../errors.js';
-import { flag, optional, text, whole } from '../../../options/options.js';
-import { setting, type ValuesOf } from '../../../options/setting.js';
-import { openAsOperator } from '../../../sharing/peer/operator.js';
+} from '../../../sharing/socket/operator-messages.js';
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
 import { define } from '../../define-command.js';
 import { printable } from '../../terminal/printable.js';

@@ -2,10 +2,10 @@
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
 import { resolveStored } from '../../../cluster/directories/stored-nodes.js';
 import { storedRoster } from '../../../cluster/directories/stored-roster.js';
-import { callGateway, type MembersView } from '../../../cluster/operators/operator-messages.js';
 import { count } from '../../../format/figures.js';
 import { alignedLines, withoutEmpty } from '../../../format/table.js';
 import type { Configuration, NodeId } from '../../../raft/index.js';
+import { callGateway, type MembersView } from '../../../sharing/socket/operator-messages.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
 import { joinRunning } from '../../running-cluster.js';

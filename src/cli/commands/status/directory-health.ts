@@ -1,9 +1,10 @@
 /** The health of the cluster in a directory, whether it runs or not. */
-import { callGateway } from '../../../cluster/operators/operator-messages.js';
-import type { NodeStatus } from '../../../cluster/status.js';
+
+import type { Operator } from '../../../cluster/shared/operator.js';
 import { isRaftError } from '../../../errors.js';
 import { percent } from '../../../format/figures.js';
-import type { Operator } from '../../../sharing/peer/operator.js';
+import { callGateway } from '../../../sharing/socket/operator-messages.js';
+import type { NodeStatus } from '../../../status/status.js';
 import { hasMajority, joinRunning, type Limit } from '../../running-cluster.js';
 import { standingOf } from '../member/standing.js';
 import {

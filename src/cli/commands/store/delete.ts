@@ -31,7 +31,7 @@ Examples:
     if (keys === undefined || (typeof keys === 'object' && keys.prefix === '')) {
       throw invalidOption('the key', 'is missing', 'a key, or a --prefix that is not empty');
     }
-    await using target = await openTarget(flags, 'stay', signal);
+    await using target = await openTarget(flags, 'write', signal);
     const { ifRevision } = flags;
     const call = { signal, ...(ifRevision !== undefined && { ifRevision }) };
     const result = await sayOutcome(target.store.delete(keys, call), { stderr, signal });

@@ -70,7 +70,7 @@ async function run(
     await using copy = await openTarget(flags, 'look', signal);
     await valueFor(copy);
   }
-  await using target = await openTarget(flags, 'stay', signal);
+  await using target = await openTarget(flags, 'write', signal);
   const value = await valueFor(target);
   const { ttlMs, ifRevision, ifAbsent } = flags;
   const conditions = { ttlMs, ifRevision, ...(ifAbsent && { ifAbsent }) } as SetOptions;

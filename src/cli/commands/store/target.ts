@@ -3,6 +3,7 @@
 import { type CodecName, codecOption } from '../../../api/codec.js';
 import type { Store } from '../../../api/store.js';
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
+import { openAsOperator, untilServing } from '../../../cluster/shared/operator.js';
 import { isRaftError } from '../../../errors.js';
 import { openEtcdStore } from '../../../etcd/store.js';
 import {
@@ -14,10 +15,11 @@ import {
   whole,
 } from '../../../options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../../options/setting.js';
-import { openAsOperator, untilServing } from '../../../sharing/peer/operator.js';
+import { copyAtRest } from '../../../storage/directory/directory-copy.js';
 import { checkCodec } from '../../../storage/directory/identity.js';
 import { dataFormat, sharedFormat } from '../../../storage/format.js';
 import { openCopy } from '../../closed-cluster.js';
+import { openAsReader } from '../../host-process.js';
 import { readOptionsFile } from '../../options-file.js';
 
 export const targetFlags: {
@@ -47,8 +49,11 @@ export type TargetFlags = ValuesOf<typeof targetFlags> & {
   readonly upgrade?: boolean;
 };
 
-/** A command that only looks once can do with a copy of a closed directory. */
-export type Use = 'look' | 'stay';
+/**
+ * A command that only looks once can do with a copy of a closed directory. Only one that writes
+ * once opens it in its own process (`host-process.ts`).
+ */
+export type Use = 'look' | 'stay' | 'write';
 
 /** Disposing it closes the store. */
 export interface OpenedTarget extends AsyncDisposable {
@@ -96,11 +101,12 @@ async function openDirectory(
   const stored = storedClusterIn(dataDir);
   checkCodec(stored.codec, flags.codec, dataDir);
   const codec = stored.codec ?? flags.codec;
-  if (stored.format >= sharedFormat || use === 'stay') {
+  if (stored.format >= sharedFormat || use !== 'look') {
     // A look must not upgrade the directory.
-    const mayHost = stored.format === dataFormat || use === 'stay';
+    const mayHost = stored.format === dataFormat || use !== 'look';
     try {
-      const { store, close } = await openAsOperator(dataDir, {
+      const open = use === 'write' ? openAsOperator : openAsReader;
+      const { store, close } = await open(dataDir, {
         timeoutMs,
         isRaw: true,
         mayHost,
@@ -114,7 +120,7 @@ async function openDirectory(
       if (!isDenied && (mayHost || !isRaftError(error, 'RAFT_NODE_DOWN'))) throw error;
     }
   }
-  const copy = await openCopy({ ...stored.options, requestTimeoutMs: timeoutMs });
+  const copy = await openCopy({ ...stored.options, requestTimeoutMs: timeoutMs }, copyAtRest);
   await untilServing(copy.cluster);
   return { ...copy, store: copy.cluster, codec };
 }

@@ -3,6 +3,7 @@
 import type { Cluster } from '../../../cluster/cluster.js';
 import { createCluster } from '../../../cluster/create-cluster.js';
 import { clusterSeed, clusterSize } from '../../../cluster/options.js';
+import { openAsOperator } from '../../../cluster/shared/operator.js';
 import type { AttachedCluster } from '../../../lab/live/attached-cluster.js';
 import { Broadcaster } from '../../../lab/live/broadcaster.js';
 import { Controls } from '../../../lab/live/controls.js';
@@ -11,7 +12,6 @@ import type { Order, OrderResult } from '../../../lab/recording/live.js';
 import type { Scene } from '../../../lab/recording/scene.js';
 import { optional, text } from '../../../options/options.js';
 import { setting, type ValuesOf } from '../../../options/setting.js';
-import { openAsOperator } from '../../../sharing/peer/operator.js';
 import { sleep, systemClock } from '../../../time/clock.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';

@@ -4,6 +4,7 @@
  *
  * Each check looks at what the turn has changed, so it costs little and runs always.
  */
+import { isMember } from '../../../raft/configuration.js';
 import type { Entry, Message } from '../../../raft/index.js';
 import { decodeMessage, messageCode } from '../../../replica/wire.js';
 import type { StoredLog } from '../../../storage/storage.js';
@@ -83,6 +84,9 @@ export class Invariants {
       this.ledger.lead(node.id, currentTerm, storage.log);
       this.#ownVoteIsStored(node, currentTerm);
       if (last.ledTerm < currentTerm) this.configurations.elected(node, currentTerm);
+      // The name of a learner whose change has failed may come back, for a new node.
+      for (const id of last.matches.keys())
+        if (!isMember(raft.configuration, id)) last.matches.delete(id);
       if (node.frames > last.frames) this.#matchesRise(node, last);
       last.frames = node.frames;
       const isCommit = last.ledTerm === currentTerm && commitIndex > last.commitIndex;

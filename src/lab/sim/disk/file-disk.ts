@@ -11,6 +11,7 @@ import { isRaftError, RaftError } from '../../../errors.js';
 import type { Prng } from '../../../prng.js';
 import { type DiskFaults, FaultyFileSystem } from '../../../storage/file-system/faulty.js';
 import { openFileStorage, type Storage } from '../../../storage/index.js';
+import { recoverState } from '../../../storage/recovery.js';
 import type { Report } from '../checks/ledger.js';
 import type { Disk, DiskSizes } from './disk.js';
 import { SimulatedDisk } from './simulated-disk.js';
@@ -125,6 +126,16 @@ export class FileDisk implements Disk {
     this.#disk.damage(path, prng.int(0, length - 1), 1 << prng.int(0, 7));
     this.#spoiled += 1;
     return true;
+  }
+
+  /** Whether a start would find a log and a snapshot that it can read. */
+  get isReadable(): boolean {
+    try {
+      return recoverState(this.#disk, directory) !== undefined;
+    } catch (error) {
+      if (isRaftError(error)) return false;
+      throw error;
+    }
   }
 
   /** All files are gone. */

@@ -29,12 +29,3 @@ export function stepsTo(
   for (const id of goal.gone) if (isMember(configuration, id)) steps.push({ kind: 'remove', id });
   return steps;
 }
-
-export function votersAfter({ voters }: Configuration, steps: readonly MemberChange[]): string[] {
-  const after = new Set(voters);
-  for (const { kind, id } of steps) {
-    if (kind === 'promote') after.add(id);
-    else after.delete(id);
-  }
-  return [...after];
-}

@@ -5,16 +5,18 @@
  * They are ruder than the coordinator of a live cluster. Several work at once, and none waits for a
  * leader to be ready: each asks after every turn of its leader, and stays with a deposed one.
  */
+import { votersAfter, votersMax } from '../../../cluster/membership/plan.js';
 import { RaftError } from '../../../errors.js';
 import type { Prng } from '../../../prng.js';
+import type { MemberChange } from '../../../raft/index.js';
 import { hasQuorum } from '../../../raft/quorum.js';
 import { slotsMax } from '../../../store/memory/published.js';
-import { type ChangeFault, votersMax } from '../../faults/change.js';
+import type { ChangeFault } from '../../faults/change.js';
 import { leaderOf } from '../checks/agreement.js';
 import type { Invariants } from '../checks/invariants.js';
 import type { SimEnvironment } from '../environment.js';
 import type { SimNode } from '../node.js';
-import { type Goal, stepsTo, votersAfter } from './goal.js';
+import { type Goal, stepsTo } from './goal.js';
 import type { NodeSlots } from './slots.js';
 
 /** Nodes send heartbeats while this actor waits. No node and no client has it. */
@@ -29,7 +31,7 @@ export interface OperatorWorld extends SimEnvironment {
   readonly invariants: Invariants;
   addNode(): SimNode;
   retireNode(node: SimNode): void;
-  note(text: string): void;
+  proposed(node: SimNode, steps: readonly MemberChange[], voters: readonly string[]): void;
 }
 
 /** One operator at work. */
@@ -48,6 +50,8 @@ export class Operators {
   readonly #leaving = new Set<SimNode>();
   /** How many configurations were decided at the last look. */
   #decided = 0;
+  /** Until then the nodes may be those of a coordinator, which ends them itself. */
+  #hasBegun = false;
 
   constructor(world: OperatorWorld) {
     this.#world = world;
@@ -93,6 +97,7 @@ export class Operators {
   begin(goal: Goal): Attempt {
     const attempt = { goal, isDone: false, leader: leaderOf(this.#world.nodes) };
     this.#attempts.add(attempt);
+    this.#hasBegun = true;
     this.#world.wiring.space.setWaiting(operatorActor, true);
     attempt.leader?.wake();
     return attempt;
@@ -108,7 +113,7 @@ export class Operators {
   /** A node has done a turn, and the invariants have seen it. */
   turned(node: SimNode): void {
     const { decided } = this.#world.invariants.configurations;
-    if (decided > this.#decided) this.#retireUnneeded();
+    if (this.#hasBegun && decided > this.#decided) this.#retireUnneeded();
     this.#decided = decided;
     if (this.#attempts.size === 0 || node.booted?.raft.role !== 'leader') return;
     for (const attempt of this.#attempts) {
@@ -143,9 +148,7 @@ export class Operators {
     if (!isViable || voters.length > votersMax) return;
     const condition = { term: raft.currentTerm, expectedIndex: raft.membership.index };
     if (!replica.changes.propose(steps, condition).accepted) return;
-    const text = steps.map(({ kind, id }) => `${kind} ${id}`).join(', ');
-    this.#world.note(`${node.id} begins change ${raft.membership.index}: ${text}`);
-    configurations.proposed(node, voters);
+    this.#world.proposed(node, steps, voters);
     node.wake();
   }
 

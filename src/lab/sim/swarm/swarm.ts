@@ -13,6 +13,7 @@ import type { PlannedOperation, Scenario } from '../scenario.js';
 import { drawChanges, drawChangingScenario } from './change-swarm.js';
 import { drawAbsences, drawDiskFaults, drawStorage, hasSmallLog } from './disk-swarm.js';
 import { drawRestartOptions } from './option-swarm.js';
+import { drawOrderedScenario } from './order-swarm.js';
 import { drawOutcomes } from './outcome-swarm.js';
 import { type Draft, drawFamilyFaults, drawOptions, familiesOf } from './plain-swarm.js';
 import { drawPrograms } from './program-swarm.js';
@@ -30,6 +31,8 @@ const changing = { every: 12, remainder: 9 };
 export interface SwarmKind {
   /** That of `balsa sim --changes`. Default: the ordinary one. */
   readonly changes?: boolean | undefined;
+  /** That of `balsa sim --coordinator`. */
+  readonly coordinator?: boolean | undefined;
 }
 
 /** The scenario of a seed, a safe integer. */
@@ -38,7 +41,8 @@ export function drawScenario(seed: number, kind: SwarmKind = {}): Scenario {
 }
 
 /** The same with options that never change. */
-function drawSteadyScenario(seed: number, { changes }: SwarmKind): Scenario {
+function drawSteadyScenario(seed: number, { changes, coordinator }: SwarmKind): Scenario {
+  if (coordinator) return drawOrderedScenario(seed);
   if (changes) return drawChangingScenario(seed);
   const fixed = drawFixedScenario(seed);
   if (seed % changing.every !== changing.remainder) return fixed;

@@ -11,12 +11,12 @@ import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
 import type { Selector } from '../../network/selector.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
+import type { ClusterEvent } from '../../status/event.js';
+import type { FaultEffect, SeenMessage } from '../../status/network-status.js';
+import type { ClusterMetrics, LogTail, NodeStatus } from '../../status/status.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { SnapshotName } from '../../storage/storage.js';
-import type { ClusterEvent } from '../event.js';
-import type { Fault, SeenMessage } from '../faults/network-faults.js';
-import type { LogTail, NodeStatus } from '../status.js';
 
 /** The calls on the socket. What a connection has begun ends with it, except for a `change`. */
 export interface OperatorMethods {
@@ -24,6 +24,7 @@ export interface OperatorMethods {
   nodes(): readonly NodeStatus[];
   /** The same with the configuration. */
   members(): MembersView;
+  metrics(): ClusterMetrics;
   /** Rejects with the reason if the node cannot serve. */
   ping(node: NodeId, timeoutMs: number): void;
   log(node: NodeId, timeoutMs: number): LogTail;
@@ -81,8 +82,10 @@ export interface OrderOutcome {
   readonly condition: FaultCondition;
 }
 
-export interface NumberedFault extends Pick<Fault, 'name' | 'effect'> {
+export interface NumberedFault {
   readonly number: number;
+  readonly name: string;
+  readonly effect: FaultEffect;
 }
 
 /** What only the supervisor knows. */
@@ -106,6 +109,7 @@ export interface ClusterNews {
 
 /** What the gateway asks the supervisor. An `id` stands for a connection. */
 export type OperatorHandlers = {
+  readonly 'operator-metrics': (message: object) => ClusterMetrics;
   readonly 'operator-look': (message: { readonly id: string }) => ClusterNews;
   /** After `untilMs` nobody waits for the order, and it is not carried out. */
   readonly 'operator-order': (message: {

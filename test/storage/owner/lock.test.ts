@@ -6,11 +6,11 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
-import { isLocal, lockDirectory } from '../../src/storage/directory/directory-lock.js';
-import { markedName } from '../../src/storage/directory/process-mark.js';
-import { directoryOf } from '../directory.js';
+import { lockDirectory } from '../../../src/storage/owner/lock.js';
+import { nodeSystem } from '../../../src/system/node-system.js';
+import { directoryOf } from '../../directory.js';
 
-const fixture = fileURLToPath(new URL('fixtures/hold-directory.js', import.meta.url));
+const fixture = fileURLToPath(new URL('../fixtures/hold-directory.js', import.meta.url));
 const locked = { code: 'RAFT_STORAGE_LOCKED' };
 
 interface Holder {
@@ -97,7 +97,7 @@ inContainers(
       'sh',
       ...container,
     ]);
-    t.is(next.said, isLocal(directory) ? 'held' : 'RAFT_STORAGE_LOCKED');
+    t.is(next.said, 'held');
   },
 );
 
@@ -116,7 +116,8 @@ test.serial(
 
     const lock = await lockDirectory(directory);
 
-    const [name = ''] = readdirSync(directory);
+    // Earlier releases know only this file.
+    const name = readdirSync(directory).find((found) => found.startsWith('holder~'));
     t.true(fs.statSync(join(directory, name)).isFile());
     await t.throwsAsync(lockDirectory(directory), { ...locked, message: /\(this one\)/ });
     lock[Symbol.dispose]();
@@ -124,7 +125,11 @@ test.serial(
     const elsewhere = name.replace(/~[^~]+~[^~]+$/, '~0badcafe~elsewhere');
     writeFileSync(join(directory, elsewhere), '');
     await t.throwsAsync(lockDirectory(directory), { ...locked, message: / on elsewhere;/ });
-    fs.renameSync(join(directory, elsewhere), join(directory, name.replace(/~\d+~/, '~4194305~')));
+    // The same host name proves no restart: WSL has that of its Windows.
+    const namesake = name.replace(/~[^~]+(~[^~]+)$/, '~0badcafe$1');
+    fs.renameSync(join(directory, elsewhere), join(directory, namesake));
+    await t.throwsAsync(lockDirectory(directory), { ...locked, message: /run: balsa unlock / });
+    fs.renameSync(join(directory, namesake), join(directory, name.replace(/~\d+~/, '~4194305~')));
     (await lockDirectory(directory))[Symbol.dispose]();
     t.deepEqual(readdirSync(directory), []);
   },
@@ -134,8 +139,10 @@ test.serial(
   'what a process left that was killed while it took a directory is removed',
   async (t) => {
     const directory = directoryOf(t);
-    const left = markedName('holder.part').replace(/~\d+~/, '~4194305~');
-    writeFileSync(join(directory, left), '');
+    const rest = '~0123456789abcdef~4194305~1~1~0badcafe~name';
+    for (const left of [`holder.part${rest}`, `holder${rest}.abcdef`]) {
+      (await nodeSystem.listen(join(directory, left), () => {}))[Symbol.dispose]();
+    }
 
     (await lockDirectory(directory))[Symbol.dispose]();
 

@@ -5,19 +5,24 @@
 
 import type { CodecName } from '../../api/codec.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
-import { Cluster } from '../../cluster/cluster.js';
-import { type StoredCluster, storedClusterIn } from '../../cluster/directories/stored-cluster.js';
-import { resolveStored } from '../../cluster/directories/stored-nodes.js';
-import type { ClusterOptions } from '../../cluster/options.js';
+import type { ClientSetup } from '../../client/setup.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import { invalidOption } from '../../options/options.js';
 import { scriptPath } from '../../replica/node/node-script.js';
+import type { EventSource } from '../../runtime/events.js';
+import type { Hosted } from '../../sharing/peer/hosted.js';
+import { Peer, type PeerView } from '../../sharing/peer/peer.js';
+import type { SharedEvent } from '../../status/shared-event.js';
 import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import { dataFormat, sharedFormat } from '../../storage/format.js';
 import type { WaitOptions } from '../../time/waiting.js';
-import { SocketFolder, socketFolderOf, yieldName } from '../socket/socket-folder.js';
-import type { Hosted } from './host-search.js';
-import { Peer } from './peer.js';
+import { Cluster } from '../cluster.js';
+import type { Directories } from '../directories/layout.js';
+import { type StoredCluster, storedClusterIn } from '../directories/stored-cluster.js';
+import { resolveStored } from '../directories/stored-nodes.js';
+import type { ClusterOptions } from '../options.js';
+import { hostedOf, sharedDirectoryOf } from './hosting.js';
+import { SharedClient } from './shared-client.js';
 
 export interface OperatorOptions {
   /** The time limit of each call. Default 5,000. */
@@ -26,6 +31,8 @@ export interface OperatorOptions {
   readonly isRaw?: boolean;
   /** Whether it opens a directory that nobody runs. Default true. */
   readonly mayHost?: boolean;
+  /** Has another process open such a directory, in place of this one. */
+  readonly delegate?: () => Promise<void>;
   /** Whether it opens a directory of an earlier release, and so upgrades it. Default false. */
   readonly mayUpgrade?: boolean;
   /** Ends the wait for a process that has the directory. */
@@ -33,7 +40,7 @@ export interface OperatorOptions {
 }
 
 export interface Operator extends AsyncDisposable {
-  readonly store: EmbeddedClient;
+  readonly store: EmbeddedClient & EventSource<SharedEvent>;
   /** The codec of the stored values. */
   readonly codec: CodecName;
   /** Whether the nodes run in this process now. */
@@ -63,6 +70,7 @@ export async function openAsOperator(
     return await open(dataDir, stored, { ...options, mayHost: false });
   }
   checkUpgrade(dataDir, stored, options);
+  if (options.delegate !== undefined) return await open(dataDir, stored, options);
   let owner: Disposable;
   try {
     owner = actAsOwner(stored.directory, [scriptPath()]);
@@ -86,12 +94,12 @@ async function open(
   options: OperatorOptions,
   owner?: Disposable,
 ): Promise<Operator> {
-  const { timeoutMs, isRaw = false, mayHost = true, signal } = options;
+  const { timeoutMs, isRaw = false, mayHost = true, delegate, signal } = options;
   const limit = timeoutMs === undefined ? {} : { requestTimeoutMs: timeoutMs };
   const resolved = resolveStored({ ...stored.options, ...limit });
   const { layout, requestTimeoutMs, startTimeoutMs } = resolved;
-  let peer: Peer | undefined;
-  const host = async (): Promise<Hosted> => {
+  let peer: Peer<SharedClient> | undefined;
+  const lookAgain = (): StoredCluster => {
     // A program may have run meanwhile, with other limits or more machines.
     const present = storedClusterIn(dataDir);
     checkUpgrade(dataDir, present, options);
@@ -99,12 +107,20 @@ async function open(
       // The program that it had joined may only be restarting, and an upgrade would lock it out.
       throw new RaftError('RAFT_NODE_DOWN', `no program runs ${dataDir}`);
     }
-    return await hostUntilAsked({ ...present.options, ...limit }, () => peer?.yield());
+    return present;
   };
+  const host = async (): Promise<Hosted> =>
+    await hostForCommand({ ...lookAgain().options, ...limit });
+  const haveHosted = async (): Promise<void> => {
+    lookAgain();
+    await delegate?.();
+  };
+  const present = (): Directories => resolveStored(stored.options).dataDir ?? {};
   const plan = {
-    founders: layout?.founders ?? {},
-    directories: () => resolveStored(stored.options).dataDir ?? {},
-    host: mayHost ? host : undefined,
+    directory: sharedDirectoryOf(layout?.founders ?? {}, present),
+    host: mayHost && !delegate ? host : undefined,
+    delegate: mayHost && delegate ? haveHosted : undefined,
+    createStore: (setup: ClientSetup, view: PeerView) => new SharedClient(setup, view),
     isOperator: true,
     settings: {},
     options: { requestTimeoutMs, ...(isRaw && { codec: 'bytes' as const }) },
@@ -148,27 +164,11 @@ function checkUpgrade(
   throw invalidOption('dataDir', found, expected);
 }
 
-/** `onAsked` is called whenever a program wants the directory. */
-async function hostUntilAsked(given: ClusterOptions, onAsked: () => void): Promise<Hosted> {
-  const options = resolveStored(given);
-  const folder = new SocketFolder(socketFolderOf(options.layout?.founders ?? {}));
-  // It listens for as long as it has a lock, so that no program is refused in between.
-  const listener = await folder.listen(yieldName, (socket) => {
-    socket.destroy();
-    onAsked();
-  });
-  const stopListening = (): void => {
-    folder.remove(yieldName);
-    listener[Symbol.dispose]();
-  };
-  try {
-    const cluster = await Cluster.open({ ...options, codec: 'bytes', isRaw: true }, 'command');
-    await untilServing(cluster);
-    return { port: () => cluster.port(), close: () => cluster.close().finally(stopListening) };
-  } catch (error) {
-    stopListening();
-    throw error;
-  }
+async function hostForCommand(given: ClusterOptions): Promise<Hosted> {
+  const options = { ...resolveStored(given), codec: 'bytes', isRaw: true } as const;
+  const cluster = await Cluster.open(options, 'command');
+  await untilServing(cluster);
+  return await hostedOf(cluster);
 }
 
 /**

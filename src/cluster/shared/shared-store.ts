@@ -1,13 +1,17 @@
 /** Opens a store that the processes of a machine share: `openStore({ shared: true })`. */
 import { resolve } from 'node:path';
-import { Cluster } from '../../cluster/cluster.js';
-import { resolveStored } from '../../cluster/directories/stored-nodes.js';
-import { settingsOf } from '../../cluster/gateway-thread.js';
-import { openWith } from '../../cluster/opening.js';
-import type { ClusterOptions, ResolvedOptions } from '../../cluster/options.js';
 import { invalidOption } from '../../options/options.js';
-import { Peer } from './peer.js';
-import type { SharedStore } from './shared-client.js';
+import type { Hosted } from '../../sharing/peer/hosted.js';
+import { Peer } from '../../sharing/peer/peer.js';
+import { Cluster } from '../cluster.js';
+import { resolveStored } from '../directories/stored-nodes.js';
+import { settingsOf } from '../gateway-thread.js';
+import { openWith } from '../opening.js';
+import type { ClusterOptions, ResolvedOptions } from '../options.js';
+import { checkFitness, machineVersionsOf } from './fitness.js';
+import { hostedOf, sharedDirectoryOf } from './hosting.js';
+import { SharedClient, type SharedStore } from './shared-client.js';
+import { ensureWorkingDirectory } from './working-directory.js';
 
 export async function openShared(given: ClusterOptions): Promise<SharedStore> {
   const options = resolveStored(given);
@@ -26,10 +30,15 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
   const { nodes, codec: _, ...settings } = settingsOf(options);
   const { outstandingBytesMax, watchesMax } = options;
   const hasNodes = given.size != null || given.nodes != null;
+  const directory = sharedDirectoryOf(layout.founders, () => resolveStored(own).dataDir ?? {});
   const peer = await Peer.open({
-    founders: layout.founders,
-    directories: () => resolveStored(own).dataDir ?? {},
-    host: () => openWith(own, (resolved) => Cluster.open(resolved, 'shared')),
+    directory,
+    host: () => host(own),
+    checkFit: (welcome) => {
+      if (Object.keys(options.machines).length > 0) ensureWorkingDirectory();
+      return checkFitness(options, directory, welcome);
+    },
+    createStore: (setup, view) => new SharedClient(setup, view, options.name),
     isOperator: false,
     settings: {
       ...settings,
@@ -42,6 +51,15 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
     graceMs: 0,
   });
   return peer.store;
+}
+
+async function host(given: ClusterOptions): Promise<Hosted> {
+  ensureWorkingDirectory();
+  const cluster = await openWith(given, async (options) => {
+    const machineVersions = await machineVersionsOf(options);
+    return await Cluster.open({ ...options, machineVersions }, 'shared');
+  });
+  return await hostedOf(cluster);
 }
 
 /** Any process may be the next one to open the directory, and does so with its own options. */

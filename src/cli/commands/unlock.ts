@@ -1,0 +1,82 @@
+/** `balsa unlock`: frees directories whose process has ended where nothing can prove that. */
+import { statSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { invalidValue } from '../../options/options.js';
+import { actAsOwner } from '../../storage/directory/directory-owner.js';
+import { identityPath } from '../../storage/directory/identity.js';
+import { nodeFileSystem } from '../../storage/file-system/file-system.js';
+import { claimsIn } from '../../storage/owner/claim.js';
+import { whyLocked } from '../../storage/owner/lock.js';
+import { detachFiles, revokeClaims } from '../../storage/owner/revocation.js';
+import { storageFailure } from '../../storage/storage-error.js';
+import { nodeSystem as system } from '../../system/node-system.js';
+import { orUndefined, type ProcessMark } from '../../system/system.js';
+import type { CommandMaker } from '../command.js';
+import { define } from '../define-command.js';
+import { printable } from '../terminal/printable.js';
+
+export const unlockCommand: CommandMaker = define({
+  name: 'unlock',
+  summary: 'free a directory whose process has ended on another machine',
+  description:
+    'Frees a directory if balsa cannot tell whether its process still runs, as after a crash of ' +
+    'another machine that shares the disk. It also frees the folders in it, and those beside it ' +
+    'that the same process had. It refuses if the process surely runs. If one runs unseen, its ' +
+    'nodes stop, and no acknowledged write is lost. To end a lock of the store, use breakLock.',
+  words: { '<paths...>': 'a dataDir, or the directory of a node' },
+  examples: `
+Examples:
+  balsa unlock data
+  balsa unlock /disk1/balsa /disk2/balsa /disk3/balsa`,
+  run: async (_flags, { stdout }, paths: readonly string[]) => {
+    const directories = [...new Set(paths.flatMap(claimedAround))];
+    for (const directory of directories) {
+      const refusal = await whyLocked(directory);
+      if (refusal !== undefined && refusal.details['isUnproven'] !== true) throw refusal;
+    }
+    let count = 0;
+    for (const directory of directories) {
+      for (const { pid, host } of await free(directory)) {
+        stdout.write(`${printable(`freed ${directory} of process ${pid} on ${host}`)}\n`);
+        count += 1;
+      }
+    }
+    if (count === 0) stdout.write('nothing is locked\n');
+  },
+});
+
+async function free(directory: string): Promise<ProcessMark[]> {
+  const isNode = nodeFileSystem.exists(identityPath(directory));
+  using _owner = isNode ? actAsOwner(directory, []) : undefined;
+  try {
+    return await revokeClaims(system, directory, () => detachFiles(nodeFileSystem, directory));
+  } catch (error) {
+    throw storageFailure(error, 'freeing it', directory);
+  }
+}
+
+/** An error names one directory of a cluster, and one command must free them all. */
+function claimedAround(given: string): string[] {
+  const path = resolve(given);
+  if (orUndefined(() => statSync(path).isDirectory()) !== true) {
+    throw invalidValue('paths', given, 'a directory');
+  }
+  const own = marksIn(path);
+  const inside = foldersIn(path).filter((folder) => marksIn(folder).length > 0);
+  if (own.length === 0) return inside;
+  const beside = [dirname(path), ...foldersIn(dirname(path))].filter((folder) =>
+    marksIn(folder).some((mark) => own.includes(mark)),
+  );
+  return [path, ...inside, ...beside];
+}
+
+/** A node's directory may be a link. */
+function foldersIn(directory: string): string[] {
+  const entries = orUndefined(() => system.files.list(directory)) ?? [];
+  return entries.map(({ name }) => join(directory, name)).sort();
+}
+
+function marksIn(directory: string): string[] {
+  const claims = orUndefined(() => claimsIn({ system, directory })) ?? [];
+  return claims.map(({ mark }) => [mark.pid, mark.started, mark.pidSpace, mark.boot].join());
+}

@@ -1,0 +1,78 @@
+/**
+ * Runs a closed directory for a command, in a process of its own.
+ *
+ * People suspend commands that read, or leave them behind a pager. A process that is stopped cannot
+ * give a directory up, so the program could not start. This process has no terminal, and gives the
+ * directory up whatever has happened to its command. It ends with that command.
+ */
+import { type ChildProcess, fork } from 'node:child_process';
+import { builtFile } from '../built-file.js';
+import { type Operator, type OperatorOptions, openAsOperator } from '../cluster/shared/operator.js';
+import { type ErrorRecord, packError, RaftError, unpackError } from '../errors.js';
+import { untilAborted } from '../time/call-deadline.js';
+
+type Order = Pick<OperatorOptions, 'timeoutMs' | 'mayUpgrade'> & { readonly dataDir: string };
+
+/** Does what `openAsOperator` does, but this process never has the directory. */
+export async function openAsReader(dataDir: string, options: OperatorOptions): Promise<Operator> {
+  const { timeoutMs, mayUpgrade = false, signal } = options;
+  const ends = new Map<ChildProcess, Promise<unknown>>();
+  const delegate = async (): Promise<void> => {
+    const order: Order = { dataDir, timeoutMs, mayUpgrade };
+    const child = fork(builtFile('workers/directory-host.js'), [JSON.stringify(order)], {
+      detached: true,
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+      ...{ windowsHide: true },
+    });
+    const end = new Promise((resolve) => child.once('exit', resolve).on('error', resolve));
+    ends.set(child, end);
+    void end.then(() => ends.delete(child));
+    await (signal ? untilAborted(untilOpen(child), signal) : untilOpen(child));
+  };
+  const endAll = async (): Promise<void> => {
+    for (const child of ends.keys()) if (child.connected) child.disconnect();
+    await Promise.all(ends.values());
+  };
+  try {
+    const operator = await openAsOperator(dataDir, { ...options, delegate });
+    const close = (): Promise<void> => operator.close().finally(endAll);
+    return { ...operator, close, [Symbol.asyncDispose]: close };
+  } catch (error) {
+    await endAll();
+    throw error;
+  }
+}
+
+function untilOpen(child: ChildProcess): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const fail = (cause?: unknown): void => {
+      const why = cause instanceof Error ? `: ${cause.message}` : '';
+      const message = `the process that opens the directory has ended${why}`;
+      reject(new RaftError('RAFT_WORKER_FAILED', message));
+    };
+    child.once('error', fail).once('disconnect', fail);
+    child.once('message', ({ error }: { readonly error?: ErrorRecord }) =>
+      error ? reject(unpackError(error)) : resolve(),
+    );
+  });
+}
+
+/** Makes this process such a host. It ends when a program has asked for the directory. */
+export async function runHostProcess(): Promise<void> {
+  const { dataDir, ...options } = JSON.parse(process.argv[2] ?? '') as Order;
+  const left = new AbortController();
+  process.once('disconnect', () => left.abort());
+  const { signal } = left;
+  const answer = (error?: ErrorRecord): Promise<unknown> =>
+    new Promise((resolve) => process.send?.({ error }, resolve));
+  try {
+    if (!process.connected) return;
+    await using operator = await openAsOperator(dataDir, { ...options, isRaw: true, signal });
+    const lost = operator.store.once('host-lost', { signal }).catch(() => undefined);
+    await answer();
+    if (operator.isHost) await lost;
+  } catch (error) {
+    await answer(packError(error));
+  }
+  if (process.connected) process.disconnect();
+}

@@ -1,0 +1,100 @@
+/** A cluster on threads, as the coordinator sees it. */
+import type { Selector } from '../../network/selector.js';
+import { invalidOption } from '../../options/options.js';
+import type { NodeId } from '../../raft/index.js';
+import { type Clock, systemClock } from '../../time/clock.js';
+import type { Assembly } from '../assembly.js';
+import { reachOf } from '../faults/leader-wait.js';
+import type { ClusterObserver } from '../observer.js';
+import { assertSpaceForNodes } from '../reservation.js';
+import type { ChangeHost, HostStatus, MemberDirectories } from './host.js';
+import type { MemberList, ReportedMembership } from './member-list.js';
+
+export class LiveHost implements ChangeHost {
+  readonly clock: Clock;
+  readonly closing: AbortSignal;
+  readonly options: ChangeHost['options'];
+  readonly list: MemberList;
+  readonly #assembly: Assembly;
+  readonly #observer: ClusterObserver;
+
+  constructor(assembly: Assembly, observer: ClusterObserver) {
+    this.clock = assembly.clock;
+    this.closing = assembly.closing;
+    this.options = assembly.options;
+    this.list = assembly.members.list;
+    this.#assembly = assembly;
+    this.#observer = observer;
+  }
+
+  get directories(): MemberDirectories | undefined {
+    return this.#assembly.data;
+  }
+
+  status(): HostStatus {
+    const { leaderId, nodes } = this.#observer.status();
+    return { ...reachOf(this.#assembly, nodes), leaderId, nodes };
+  }
+
+  failureOf(id: NodeId): Error | undefined {
+    return this.#assembly.failures.get(id)?.error;
+  }
+
+  resolve(who: Selector, leaderId: NodeId | undefined): NodeId[] {
+    return this.#assembly.networkFaults.resolve(who, leaderId);
+  }
+
+  checkRoom(count: number): void {
+    const { options } = this.#assembly;
+    if (options.recordTo !== undefined) {
+      throw invalidOption('recordTo', 'is set', 'a cluster without input logs for a change');
+    }
+    if (count > 0) assertSpaceForNodes(options, count);
+  }
+
+  readonly call: ChangeHost['call'] = async (id, [method, ...args], limit) =>
+    (await this.#assembly.supervisor.child(id).call(method, args, limit)) as never;
+
+  noteConfiguration(reported: ReportedMembership): void {
+    // The leader has told of each configuration before this one, and each is an event.
+    this.#assembly.supervisor.readMail();
+    this.#assembly.noteConfiguration(reported);
+  }
+
+  create(id: NodeId, leaderId: NodeId): Promise<void> {
+    const assembly = this.#assembly;
+    const { members, supervisor, gateway } = assembly;
+    const node = members.add(id, supervisor);
+    const admitted = gateway?.addNode(node);
+    supervisor.prepare(assembly.specOf(node));
+    // A peer that is paused or busy opens its link later. Frames wait for it.
+    for (const peer of [...members.table.actors, ...members.clients.values()]) {
+      if (peer !== node.actor) void supervisor.connect(node.actor, peer);
+    }
+    assembly.networkFaults.addNode(id, leaderId);
+    return Promise.resolve(admitted);
+  }
+
+  start(ids: readonly NodeId[]): Promise<void> {
+    return this.#assembly.restart(ids);
+  }
+
+  async end(id: NodeId, options: { readonly mayHaveVoted: boolean }): Promise<void> {
+    const assembly = this.#assembly;
+    const { members, supervisor } = assembly;
+    const node = members.node(id);
+    members.leaving.add(id);
+    // The program may start it again while it ends.
+    do await supervisor.crash(id, { restart: false });
+    while (supervisor.child(id).state !== 'down');
+    assembly.forgetFailures(id);
+    members.remove(id, options);
+    assembly.networkFaults.removeNode(id);
+    const forgotten = assembly.gateway?.removeNode(node);
+    supervisor.remove(id);
+    await forgotten;
+  }
+
+  readonly emit: ChangeHost['emit'] = (kind, nodeId) =>
+    this.#assembly.emit({ kind, nodeId, at: systemClock.nowMs() });
+}

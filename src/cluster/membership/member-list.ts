@@ -1,0 +1,130 @@
+/** The roster of a running cluster: which nodes exist, who votes, and which names are free. */
+import { isRole } from '../../network/selector.js';
+import { invalidValue } from '../../options/options.js';
+import { isVoter } from '../../raft/configuration.js';
+import type { Configuration, NodeId, RaftMembership } from '../../raft/index.js';
+import type { Roster } from './roster.js';
+
+/** A configuration, with the term of the leader that counts with it. */
+export interface ReportedMembership extends RaftMembership {
+  readonly term: number;
+}
+
+export interface MemberListOptions {
+  readonly nodes: readonly NodeId[];
+  /** What an earlier run has left. Without it, all nodes are founders. */
+  readonly roster?: Roster | undefined;
+  /** Whether a client has this name, or may get it. */
+  readonly isClient: (name: string) => boolean;
+}
+
+/** Whether a name means a role or many ends at once. */
+export function isRoleOrGroup(name: string): boolean {
+  return isRole(name) || ['nodes', 'clients', 'everyone'].includes(name);
+}
+
+export class MemberList {
+  /** See `Roster`. */
+  readonly founders: readonly NodeId[];
+  readonly tentative: Set<NodeId>;
+  isSettled: boolean;
+  readonly #nodes: Set<NodeId>;
+  readonly #former: Set<NodeId>;
+  readonly #isClient: (name: string) => boolean;
+  /** The newest configuration that a leader has reported. */
+  #reported: ReportedMembership;
+  /** The voters after the last change that is known to be complete. */
+  #voters: readonly NodeId[];
+
+  constructor({ nodes, roster, isClient }: MemberListOptions) {
+    this.founders = roster?.founders ?? nodes;
+    this.tentative = new Set(roster?.tentative);
+    this.isSettled = roster?.isSettled ?? true;
+    this.#nodes = new Set(nodes);
+    this.#former = new Set(roster?.former);
+    this.#isClient = isClient;
+    const configuration = roster?.configuration ?? { voters: nodes, learners: [] };
+    this.#reported = { term: 0, index: 0, configuration };
+    this.#voters = configuration.outgoing ?? configuration.voters;
+  }
+
+  /** The nodes that exist, the oldest first. */
+  get ids(): NodeId[] {
+    return [...this.#nodes];
+  }
+
+  /** A new node is shown as a learner before the leader knows it, and none that has ended is. */
+  get configuration(): Configuration {
+    const { configuration } = this.#reported;
+    const learners = this.ids.filter((id) => {
+      const isNew = this.tentative.has(id) && !isVoter(configuration, id);
+      return isNew || configuration.learners.includes(id);
+    });
+    return { ...configuration, learners };
+  }
+
+  get roster(): Roster {
+    const { founders, configuration, isSettled } = this;
+    const names = { nodes: this.ids, tentative: [...this.tentative], former: [...this.#former] };
+    return { founders, ...names, configuration, isSettled };
+  }
+
+  has(id: NodeId): boolean {
+    return this.#nodes.has(id);
+  }
+
+  /** `n` and a number above those of all nodes that are or were there, and of `others`. */
+  nextName(others: readonly NodeId[] = []): NodeId {
+    let last = 0;
+    for (const id of [...this.#former, ...this.#nodes, ...others]) {
+      last = Math.max(last, Number(/^n(\d{1,9})$/.exec(id)?.[1] ?? 0));
+    }
+    for (let number = last + 1; ; number += 1) {
+      const id = `n${number}`;
+      if (!others.includes(id) && this.#objectionTo(id) === undefined) return id;
+    }
+  }
+
+  /** Throws `RAFT_INVALID_OPTION` unless a new node may have this name. */
+  checkName(id: NodeId): void {
+    const objection = this.#objectionTo(id);
+    if (objection !== undefined) throw invalidValue('name', id, `a name that is not ${objection}`);
+  }
+
+  /** The node is tentative. */
+  add(id: NodeId): void {
+    this.#nodes.add(id);
+    this.tentative.add(id);
+  }
+
+  /** `mayHaveVoted`: a leader may have counted it as a voter, so its name must never come back. */
+  remove(id: NodeId, { mayHaveVoted }: { readonly mayHaveVoted: boolean }): void {
+    this.#nodes.delete(id);
+    this.tentative.delete(id);
+    if (mayHaveVoted) this.#former.add(id);
+  }
+
+  /** True if the configuration is another one now. An older report is ignored. */
+  noteConfiguration({ term, index, configuration }: ReportedMembership): boolean {
+    const known = this.#reported;
+    if (term < known.term || (term === known.term && index <= known.index)) return false;
+    this.#reported = { term, index, configuration };
+    for (const id of configuration.voters) if (!this.has(id)) this.#former.add(id);
+    return JSON.stringify(configuration) !== JSON.stringify(known.configuration);
+  }
+
+  /** These voters are committed. Returns those of them that are new. */
+  notePromotions(voters: readonly NodeId[]): NodeId[] {
+    const promoted = voters.filter((id) => !this.#voters.includes(id));
+    this.#voters = voters;
+    for (const id of voters) this.tentative.delete(id);
+    return promoted;
+  }
+
+  #objectionTo(id: NodeId): string | undefined {
+    if (this.has(id)) return 'that of a node';
+    if (this.#former.has(id)) return 'that of a removed node, whose old votes must not count again';
+    if (isRoleOrGroup(id)) return 'that of a role or a group';
+    return this.#isClient(id) ? 'that of a client' : undefined;
+  }
+}

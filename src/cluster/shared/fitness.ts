@@ -1,0 +1,97 @@
+/**
+ * Whether a process that joins a shared store could take it over. It must hear so while the old
+ * processes still serve, and not when the last of them has stopped.
+ */
+import { dirname } from 'node:path';
+import { runTrial } from '../../actor/supervisor/trial-import.js';
+import { RaftError } from '../../errors.js';
+import { describe } from '../../options/options.js';
+import type { Machine } from '../../protocol/custom-machine.js';
+import { checkMachine, loadMachine, machineMethods } from '../../replica/node/machine-module.js';
+import { messageWithFlag } from '../../runtime/permission.js';
+import type { SharedDirectory } from '../../sharing/peer/hosted.js';
+import type { Welcome } from '../../sharing/socket/notices.js';
+import { assertSyncAllowed } from '../../storage/directory/directory-lock.js';
+import { checkMachines, readIdentity } from '../../storage/directory/identity.js';
+import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
+import { MachineHost } from '../../store/machine-host.js';
+import { orUndefined } from '../../system/system.js';
+import { inheritanceOf } from '../node-preloads.js';
+import type { ResolvedOptions } from '../options.js';
+
+/**
+ * Rejects with `RAFT_MACHINE_FAILED` or `RAFT_WRONG_MACHINE` if its code cannot continue the store.
+ * A process that only lacks the means is of use as a client, so it gets a warning.
+ */
+export async function checkFitness(
+  options: ResolvedOptions,
+  directory: SharedDirectory,
+  { clusterId, machineVersions = {} }: Welcome,
+): Promise<void> {
+  const home = dirname(directory.folder.path);
+  const machines = await machinesOf(options);
+  if (machines.size > 0) checkNames(options, machines);
+  for (const [slot, version] of Object.entries(machineVersions)) {
+    const own = machines.get(slot);
+    if (own?.canReplay(version) === false) throw otherVersion(slot, own, version);
+  }
+  try {
+    assertSyncAllowed(home);
+    if (!directory.mayHold(clusterId)) throw new Error('it sees the directory of no node');
+  } catch (error) {
+    const message = `this process can use the store in ${home}, but cannot take it over`;
+    process.emitWarning(`${message}: ${(error as Error).message}`, { code: 'BALSA_CANNOT_HOST' });
+  }
+}
+
+/** For the welcome of the host. The nodes say what is wrong with a machine that does not load. */
+export async function machineVersionsOf(options: ResolvedOptions): Promise<Record<string, string>> {
+  const machines = await machinesOf(options).catch(() => []);
+  const versions = [...machines].map(([slot, { version }]) => [slot, version]);
+  return Object.fromEntries(versions.filter(([, version]) => version !== ''));
+}
+
+function checkNames({ dataDir = {} }: ResolvedOptions, machines: Map<string, MachineHost>): void {
+  const names = Object.fromEntries([...machines].map(([slot, { name }]) => [slot, name]));
+  for (const path of Object.values(dataDir)) {
+    checkMachines(orUndefined(() => readIdentity(readOnlyFileSystem, path))?.machines, names, path);
+  }
+}
+
+/** By slot. Empty with the option `worker`, which may be the only code that can load them. */
+async function machinesOf(options: ResolvedOptions): Promise<Map<string, MachineHost>> {
+  const machines = new Map<string, MachineHost>();
+  if (options.worker !== undefined) return machines;
+  for (const [slot, url] of Object.entries(options.machines)) {
+    const machine = options.threads === 0 ? await loadMachine(url) : await outlineOf(url, options);
+    machines.set(slot, new MachineHost(machine));
+  }
+  return machines;
+}
+
+/** Loads a machine in a thread, as a node does. The result has its name and versions, and no code. */
+async function outlineOf(url: string, options: ResolvedOptions): Promise<Machine> {
+  const body = `const module = await import(${JSON.stringify(url)});
+    const made = (module.createStateMachine ?? module.default?.createStateMachine)();
+    const methods = ${JSON.stringify(machineMethods)}.filter((m) => typeof made?.[m] === 'function');
+    return { name: made?.name, version: made?.version, replays: made?.replays, methods };`;
+  const trial = { inheritance: await inheritanceOf(options), timeoutMs: options.startTimeoutMs };
+  const found = await runTrial(body, trial).catch((cause: unknown) => {
+    const message = `${url} gives no state machine: ${messageWithFlag(cause)}`;
+    throw new RaftError('RAFT_MACHINE_FAILED', message, { cause });
+  });
+  const { methods, ...fields } = found as { readonly methods: readonly string[] };
+  const stubs = methods.map((method) => [method, () => {}]);
+  return checkMachine(url, { ...fields, ...Object.fromEntries(stubs) });
+}
+
+function otherVersion(slot: string, own: MachineHost, version: string): RaftError {
+  const which = slot === '' ? 'the stateMachine' : `the state machine '${slot}'`;
+  return new RaftError(
+    'RAFT_WRONG_MACHINE',
+    `the host runs version ${describe(version)} of ${which}, and this process, which has ` +
+      `${own.version ? describe(own.version) : 'none'}, could not take over from it. Add that ` +
+      'version to `replays` if this code applies its commands alike, or stop all processes first',
+    { details: { outcome: 'rejected' } },
+  );
+}

@@ -1,0 +1,111 @@
+/** The client of a store that processes share. */
+import { resolve } from 'node:path';
+import type { Client } from '../../client/client.js';
+import { EmbeddedClient } from '../../client/embedded-client.js';
+import type { ClientSetup } from '../../client/setup.js';
+import { isRaftError, RaftError } from '../../errors.js';
+import { checkOption, checkOptions, text } from '../../options/options.js';
+import type { NodeId } from '../../raft/index.js';
+import type { EventSource } from '../../runtime/events.js';
+import type { PeerView } from '../../sharing/peer/peer.js';
+import {
+  type ChangeOrder,
+  changeMembers,
+  type MembersView,
+} from '../../sharing/socket/operator-messages.js';
+import { prometheusText } from '../../status/prometheus.js';
+import { clusterStatusOf } from '../../status/reading.js';
+import type { SharedEvent } from '../../status/shared-event.js';
+import type { ClusterMetrics, ClusterStatus } from '../../status/status.js';
+import { calendarMs } from '../../time/clock.js';
+import { type WaitOptions, waitOptions } from '../../time/waiting.js';
+import { type ReplaceNodeOptions, replaceNodeOptions } from '../membership/options.js';
+import { socketClock } from './socket-clock.js';
+
+/** The state of a shared store at one moment. */
+export interface SharedStatus extends ClusterStatus {
+  /** The process that runs the nodes. `undefined` if it has an earlier release of balsa. */
+  readonly hostPid: number | undefined;
+}
+
+/** A store that the processes of a machine share: what `openStore({ shared: true })` opens. */
+export interface SharedStore extends Client, EventSource<SharedEvent> {
+  /** Whether the nodes run for this store now. That changes when it takes over. */
+  readonly isHost: boolean;
+  /**
+   * The state of all nodes, whichever process runs them. It costs them nothing, and a host whose
+   * thread is busy answers too. During a takeover it waits for the next host, as `WaitOptions` say.
+   */
+  status(options?: WaitOptions): Promise<SharedStatus>;
+  /**
+   * The counters of the host, since it has opened the directory. Rejects as `status` does, and with
+   * `RAFT_INVALID_OPTION` if the host has a release of balsa that cannot send them.
+   */
+  metrics(options?: WaitOptions): Promise<ClusterMetrics>;
+  /** The metrics as text for Prometheus. Send it as `text/plain; version=0.0.4`. */
+  prometheus(options?: WaitOptions): Promise<string>;
+  /**
+   * Puts a new node in the place of one node while the store serves, and resolves to the new name.
+   * Rejects as `Cluster.replaceNode` does, and with `RAFT_NODE_DOWN` if the host ends first. A
+   * `signal` ends the wait, but not the change.
+   */
+  replaceNode(node: NodeId, options?: ReplaceNodeOptions): Promise<NodeId>;
+}
+
+export class SharedClient extends EmbeddedClient implements SharedStore {
+  readonly on: SharedStore['on'] = (kind, listener) => this.#peer.events.on(kind, listener);
+  readonly onAny: SharedStore['onAny'] = (listener) => this.#peer.events.onAny(listener);
+  readonly once: SharedStore['once'] = (kind, options) => this.#peer.events.once(kind, options);
+  readonly #peer: PeerView;
+  readonly #name: string | undefined;
+
+  /** `name` is the label of its metrics. */
+  constructor(setup: ClientSetup, peer: PeerView, name?: string) {
+    super({ ...setup, clock: socketClock, calendar: calendarMs });
+    this.#peer = peer;
+    this.#name = name;
+  }
+
+  get isHost(): boolean {
+    return this.#peer.isHost;
+  }
+
+  async status(options: WaitOptions = {}): Promise<SharedStatus> {
+    const { nodes, configuration } = (await this.#look('members', options)) as MembersView;
+    return { ...clusterStatusOf(nodes, configuration), hostPid: this.#peer.hostPid };
+  }
+
+  async metrics(options: WaitOptions = {}): Promise<ClusterMetrics> {
+    return (await this.#look('metrics', options)) as ClusterMetrics;
+  }
+
+  async prometheus(options: WaitOptions = {}): Promise<string> {
+    const [status, metrics] = await Promise.all([this.status(options), this.metrics(options)]);
+    return prometheusText(this.#name, status, metrics);
+  }
+
+  async replaceNode(node: NodeId, options: ReplaceNodeOptions = {}): Promise<NodeId> {
+    const { name, dataDir, timeoutMs, signal } = checkOptions(replaceNodeOptions, options);
+    const order: ChangeOrder = {
+      kind: 'replace',
+      node: checkOption(text('the name of a node'), 'node', node),
+      name,
+      dataDir: dataDir && resolve(dataDir),
+    };
+    const limit = { timeoutMs: Math.ceil(timeoutMs), ...(signal && { signal }) };
+    try {
+      const { added } = await changeMembers(this.#peer.calls, order, limit);
+      return added[0] as NodeId;
+    } catch (error) {
+      if (!isRaftError(error) || error.details.outcome !== undefined) throw error;
+      const details = { ...error.details, outcome: 'unknown' } as const;
+      throw new RaftError(error.code, error.message, { cause: error, details });
+    }
+  }
+
+  #look(method: 'members' | 'metrics', options: WaitOptions): Promise<unknown> {
+    const { timeoutMs, signal } = checkOptions(waitOptions, options);
+    const limit = { timeoutMs, ...(signal && { signal }), isRepeated: true };
+    return this.#peer.calls.call(method, [], limit);
+  }
+}

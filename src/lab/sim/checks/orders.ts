@@ -1,0 +1,100 @@
+/**
+ * What must hold while the coordinator changes the members. It compares the roster and the outcome
+ * of each call with the configurations in the logs.
+ */
+import type { MemberList } from '../../../cluster/membership/member-list.js';
+import type { Roster } from '../../../cluster/membership/roster.js';
+import { membersOf, votersOf } from '../../../raft/configuration.js';
+import type { Configuration } from '../../../raft/index.js';
+import { leadsTo, type Order } from '../coordinator/order.js';
+import type { World } from '../world.js';
+
+/** One call, and what is known of it. */
+export interface OrderRecord {
+  readonly order: Order;
+  /** Whether the members have changed by it. Undefined while it is not settled. */
+  hasHappened: boolean | undefined;
+  /** What the caller was told, and by whom. */
+  claim?: { readonly isDone: boolean; readonly by: string };
+}
+
+export class OrderChecks {
+  readonly #world: World;
+  readonly #records: OrderRecord[] = [];
+  /** The committed configuration when the roster was last settled. */
+  #settled: Configuration;
+  /** The call that has unsettled the roster. */
+  #open: OrderRecord | undefined;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#settled = this.#committed;
+  }
+
+  get #committed(): Configuration {
+    return this.#world.invariants.configurations.committed.configuration;
+  }
+
+  get hasLastHappened(): boolean {
+    return this.#records.at(-1)?.hasHappened === true;
+  }
+
+  begin(order: Order): OrderRecord {
+    const record = { order, hasHappened: false };
+    this.#records.push(record);
+    return record;
+  }
+
+  /** Call it at each step of the coordinator, and when a run begins. */
+  look(list: MemberList, stored: Pick<Roster, 'nodes'> | undefined): void {
+    const world = this.#world;
+    const rosters = { memory: list.ids, disk: stored?.nodes ?? world.setup.nodes };
+    for (const id of world.invariants.configurations.possible.flatMap(votersOf)) {
+      for (const [where, nodes] of Object.entries(rosters)) {
+        if (nodes.includes(id)) continue;
+        const text = `${id} may vote, and the roster in ${where} has ${nodes.join(', ')}`;
+        world.report('every voter is a node of the roster', text);
+      }
+    }
+    if (list.isSettled) this.#checkSettled(list);
+    else if (this.#open === undefined) {
+      this.#open = this.#records.at(-1);
+      if (this.#open !== undefined) this.#open.hasHappened = undefined;
+    }
+  }
+
+  /** Call it when everything is settled. */
+  checkClaims(): void {
+    for (const { order, claim, hasHappened } of this.#records) {
+      if (claim === undefined || claim.isDone === hasHappened) continue;
+      const text = `${claim.by} says that ${JSON.stringify(order)} was ${claim.isDone ? '' : 'not '}done`;
+      this.#world.report('the outcome of a change is true', text);
+    }
+  }
+
+  #checkSettled(list: MemberList): void {
+    const world = this.#world;
+    const [before, after, open] = [this.#settled, this.#committed, this.#open];
+    const isFinal = world.invariants.configurations.possible.length === 1 && !after.outgoing;
+    if (
+      !isFinal ||
+      textOf(list.configuration) !== textOf(after) ||
+      list.ids.length !== membersOf(after).length
+    ) {
+      const text = `the nodes are ${list.ids.join(' ')}, and the logs have ${textOf(after)}`;
+      world.report('a settled roster has the members of the logs', text);
+    }
+    const hasHappened = textOf(before) !== textOf(after);
+    if (hasHappened && !(open && leadsTo(open.order, before, after))) {
+      const text = `${JSON.stringify(open?.order)} leads from ${textOf(before)} to ${textOf(after)}`;
+      world.report('a change is made whole or not at all', text);
+    }
+    if (open !== undefined) open.hasHappened = hasHappened;
+    this.#settled = after;
+    this.#open = undefined;
+  }
+}
+
+function textOf({ voters, learners }: Configuration): string {
+  return `voters ${voters.toSorted().join(' ')}; learners ${learners.toSorted().join(' ')}`;
+}

@@ -1,0 +1,145 @@
+/**
+ * The process of a simulated cluster with a `dataDir`. Each of its runs opens the stored roster,
+ * and has a coordinator of its own.
+ */
+import { MemberChanges } from '../../../cluster/membership/member-changes.js';
+import { MemberList } from '../../../cluster/membership/member-list.js';
+import { resolve, type Selector } from '../../../network/selector.js';
+import type { Prng } from '../../../prng.js';
+import type { MemberChange } from '../../../raft/index.js';
+import { hasQuorum } from '../../../raft/quorum.js';
+import { OrderChecks } from '../checks/orders.js';
+import type { SimulatedCluster } from '../cluster.js';
+import { FileDisk } from '../disk/file-disk.js';
+import { ProgramThread } from './program-thread.js';
+import { RosterDisk } from './roster-disk.js';
+import { SimulatedHost } from './simulated-host.js';
+
+/** One run of the process. */
+export interface Run {
+  readonly thread: ProgramThread;
+  readonly list: MemberList;
+  readonly changes: MemberChanges;
+}
+
+/** How long a start may take after other processes can reach it: the nodes replay their logs. */
+const replayMs = [0, 2, 20, 100, 400];
+
+export class CoordinatedProcess {
+  readonly rosters: RosterDisk;
+  readonly checks: OrderChecks;
+  /** The nodes whose files were damaged before a call. */
+  readonly damaged: Set<string> = new Set();
+  onStep: () => void = () => {};
+  /** Hears that a run has begun or ended. */
+  onRun: () => void = () => {};
+  /** Undefined between two runs. */
+  run: Run | undefined;
+  readonly #world: SimulatedCluster;
+  readonly #prng: Prng;
+
+  constructor(world: SimulatedCluster) {
+    this.#world = world;
+    this.#prng = world.prng.fork('coordinator');
+    this.rosters = new RosterDisk(world.setup.nodes);
+    this.checks = new OrderChecks(world);
+    world.onProcess = () => {
+      this.run?.thread.kill();
+      this.run = world.host.isRunning ? this.#open() : undefined;
+      this.onRun();
+    };
+    this.run = this.#open();
+  }
+
+  /** The nodes that a selector means now. */
+  resolve(who: Selector, leaderId?: string): string[] {
+    const nodes = this.run?.list.ids ?? [];
+    const learners = this.run?.list.configuration.learners ?? [];
+    const leader = leaderId ?? this.#world.status().leaderId;
+    return resolve(who, { nodes, learners, leaderId: leader, prng: this.#prng });
+  }
+
+  /** Flips a bit in the files of a node, which does not notice. */
+  damage(id: string): void {
+    const disk = this.#world.slots.withId(id)?.disk;
+    if (disk instanceof FileDisk && this.#canSpare(id) && disk.rot(this.#prng))
+      this.damaged.add(id);
+  }
+
+  lose(id: string): void {
+    if (!this.#canSpare(id)) return;
+    this.#world.reach('directory lost');
+    this.#world.slots.withId(id)?.lose();
+    this.rosters.lose(id);
+  }
+
+  look(): void {
+    if (this.run !== undefined) this.checks.look(this.run.list, this.rosters.stored);
+  }
+
+  /** Whether every majority that a start may need is left without this node. */
+  #canSpare(id: string): boolean {
+    const { operators, slots } = this.#world;
+    const without = [id, ...this.damaged];
+    const stored = this.rosters.stored?.configuration;
+    const stays = (one: string): boolean =>
+      !without.includes(one) && slots.withId(one)?.isRefused === false;
+    return operators.hasDisks(without) && (stored === undefined || hasQuorum(stored, stays));
+  }
+
+  #open(): Run {
+    const world = this.#world;
+    const roster = this.rosters.stored;
+    const nodes = roster?.nodes ?? world.setup.nodes;
+    const list = new MemberList({ nodes, roster, isClient: () => false });
+    this.checks.look(list, roster);
+    if (!list.isSettled) world.reach('start with an open change');
+    this.#retireAllBut(list);
+    for (const id of nodes) {
+      const node = world.slots.withId(id) ?? world.makeNode(id);
+      node.isShelved = false;
+      if (!this.rosters.isFounded(id)) node.lose();
+    }
+    const thread = new ProgramThread(world, this.#prng);
+    thread.onStep = () => {
+      this.look();
+      this.onStep();
+    };
+    const directories = this.rosters.open(thread, () => this.#retireAllBut(list));
+    const resolve = this.resolve.bind(this);
+    const host = new SimulatedHost({ world, thread, list, directories, resolve });
+    host.line.onProposal = (steps, voters) => this.#checkCopies(steps, voters);
+    const changes = new MemberChanges(host);
+    const startMs = this.#electionMs + this.#prng.pick(replayMs) * this.#prng.next();
+    thread.setTimer(startMs, () => void changes.coordinator.resume());
+    return { thread, list, changes };
+  }
+
+  /** The nodes of a start elect a leader before they replay. */
+  get #electionMs(): number {
+    const { electionTicksMin, tickMs } = this.#world.setup.options;
+    return electionTicksMin * tickMs;
+  }
+
+  #retireAllBut(list: MemberList): void {
+    const world = this.#world;
+    for (const node of world.nodes.filter(({ id }) => !list.has(id))) {
+      this.damaged.delete(node.id);
+      world.retireNode(node);
+    }
+  }
+
+  #checkCopies(steps: readonly MemberChange[], voters: readonly string[]): void {
+    const world = this.#world;
+    const { configuration } = world.invariants.configurations.committed;
+    // A learner that a failed change has left is no copy: its node has ended.
+    const isRemoval = steps.some(({ kind, id }) => kind === 'remove' && this.run?.list.has(id));
+    const isReadable = (id: string): boolean => {
+      const disk = this.damaged.has(id) ? world.slots.withId(id)?.disk : undefined;
+      return !(disk instanceof FileDisk) || disk.isReadable;
+    };
+    if (!isRemoval || hasQuorum({ voters, learners: [] }, isReadable)) return;
+    const text = `${configuration.voters.join(', ')} become ${voters.join(', ')}`;
+    world.report('the copies that stay can be read', `${text}; damaged: ${[...this.damaged]}`);
+  }
+}

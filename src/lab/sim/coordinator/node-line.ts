@@ -1,0 +1,100 @@
+/**
+ * Calls from the coordinator to simulated nodes. As on threads, calls to one node keep their order,
+ * wait while it stands still, and are carried out even if the caller has given up.
+ */
+import { nodeDown } from '../../../actor/failure.js';
+import type { CallLimit, ChangeCalls } from '../../../cluster/membership/host.js';
+import { votersAfter } from '../../../cluster/membership/plan.js';
+import type { MemberChange } from '../../../raft/index.js';
+import type { BootedReplica } from '../../../replica/boot.js';
+import type { ChangeAnswer, ChangeCondition } from '../../../replica/membership/leader-changes.js';
+import { CallDeadline } from '../../../time/call-deadline.js';
+import { timedOut } from '../../../time/waiting.js';
+import type { SimNode } from '../node.js';
+import type { World } from '../world.js';
+import type { ProgramThread } from './program-thread.js';
+
+export type Call = {
+  [Name in keyof ChangeCalls]: readonly [Name, ...Parameters<ChangeCalls[Name]>];
+}[keyof ChangeCalls];
+
+/** How often a call looks whether its node runs again. */
+const lookMs = 10;
+
+export class NodeLine {
+  /** Hears of each change that a leader has accepted. */
+  onProposal: (steps: readonly MemberChange[], voters: readonly string[]) => void = () => {};
+  readonly #world: World;
+  readonly #thread: ProgramThread;
+  readonly #queues = new Map<SimNode, (() => void)[]>();
+
+  constructor(world: World, thread: ProgramThread) {
+    this.#world = world;
+    this.#thread = thread;
+  }
+
+  async call(id: string, call: Call, { timeoutMs, signal }: CallLimit): Promise<unknown> {
+    const node = this.#world.slots.withId(id);
+    const late = (): Error => timedOut(id, timeoutMs ?? 0);
+    using limit = new CallDeadline({ clock: this.#thread, signals: [signal], timeoutMs, late });
+    this.#thread.onStep();
+    if (node === undefined) throw nodeDown(id);
+    return await limit.race(this.#answer(node, call));
+  }
+
+  async #answer(node: SimNode, call: Call): Promise<unknown> {
+    if (call[0] === 'leaderView')
+      return await this.#at(node, ({ replica }) => replica.changes.view);
+    if (call[0] === 'proposeChange') {
+      return await this.#at(node, (booted) => this.#propose(node, booted, call[1], call[2]));
+    }
+    const { incarnation } = node;
+    const work = node.storage?.verify?.();
+    while (await this.#at(node, () => work?.next().done === false, incarnation));
+    return undefined;
+  }
+
+  #propose(
+    node: SimNode,
+    { raft, replica }: BootedReplica,
+    steps: readonly MemberChange[],
+    condition: ChangeCondition,
+  ): ChangeAnswer {
+    const voters = votersAfter(raft.configuration, steps);
+    const answer = replica.changes.propose(steps, condition);
+    if (!answer.accepted) return answer;
+    this.#world.proposed(node, steps, voters);
+    this.onProposal(steps, voters);
+    return answer;
+  }
+
+  /** Runs `act` between two turns of the node. Its result takes a while to come back. */
+  #at<T>(
+    node: SimNode,
+    act: (booted: BootedReplica) => T,
+    incarnation: number = node.incarnation,
+  ): Promise<T> {
+    const thread = this.#thread;
+    return new Promise((resolve, reject) => {
+      const queue = this.#queues.get(node) ?? [];
+      this.#queues.set(node, queue);
+      queue.push(() => {
+        try {
+          if (node.booted === undefined || node.incarnation !== incarnation)
+            throw nodeDown(node.id);
+          const result = act(node.booted);
+          thread.setTimer(thread.drawMs(), () => resolve(result));
+        } catch (error) {
+          thread.setTimer(thread.drawMs(), () => reject(error));
+        }
+        node.wake();
+      });
+      const { time } = this.#world;
+      const deliver = (): void => {
+        if (node.isUp && (node.isPaused || node.isStalled)) time.setTimer(lookMs, deliver);
+        else queue.shift()?.();
+      };
+      time.setTimer(thread.drawMs(), deliver);
+    });
+  }
+}

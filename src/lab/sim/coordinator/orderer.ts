@@ -1,0 +1,222 @@
+/** Gives the orders of a scenario to the coordinator, and aims faults at its steps. */
+import { isRaftError, RaftError } from '../../../errors.js';
+import type { Selector } from '../../../network/selector.js';
+import type { FaultSpec } from '../../faults/fault.js';
+import { Nemesis } from '../../faults/nemesis.js';
+import type { OrderRecord } from '../checks/orders.js';
+import type { SimulatedCluster } from '../cluster.js';
+import { CoordinatedProcess, type Run } from './coordinated-process.js';
+import { carryOut, type Order, type PlannedOrder, type StepFault } from './order.js';
+
+/** Lets time pass while the condition holds, but no more than the cluster may need to recover. */
+type Wait = (isWaiting: () => boolean) => Promise<void>;
+
+/** A call of a cluster without faults can still meet an election. */
+const triesMax = 3;
+
+export class Orderer {
+  readonly #world: SimulatedCluster;
+  readonly #process: CoordinatedProcess;
+  readonly #plan: PlannedOrder[];
+  readonly #nemeses: Nemesis[] = [];
+  /** Calls of this run whose outcome is unknown. */
+  #unknown: { readonly record: OrderRecord; readonly error: RaftError }[] = [];
+  /** The faults that wait for their step. */
+  #aimed: readonly StepFault[] = [];
+  #steps = 0;
+  #abort = new AbortController();
+  #isCalling = false;
+  #isWaiting = false;
+  #isHealed = false;
+  #lastError: unknown;
+
+  constructor(world: SimulatedCluster, plan: readonly PlannedOrder[]) {
+    this.#world = world;
+    this.#plan = [...plan];
+    this.#process = new CoordinatedProcess(world);
+    this.#process.onStep = () => {
+      for (const aimed of this.#aimed) {
+        if (aimed.step === this.#steps) world.time.setTimer(0, () => this.#inflict(aimed));
+      }
+      this.#steps += 1;
+    };
+    this.#process.onRun = () => {
+      if (this.#isCalling) world.reach('change killed');
+      this.#isCalling = false;
+      this.#unknown = [];
+      this.goOn();
+    };
+  }
+
+  /** Sets the timer for the next order. */
+  goOn(): void {
+    const [planned] = this.#plan;
+    if (planned === undefined || this.#isWaiting || this.#process.run === undefined) return;
+    this.#isWaiting = true;
+    this.#world.time.setTimer(planned.pauseMs, () => {
+      const { run } = this.#process;
+      this.#isWaiting = false;
+      if (run === undefined || this.#isHealed) return;
+      this.#plan.shift();
+      for (const id of this.#nodesOf(planned.damages ?? [])) this.#process.damage(id);
+      this.#aimed = planned.faults;
+      this.#steps = 0;
+      this.#call(run, planned);
+    });
+  }
+
+  /** Ends all faults and orders. */
+  heal(): void {
+    this.#isHealed = true;
+    this.#process.rosters.fileSystem.faults = {};
+    for (const nemesis of this.#nemeses) nemesis.stop();
+  }
+
+  /** A healed cluster settles its last change, tells every outcome, and can change again. */
+  async finish(wait: Wait): Promise<void> {
+    const world = this.#world;
+    const { run, checks } = this.#process;
+    const canGoOn = (): boolean => world.violation === undefined && world.operators.hasDisks();
+    const isOpen = (): boolean => canGoOn() && (this.#isCalling || run?.list.isSettled !== true);
+    await wait(isOpen);
+    if (isOpen()) world.report('every change is settled', JSON.stringify(run?.list.roster));
+    if (run === undefined || !canGoOn()) return;
+    this.#askOutcomes();
+    await wait(() => this.#unknown.length > 0);
+    if (this.#unknown.length > 0) world.report('every change is settled', '`settle` has no answer');
+    for (const order of this.#repairs(run)) {
+      for (let tries = 0; canGoOn() && (tries === 0 || this.#lastError); tries += 1) {
+        if (tries === triesMax) {
+          world.report('a healed cluster can change', `${order.kind}: ${this.#lastError}`);
+          return;
+        }
+        this.#call(run, { order, timeoutMs: 10_000 });
+        await wait(isOpen);
+        // An unknown outcome counts if the change was made.
+        if (checks.hasLastHappened) break;
+      }
+    }
+    if (!canGoOn()) return;
+    checks.checkClaims();
+    world.reach('changed after healing');
+  }
+
+  /** Follows the advice of a refusal: adds a voter, and removes all unsound nodes in one call. */
+  *#repairs({ list }: Run): Generator<Order> {
+    const { damaged } = this.#process;
+    const isUnsound = (id: string): boolean =>
+      damaged.has(id) || this.#world.slots.withId(id)?.isRefused === true;
+    const [oldest = ''] = list.ids;
+    if (list.configuration.voters.length < 5) yield { kind: 'add', learner: false };
+    const unsound = list.ids.filter(isUnsound);
+    yield { kind: 'remove', who: unsound.length > 0 ? unsound : [oldest] };
+  }
+
+  #call(run: Run, { order, timeoutMs }: Pick<PlannedOrder, 'order' | 'timeoutMs'>): void {
+    const world = this.#world;
+    const { configuration } = run.list;
+    this.#process.look();
+    const record = this.#process.checks.begin(order);
+    this.#abort = new AbortController();
+    this.#isCalling = true;
+    this.#lastError = undefined;
+    world.note(`order: ${JSON.stringify(order)}`);
+    world.stir();
+    const end = (outcome: string): void => {
+      world.note(`order ends: ${outcome} ${this.#lastError ?? ''}`);
+      world.reach(`order ${outcome}`);
+      this.#process.look();
+      this.#isCalling = false;
+      this.goOn();
+    };
+    const limit = { timeoutMs, signal: this.#abort.signal };
+    carryOut(run.changes, order, configuration, limit).then(
+      () => {
+        // A resize to the present size is done, and changes nothing.
+        if (order.kind !== 'resize' && !isNobody(order))
+          record.claim = { isDone: true, by: 'the call' };
+        end('done');
+      },
+      (error: unknown) => end(this.#failed(record, error)),
+    );
+  }
+
+  /** Returns the outcome. */
+  #failed(record: OrderRecord, error: unknown): string {
+    this.#lastError = error;
+    const outcome = isRaftError(error) ? error.details?.['outcome'] : undefined;
+    if (outcome === undefined || isRaftError(error, 'RAFT_BROKEN_INVARIANT')) {
+      this.#world.report('a change fails with an outcome', String(error), error);
+    } else if (outcome === 'rejected') {
+      record.claim = { isDone: false, by: 'the call' };
+      if (isRaftError(error, 'RAFT_STORAGE_CORRUPT')) this.#world.reach('damaged copy noticed');
+    } else {
+      this.#unknown.push({ record, error: error as RaftError });
+      this.#askOutcomes();
+    }
+    return String(outcome);
+  }
+
+  /** `settle` may time out while faults last. */
+  #askOutcomes(): void {
+    this.#world.stir();
+    for (const open of this.#unknown) {
+      open.error.settle?.().then(
+        ({ done }) => {
+          open.record.claim = { isDone: done, by: '`settle`' };
+          this.#unknown = this.#unknown.filter((other) => other !== open);
+          this.#world.reach(`order settled as ${done ? 'done' : 'not done'}`);
+        },
+        () => undefined,
+      );
+    }
+  }
+
+  #inflict({ fault, forMs }: StepFault): void {
+    const world = this.#world;
+    const { run, rosters } = this.#process;
+    if (this.#isHealed || run === undefined) return;
+    world.note(`fault at a step, for ${forMs} ms: ${JSON.stringify(fault)}`);
+    world.reach(`fault at a step: ${fault.kind}`);
+    if (fault.kind === 'abort') {
+      world.stir();
+      this.#abort.abort(new RaftError('RAFT_TIMEOUT', 'the caller has no more time'));
+    } else if (fault.kind === 'lose') {
+      for (const id of this.#nodesOf(fault.nodes)) this.#process.lose(id);
+    } else if (fault.kind === 'roster-errors') {
+      rosters.fileSystem.faults = { errorChance: fault.errorChance, seed: this.#steps };
+      world.time.setTimer(forMs, () => {
+        rosters.fileSystem.faults = {};
+      });
+    } else if (fault.kind === 'freeze') {
+      run.thread.freeze(forMs);
+      if (fault.isProcess) this.#begin({ kind: 'pause', nodes: 'all' }, forMs);
+    } else {
+      this.#begin(fault, forMs);
+    }
+  }
+
+  #begin(fault: FaultSpec, until: number): void {
+    const world = this.#world;
+    const prng = world.prng.fork(`step fault ${this.#nemeses.length}`);
+    const plan = [{ at: 0, until, fault }];
+    const nemesis = new Nemesis({ target: world, clock: world.time, plan, prng });
+    this.#nemeses.push(nemesis);
+    nemesis.schedule();
+  }
+
+  /** None, if the selector needs a leader and there is none. */
+  #nodesOf(who: Selector): string[] {
+    try {
+      return this.#process.resolve(who);
+    } catch (error) {
+      if (isRaftError(error)) return [];
+      throw error;
+    }
+  }
+}
+
+/** A role such as `minority` can mean no node. */
+function isNobody(order: Order): boolean {
+  return order.kind === 'remove' && (order.who === 'minority' || order.who === 'random follower');
+}

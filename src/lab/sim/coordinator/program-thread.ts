@@ -1,0 +1,59 @@
+/**
+ * The thread on which a simulated coordinator runs. It can be frozen, and it can be killed. Then
+ * none of its timers fires any more, so nothing that waits is ever cleaned up.
+ */
+import type { Prng } from '../../../prng.js';
+import { type Clock, sleep, type Timer } from '../../../time/clock.js';
+import type { World } from '../world.js';
+
+export class ProgramThread implements Clock {
+  /** Hears of each step. A step is a moment at which the coordinator waits for a node or a disk. */
+  onStep: () => void = () => {};
+  readonly #world: World;
+  readonly #prng: Prng;
+  #frozenUntilMs = 0;
+  #isKilled = false;
+
+  constructor(world: World, prng: Prng) {
+    this.#world = world;
+    this.#prng = prng;
+  }
+
+  nowMs(): number {
+    return this.#world.time.nowMs();
+  }
+
+  setTimer(delayMs: number, callback: () => void): Timer {
+    const { time } = this.#world;
+    const fire = (): void => {
+      const frozenMs = this.#frozenUntilMs - time.nowMs();
+      if (this.#isKilled) return;
+      if (frozenMs > 0) {
+        timer = time.setTimer(frozenMs, fire);
+        return;
+      }
+      this.#world.stir();
+      callback();
+    };
+    let timer = time.setTimer(delayMs, fire);
+    return { [Symbol.dispose]: () => timer[Symbol.dispose]() };
+  }
+
+  /** How long a message or a write takes. Most are quick. */
+  drawMs(): number {
+    return 0.02 + 3 * this.#prng.next() ** 4;
+  }
+
+  async step(): Promise<void> {
+    this.onStep();
+    await sleep(this, this.drawMs());
+  }
+
+  freeze(forMs: number): void {
+    this.#frozenUntilMs = Math.max(this.#frozenUntilMs, Math.ceil(this.nowMs() + forMs));
+  }
+
+  kill(): void {
+    this.#isKilled = true;
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * The `dataDir` of a simulated cluster: identities and rosters, which the real `RosterKeeper`
+ * writes. The logs are on the disks of the nodes.
+ */
+import { join } from 'node:path';
+import type { Directories } from '../../../cluster/directories/layout.js';
+import { RosterKeeper } from '../../../cluster/directories/roster-keeper.js';
+import type { MemberDirectories } from '../../../cluster/membership/host.js';
+import { invalidOption } from '../../../options/options.js';
+import { identityPath, readIdentity, writeIdentity } from '../../../storage/directory/identity.js';
+import {
+  type RosterRecord,
+  readRoster,
+  rosterPath,
+} from '../../../storage/directory/roster-file.js';
+import { FaultyFileSystem } from '../../../storage/file-system/faulty.js';
+import { dataFormat } from '../../../storage/format.js';
+import { SimulatedDisk } from '../disk/simulated-disk.js';
+import type { ProgramThread } from './program-thread.js';
+
+const home = join('/data');
+const clusterId = 'simulated';
+/** The log that a new directory gets is never used. */
+const storage = { segmentBytes: 1_024, entryBytesMax: 256 };
+
+export class RosterDisk {
+  /** The keeper writes through this one. */
+  readonly fileSystem: FaultyFileSystem;
+  readonly #disk = new SimulatedDisk();
+  readonly #founders: readonly string[];
+  /** The nodes that have had a directory. */
+  readonly #names: Set<string>;
+  /** Undefined after a change of the disk. */
+  #newest: { readonly record: RosterRecord | undefined } | undefined;
+
+  constructor(founders: readonly string[]) {
+    this.#founders = founders;
+    this.#names = new Set(founders);
+    this.fileSystem = new FaultyFileSystem(this.#disk, () => {});
+    this.#disk.onChange = () => {
+      this.#newest = undefined;
+    };
+    for (const nodeId of founders) {
+      const identity = { format: dataFormat, clusterId, nodeId, nodes: founders } as const;
+      this.#disk.makeDirectory(join(home, nodeId));
+      writeIdentity(this.#disk, join(home, nodeId), { ...identity, state: 'founded' });
+    }
+  }
+
+  /** The roster with the highest version. Undefined if the members have never changed. */
+  get stored(): RosterRecord | undefined {
+    const read = (id: string): RosterRecord | [] =>
+      readRoster(this.#disk, rosterPath(join(home, id))) ?? [];
+    this.#newest ??= {
+      record: [...this.#names].flatMap(read).sort((a, b) => b.version - a.version)[0],
+    };
+    return this.#newest.record;
+  }
+
+  /** Whether a node can start from its directory. */
+  isFounded(id: string): boolean {
+    return readIdentity(this.#disk, join(home, id))?.state === 'founded';
+  }
+
+  /** All files of this node are gone. */
+  lose(id: string): void {
+    const directory = join(home, id);
+    for (const name of this.#disk.list(directory)) this.#disk.remove(join(directory, name));
+  }
+
+  /** Opens the directories for a run. `onRecorded` hears that a majority has a new roster. */
+  open(thread: ProgramThread, onRecorded: () => void): MemberDirectories {
+    const { stored, fileSystem: fs } = this;
+    const [founders, leaving] = [placesOf(this.#founders), placesOf(stored?.leaving ?? [])];
+    const nodes = stored ? placesOf(stored.nodes) : founders;
+    const keeper = new RosterKeeper(
+      { founders, isPerNode: false, stored, leaving },
+      nodes,
+      storage,
+    );
+    keeper.clusterId = clusterId;
+    let last: Promise<unknown> = Promise.resolve();
+    const inTurn = (steps: Generator<unknown>): Promise<void> => {
+      const done = last.then(async () => {
+        do await thread.step();
+        while (!steps.next().done);
+      });
+      last = done.catch(() => undefined);
+      return done;
+    };
+    inTurn(keeper.refresh(fs)).catch(() => undefined);
+    return {
+      checkNew: (id) => {
+        if (!this.#disk.exists(identityPath(join(home, id)))) return;
+        throw invalidOption('dataDir', `of ${id} has data`, 'a new directory');
+      },
+      add: (nodeId, _dataDir, roster) => {
+        const directory = join(home, nodeId);
+        this.#names.add(nodeId);
+        this.#disk.makeDirectory(directory);
+        return inTurn(keeper.add(fs, { nodeId, directory }, roster));
+      },
+      record: (roster) => inTurn(keeper.record(fs, roster)).then(onRecorded),
+      remove: (id, roster) => inTurn(keeper.remove(fs, id, roster)).then(onRecorded),
+    };
+  }
+}
+
+function placesOf(ids: readonly string[]): Directories {
+  return Object.fromEntries(ids.map((id) => [id, join(home, id)]));
+}

@@ -1,0 +1,112 @@
+/** A simulated cluster, as the coordinator of a live cluster sees it. One run of a process has one. */
+import { nodeDown } from '../../../actor/failure.js';
+import type {
+  ChangeHost,
+  HostStatus,
+  MemberDirectories,
+} from '../../../cluster/membership/host.js';
+import type { MemberList, ReportedMembership } from '../../../cluster/membership/member-list.js';
+import type { Selector } from '../../../network/selector.js';
+import type { NodeState } from '../../../status/status.js';
+import { lost } from '../../../storage/storage-error.js';
+import { leaderOf } from '../checks/agreement.js';
+import type { SimNode } from '../node.js';
+import type { World } from '../world.js';
+import { type Call, NodeLine } from './node-line.js';
+import type { ProgramThread } from './program-thread.js';
+
+export interface SimulatedHostOptions {
+  readonly world: World;
+  readonly thread: ProgramThread;
+  readonly list: MemberList;
+  /** Default: the cluster is in memory. */
+  readonly directories?: MemberDirectories;
+  readonly resolve: (who: Selector, leaderId: string | undefined) => string[];
+  /**
+   * The nodes whose faults do not heal by themselves. The coordinator waits for all other faults,
+   * and sees no partition. Default: it sees every fault.
+   */
+  readonly held?: ReadonlySet<string>;
+}
+
+export class SimulatedHost implements ChangeHost {
+  readonly clock: ProgramThread;
+  readonly closing: AbortSignal = new AbortController().signal;
+  readonly options: ChangeHost['options'];
+  readonly list: MemberList;
+  readonly directories: MemberDirectories | undefined;
+  readonly resolve: ChangeHost['resolve'];
+  readonly line: NodeLine;
+  readonly #world: World;
+  readonly #held: ReadonlySet<string> | undefined;
+
+  constructor({ world, thread, list, directories, resolve, held }: SimulatedHostOptions) {
+    const { requestTimeoutMs } = world.setup.options;
+    this.clock = thread;
+    this.options = { requestTimeoutMs, startTimeoutMs: requestTimeoutMs };
+    this.list = list;
+    this.directories = directories;
+    this.resolve = resolve;
+    this.line = new NodeLine(world, thread);
+    this.#world = world;
+    this.#held = held;
+    world.onMembership = (reported) => thread.setTimer(0, () => this.noteConfiguration(reported));
+  }
+
+  status(): HostStatus {
+    const { network } = this.#world.wiring;
+    const present = this.#world.nodes.filter(({ id }) => this.list.has(id));
+    return {
+      leaderId: leaderOf(present.filter(({ isPaused }) => !isPaused))?.id,
+      nodes: present.map((node) => {
+        const lastApplied = node.booted?.replica.lastApplied ?? 0;
+        return { id: node.id, state: this.#stateOf(node), lastApplied };
+      }),
+      isCut: (source, destination) => !this.#held && network.isBlocked(source, destination),
+    };
+  }
+
+  failureOf(id: string): Error | undefined {
+    return this.#world.slots.withId(id)?.isRefused ? lost(id) : undefined;
+  }
+
+  checkRoom(): void {}
+
+  readonly call: ChangeHost['call'] = (id, call, limit) =>
+    this.line.call(id, call as unknown as Call, limit) as never;
+
+  noteConfiguration(reported: ReportedMembership): void {
+    this.list.noteConfiguration(reported);
+  }
+
+  create(id: string): Promise<void> {
+    this.#world.makeNode(id);
+    this.list.add(id);
+    return this.clock.step();
+  }
+
+  async start(ids: readonly string[]): Promise<void> {
+    const nodes = this.#world.nodes.filter(({ id }) => ids.includes(id));
+    for (const node of nodes) node.start();
+    await this.clock.step();
+    const down = nodes.find((node) => this.#stateOf(node) === 'down');
+    if (down !== undefined) throw nodeDown(down.id);
+  }
+
+  async end(id: string, options: { readonly mayHaveVoted: boolean }): Promise<void> {
+    const node = this.#world.slots.withId(id);
+    // The next run starts it again, if the roster on disk still has it.
+    if (this.directories !== undefined) node?.shelve();
+    else if (node !== undefined) this.#world.retireNode(node);
+    this.list.remove(id, options);
+    await this.clock.step();
+  }
+
+  readonly emit: ChangeHost['emit'] = (kind, nodeId) => this.#world.note(`${kind}: ${nodeId}`);
+
+  #stateOf({ id, isUp, isPaused }: SimNode): NodeState {
+    if (isUp && !isPaused) return 'running';
+    if (this.#held?.has(id) === false) return 'starting';
+    return isUp ? 'paused' : 'down';
+  }
+}

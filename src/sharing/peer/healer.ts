@@ -1,0 +1,118 @@
+/**
+ * Starts the failed nodes of a shared store again, because no program has a `restart` for them.
+ *
+ * If that does not bring a majority back, the cause may be in this process, such as a lack of file
+ * descriptors or a lost claim on the directory. Then the host steps down, and another process gets
+ * its turn.
+ */
+
+import type { NodeFailure } from '../../client/routing/failure-board.js';
+import type { NodeId } from '../../raft/index.js';
+import { hasQuorum } from '../../raft/quorum.js';
+import { ExponentialBackoff } from '../../time/backoff.js';
+import type { Clock, Timer } from '../../time/clock.js';
+import type { Hosted } from './hosted.js';
+
+/** Files that are lost, corrupt or of another version are the same at the next start. */
+const mayPass: readonly string[] = ['RAFT_STORAGE_FAILED', 'RAFT_NODE_DOWN', 'RAFT_MACHINE_FAILED'];
+
+/** The pause before a restart while the store serves. Each restart reads a whole log. */
+const pauseMs = { min: 200, max: 30_000 } as const;
+/** The same without a majority. When it has reached its maximum, the host steps down. */
+const urgentPauseMs = { min: 50, max: 1_600 } as const;
+
+/** A backoff that starts over when it has not been needed for twice its longest pause. */
+class Pauses {
+  readonly #backoff: ExponentialBackoff;
+  readonly #calmMs: number;
+  #lastMs = 0;
+
+  constructor(range: typeof pauseMs | typeof urgentPauseMs) {
+    this.#backoff = new ExponentialBackoff(range);
+    this.#calmMs = 2 * range.max;
+  }
+
+  /** The restart after a pause has ended. It may have taken long. */
+  note(nowMs: number): void {
+    this.#lastMs = nowMs;
+  }
+
+  next(nowMs: number): number {
+    if (nowMs - this.#lastMs > this.#calmMs) this.#backoff.reset();
+    return this.#backoff.next();
+  }
+}
+
+export class Healer implements Disposable {
+  readonly #hosted: Hosted;
+  readonly #clock: Clock;
+  readonly #stepDown: (reason: NodeFailure) => void;
+  readonly #listener: Disposable;
+  readonly #usual = new Pauses(pauseMs);
+  readonly #urgent = new Pauses(urgentPauseMs);
+  /** Nodes whose threads have ended with an error, and have not run since. */
+  readonly #dying = new Set<NodeId>();
+  #due: { readonly pauses: Pauses; readonly timer: Timer } | undefined;
+  #state: 'watching' | 'restarting' | 'ended' = 'watching';
+
+  constructor(hosted: Hosted, clock: Clock, stepDown: (reason: NodeFailure) => void) {
+    this.#hosted = hosted;
+    this.#clock = clock;
+    this.#stepDown = stepDown;
+    this.#listener = hosted.onAny((event) => {
+      if (event.kind === 'node-started') this.#dying.delete(event.nodeId);
+      if (event.kind === 'node-down' && event.reason === 'error') this.#dying.add(event.nodeId);
+      if (['storage-failed', 'node-down', 'node-given-up'].includes(event.kind)) this.#plan();
+    });
+    // A node may have failed while the cluster opened.
+    this.#plan();
+  }
+
+  [Symbol.dispose](): void {
+    this.#state = 'ended';
+    this.#listener[Symbol.dispose]();
+    this.#due?.timer[Symbol.dispose]();
+  }
+
+  get #failed(): NodeFailure[] {
+    const { members, failures } = this.#hosted;
+    return members.ids.flatMap((nodeId) => {
+      const dying = {
+        nodeId,
+        code: 'RAFT_NODE_DOWN',
+        message: `the thread of ${nodeId} keeps dying`,
+      };
+      return failures.failureOf(nodeId) ?? (this.#dying.has(nodeId) ? dying : []);
+    });
+  }
+
+  get #curable(): NodeFailure[] {
+    return this.#failed.filter(({ code }) => mayPass.includes(code));
+  }
+
+  #plan(): void {
+    const failed = this.#failed;
+    const isSound = (id: NodeId): boolean => !failed.some(({ nodeId }) => nodeId === id);
+    const [lost] = hasQuorum(this.#hosted.members.configuration, isSound) ? [] : failed;
+    const [curable] = this.#curable;
+    const reason = curable ?? lost;
+    if (this.#state !== 'watching' || reason === undefined) return;
+    const pauses = lost ? this.#urgent : this.#usual;
+    if (this.#due?.pauses === pauses) return;
+    this.#due?.timer[Symbol.dispose]();
+    const delayMs = pauses.next(this.#clock.nowMs());
+    const isHopeless = lost && (curable === undefined || delayMs === urgentPauseMs.max);
+    const act = (): void => (isHopeless ? this.#stepDown(reason) : void this.#restart(pauses));
+    this.#due = { pauses, timer: this.#clock.setTimer(isHopeless ? 0 : delayMs, act) };
+  }
+
+  async #restart(pauses: Pauses): Promise<void> {
+    this.#due = undefined;
+    this.#state = 'restarting';
+    await Promise.allSettled(this.#curable.map(({ nodeId }) => this.#hosted.restart(nodeId)));
+    if (this.#state !== 'restarting') return;
+    this.#state = 'watching';
+    pauses.note(this.#clock.nowMs());
+    this.#plan();
+  }
+}

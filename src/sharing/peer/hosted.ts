@@ -1,0 +1,38 @@
+/** What a peer needs of a cluster that runs in its own process, and of the directory. */
+import type { ClientActor } from '../../client/batches/sender.js';
+import type { FailureBoard } from '../../client/routing/failure-board.js';
+import type { MemberTable } from '../../memory/member-table.js';
+import type { NodeId } from '../../raft/index.js';
+import type { ClusterEvent } from '../../status/event.js';
+import type { Memories } from '../../store/reader.js';
+import type { SocketFolder } from '../socket/socket-folder.js';
+
+export interface Hosted {
+  readonly members: MemberTable;
+  readonly failures: Pick<FailureBoard, 'failureOf'>;
+  /** Links this thread to the nodes, until the result is closed. */
+  enter(client: LocalClient): Promise<{ close(): Promise<void> }>;
+  /** Rejects if the node cannot serve. */
+  restart(node: NodeId): Promise<unknown>;
+  onAny(listener: (event: ClusterEvent) => void): Disposable;
+  close(): Promise<void>;
+}
+
+/** The client in the process of the nodes. It needs no socket. */
+export interface LocalClient {
+  /** Called once, before the others. */
+  begin(actor: ClientActor, stores: Memories): void;
+  turn(): void;
+  peerDown(): void;
+}
+
+/** The data directory, as far as a search for its host needs it. */
+export interface SharedDirectory {
+  readonly folder: SocketFolder;
+  /** Takes the lock of the folder. Rejects with `RAFT_STORAGE_LOCKED`. */
+  lockFolder(): Promise<Disposable>;
+  /** Whether a process has locked the directory of a node. */
+  isInUse(): Promise<boolean>;
+  /** False if no node of this cluster is there. */
+  mayHold(clusterId: string): boolean;
+}

@@ -1,0 +1,60 @@
+/** Keeps a node whose process has lost its claim from acknowledging, and from changing files. */
+import { type FileSystem, nodeFileSystem, type OpenFile } from '../file-system/file-system.js';
+import { removed } from '../storage-error.js';
+
+export class Fence {
+  /** The disk, which looks for the claim before each change. */
+  readonly disk: FileSystem;
+  readonly #claimFile: string;
+  readonly #inner: FileSystem;
+
+  /** `claimFile` is `DirectoryLock.file`. */
+  constructor(claimFile: string, inner: FileSystem = nodeFileSystem) {
+    this.#claimFile = claimFile;
+    this.#inner = inner;
+    this.disk = {
+      ...inner,
+      open: (path, mode) => {
+        if (mode === 'create') this.#assertOwned();
+        return this.#wrap(inner.open(path, mode));
+      },
+      rename: (from, to) => {
+        this.#assertOwned();
+        inner.rename(from, to);
+      },
+      remove: (path) => {
+        this.#assertOwned();
+        inner.remove(path);
+      },
+    };
+  }
+
+  /**
+   * `RAFT_STORAGE_LOST` if the claim is gone. Ask after a write, and before its acknowledgement. A
+   * successor reads the log only after the claim is gone, so it then finds that write.
+   */
+  get loss(): Error | undefined {
+    return this.#inner.exists(this.#claimFile) ? undefined : removed(this.#claimFile);
+  }
+
+  #assertOwned(): void {
+    const { loss } = this;
+    if (loss !== undefined) throw loss;
+  }
+
+  #wrap(file: OpenFile): OpenFile {
+    return {
+      path: file.path,
+      size: () => file.size(),
+      read: (target, at) => file.read(target, at),
+      write: (bytes, at) => {
+        this.#assertOwned();
+        file.write(bytes, at);
+      },
+      sync: () => file.sync(),
+      syncLater: (done) => file.syncLater?.(done),
+      assertInPlace: (others) => file.assertInPlace?.([...others, this.#claimFile]),
+      [Symbol.dispose]: () => file[Symbol.dispose](),
+    };
+  }
+}

@@ -1,0 +1,65 @@
+/** The claim of this process, from its making to its end. */
+import { join } from 'node:path';
+import { listenLastingly } from '../../system/lasting-listener.js';
+import { codeOf, orUndefined } from '../../system/system.js';
+import { type Claim, claimsIn, newClaim, type Place, removeClaim } from './claim.js';
+import { isShortage } from './verdict.js';
+
+export interface OwnClaim extends Disposable {
+  readonly claim: Claim;
+}
+
+/**
+ * Puts a claim into a directory, whatever is there. The socket comes first, so a file without one
+ * is never that of a process that is just beginning. `undefined`: try again.
+ */
+export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
+  const { system, directory } = place;
+  let claim = newClaim(place, { hasSocket: true });
+  const held: Disposable[] = [];
+  try {
+    held.push(await listen(place, claim));
+  } catch (error) {
+    // A rival has taken the draft of the socket for that of a dead process.
+    if (codeOf(error) === 'ENOENT') return undefined;
+    // Without its pipe, a claim would count as dead.
+    if (isShortage(error) || !system.hasSocketFiles) throw error;
+    claim = newClaim(place, { hasSocket: false });
+  }
+  const withdraw = (): void => {
+    try {
+      removeClaim(place, claim);
+    } finally {
+      for (const part of held.splice(0)) part[Symbol.dispose]();
+    }
+  };
+  try {
+    const file = join(directory, claim.name);
+    system.files.create(file);
+    const lock = system.lockFile(file, 'exclusive');
+    if (lock !== undefined) held.push(lock);
+  } catch (error) {
+    withdraw();
+    throw error;
+  }
+  return { claim, [Symbol.dispose]: withdraw };
+}
+
+function listen(place: Place, claim: Claim): Promise<Disposable> {
+  const { system, disk } = place;
+  const [path, file] = [join(disk.path, claim.socket ?? ''), join(disk.path, claim.name)];
+  // The owner of the directory must be able to ask a socket that root has left there.
+  const options = { isPublic: true, keepsAlive: false };
+  // An earlier release knows only the socket. It may have taken the directory while that was gone.
+  const yieldToEarlier = (): void => {
+    const isEarlier = ({ kind, id }: Claim): boolean =>
+      kind === 'socket' && id.slice(0, 6) !== place.scopeId;
+    if (claimsIn(place).some(isEarlier)) removeClaim(place, claim);
+  };
+  return listenLastingly(system, {
+    path,
+    listen: () => system.listen(path, (connection) => connection.destroy(), options),
+    isWanted: () => system.files.exists(file),
+    onReturn: () => orUndefined(yieldToEarlier),
+  });
+}

@@ -1,0 +1,93 @@
+/**
+ * Reads the files of a running node as its next start would, in small steps. It knows where the log
+ * ends, so it also finds damage that a start would take for a torn tail.
+ */
+import { readIdentity } from './directory/identity.js';
+import type { FileSystem, OpenFile } from './file-system/file-system.js';
+import {
+  type SnapshotDirectory,
+  SnapshotFileReader,
+  snapshotPath,
+} from './snapshot/snapshot-files.js';
+import type { SnapshotName } from './storage.js';
+import { attempt } from './storage-error.js';
+import {
+  readAnyRecord,
+  readHead,
+  recordBytes,
+  recordHeaderBytes,
+  recordType,
+  type SegmentName,
+} from './wal/wal-record.js';
+import { corrupt, readSegmentHeader, segmentHeaderBytes, segmentPath } from './wal/wal-segment.js';
+
+/** What was durable at one moment. */
+export interface StoredFiles {
+  /** The segments, the oldest first. */
+  readonly sequences: readonly number[];
+  /** Where the records of the newest segment end. */
+  readonly end: number;
+  readonly snapshot: SnapshotName;
+}
+
+/** The bytes of the log that one step checks, or one record if that is longer. */
+const stepBytes = 2 ** 16;
+const reading = 'reading it';
+
+/**
+ * Throws `RAFT_STORAGE_CORRUPT` or `RAFT_STORAGE_FAILED`. Files that the node removes meanwhile are
+ * skipped: a newer snapshot has taken their place.
+ */
+export function* readBack(
+  fs: FileSystem,
+  location: SnapshotDirectory,
+  { sequences, end, snapshot }: StoredFiles,
+): Generator<undefined, void, undefined> {
+  const { directory, directoryId } = location;
+  attempt(reading, directory, () => readIdentity(fs, directory));
+  let segmentEnd = end;
+  for (const sequence of sequences.toReversed()) {
+    const path = segmentPath(directory, sequence);
+    if (!fs.exists(path)) break;
+    using file = attempt(reading, path, () => fs.open(path, 'existing'));
+    segmentEnd = yield* readSegment(file, { sequence, directoryId }, segmentEnd);
+  }
+  if (snapshot.index === 0 || !fs.exists(snapshotPath(directory, snapshot))) return;
+  using reader = new SnapshotFileReader(fs, location, snapshot);
+  for (const _ of reader.parts()) yield;
+}
+
+/** Returns where the records of the segment before this one end. */
+function* readSegment(
+  file: OpenFile,
+  name: SegmentName,
+  end: number,
+): Generator<undefined, number, undefined> {
+  const read = (at: number, byteLength: number): Buffer => {
+    const bytes = Buffer.allocUnsafe(byteLength);
+    return bytes.subarray(
+      0,
+      attempt(reading, file.path, () => file.read(bytes, at)),
+    );
+  };
+  const header = read(0, segmentHeaderBytes);
+  readSegmentHeader(header, name.sequence, file.path, file.size());
+  let previousEnd = 0;
+  for (let offset = segmentHeaderBytes; offset < end; yield) {
+    const first = read(offset, recordHeaderBytes);
+    const firstBytes = first.length < recordHeaderBytes ? 0 : recordBytes(first.readUInt32LE(4));
+    const bytes = read(offset, Math.min(end - offset, Math.max(stepBytes, firstBytes)));
+    let at = 0;
+    for (;;) {
+      const record = readAnyRecord(bytes, at, name);
+      if (record === undefined || bytes.readUInt32LE(at + 12) !== offset + at) break;
+      if (record.type === recordType.head) {
+        ({ previousEnd } = readHead(bytes, record.bodyStart, record.bodyEnd));
+      }
+      at = record.end;
+    }
+    if (at === 0) throw corrupt(file.path, offset, 'a record that had been durable is damaged');
+    offset += at;
+  }
+  return previousEnd;
+}

@@ -1,0 +1,80 @@
+/** Names in the folders of this machine. */
+import * as fs from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { codeOf, type Files, orUndefined } from './system.js';
+
+/** systemd-tmpfiles leaves a file with this bit alone, however old it is. */
+export const stickyBit: number = process.platform === 'linux' ? 0o1000 : 0;
+
+export const nodeFiles: Files = {
+  list: (folder) =>
+    fs.readdirSync(folder, { withFileTypes: true }).map((entry) => ({
+      name: entry.name,
+      kind: entry.isSocket() ? 'socket' : entry.isDirectory() ? 'folder' : 'file',
+    })),
+  exists: (path) => fs.existsSync(path),
+  idOf: (path) => {
+    const { dev, ino } = fs.statSync(path, { bigint: true });
+    return `${dev}:${ino}`;
+  },
+  read: (path) => fs.readFileSync(path, 'utf8'),
+  create: (path, text = '') =>
+    fs.writeFileSync(path, text, { flag: 'wx', mode: stickyBit | 0o600 }),
+  rename: (from, to) => fs.renameSync(from, to),
+  remove,
+  makeFolders: (path) => makeFolders(resolve(path)),
+  makePrivateFolder,
+  removeFolder: (path) => fs.rmdirSync(path),
+};
+
+/**
+ * Not with `rmSync`, which looks at the file first. If the last file that Node.js has looked at is
+ * a socket, it does not follow links in the path of the next module that it loads. A package that
+ * pnpm has linked then misses its own packages.
+ */
+function remove(path: string): void {
+  try {
+    fs.unlinkSync(path);
+  } catch (error) {
+    if (codeOf(error) !== 'ENOENT') throw error;
+  }
+}
+
+/** The option `recursive` of Node.js tries for ever in /proc, or under an automounter. */
+function makeFolders(path: string): void {
+  const parent = dirname(path);
+  if (fs.existsSync(`${path}/.`)) return;
+  if (parent !== path && !fs.existsSync(parent)) makeFolders(parent);
+  try {
+    fs.mkdirSync(path, { mode: 0o700 });
+    orUndefined(() => giveToOwnerOfFolder(path));
+  } catch (error) {
+    if (codeOf(error) !== 'EEXIST' || !fs.existsSync(`${path}/.`)) throw error;
+  }
+  if (process.platform === 'win32') return;
+  const folder = fs.openSync(parent, 'r');
+  try {
+    fs.fsyncSync(folder);
+  } finally {
+    fs.closeSync(folder);
+  }
+}
+
+function makePrivateFolder(path: string): void {
+  try {
+    fs.mkdirSync(path, { mode: 0o700 });
+  } catch (error) {
+    if (codeOf(error) !== 'EEXIST') throw error;
+    // A copy of the directory may have lost the mode.
+    if ((fs.statSync(path).mode & 0o077) !== 0) fs.chmodSync(path, 0o700);
+    return;
+  }
+  orUndefined(() => giveToOwnerOfFolder(path));
+}
+
+/** What a command of the administrator makes must not lock the owner of the data out. */
+export function giveToOwnerOfFolder(path: string): void {
+  if (process.getuid?.() !== 0) return;
+  const { uid, gid } = fs.statSync(dirname(path));
+  if (uid !== 0) fs.lchownSync(path, uid, gid);
+}

@@ -1,0 +1,75 @@
+/** What this machine tells of its processes and disks. */
+import * as fs from 'node:fs';
+import { hostname } from 'node:os';
+import { codeOf, type Disk, orUndefined, type ProcessMark } from './system.js';
+
+export function markOf(pid: number = process.pid): ProcessMark {
+  const host = hostname();
+  const pidSpace = orUndefined(() => fs.readlinkSync('/proc/self/ns/pid').replace(/\D/g, ''));
+  return { pid, started: startOf(pid), pidSpace, boot: bootId(), host };
+}
+
+export function isRunning(pid: number): boolean {
+  try {
+    process.kill(pid, 0);
+    return true;
+  } catch (error) {
+    return codeOf(error) === 'EPERM';
+  }
+}
+
+function bootId(): string | undefined {
+  return orUndefined(() => fs.readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').slice(0, 8));
+}
+
+/** The start time in ticks: field 22 of `/proc/PID/stat`. The second field may contain anything. */
+function startOf(pid: number): string | undefined {
+  const line = orUndefined(() => fs.readFileSync(`/proc/${pid}/stat`, 'utf8'));
+  return line?.slice(line.lastIndexOf(')') + 2).split(' ')[19];
+}
+
+/** ext, XFS, Btrfs, tmpfs, overlayfs, F2FS, ZFS and ramfs. Earlier releases have the same list. */
+const usualTypes: readonly number[] = [
+  0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630, 0xf2f52010, 0x2fc12fc1, 0x858458f6,
+];
+
+/** Others that one kernel mounts: bcachefs, JFS, UBIFS, JFFS2, NILFS, FAT, exFAT and NTFS. */
+const otherLocalTypes: readonly number[] = [
+  0xca451a4e, 0x3153464a, 0x24051905, 0x72b6, 0x3434, 0x4d44, 0x2011bab0, 0x7366746e,
+];
+
+export function diskOf(directory: string): Disk {
+  const { platform } = process;
+  const path = fs.realpathSync.native(directory);
+  if (platform === 'win32') {
+    // The real path of a network drive is `\\server\share`. A container has pipes of its own.
+    const isLocal = !path.startsWith('\\\\');
+    return { path, isLocal, isUsual: false, scope: isLocal ? `win32 ${hostname()}` : undefined };
+  }
+  const { type } = fs.statfsSync(path);
+  if (platform !== 'linux') {
+    // The numbers of the types are not fixed there.
+    const isLocal = type === fs.statfsSync('/').type;
+    return { path, isLocal, isUsual: false, scope: isLocal ? platform : undefined };
+  }
+  const isUsual = usualTypes.includes(type);
+  if (isUsual || otherLocalTypes.includes(type))
+    return { path, isLocal: true, isUsual, scope: platform };
+  // Through a second mount of a network file system, a live socket refuses connections.
+  const boot = bootId();
+  return { path, isLocal: false, isUsual, scope: boot && `${boot} ${fs.statSync(path).dev}` };
+}
+
+/** Flags of `open` on macOS and the BSDs, for which Node.js has no names. */
+const lockFlags = { shared: 0x10, exclusive: 0x20 } as const;
+
+export function lockFile(path: string, mode: 'shared' | 'exclusive'): Disposable | undefined {
+  const none = { [Symbol.dispose]: () => {} };
+  if (!/^darwin$|bsd$/.test(process.platform)) return none;
+  try {
+    const file = fs.openSync(path, fs.constants.O_NONBLOCK | lockFlags[mode]);
+    return { [Symbol.dispose]: () => fs.closeSync(file) };
+  } catch (error) {
+    return codeOf(error) === 'EAGAIN' ? undefined : none;
+  }
+}

@@ -1,0 +1,46 @@
+/** Notices that a file of this machine has lost its name, without polling. */
+import * as fs from 'node:fs';
+import { basename, dirname } from 'node:path';
+import { systemClock, type Timer } from '../time/clock.js';
+import { orUndefined } from './system.js';
+
+/**
+ * A watch begins, and a notice is passed on, after this time. A short process then never takes one
+ * of its user's few inotify instances, and `rm -r` of the whole directory can finish.
+ */
+const settleMs = 200;
+/** Where the system refuses a watch, the file is looked at so often. */
+const withoutWatchMs = 5_000;
+
+export function watch(path: string, onChange: () => void): Disposable {
+  let watcher: fs.FSWatcher | undefined;
+  let timer: Timer | undefined;
+  const renewIn = (delayMs: number): void => {
+    stop();
+    timer = systemClock.setTimer(delayMs, renew, { keepsAlive: false });
+  };
+  const notice = (): void => renewIn(settleMs);
+  const renew = (): void => {
+    watcher = orUndefined(() => begin(path, notice)?.on('error', notice));
+    if (watcher === undefined) renewIn(withoutWatchMs);
+    onChange();
+  };
+  const stop = (): void => {
+    timer?.[Symbol.dispose]();
+    watcher?.close();
+    watcher = undefined;
+  };
+  notice();
+  return { [Symbol.dispose]: stop };
+}
+
+function begin(path: string, notice: () => void): fs.FSWatcher | undefined {
+  const options = { persistent: false };
+  // Windows watches only folders. It would report each write to a log, and forbid their renaming.
+  if (process.platform === 'win32') return undefined;
+  if (process.platform === 'linux') return fs.watch(path, options, notice);
+  // The others cannot open a socket.
+  return fs.watch(dirname(path), options, (_event, name) => {
+    if (name === null || name === basename(path)) notice();
+  });
+}

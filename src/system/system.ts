@@ -1,0 +1,152 @@
+/**
+ * What processes that share a directory need of the operating system.
+ *
+ * `nodeSystem` is the real one, and `lab/sim/system/` has one for seeds. A call that fails throws,
+ * or rejects with, the error of the system: an `Error` with a `code` such as `ENOENT`.
+ */
+import type { Clock } from '../time/clock.js';
+
+/** One process's view of its machine. */
+export interface System {
+  /** The clock for time limits. */
+  readonly clock: Clock;
+  readonly files: Files;
+  /** False on Windows. There the path of a socket names a pipe, and no folder shows it. */
+  readonly hasSocketFiles: boolean;
+
+  /**
+   * Listens until disposed, in place of whoever had the path. The path appears only when it
+   * listens, and stays when it has ended. It never takes connections of node:cluster.
+   */
+  listen(
+    path: string,
+    onConnection: (connection: Connection) => void,
+    options?: ListenOptions,
+  ): Promise<Disposable>;
+
+  /**
+   * Resolves when the kernel has made the connection, which it also does for a process that is
+   * frozen. Rejects with `ECONNREFUSED` if the listener has ended, with `ENOENT` if the path is
+   * gone, and with `EAGAIN` if too many connections wait for the listener.
+   */
+  connect(path: string, reading?: Reading): Promise<Connection>;
+
+  /**
+   * Calls back some time after a file has lost this path, and maybe without a reason. It does not
+   * keep the process alive.
+   */
+  watch(path: string, onChange: () => void): Disposable;
+
+  /** As `atExit` of `runtime/exit.ts`. A process that is killed calls nothing. */
+  atExit(step: 'stop' | 'unlock' | 'last', action: () => void): Disposable;
+
+  /** Twice so many hexadecimal digits, which nobody can guess. */
+  randomHex(byteCount: number): string;
+
+  /** The process that has this number here and now. Default: this one. */
+  markOf(pid?: number): ProcessMark;
+  isRunning(pid: number): boolean;
+  diskOf(directory: string): Disk;
+
+  /**
+   * Locks a file until disposed, or until the process ends. `undefined`: another one has locked it.
+   * Where Node.js cannot lock files, as on Linux and Windows, it does nothing.
+   */
+  lockFile(path: string, mode: 'shared' | 'exclusive'): Disposable | undefined;
+}
+
+/** Which process. Only Linux tells all of it. */
+export interface ProcessMark {
+  readonly pid: number;
+  readonly started: string | undefined;
+  /** The namespace in which its number counts. */
+  readonly pidSpace: string | undefined;
+  /** Which start of which kernel. */
+  readonly boot: string | undefined;
+  readonly host: string;
+}
+
+/** Where a directory lies. */
+export interface Disk {
+  /** The absolute path of the directory, without links. */
+  readonly path: string;
+  /** Whether it is a disk of this machine, and not one that it reaches through another. */
+  readonly isLocal: boolean;
+  /** Whether it is one of the usual local file systems of Linux. */
+  readonly isUsual: boolean;
+  /**
+   * Processes that see the same scope reach each other's sockets there, so a refused connection
+   * proves an end. Absent: nothing tells which processes these are.
+   */
+  readonly scope: string | undefined;
+}
+
+export type FileKind = 'socket' | 'folder' | 'file';
+
+/** Names in folders. Nothing here is made durable. */
+export interface Files {
+  list(folder: string): { readonly name: string; readonly kind: FileKind }[];
+  exists(path: string): boolean;
+  /** Its device and inode. */
+  idOf(path: string): string;
+  read(path: string): string;
+  /** Makes a file that only its owner can read. Throws `EEXIST` if the path is taken. */
+  create(path: string, text?: string): void;
+  rename(from: string, to: string): void;
+  /** Removes a file or a socket, if it is there. */
+  remove(path: string): void;
+  /** Makes a folder and its missing parents, durably. Other processes may be making them too. */
+  makeFolders(path: string): void;
+  /** Makes sure of a folder that only the owner of its parent can enter. The parent must exist. */
+  makePrivateFolder(path: string): void;
+  /** Removes an empty folder. */
+  removeFolder(path: string): void;
+}
+
+export interface ListenOptions {
+  /** Whether every user who reaches the path may connect. Default: only the owner of the folder. */
+  readonly isPublic?: boolean;
+  /** Whether the process stays alive for it. Default: true. */
+  readonly keepsAlive?: boolean;
+}
+
+/** Reads into one buffer, in place of `data` events. */
+export interface Reading {
+  readonly buffer: Uint8Array;
+  callback(byteLength: number): boolean;
+}
+
+/** One end of a connection: the part of `net.Socket` that balsa uses. */
+export interface Connection {
+  readonly destroyed: boolean;
+  /** Bytes that the kernel has not taken yet. */
+  readonly writableLength: number;
+  write(bytes: Uint8Array, onWritten?: () => void): boolean;
+  pause(): this;
+  /** Without it, or a listener for `data`, the end of the other side is not noticed. */
+  resume(): this;
+  destroy(): this;
+  on(event: 'data', listener: (chunk: Buffer) => void): this;
+  on(event: 'error', listener: (error: Error) => void): this;
+  on(event: 'close', listener: () => void): this;
+  once(event: 'close', listener: () => void): this;
+}
+
+/** The `code` of an error of the system. */
+export function codeOf(error: unknown): string | undefined {
+  return (error as NodeJS.ErrnoException | undefined)?.code;
+}
+
+/** An error as the system makes them. */
+export function systemError(code: string, path: string): NodeJS.ErrnoException {
+  return Object.assign(new Error(`${code}: '${path}'`), { code, path });
+}
+
+/** The result of a call, or `undefined` if it fails. */
+export function orUndefined<T>(call: () => T): T | undefined {
+  try {
+    return call();
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,88 @@
+/** A change removes a copy only if those that stay can be read and written. */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { type Cluster, createCluster } from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+
+const options = { threads: 0, requestTimeoutMs: 60_000 };
+const marker = 'a value to be found';
+
+async function filledCluster(t: ExecutionContext, size = 3) {
+  const dataDir = directoryOf(t);
+  const cluster = await createCluster({ ...options, dataDir, size });
+  t.teardown(() => cluster.close());
+  await cluster.set('marker', marker);
+  await cluster.set('later', 1);
+  // The check writes, so every node has the entries on its disk afterwards.
+  await cluster.waitForConverged({ timeoutMs: 60_000 });
+  await cluster.removeNode(await cluster.addNode('spare', { learner: true }));
+  return { cluster, dataDir };
+}
+
+function flipBit(dataDir: string, id: string): void {
+  const file = join(dataDir, id, '0000000001.wal');
+  const bytes = readFileSync(file);
+  const at = bytes.indexOf(marker);
+  bytes[at] ^= 1;
+  writeFileSync(file, bytes.subarray(0, at + 1), { flag: 'r+' });
+}
+
+async function markerAfterReopening(cluster: Cluster, dataDir: string): Promise<unknown> {
+  await cluster.close();
+  await using again = await createCluster({ ...options, dataDir });
+  return await again.get('marker');
+}
+
+test.serial('resize keeps a sound node, and not the leader whose log is damaged', async (t) => {
+  const { cluster, dataDir } = await filledCluster(t);
+  const leader = await cluster.waitForLeader();
+  flipBit(dataDir, leader);
+
+  t.notDeepEqual(await cluster.resize(1), [leader]);
+
+  t.is(await markerAfterReopening(cluster, dataDir), marker);
+});
+
+test.serial('resize drops the node whose directory is gone', async (t) => {
+  const { cluster, dataDir } = await filledCluster(t);
+  const leader = await cluster.waitForLeader();
+  const lost = cluster.nodes.find((id) => id !== leader) ?? '';
+  rmSync(join(dataDir, lost), { recursive: true });
+
+  t.false((await cluster.resize(2)).includes(lost));
+
+  t.is(await cluster.increment('later'), 2);
+});
+
+test.serial('a sound copy stays while a damaged one does, until that is replaced', async (t) => {
+  const { cluster, dataDir } = await filledCluster(t, 4);
+  flipBit(dataDir, 'n2');
+
+  const error = await t.throwsAsync(cluster.removeNode('n1'), { message: /Replace n2 first/ });
+
+  t.like(error, { code: 'RAFT_STORAGE_CORRUPT', details: { outcome: 'rejected', nodeId: 'n2' } });
+  t.deepEqual(cluster.nodes, ['n1', 'n2', 'n3', 'n4']);
+  await cluster.replaceNode('n2');
+  t.deepEqual(await cluster.removeNode('n1'), ['n1']);
+});
+
+test.serial('if every copy is damaged, a new node gets the state from memory', async (t) => {
+  const { cluster, dataDir } = await filledCluster(t, 2);
+  for (const id of ['n1', 'n2']) flipBit(dataDir, id);
+
+  await t.throwsAsync(cluster.replaceNode('n1'), { message: /add a node, and then remove all/ });
+  await cluster.addNode();
+  await cluster.removeNode(['n1', 'n2']);
+
+  t.is(await markerAfterReopening(cluster, dataDir), marker);
+});
+
+test.serial('a node whose disk takes no write does not count as a copy', async (t) => {
+  const { cluster } = await filledCluster(t);
+  const leader = await cluster.waitForLeader();
+  const failing = cluster.nodes.find((id) => id !== leader) ?? '';
+  await cluster.disk(failing, { fullChance: 1 });
+
+  t.false((await cluster.resize(2)).includes(failing));
+});

@@ -1,0 +1,39 @@
+/** A refusal for lack of a majority names its true reason. */
+import test from 'ava';
+import { MemberList } from '../../../src/cluster/membership/member-list.js';
+import { checkPlan, emptyPlan } from '../../../src/cluster/membership/plan.js';
+
+/** The voters are n2, n3 and n6. */
+function hostWith(states: Record<string, string>, cut: readonly string[] = []) {
+  const nodes = Object.keys(states);
+  const list = new MemberList({ nodes, isClient: () => false });
+  const configuration = { voters: ['n2', 'n3', 'n6'], learners: [] };
+  list.noteConfiguration({ term: 1, index: 9, configuration });
+  const status = () => ({
+    nodes: nodes.map((id) => ({ id, state: states[id] })),
+    isCut: (source: string) => cut.includes(source),
+  });
+  return { list, status, checkRoom: () => {} };
+}
+
+const running = { n2: 'running', n3: 'running' };
+
+for (const [why, host] of Object.entries({
+  'n6 is a voter without a node (remove or replace it)': hostWith(running),
+  'n6 is paused': hostWith({ ...running, n6: 'paused', learner: 'down' }),
+  'links are cut': hostWith({ ...running, n6: 'running', learner: 'down' }, ['n6']),
+})) {
+  test(`a change without a majority is refused because ${why}`, (t) => {
+    t.throws(() => checkPlan({ ...emptyPlan, remove: ['n2'] }, host), {
+      code: 'RAFT_NO_QUORUM',
+      message: `the voters n3, n6 would have no majority, because ${why}`,
+    });
+  });
+}
+
+test('no new node gets the name of a voter that has no node', (t) => {
+  const { list } = hostWith(running);
+
+  t.is(list.nextName(), 'n7');
+  t.throws(() => list.checkName('n6'), { code: 'RAFT_INVALID_OPTION' });
+});

@@ -1,0 +1,114 @@
+/** A shared store shows its health in every process, and heals itself. */
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { openAsOperator } from '../../../src/cluster/shared/operator.js';
+import { soak, test } from '../../soak.js';
+import { until } from '../../until.js';
+import { machineOf } from './puppet.js';
+
+test.serial('a process that is not the host has status, metrics and events', async (t) => {
+  const machine = machineOf(t, { size: 1, threads: 0, name: 'shop' });
+  const [host, guest] = [await machine.open(), await machine.open()];
+  const kinds: string[] = [];
+  guest.onAny(({ kind }) => kinds.push(kind));
+  await guest.set('a', 1);
+
+  t.like(await guest.status(), { leaderId: 'n1', hostPid: process.pid });
+  t.like(await guest.metrics(), { voters: 1, restarts: 0 });
+  t.regex(await guest.prometheus(), /^balsa_has_leader\{cluster="shop"\} 1$/m);
+  const removed = guest.once('node-removed');
+  t.is(await guest.replaceNode('n1'), 'n2');
+  t.like(await removed, { nodeId: 'n1' });
+  await t.throwsAsync(guest.replaceNode('n1'), { code: 'RAFT_UNKNOWN_NODE' });
+
+  const found = guest.once('host-found');
+  await host.close();
+  t.deepEqual((await guest.status()).configuration.voters, ['n2']);
+  t.like(await found, { isHost: true, hostPid: process.pid });
+  t.is(await guest.get('a'), 1);
+  await guest.close();
+  const own = kinds.filter((kind) => /^host|closed/.test(kind));
+  t.deepEqual(own, ['host-lost', 'host-found', 'closed']);
+  await t.throwsAsync(guest.status(), { code: 'RAFT_STOPPED' });
+});
+
+test.serial('a host starts a node again whose disk has failed', async (t) => {
+  const machine = machineOf(t, { threads: 0 });
+  const store = await machine.open();
+  await using operator = await openAsOperator(machine.dataDir, { timeoutMs: 60_000 });
+  const [failed, started] = [store.once('storage-failed'), store.once('node-started')];
+
+  await operator.call('order', [{ kind: 'disk', node: 'n2', faults: { errorChance: 1 } }]);
+  await store.set('a', 1);
+
+  t.like(await failed, { nodeId: 'n2', code: 'RAFT_STORAGE_FAILED' });
+  t.like(await started, { nodeId: 'n2', incarnation: 2 });
+  t.is(await store.get('a', { node: 'n2' }), 1);
+});
+
+if (spawnSync('prlimit', ['--version']).status === 0) {
+  soak('a host that has no file descriptors left steps down, and comes back later', async (t) => {
+    const machine = machineOf(t);
+    const host = await machine.fork();
+    const other = await machine.open();
+    const limitTo = (count: number) =>
+      execFileSync('prlimit', [`--pid=${host.child.pid}`, `--nofile=${count}:`]);
+    await host.run((store, kept) => {
+      kept.steppedDown = store.once('host-stepped-down');
+    });
+    limitTo(3);
+
+    await until(async () => {
+      await other.set('page', 'x'.repeat(100_000)).catch(() => undefined);
+      return other.isHost;
+    });
+
+    t.is(await other.increment('n'), 1);
+    t.like(await host.run((_, kept) => kept.steppedDown), { kind: 'host-stepped-down' });
+    limitTo(1_024);
+    await until(() => host.run((store) => store.get('n').catch(() => 0)));
+    t.is(await host.run((store) => store.increment('n')), 2);
+  });
+}
+
+soak('a process whose working directory was removed takes over', async (t) => {
+  const machine = machineOf(t, { size: 1 });
+  const host = await machine.open();
+  const guest = await machine.fork();
+  const release = join(machine.dataDir, '..', 'release');
+  mkdirSync(release);
+  await guest.run((_, __, path) => process.chdir(path), release);
+  rmSync(release, { recursive: true });
+
+  await host.close();
+
+  t.is(await guest.run((store) => store.increment('n')), 1);
+  const cwd = await guest.run(() => process.cwd());
+  t.deepEqual(readdirSync(cwd), []);
+  void guest.run(() => process.exit());
+  await new Promise((resolve) => guest.child.once('exit', resolve));
+  t.throws(() => readdirSync(cwd), { code: 'ENOENT' });
+});
+
+soak('200 short processes, 16 at a time, count exactly 200', async (t) => {
+  t.timeout(600_000);
+  const { dataDir } = machineOf(t);
+  const file = fileURLToPath(new URL('./fixtures/short-process.js', import.meta.url));
+  const counts: number[] = [];
+  let left = 200;
+  const lane = async (): Promise<void> => {
+    for (; left-- > 0; ) {
+      counts.push(Number((await promisify(execFile)(process.execPath, [file, dataDir])).stdout));
+    }
+  };
+
+  await Promise.all(Array.from({ length: 16 }, lane));
+
+  t.deepEqual(
+    counts.sort((a, b) => a - b),
+    Array.from({ length: 200 }, (_, at) => at + 1),
+  );
+});

@@ -1,0 +1,25 @@
+/** The real code of ownership, under kills, freezes, cleaners and mistaken operators. */
+import test from 'ava';
+import { runSeeds } from '../../../src/lab/sim/ownership/simulation.js';
+import { seedsOf } from '../../seeds.js';
+
+test('a directory never has two owners, and a dead one never blocks it for good', async (t) => {
+  t.timeout(600_000);
+  const seen = new Set<string>();
+
+  for (const firstSeed of seedsOf('ownership', { quick: 20, full: 10_000 })) {
+    const [{ violation, counts }] = await runSeeds({ firstSeed, count: 1 });
+
+    t.is(violation, undefined, `seed ${firstSeed}`);
+    for (const [name, count] of Object.entries(counts)) if (count > 0) seen.add(name);
+  }
+
+  const all = ['acknowledged', 'fenced', 'revoked', 'simulatedMs', 'taken', 'unproven'];
+  t.deepEqual([...seen].sort(), all);
+});
+
+test('a seed of ownership repeats its run', async (t) => {
+  const task = { firstSeed: 3, count: 2 };
+
+  t.deepEqual(await runSeeds(task), await runSeeds(task));
+});

@@ -1,0 +1,165 @@
+/** A cluster that loses its sockets or its claims, and the command that frees a directory. */
+import * as fs from 'node:fs';
+import { basename, join } from 'node:path';
+import { createCluster, openStore } from '../../../src/index.js';
+import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
+import { Fence } from '../../../src/storage/owner/fence.js';
+import { balsaHere } from '../../cli/in-process.js';
+import { quiescence } from '../../cluster/quiescence.js';
+import { directoryOf } from '../../directory.js';
+import { soak, test } from '../../soak.js';
+import { until } from '../../until.js';
+
+const nodes = ['n1', 'n2', 'n3'];
+const elsewhere = 'holder~0123456789abcdef~7~1~1~0badcafe~elsewhere';
+
+function pathsIn(directory: string, isWanted: (entry: fs.Dirent) => boolean): string[] {
+  const entries = fs.readdirSync(directory, { recursive: true, withFileTypes: true });
+  return entries.filter(isWanted).map(({ parentPath, name }) => join(parentPath, name));
+}
+
+const socketsIn = (directory: string) => pathsIn(directory, (entry) => entry.isSocket()).sort();
+const claimsIn = (directory: string) =>
+  pathsIn(directory, (entry) => entry.isFile() && /^(?:owner|holder)~/.test(entry.name));
+
+for (const shared of [false, true]) {
+  const register = shared ? soak : test.serial;
+  register(
+    `the command in the error frees a store of a lost machine (shared: ${shared})`,
+    async (t) => {
+      const dataDir = join(directoryOf(t), 'data');
+      const options = { dataDir, shared, threads: 0 };
+      {
+        await using store = await openStore(options);
+        await store.set('k', 1);
+      }
+      const folders = [...nodes, ...(shared ? ['.sockets'] : [])].map((name) =>
+        join(dataDir, name),
+      );
+      for (const folder of folders) {
+        fs.mkdirSync(folder, { recursive: true });
+        fs.writeFileSync(join(folder, elsewhere), '');
+      }
+      using open = nodeFileSystem.open(join(dataDir, 'n1', '0000000001.wal'), 'existing');
+
+      // With these limits, the test would end before a wait does.
+      const patient = { ...options, startTimeoutMs: 3_600_000, requestTimeoutMs: 3_600_000 };
+      const { message } = await t.throwsAsync(openStore(patient), { code: 'RAFT_STORAGE_LOCKED' });
+      const ended = await balsaHere(/run: balsa (unlock .*)$/.exec(message)[1].split(' '));
+
+      t.like(ended, { exitCode: 0, stderr: '' });
+      t.is(ended.stdout.match(/^freed .* of process 7 on elsewhere$/gm).length, folders.length);
+      // That process may have been frozen just before a write.
+      open.write(Buffer.alloc(4_096, 0xff), 0);
+      t.not(fs.readFileSync(open.path)[0], 0xff);
+      await using store = await openStore(options);
+      t.is(await store.get('k'), 1);
+    },
+  );
+}
+
+test.serial(
+  'balsa unlock refuses a process that runs, and a path that is no directory',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
+
+    const refused = await balsaHere(['unlock', dataDir]);
+
+    t.not(refused.exitCode, 0);
+    t.regex(refused.stderr, /is in use by process/);
+    await cluster.set('k', 1);
+    await cluster.close();
+    t.like(await balsaHere(['unlock', dataDir]), { exitCode: 0, stdout: 'nothing is locked\n' });
+    t.regex((await balsaHere(['unlock', join(dataDir, 'none')])).stderr, /expected a directory/);
+  },
+);
+
+for (const threads of [0, 3]) {
+  const register = threads === 0 ? test.serial : soak;
+  register(`a cluster without its claims changes no file (threads: ${threads})`, async (t) => {
+    const dataDir = directoryOf(t);
+    await using cluster = await createCluster({ dataDir, threads });
+    await cluster.set('k', 'before');
+
+    for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
+
+    await t.throwsAsync(cluster.set('k', 'too late'), { message: /owner~.* was removed/ });
+    await cluster.close();
+    for (const path of pathsIn(dataDir, ({ name }) => name.endsWith('.wal'))) {
+      t.false(fs.readFileSync(path).includes('too late'), path);
+    }
+    await using next = await createCluster({ dataDir, threads: 0 });
+    t.is(await next.get('k'), 'before');
+  });
+}
+
+soak('an idle cluster without its claims stops answering reads', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ dataDir, threads: 0 });
+  await cluster.set('k', 1);
+  await quiescence(cluster);
+  let failures = 0;
+  cluster.on('storage-failed', () => failures++);
+
+  for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
+  await until(() => failures === 3);
+
+  await until(async () => (await cluster.get('k').catch(() => 'refused')) === 'refused');
+  await t.throwsAsync(cluster.get('k'), { code: 'RAFT_NO_QUORUM' });
+});
+
+test('without its claim a node makes, renames, removes and writes nothing', (t) => {
+  const directory = directoryOf(t);
+  const [claim, path] = [join(directory, 'claim'), join(directory, 'file')];
+  fs.writeFileSync(claim, '');
+  const fence = new Fence(claim);
+  using file = fence.disk.open(path, 'create');
+  t.is(fence.loss, undefined);
+
+  fs.unlinkSync(claim);
+
+  for (const change of [
+    () => file.write(Buffer.from('x'), 0),
+    () => file.assertInPlace([]),
+    () => fence.disk.open(`${path}2`, 'create'),
+    () => fence.disk.rename(path, `${path}2`),
+    () => fence.disk.remove(path),
+  ]) {
+    t.throws(change, { code: 'RAFT_STORAGE_LOST' });
+  }
+  t.deepEqual([fs.readdirSync(directory), file.size()], [['file'], 0]);
+});
+
+test.serial('all sockets of a shared store come back, each time', async (t) => {
+  const dataDir = directoryOf(t);
+  const options = { dataDir, shared: true, size: 1, threads: 0 };
+  await using host = await openStore(options);
+  const before = socketsIn(dataDir);
+  t.is(before.length, 4);
+
+  for (const path of before) fs.unlinkSync(path);
+  await until(() => socketsIn(dataDir).length === before.length);
+  t.deepEqual(socketsIn(dataDir), before);
+  fs.rmSync(join(dataDir, '.sockets'), { recursive: true });
+  const wanted = before.filter((path) => !basename(path).startsWith('holder~'));
+  await until(() => wanted.every((path) => fs.existsSync(path)));
+
+  await using peer = await openStore(options);
+  await peer.set('k', 1);
+  t.deepEqual([await host.get('k'), host.isHost, peer.isHost], [1, true, false]);
+});
+
+soak('the filter of the docs copies a directory with sockets, and the copy opens', async (t) => {
+  const [dataDir, copy] = [directoryOf(t), directoryOf(t)];
+  await using store = await openStore({ dataDir, shared: true, threads: 0 });
+  await store.set('k', 1);
+  const page = new URL('../../../../docs/operations/data-directory.md', import.meta.url);
+  const [, source] = /const isOfProcess = \/(.*)\/;/.exec(fs.readFileSync(page, 'utf8'));
+
+  const filter = (path: string): boolean => !new RegExp(source).test(basename(path));
+  fs.cpSync(dataDir, copy, { recursive: true, filter });
+
+  await using copied = await openStore({ dataDir: copy, threads: 0 });
+  t.is(await copied.get('k'), 1);
+});

@@ -1,0 +1,83 @@
+/** An open storage proves that its files can be read and written. */
+import test from 'ava';
+import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
+import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
+import { openFileStorage, type Storage, saveSnapshot } from '../../src/storage/index.js';
+import { verifyLog } from '../../src/storage/wal/log-inspection.js';
+
+const directory = '/node';
+
+function append(storage: Storage, count: number, byteLength: number): void {
+  for (let left = count; left > 0; left -= 1) {
+    const index = storage.log.lastIndex + 1;
+    const payload = Buffer.alloc(byteLength, index);
+    storage.append([{ index, term: 1, kind: 'command', byteLength, payload }]);
+  }
+  storage.sync(() => {});
+}
+
+function filled({ segmentBytes = 2_048, count = 12, byteLength = 300 } = {}) {
+  const disk = new SimulatedDisk();
+  const fileSystem = new FaultyFileSystem(disk, () => {});
+  const sizes = { segmentBytes, entryBytesMax: byteLength };
+  const storage = openFileStorage({ ...sizes, directory, directoryId: 7, fileSystem });
+  storage.saveHardState({ currentTerm: 1 });
+  append(storage, count, byteLength);
+  saveSnapshot(storage, { index: 2, term: 1, bytes: Buffer.alloc(100, 1) });
+  storage.sync(() => {});
+  return { disk, fileSystem, storage };
+}
+
+function fails(work: () => unknown): boolean {
+  try {
+    work();
+    return false;
+  } catch (error) {
+    if (error.code === 'RAFT_STORAGE_CORRUPT') return true;
+    throw error;
+  }
+}
+
+test('verify finds each flipped bit that would keep the next start from reading', (t) => {
+  const { disk, storage } = filled();
+  let found = 0;
+
+  for (const name of disk.list(directory).filter((one) => one !== 'next.wal')) {
+    const path = `${directory}/${name}`;
+    for (let at = 0; at < Math.min(1_200, disk.open(path, 'existing').size()); at += 37) {
+      disk.damage(path, at, 1);
+      const isDamage = fails(() => verifyLog(directory, disk));
+      if (isDamage)
+        t.true(
+          fails(() => [...storage.verify()]),
+          `${name} at ${at}`,
+        );
+      found += Number(isDamage);
+      disk.damage(path, at, 1);
+    }
+  }
+
+  t.true(found > 50);
+  t.notThrows(() => [...storage.verify()]);
+});
+
+test('verify reads in small steps, while the log grows and is trimmed', (t) => {
+  const { storage } = filled({ segmentBytes: 2 ** 19, count: 12, byteLength: 100_000 });
+  const steps = [...storage.verify()].length;
+
+  for (const _ of storage.verify()) {
+    append(storage, 3, 100_000);
+    const index = storage.log.lastIndex;
+    saveSnapshot(storage, { index, term: 1, bytes: Buffer.alloc(100, 1) });
+    storage.trim(index);
+  }
+
+  t.true(steps >= 12);
+});
+
+test('verify fails if the disk takes no write', (t) => {
+  const { fileSystem, storage } = filled();
+  fileSystem.faults = { fullChance: 1 };
+
+  t.throws(() => [...storage.verify()], { code: 'RAFT_STORAGE_FAILED' });
+});
