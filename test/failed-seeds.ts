@@ -15,6 +15,7 @@ export const failedSeeds = {
   ],
   'swarm with changes': [],
   'swarm with the coordinator': [],
+  'shared stores': [],
   'changing turmoil': [],
   'store histories': [],
   'silent holders': [],

@@ -24,6 +24,8 @@ export interface Exhibit {
   readonly changes?: true;
   /** The seeds of `balsa sim --coordinator` look for it. */
   readonly coordinator?: true;
+  /** The seeds of a shared store look for it. */
+  readonly sharing?: true;
   /** Why neither a seed nor a scenario may show it: another safeguard makes up for it. */
   readonly safeguard?: string;
   /** Shows the bug where random search takes long to reach it. */

@@ -10,6 +10,7 @@ import { members } from './bugs/members.js';
 import { memory } from './bugs/memory.js';
 import { outcomes } from './bugs/outcomes.js';
 import { settings } from './bugs/settings.js';
+import { sharing } from './bugs/sharing.js';
 import { storage } from './bugs/storage.js';
 import { store } from './bugs/store.js';
 import type { Exhibit } from './exhibit.js';
@@ -27,4 +28,5 @@ export const exhibits: readonly Exhibit[] = [
   ...outcomes,
   ...everyday,
   ...settings,
+  ...sharing,
 ];

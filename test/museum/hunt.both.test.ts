@@ -1,4 +1,5 @@
 /** The simulator finds the bugs of the museum when they are brought back. */
+
 import type { ExecutionContext } from 'ava';
 import { Piscina } from 'piscina';
 import { readScore } from '../../src/cli/report/museum-score.js';
@@ -7,6 +8,7 @@ import { inTurn } from '../seeds.js';
 import { soak, test, times } from '../soak.js';
 import { coordinator } from './bugs/coordinator.js';
 import { members } from './bugs/members.js';
+import { sharing } from './bugs/sharing.js';
 import { differencesOf } from './differences.js';
 import type { Exhibit } from './exhibit.js';
 import { exhibits } from './exhibits.js';
@@ -76,6 +78,14 @@ for (const exhibit of inTurn([...members, ...coordinator])) {
 
     t.log(`seed ${seed}: ${invariant}`);
     t.true(seed !== undefined);
+  });
+}
+
+for (const exhibit of inTurn(sharing)) {
+  soak(`the seeds of a shared store find ${exhibit.id}`, async (t) => {
+    t.timeout(180_000);
+
+    t.not((await find(t, exhibit, changingSeedsMax)).seed, undefined);
   });
 }
 

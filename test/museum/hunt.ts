@@ -18,10 +18,15 @@ function kindOf({ changes, coordinator }: Exhibit): SwarmKind {
   return { changes, coordinator };
 }
 
+/** The module whose `runSeeds` looks for a bug. */
+function seedsFileOf({ sharing }: Exhibit, root: URL): string {
+  return new URL(`lab/sim/${sharing ? 'sharing/' : ''}simulation.js`, root).href;
+}
+
 /** Runs seeds 1, 2, … up to `seedsMax` until one breaks something. */
 export async function hunt(pool: Piscina, exhibit: Exhibit, seedsMax: number): Promise<Hunt> {
   await using copy = await copyWith(exhibit);
-  const filename = new URL('lab/sim/simulation.js', copy.root).href;
+  const filename = seedsFileOf(exhibit, copy.root);
   let simulatedMs = 0;
   let seeds = 0;
   for (let firstSeed = 1; firstSeed <= seedsMax; ) {
@@ -47,7 +52,7 @@ export async function runSeed(
   seed: number,
 ): Promise<string | undefined> {
   await using copy = await copyWith(exhibit);
-  const filename = new URL('lab/sim/simulation.js', copy.root).href;
+  const filename = seedsFileOf(exhibit, copy.root);
   const task: SeedsTask = { firstSeed: seed, count: 1, ...kindOf(exhibit) };
   const [report]: SeedReport[] = await pool.run(task, { filename, name: 'runSeeds' });
   return report?.violation?.invariant;

@@ -26,7 +26,8 @@ export function pageOf(score: MuseumScore): string {
     'runs seeds 1, 2, … on the copy until something breaks. A bug that random search takes long',
     'to reach also has a pinned scenario, which plays its exact sequence. Without the bug, the',
     'scenario breaks nothing. "(changes)" marks a seed of `balsa sim --changes`, and',
-    '"(coordinator)" one of `balsa sim --coordinator`.',
+    '"(coordinator)" one of `balsa sim --coordinator`. "(sharing)" marks a seed of',
+    '[a shared store](lab/simulator.md#shared-stores).',
     '',
     '`npm run museum` writes this page and its figures, [museum.json](museum.json); do not edit',
     'them. `npm run museum -- --check` runs only the recorded seed and scenario of each bug, and',
@@ -59,13 +60,12 @@ export function pageOf(score: MuseumScore): string {
 
 function rowOf(bug: ScoredBug): string {
   const { pitfall, title, seen, swarm, simulatedMinutes, pinned, safeguard } = bug;
+  const kind = (['changes', 'coordinator', 'sharing'] as const).find((one) => bug[one]);
   const cells = [
     pitfall ?? '',
     title,
     seen,
-    swarm === null
-      ? 'no seed'
-      : `${swarm.seed}${bug.changes ? ' (changes)' : ''}${bug.coordinator ? ' (coordinator)' : ''}`,
+    swarm === null ? 'no seed' : `${swarm.seed}${kind === undefined ? '' : ` (${kind})`}`,
     simulatedMinutes.toFixed(1),
     swarm?.invariant ?? (safeguard === null ? '' : `nothing: ${safeguard}`),
     pinned === null ? '' : (pinned.invariant ?? 'nothing broke'),

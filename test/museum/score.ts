@@ -115,6 +115,7 @@ async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {
     swarm: seed === undefined || invariant === undefined ? null : { seed, invariant },
     ...(exhibit.changes && { changes: true }),
     ...(exhibit.coordinator && { coordinator: true }),
+    ...(exhibit.sharing && { sharing: true }),
     simulatedMinutes: rounded(60 * simulatedHours),
     pinned: pinned === undefined ? null : { invariant: pinned.invariant ?? null },
     safeguard,

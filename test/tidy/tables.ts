@@ -142,6 +142,10 @@ export const importTable: ImportTable = {
   ],
   'lab/check': ['lab/text', ...leaves],
   'lab/sim': [
+    'sharing/gateway',
+    'sharing/peer',
+    'sharing/socket',
+    'status',
     'cluster',
     'status (types)',
     'sharing/socket',

@@ -33,6 +33,8 @@ export interface ScoredBug {
   readonly changes?: true;
   /** The seeds are those of `balsa sim --coordinator`. */
   readonly coordinator?: true;
+  /** The seeds are those of a shared store. */
+  readonly sharing?: true;
   /** Until that seed, or else of all seeds. */
   readonly simulatedMinutes: number;
   /** What the scenario of this bug broke, if anything. `null`: it has no scenario. */

@@ -37,6 +37,8 @@ export interface NodeWorld extends SimEnvironment {
     report(membership: RaftMembership): void;
   };
   readonly onMembership?: ((reported: RaftMembership & { term: number }) => void) | undefined;
+  /** Of a shared store. `drained` is called when a node has read its mail, and not applied it. */
+  readonly gateway?: (ReplicaRecord['gateway'] & { drained(node: SimNode): void }) | undefined;
   turned(node: SimNode): void;
   digested(node: SimNode, report: DigestReport): void;
   refused(node: SimNode, error: unknown): void;
@@ -130,6 +132,7 @@ export class SimNode {
         startedAtMs: this.clock.nowMs(),
         run,
         calendarOffsetMs,
+        ...(this.#world.gateway && { gateway: this.#world.gateway }),
       };
       const machines = [...(setup.machines ?? [])];
       const booted = bootReplica(record, {
@@ -279,6 +282,7 @@ export class SimNode {
   #run({ replica }: BootedReplica, time: Timekeeper): void {
     const { hasMore } = time.turn(() => {
       this.#inbox.drain((frame) => replica.receive(frame, time.lateTicks));
+      this.#world.gateway?.drained(this);
     });
     this.#world.turned(this);
     if (hasMore) this.wake();

@@ -63,7 +63,15 @@ export interface WorldOptions {
 }
 
 /** Actor ids of clients begin after those of all nodes. */
-const firstClientActor = 100;
+export const firstClientActor = 100;
+
+/** An actor beside the nodes that is no `SimClient`. */
+interface Guest {
+  receive(frame: SimFrame): void;
+  peerDown(): void;
+  /** Frees the room of the frames that it has not read. */
+  discard(): void;
+}
 
 export class World implements NodeWorld, ClientWorld {
   readonly time: VirtualTime;
@@ -89,6 +97,9 @@ export class World implements NodeWorld, ClientWorld {
   onClientFrame: ((frame: SimFrame) => void) | undefined;
   /** Hears of each configuration that a leader counts with. */
   onMembership: ((reported: ReportedMembership) => void) | undefined;
+  /** By actor: the gateway of a shared store, and the client in its process. */
+  readonly guests: Map<number, Guest> = new Map();
+  gateway: NodeWorld['gateway'];
   readonly #digests = new DigestTally();
   #deliveries = 0;
   #violation: Violation | undefined;
@@ -215,7 +226,7 @@ export class World implements NodeWorld, ClientWorld {
     const { run } = this.host;
     this.time.setTimer(1, () => {
       if (this.host.run !== run) return;
-      for (const client of this.clients) client.peerDown();
+      for (const client of [...this.clients, ...this.guests.values()]) client.peerDown();
       if (endedTerm !== undefined) this.#callElection(endedTerm);
     });
   }
@@ -352,6 +363,7 @@ export class World implements NodeWorld, ClientWorld {
         this.setup.probe?.arrived(this.time.nowMs(), frame);
         const node = this.slots.withActor(frame.destination);
         if (node !== undefined) node.receive(frame);
+        else if (this.guests.size > 0) this.guests.get(frame.destination)?.receive(frame);
         else this.clients[frame.destination - firstClientActor]?.receive(frame);
       },
       sent: (frame) => {

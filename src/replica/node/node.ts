@@ -247,10 +247,7 @@ class Node implements Behavior {
   readonly #drain = (): void => {
     const { mailbox, data } = this.#context;
     mailbox.drain(this.#receive);
-    if (this.#timeline === undefined) return;
-    const { revision, lastRun, time } = this.#booted.machine;
-    this.#timeline.note(systemClock.nowMs(), revision);
-    if (lastRun !== undefined && time.run === data.run) this.#timeline.noteLastRun(lastRun);
+    this.#timeline?.noteTurn(systemClock.nowMs(), this.#booted.machine, data.run);
   };
 
   readonly #receive = (frame: Frame): void => {

@@ -12,6 +12,7 @@
  * A row says: at this time, the node had read its mail and had not applied it, and had this
  * revision. So the next revision consists of changes that had begun by then. Only the node writes.
  */
+import type { StateMachine } from '../../store/state-machine.js';
 import type { EndedRun } from '../../store/state.js';
 
 const rowsMax = 2 ** 12;
@@ -42,6 +43,12 @@ export class RevisionTimeline {
     if (this.#count[1] !== 0) return;
     this.#numbers.set([endMs, revision], 1);
     Atomics.store(this.#count, 1, 1);
+  }
+
+  /** Notes both of a node in this `run`. Call it as `note`. */
+  noteTurn(nowMs: number, { revision, lastRun, time }: StateMachine, run: string): void {
+    this.note(nowMs, revision);
+    if (lastRun !== undefined && time.run === run) this.noteLastRun(lastRun);
   }
 
   /** Call it between reading the mail and applying it. */

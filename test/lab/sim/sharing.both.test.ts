@@ -1,0 +1,26 @@
+/** Seeds run the real peers, gateway and takeover of a shared store. */
+import test from 'ava';
+import { runSharingSeed } from '../../../src/lab/sim/sharing/simulation.js';
+import { seedsOf } from '../../seeds.js';
+
+test('a shared store keeps its promises under seeds', async (t) => {
+  t.timeout(3_600_000);
+  const reached = new Set<string>();
+
+  for (const seed of seedsOf('shared stores', { quick: 3, full: 1_000 })) {
+    const { violation, verdict, counts } = await runSharingSeed(seed);
+    t.deepEqual(
+      { seed, violation, verdict },
+      { seed, violation: undefined, verdict: 'linearizable' },
+    );
+    for (const what of Object.keys(counts.reached)) reached.add(what);
+  }
+
+  t.true(reached.has('takeover') && reached.has('lock taken'));
+});
+
+test('a seed of a shared store runs the same way each time', async (t) => {
+  const [one, other] = [await runSharingSeed(2), await runSharingSeed(2)];
+
+  t.deepEqual(one, other);
+});
