@@ -26,6 +26,8 @@ export interface Exhibit {
   readonly coordinator?: true;
   /** The seeds of a shared store look for it. */
   readonly sharing?: true;
+  /** The seeds of `lab/sim/ownership/` look for it. */
+  readonly ownership?: true;
   /** Why neither a seed nor a scenario may show it: another safeguard makes up for it. */
   readonly safeguard?: string;
   /** Shows the bug where random search takes long to reach it. */

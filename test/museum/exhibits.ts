@@ -9,6 +9,7 @@ import { logs } from './bugs/logs.js';
 import { members } from './bugs/members.js';
 import { memory } from './bugs/memory.js';
 import { outcomes } from './bugs/outcomes.js';
+import { ownership } from './bugs/ownership.js';
 import { settings } from './bugs/settings.js';
 import { sharing } from './bugs/sharing.js';
 import { storage } from './bugs/storage.js';
@@ -23,6 +24,7 @@ export const exhibits: readonly Exhibit[] = [
   ...memory,
   ...members,
   ...coordinator,
+  ...ownership,
   ...clients,
   ...store,
   ...outcomes,

@@ -8,6 +8,7 @@ import { inTurn } from '../seeds.js';
 import { soak, test, times } from '../soak.js';
 import { coordinator } from './bugs/coordinator.js';
 import { members } from './bugs/members.js';
+import { ownership } from './bugs/ownership.js';
 import { sharing } from './bugs/sharing.js';
 import { differencesOf } from './differences.js';
 import type { Exhibit } from './exhibit.js';
@@ -71,7 +72,7 @@ for (const id of inTurn(early)) {
   });
 }
 
-for (const exhibit of inTurn([...members, ...coordinator])) {
+for (const exhibit of inTurn([...members, ...coordinator, ...ownership])) {
   soak(`the swarm with changes finds ${exhibit.id} within ${changingSeedsMax} seeds`, async (t) => {
     t.timeout(180_000);
     const { seed, invariant } = await find(t, exhibit, changingSeedsMax);

@@ -19,8 +19,9 @@ function kindOf({ changes, coordinator }: Exhibit): SwarmKind {
 }
 
 /** The module whose `runSeeds` looks for a bug. */
-function seedsFileOf({ sharing }: Exhibit, root: URL): string {
-  return new URL(`lab/sim/${sharing ? 'sharing/' : ''}simulation.js`, root).href;
+function seedsFileOf(exhibit: Exhibit, root: URL): string {
+  const folder = (['sharing', 'ownership'] as const).find((kind) => exhibit[kind]) ?? '.';
+  return new URL(`lab/sim/${folder}/simulation.js`, root).href;
 }
 
 /** Runs seeds 1, 2, … up to `seedsMax` until one breaks something. */

@@ -27,7 +27,8 @@ export function pageOf(score: MuseumScore): string {
     'to reach also has a pinned scenario, which plays its exact sequence. Without the bug, the',
     'scenario breaks nothing. "(changes)" marks a seed of `balsa sim --changes`, and',
     '"(coordinator)" one of `balsa sim --coordinator`. "(sharing)" marks a seed of',
-    '[a shared store](lab/simulator.md#shared-stores).',
+    '[a shared store](lab/simulator.md#shared-stores), and "(ownership)" one of',
+    '[the simulated kernel](internals/directories.md#who-owns-a-directory).',
     '',
     '`npm run museum` writes this page and its figures, [museum.json](museum.json); do not edit',
     'them. `npm run museum -- --check` runs only the recorded seed and scenario of each bug, and',
@@ -60,7 +61,7 @@ export function pageOf(score: MuseumScore): string {
 
 function rowOf(bug: ScoredBug): string {
   const { pitfall, title, seen, swarm, simulatedMinutes, pinned, safeguard } = bug;
-  const kind = (['changes', 'coordinator', 'sharing'] as const).find((one) => bug[one]);
+  const kind = (['changes', 'coordinator', 'sharing', 'ownership'] as const).find((one) => bug[one]);
   const cells = [
     pitfall ?? '',
     title,

@@ -35,6 +35,8 @@ export interface ScoredBug {
   readonly coordinator?: true;
   /** The seeds are those of a shared store. */
   readonly sharing?: true;
+  /** The seeds are those of `lab/sim/ownership/`. */
+  readonly ownership?: true;
   /** Until that seed, or else of all seeds. */
   readonly simulatedMinutes: number;
   /** What the scenario of this bug broke, if anything. `null`: it has no scenario. */

@@ -63,7 +63,8 @@ ${figureOf(markup`<pre>${swarmText(swarm, quiet.colours).trim()}</pre>`, origin,
 }
 
 function finderOf(bug: ScoredBug): Markup {
-  const kind = bug.coordinator ? ' with the coordinator' : bug.changes ? ' with changes' : '';
+  const part = bug.ownership ? ' of ownership' : bug.changes ? ' with changes' : '';
+  const kind = bug.coordinator ? ' with the coordinator' : part;
   if (bug.swarm !== null) return verdictMarkup('good', `seed ${bug.swarm.seed}${kind}`);
   if (isCaught(bug)) return verdictMarkup('good', 'a scenario');
   return verdictMarkup('open', bug.safeguard === null ? 'nothing' : 'nothing: a safeguard helps');
