@@ -3,15 +3,13 @@
  * it and writes the file. So the file is this user's, and lies where this user sees it.
  */
 
+import { writeExport } from '../cluster/backups/export-file.js';
 import type { Operator } from '../cluster/shared/operator.js';
 import { isRaftError, RaftError } from '../errors.js';
-import { atExit } from '../runtime/exit.js';
+import type { ExportPart } from '../replica/snapshots/export-stream.js';
 import { callGateway } from '../sharing/socket/operator-messages.js';
 import type { NodeStatus } from '../status/status.js';
 import type { BackupDescription } from '../storage/descriptions.js';
-import { nodeFileSystem } from '../storage/file-system/file-system.js';
-import { BackupWriter, pathsOfBackup } from '../storage/snapshot/backup-file.js';
-import { attempt } from '../storage/storage-error.js';
 import { sleep, systemClock } from '../time/clock.js';
 import { hasMajority, type Limit } from './running-cluster.js';
 import { refuseOlder } from './stale-export.js';
@@ -100,22 +98,11 @@ interface Source {
 /** Resolves to the last entry that is in the file. */
 async function fetchInto({ file, codec }: ExportTarget, source: Source): Promise<number> {
   const { operator, limit, node, minIndex } = source;
-  const paths = pathsOfBackup(file);
-  const onDisk = <T>(work: () => T): T => attempt('exporting a snapshot', file, work);
-  let writer: BackupWriter | undefined;
-  using _exit = atExit('stop', () => writer?.abandon());
-  try {
-    const machines = await callGateway(operator, ['beginExport', node, minIndex], limit);
-    for (;;) {
-      const { name, base64, isLast } = await callGateway(operator, ['readExport'], limit);
-      onDisk(() => {
-        writer ??= new BackupWriter(nodeFileSystem, paths, name, { machines, codec });
-        writer.write(Buffer.from(base64, 'base64'));
-        if (isLast) writer.finish();
-      });
-      if (isLast) return name.index;
-    }
-  } finally {
-    onDisk(() => writer?.abandon());
-  }
+  const machines = await callGateway(operator, ['beginExport', node, minIndex], limit);
+  const read = async (): Promise<ExportPart> => {
+    const { base64, ...part } = await callGateway(operator, ['readExport'], limit);
+    return { ...part, bytes: Buffer.from(base64, 'base64') };
+  };
+  const { signal } = limit;
+  return (await writeExport(file, { description: { machines, codec }, read, signal })).index;
 }

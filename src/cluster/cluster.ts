@@ -14,7 +14,6 @@ import type { LinkOptions, Rule } from '../network/rule.js';
 import type { Selector } from '../network/selector.js';
 import { callback, checkOption } from '../options/options.js';
 import type { NodeId } from '../raft/index.js';
-import type { ExportedSnapshot } from '../replica/snapshots/export-job.js';
 import type { EventOf, EventSource, Listener, OnceOptions } from '../runtime/events.js';
 import type { Access } from '../sharing/gateway/record.js';
 import type { ClusterEvent } from '../status/event.js';
@@ -29,7 +28,7 @@ import type {
 } from '../status/status.js';
 import type { WaitLimit, WaitOptions } from '../time/waiting.js';
 import type { Assembly } from './assembly.js';
-import { type BackupOptions, exportSnapshot } from './backups/backup.js';
+import { type BackupOptions, type ExportedSnapshot, exportSnapshot } from './backups/backup.js';
 import { type ImportedSnapshot, importSnapshot } from './backups/import.js';
 import type { OrClient, WithClients } from './faults/client-objects.js';
 import type { DiskFaults } from './faults/disk-faults.js';

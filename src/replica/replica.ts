@@ -39,7 +39,7 @@ import { Proposer } from './proposer.js';
 import { Reads } from './reads.js';
 import { type Origin, originOf, Replies } from './replies.js';
 import { Checkpoint } from './snapshots/checkpoint.js';
-import type { Export } from './snapshots/export-job.js';
+import type { ExportStream } from './snapshots/export-stream.js';
 import { type Activity, TransferPace } from './snapshots/transfer-pace.js';
 import { UsageMonitor } from './usage-monitor.js';
 import { areSmall, Wakes } from './wakes.js';
@@ -209,13 +209,13 @@ export class Replica {
   }
 
   /** Queues an export. The caller must make sure that `flush` runs soon. */
-  queueExport(job: Export): void {
+  queueExport(job: ExportStream): void {
     this.#checkpoint.queueExport(job);
   }
 
-  /** Cancels the exports to this file. */
-  cancelExport(partPath: string, reason: Error): void {
-    this.#checkpoint.cancelExports(reason, ({ options }) => options.partPath === partPath);
+  /** Cancels the export with this id. */
+  cancelExport(id: string, reason: Error): void {
+    this.#checkpoint.cancelExports(reason, ({ options }) => options.id === id);
   }
 
   get lastApplied(): number {

@@ -1,7 +1,7 @@
 /** What the coordinator needs of a cluster. A live cluster provides it, and so does the simulator. */
 import type { Selector } from '../../network/selector.js';
 import type { NodeId } from '../../raft/index.js';
-import type { NodeCalls } from '../../replica/node/node-calls.js';
+import type { NodeAnswer, NodeCall } from '../../replica/node/node-calls.js';
 import type { NodeState } from '../../status/status.js';
 import type { Clock } from '../../time/clock.js';
 import type { MemberList, ReportedMembership } from './member-list.js';
@@ -33,7 +33,7 @@ export interface MemberDirectories {
   remove(nodeId: NodeId, roster: Roster): Promise<void>;
 }
 
-export type ChangeCalls = Pick<NodeCalls, 'leaderView' | 'proposeChange' | 'checkStorage'>;
+export type ChangeCallName = 'leaderView' | 'proposeChange' | 'checkStorage';
 
 export interface CallLimit {
   readonly signal: AbortSignal;
@@ -60,11 +60,11 @@ export interface ChangeHost {
    * Calls to one node keep their order, and one that has timed out may still be carried out.
    * Rejects with a `RaftError` if the node does not answer.
    */
-  call<Name extends keyof ChangeCalls>(
+  call<Name extends ChangeCallName>(
     id: NodeId,
-    call: readonly [Name, ...Parameters<ChangeCalls[Name]>],
+    call: NodeCall<Name>,
     limit: CallLimit,
-  ): Promise<Awaited<ReturnType<ChangeCalls[Name]>>>;
+  ): Promise<NodeAnswer<Name>>;
   /** Passes the word of a leader on to the list, after all that nodes have reported before. */
   noteConfiguration(reported: ReportedMembership): void;
   /**

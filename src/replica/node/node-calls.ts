@@ -1,13 +1,20 @@
-/** The calls that a node answers. */
+/**
+ * The calls that a node answers. The supervisor makes them as control calls, which need the thread
+ * of the program. Other actors make them by messages, which work while that thread is blocked.
+ */
+import { type ControlMethods, callMethod } from '../../actor/control.js';
+import type { Delivered } from '../../actor/messages/messenger.js';
 import type { ErrorRecord } from '../../errors.js';
 import type { MemberChange, Raft } from '../../raft/index.js';
+import type { MachineNames } from '../../storage/descriptions.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { LogTail } from '../log-tail.js';
 import type { ChangeAnswer, ChangeCondition, LeaderView } from '../membership/leader-changes.js';
-import type { ExportedSnapshot, ExportJobOptions } from '../snapshots/export-job.js';
+import type { ExportOptions, ExportPart } from '../snapshots/export-stream.js';
 import type { TurnReport } from './turn-meter.js';
 
 export interface NodeCalls {
+  ping(): void;
   inspect(): Promise<{ lastApplied: number; digest: string; keys: number }>;
   /** Pieces with pairs of numbers: a lease, and the ms until it ends. */
   leases(): Promise<Float64Array[]>;
@@ -26,10 +33,11 @@ export interface NodeCalls {
   refusal(): ErrorRecord | undefined;
   /** Resolves if its files can be read and written. See `Storage.verify`. */
   checkStorage(): Promise<void>;
-  /** Writes the state to a file; rejects with `RAFT_STORAGE_FAILED`. */
-  exportSnapshot(options: ExportJobOptions): Promise<ExportedSnapshot>;
-  /** Gives up the file that goes to this path: nobody waits for it. */
-  cancelExport(partPath: string): void;
+  /** Rejects with `RAFT_OVERLOADED` if too many run. Default: a part fits into a message. */
+  beginExport(options: ExportOptions, partBytesMax?: number): MachineNames;
+  /** Rejects with `RAFT_NODE_DOWN` if the export has ended. */
+  readExport(id: string): Promise<ExportPart>;
+  endExport(id: string): void;
   /** The cluster is about to close. Saves the state if a long log follows the last snapshot. */
   saveLargeState(): Promise<void>;
   /** If a custom machine has a version: takes no more writes, and returns the end of its log. */
@@ -38,4 +46,28 @@ export interface NodeCalls {
   saveThrough(index: number): Promise<void>;
   /** Makes the disk of this node fail like this from now on; false if it has none. */
   failDisk(faults: DiskFaults): boolean;
+}
+
+/** The name of a call, and its arguments. */
+export type NodeCall<Name extends keyof NodeCalls> = readonly [
+  Name,
+  ...Parameters<NodeCalls[Name]>,
+];
+
+export type NodeAnswer<Name extends keyof NodeCalls> = Awaited<ReturnType<NodeCalls[Name]>>;
+
+/** The one message that a node understands. A node that cannot serve rejects it with its reason. */
+export type NodeHandlers = {
+  readonly call: (message: { readonly call: readonly [string, ...unknown[]] }) => unknown;
+};
+
+export function answerCall(calls: ControlMethods, { message, answer, fail }: Delivered): void {
+  try {
+    const [name, ...args] = (message as Parameters<NodeHandlers['call']>[0]).call;
+    const result = callMethod(calls, name, args);
+    if (result instanceof Promise) result.then(answer, fail);
+    else answer(result);
+  } catch (error) {
+    fail(error);
+  }
 }

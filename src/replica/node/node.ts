@@ -9,15 +9,14 @@ import { nodeDown } from '../../actor/failure.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { actorRef } from '../../actor/messages/message.js';
 import { supervisorId } from '../../actor/space.js';
-import { isRaftError, RaftError } from '../../errors.js';
+import { isRaftError } from '../../errors.js';
 import { collector } from '../../memory/collection.js';
 import { MemberTable } from '../../memory/member-table.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import type { MemberChange, RaftMembership, Ready } from '../../raft/index.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
-import { nodeFileSystem } from '../../storage/file-system/file-system.js';
-import { QueuedFileSystem, readAhead } from '../../storage/file-system/queued-file-system.js';
+import { readAhead } from '../../storage/file-system/queued-file-system.js';
 import type { Storage } from '../../storage/storage.js';
 import { storageFailure } from '../../storage/storage-error.js';
 import { MachineHost } from '../../store/machine-host.js';
@@ -31,21 +30,15 @@ import {
   bootWithInputLog,
   type InputLogDestination,
   type LoggedReplica,
-  notRecordable,
 } from '../input-log/logged-boot.js';
 import { tailOf } from '../log-tail.js';
 import type { ChangeCondition } from '../membership/leader-changes.js';
-import {
-  type ExportedSnapshot,
-  ExportJob,
-  type ExportJobOptions,
-} from '../snapshots/export-job.js';
 import type { UsageNotice } from '../usage-warning.js';
 import { isAbsentMachine } from './absent-machine.js';
 import { type ClosingNode, saveBriefly, saveLargeState, saveThrough } from './closing-save.js';
 import { loadMachine } from './machine-module.js';
-import type { NodeCalls } from './node-calls.js';
-import { NodeQuestions } from './node-questions.js';
+import { answerCall, type NodeCalls } from './node-calls.js';
+import { NodeExports } from './node-exports.js';
 import {
   isStorageFailure,
   type OpenedStorage,
@@ -160,11 +153,9 @@ class Node implements Behavior {
   readonly #time: Timekeeper;
   readonly #timeline: RevisionTimeline | undefined;
   readonly #opened: OpenedStorage;
-  readonly #questions: NodeQuestions;
+  readonly #exports: NodeExports;
   /** What the disk has done since the last turn. */
   readonly #late: (() => void)[] = [];
-  /** On a shared thread, each running export has a queue. The key is its `partPath`. */
-  readonly #exports = new Map<string, QueuedFileSystem>();
   #isAbandoned = false;
   #meter: TurnMeter | undefined;
   /** Takes over when the storage or a custom state machine has failed. */
@@ -193,8 +184,8 @@ class Node implements Behavior {
     this.#board.write(this.#booted.replica.gauges);
     const { replica, startedAtMs: sinceMs } = this.#booted;
     const { space } = context;
-    const parts = { replica, log: opened.storage.log, machines: this.#names };
-    this.#questions = new NodeQuestions(context, parts);
+    this.#exports = new NodeExports(context, replica);
+    context.messenger.onReceive((delivered) => answerCall(this.control, delivered));
     this.#time = new Timekeeper({
       replica,
       clock: space.clock,
@@ -258,6 +249,7 @@ class Node implements Behavior {
   };
 
   readonly control: NodeCalls & Record<string, (...args: never[]) => unknown> = {
+    ping: () => {},
     inspect: () => this.#inPieces(this.#booted.replica.inspect()),
     leases: () => this.#inPieces(this.#booted.machine.timesLeft()),
     hasLeases: (owner: string, lastTicket: number) => {
@@ -285,14 +277,12 @@ class Node implements Behavior {
       this.#opened.disk.faults = faults;
       return true;
     },
-    exportSnapshot: (options: ExportJobOptions) => this.#export(options),
-    cancelExport: (partPath: string) => {
-      const reason = new RaftError('RAFT_TIMEOUT', 'nobody waits any longer for this snapshot');
-      // If the partial file is missing, the export has either not begun or already renamed it.
-      // After the rename, the export must finish.
-      if (nodeFileSystem.exists(partPath)) this.#cancelExport(partPath, reason);
-      else this.#booted.replica.cancelExport(partPath, reason);
+    beginExport: (options, partBytesMax) => {
+      this.#exports.begin(options, partBytesMax);
+      return this.#names;
     },
+    readExport: (id) => this.#exports.read(id),
+    endExport: (id) => this.#exports.end(id),
     transferLeadership: (to: string) => {
       const result = this.#booted.raft.transferLeadership(to);
       this.#booted.inputLog?.call({ kind: 'transfer', to });
@@ -324,7 +314,7 @@ class Node implements Behavior {
 
   async close(): Promise<void> {
     this.#meter?.close();
-    this.#questions.close();
+    this.#exports.close();
     if (this.#refused !== undefined) return;
     if (this.#opened.disk !== undefined) await this.#save(saveBriefly);
     if (this.#isAbandoned) return;
@@ -342,14 +332,11 @@ class Node implements Behavior {
 
   async abandon(): Promise<void> {
     this.#meter?.close();
-    this.#questions.close();
+    this.#exports.close();
     this.#isAbandoned = true;
-    const queues = [this.#opened.queue, ...this.#exports.values()];
-    const reason = nodeDown(this.#context.data.self.id);
-    for (const partPath of this.#exports.keys()) this.#cancelExport(partPath, reason);
     this.#opened.queue?.drop();
     this.#opened.storage.abandon?.();
-    for (const queue of queues) await queue?.settled();
+    await this.#opened.queue?.settled();
     // This thread may still keep the stores of nodes that were removed before this one.
     collector.atRest(this.#context.data.memory?.byteLength ?? 0);
   }
@@ -367,29 +354,6 @@ class Node implements Behavior {
     const work = this.#opened.storage.verify?.();
     // If the write has failed, the next turn ends the node.
     if (work !== undefined) await this.#inPieces(work).finally(() => this.#context.wake());
-  }
-
-  async #export(options: ExportJobOptions): Promise<ExportedSnapshot> {
-    const { recordTo, isShared } = this.#context.data;
-    if (recordTo !== undefined) throw notRecordable();
-    const queue = isShared ? new QueuedFileSystem() : undefined;
-    if (queue) this.#exports.set(options.partPath, queue);
-    const description = { machines: this.#names, codec: options.codec };
-    const job = new ExportJob(queue ?? nodeFileSystem, description, options);
-    this.#booted.replica.queueExport(job);
-    this.#context.wake();
-    try {
-      return await job.done.finally(() => queue?.flush());
-    } catch (error) {
-      throw storageFailure(error, 'exporting a snapshot', options.path);
-    } finally {
-      this.#exports.delete(options.partPath);
-    }
-  }
-
-  #cancelExport(partPath: string, reason: Error): void {
-    this.#exports.get(partPath)?.drop(reason);
-    this.#booted.replica.cancelExport(partPath, reason);
   }
 
   async #save(save: (node: ClosingNode) => Promise<void>): Promise<void> {

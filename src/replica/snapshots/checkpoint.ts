@@ -12,7 +12,7 @@ import { keyPaddingBytes } from '../../store/capacity.js';
 import type { PartialSnapshot } from '../../store/snapshot/partial-snapshot.js';
 import { machineIsAbsent } from '../node/absent-machine.js';
 import type { ReplicaParts } from '../parts.js';
-import type { Export } from './export-job.js';
+import type { ExportStream } from './export-stream.js';
 import { PartialCheckpoints } from './partial-checkpoints.js';
 import { bytesToKeepUp, gentlePieceBytes, type LogAmount } from './transfer-pace.js';
 
@@ -41,7 +41,7 @@ interface Saving {
   readonly partial: PartialSnapshot | undefined;
   /** The usual length of a piece. */
   readonly pieceBytes: number;
-  readonly jobs: readonly Export[];
+  readonly jobs: readonly ExportStream[];
   /** The value of `#bytesSince` when saving began. */
   readonly bytesBefore: number;
   /** The bytes of the log when saving began, and those that the snapshot will probably have. */
@@ -80,7 +80,7 @@ export class Checkpoint {
   #bytesSince = 0;
   #entriesSince = 0;
   #saving: Saving | undefined;
-  #jobs: Export[] = [];
+  #jobs: ExportStream[] = [];
   /** Bytes that a follower has accepted in this turn. They are not stored yet. */
   #unstoredBytes = 0;
   /** The same, as they will be on a disk. */
@@ -194,13 +194,13 @@ export class Checkpoint {
   }
 
   /** Queues an export. It starts once `minIndex` is applied. */
-  queueExport(job: Export): void {
+  queueExport(job: ExportStream): void {
     if (this.#parts.limits.isIncomplete) job.fail(machineIsAbsent());
     else this.#jobs.push(job);
   }
 
   /** Nobody waits any longer for these exports. */
-  cancelExports(reason: Error, isMeant: (job: Export) => boolean = () => true): void {
+  cancelExports(reason: Error, isMeant: (job: ExportStream) => boolean = () => true): void {
     for (const job of [...this.#jobs, ...(this.#saving?.jobs ?? [])]) {
       if (isMeant(job)) job.fail(reason);
     }
@@ -421,10 +421,10 @@ export class Checkpoint {
       for (const job of saving.jobs) job.write(piece);
       if (saving.byteLength >= dueBytes || pieces * saving.pieceBytes >= turnBytesMax) return true;
     }
-    const { index, term, jobs, sink, partial } = saving;
+    const { jobs, sink, partial } = saving;
     if (partial && !this.#partials.admit(partial, saving.byteLength)) sink?.abandon();
     if (sink !== undefined) this.#conclude(saving, sink.finish());
-    for (const job of jobs) job.finish({ index, term });
+    for (const job of jobs) job.finish();
     this.#end();
     this.trim();
     return false;
@@ -445,9 +445,9 @@ export class Checkpoint {
     raft.snapshotTaken(index, term);
   }
 
-  /** Another snapshot has taken the place of this one. Its exports get the next one. */
+  /** Another snapshot has taken the place of this one. The readers of its exports begin again. */
   #giveUp(): false {
-    this.#jobs.push(...(this.#saving?.jobs ?? []));
+    for (const job of this.#saving?.jobs ?? []) job.giveUp();
     this.#saving?.partial?.release();
     return this.#end();
   }

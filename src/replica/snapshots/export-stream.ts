@@ -1,7 +1,13 @@
-/** An export whose bytes somebody fetches part by part, to write the file in another process. */
+/** An export whose bytes somebody fetches part by part, to write the file. */
 import { RaftError } from '../../errors.js';
 import type { SnapshotName } from '../../storage/storage.js';
-import type { Export } from './export-job.js';
+
+export interface ExportOptions {
+  /** Tells it from other exports. Whoever begins it chooses it. */
+  readonly id: string;
+  /** The snapshot begins once this entry is applied. */
+  readonly minIndex: number;
+}
 
 export interface ExportPart {
   /** The last entry that is in the snapshot. */
@@ -20,8 +26,8 @@ export interface PartReader {
 const aheadBytesMax = 2 ** 22;
 
 /** At worst it holds the whole snapshot: a busy node does not wait for a slow reader. */
-export class ExportStream implements Export {
-  readonly options: Export['options'];
+export class ExportStream {
+  readonly options: ExportOptions;
   readonly #partBytesMax: number;
   #name: SnapshotName | undefined;
   #pieces: Uint8Array[] = [];
@@ -30,20 +36,17 @@ export class ExportStream implements Export {
   #failure: Error | undefined;
   #reader: PartReader | undefined;
 
-  constructor(options: Export['options'], partBytesMax: number) {
+  constructor(options: ExportOptions, partBytesMax: number) {
     this.options = options;
     this.#partBytesMax = partBytesMax;
   }
 
+  /** Whether it has more pieces than its reader has taken, and would like a pause. */
   get isAhead(): boolean {
     return this.#aheadBytes >= aheadBytesMax;
   }
 
   begin(name: SnapshotName): void {
-    // The reader may have parts of the snapshot that was given up.
-    if (this.#name !== undefined) {
-      this.fail(new RaftError('RAFT_NODE_DOWN', 'the node has given the snapshot up'));
-    }
     this.#name = name;
   }
 
@@ -57,6 +60,10 @@ export class ExportStream implements Export {
   finish(): void {
     this.#isFinished = true;
     this.#serve();
+  }
+
+  giveUp(): void {
+    this.fail(new RaftError('RAFT_NODE_DOWN', 'the node has given the snapshot up'));
   }
 
   fail(reason: Error): void {

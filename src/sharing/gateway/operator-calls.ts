@@ -11,7 +11,12 @@ import { isRaftError, RaftError } from '../../errors.js';
 import { MemberTable, startsOf } from '../../memory/member-table.js';
 import { checkOption, invalidValue, unknownNode, whole } from '../../options/options.js';
 import { GaugeBoard } from '../../replica/gauges.js';
-import type { NodeHandlers } from '../../replica/node/node-questions.js';
+import type {
+  NodeAnswer,
+  NodeCall,
+  NodeCalls,
+  NodeHandlers,
+} from '../../replica/node/node-calls.js';
 import { type NodeFacts, nodeStatusOf } from '../../status/reading.js';
 import type { NodeStatus } from '../../status/status.js';
 import { sleep, systemClock } from '../../time/clock.js';
@@ -93,20 +98,19 @@ export class OperatorCalls {
       this.#context.ask(supervisor, { kind: 'operator-metrics' }, { timeoutMs: askMsMax, signal }),
     ping: async ([node, timeoutMs], { signal }) => {
       const limit = { timeoutMs: checkOption(duration, 'timeoutMs', timeoutMs), signal };
-      await this.#context.ask(this.#node(node), { kind: 'ping' }, limit);
+      await this.#ask(this.#node(node), ['ping'], limit);
     },
     log: ([node, timeoutMs], { signal }) => {
       const limit = { timeoutMs: checkOption(duration, 'timeoutMs', timeoutMs), signal };
-      const question = { kind: 'log-tail', entriesMax: logLength } as const;
-      return this.#context.ask(this.#node(node), question, limit);
+      return this.#ask(this.#node(node), ['logTail', logLength], limit);
     },
     beginExport: ([node, given], { signal, closed }) => {
       const minIndex = checkOption(whole({ min: 0 }), 'minIndex', given);
       const caller = this.#caller(closed);
       this.#endExport(caller);
       caller.exporter = this.#node(node);
-      const message = { kind: 'export-begin', id: caller.id, minIndex } as const;
-      return this.#context.ask(caller.exporter, message, { timeoutMs: askMsMax, signal });
+      const call = ['beginExport', { id: caller.id, minIndex }] as const;
+      return this.#ask(caller.exporter, call, { timeoutMs: askMsMax, signal });
     },
     readExport: (_args, { signal, closed }) => this.#readExport(this.#caller(closed), signal),
     look: (_args, { closed }) => this.#look(this.#caller(closed), closed),
@@ -164,6 +168,14 @@ export class OperatorCalls {
     return actorRef<NodeHandlers>(member.actor);
   }
 
+  #ask<Name extends keyof NodeCalls>(
+    node: ActorRef<NodeHandlers>,
+    call: NodeCall<Name>,
+    limit: { readonly timeoutMs: number; readonly signal: AbortSignal },
+  ): Promise<NodeAnswer<Name>> {
+    return this.#context.ask(node, { kind: 'call', call }, limit) as Promise<NodeAnswer<Name>>;
+  }
+
   async #readExport(
     caller: Caller,
     signal: AbortSignal,
@@ -172,7 +184,7 @@ export class OperatorCalls {
     // The operator may have come here from a process that has ended.
     if (exporter === undefined) throw new RaftError('RAFT_NODE_DOWN', 'this export has ended');
     const limit = { timeoutMs: askMsMax, signal };
-    const part = await this.#context.ask(exporter, { kind: 'export-read', id }, limit);
+    const part = await this.#ask(exporter, ['readExport', id], limit);
     const { name, bytes, isLast } = part;
     if (isLast) this.#endExport(caller);
     const base64 = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
@@ -182,7 +194,8 @@ export class OperatorCalls {
   #endExport(caller: Caller): void {
     const { id, exporter } = caller;
     caller.exporter = undefined;
-    if (exporter) this.#tell(() => this.#context.tell(exporter, { kind: 'export-end', id }));
+    const message = { kind: 'call', call: ['endExport', id] } as const;
+    if (exporter) this.#tell(() => this.#context.tell(exporter, message));
   }
 
   async #look(caller: Caller, signal: AbortSignal): Promise<ReturnType<OperatorMethods['look']>> {

@@ -1,13 +1,10 @@
 /** Saving the state piece by piece, when something else comes in between. */
 import test from 'ava';
-import { SimulatedDisk } from '../../../src/lab/sim/disk/simulated-disk.js';
 import type { Raft } from '../../../src/raft/index.js';
 import type { ReplicaLimits } from '../../../src/replica/parts.js';
 import { Checkpoint } from '../../../src/replica/snapshots/checkpoint.js';
-import { ExportJob } from '../../../src/replica/snapshots/export-job.js';
 import { type ExportPart, ExportStream } from '../../../src/replica/snapshots/export-stream.js';
 import { createMemory, openMemoryStorage } from '../../../src/storage/index.js';
-import { BackupReader } from '../../../src/storage/snapshot/backup-file.js';
 import { StateMachine } from '../../../src/store/state-machine.js';
 import { apply, set } from '../../protocol/batches.js';
 import { snapshotOf } from '../../protocol/snapshots.js';
@@ -31,7 +28,14 @@ const limits: ReplicaLimits = {
   patienceTicks: 1,
 };
 
-test('an export job whose snapshot is overtaken gets the next one, as it then stands', async (t) => {
+/** An export that is fetched in one part. */
+function exportOf(id: string, minIndex: number) {
+  const stream = new ExportStream({ id, minIndex }, 2 ** 30);
+  const done = new Promise<ExportPart>((answer, fail) => stream.read({ answer, fail }));
+  return Object.assign(stream, { done });
+}
+
+test('an export whose snapshot is overtaken fails, and the state is still saved', async (t) => {
   const storage = openMemoryStorage(createMemory({}));
   const machine = new StateMachine();
   for (let index = 1; index <= 40; index += 1) {
@@ -39,10 +43,7 @@ test('an export job whose snapshot is overtaken gets the next one, as it then st
     apply(machine, index, { commands: [set(`k${index}`, 'v'.repeat(100_000))] });
   }
   const checkpoint = new Checkpoint({ raft, storage, machine, limits });
-  const disk = new SimulatedDisk();
-  disk.makeDirectory('/out');
-  const place = { path: '/out/backup', partPath: '/out/backup.part', minIndex: 39 };
-  const job = new ExportJob(disk, { machines: {} }, place);
+  const job = exportOf('one', 39);
 
   t.false(checkpoint.step(40), 'nobody wants a snapshot yet');
   checkpoint.queueExport(job);
@@ -56,10 +57,8 @@ test('an export job whose snapshot is overtaken gets the next one, as it then st
   checkpoint.note(limits.checkpointBytes);
   while (checkpoint.step(41));
 
-  t.is((await job.done).index, 41);
+  await t.throwsAsync(job.done, { code: 'RAFT_NODE_DOWN' });
   t.is(storage.log.snapshotIndex, 41);
-  using reader = new BackupReader(disk, place.path);
-  t.true(Buffer.from(snapshotOf(machine)).equals(reader.read(0, reader.byteLength)));
 });
 
 /** A node with one large value. An export is queued, and no checkpoint is due. */
@@ -69,11 +68,8 @@ function exporting(snapshotBytesMax = 2 ** 20) {
   storage.append([makeEntry(1, 1, 8)]);
   apply(machine, 1, { commands: [set('k', 'v'.repeat(100_000))] });
   const checkpoint = new Checkpoint({ raft, storage, machine, limits });
-  const disk = new SimulatedDisk();
-  disk.makeDirectory('/out');
-  const queue = (name: string): ExportJob => {
-    const place = { path: `/out/${name}`, partPath: `/out/${name}.part`, minIndex: 1 };
-    const job = new ExportJob(disk, { machines: {} }, place);
+  const queue = (name: string) => {
+    const job = exportOf(name, 1);
     checkpoint.queueExport(job);
     return job;
   };
@@ -87,7 +83,7 @@ test('an export job that comes while the state is saved gets the next snapshot, 
   const jobs = [job, queue('second')];
   while (checkpoint.step(1));
 
-  t.deepEqual(await Promise.all(jobs.map(async ({ done }) => (await done).index)), [1, 1]);
+  t.deepEqual(await Promise.all(jobs.map(async ({ done }) => (await done).name.index)), [1, 1]);
 });
 
 test('a checkpoint that becomes due during an export is taken right after it', (t) => {
@@ -111,7 +107,7 @@ test('a node that closes during an export still saves its state', (t) => {
   t.is(storage.log.snapshotIndex, 1);
 });
 
-test('an export begins again when the node installs a snapshot', async (t) => {
+test('an export fails when the node installs a snapshot, so that its reader begins again', async (t) => {
   const { storage, checkpoint, job } = exporting();
   t.true(checkpoint.step(1));
 
@@ -119,7 +115,7 @@ test('an export begins again when the node installs a snapshot', async (t) => {
   checkpoint.forget();
   while (checkpoint.step(2));
 
-  t.is((await job.done).index, 2);
+  await t.throwsAsync(job.done, { code: 'RAFT_NODE_DOWN' });
 });
 
 test('an export goes on where the checkpoint beside it finds no room', async (t) => {
@@ -128,7 +124,7 @@ test('an export goes on where the checkpoint beside it finds no room', async (t)
 
   while (checkpoint.step(1));
 
-  t.true((await job.done).byteLength > 100_000);
+  t.true((await job.done).bytes.byteLength > 100_000);
   t.is(storage.log.snapshotIndex, 0);
 });
 
@@ -208,7 +204,7 @@ function streaming() {
     apply(machine, index, { commands: [set(`k${index}`, 'v'.repeat(100_000))] });
   }
   const checkpoint = new Checkpoint({ raft, storage, machine, limits });
-  const stream = new ExportStream({ minIndex: 80, partPath: 'one' }, 100_000);
+  const stream = new ExportStream({ minIndex: 80, id: 'one' }, 100_000);
   checkpoint.queueExport(stream);
   while (checkpoint.step(80));
   const parts: ExportPart[] = [];

@@ -1,0 +1,64 @@
+/** Writes the parts of an export to a file. The thread never waits for the disk. */
+import type { ExportPart } from '../../replica/snapshots/export-stream.js';
+import { atExit } from '../../runtime/exit.js';
+import type { BackupDescription } from '../../storage/descriptions.js';
+import { nodeFileSystem } from '../../storage/file-system/file-system.js';
+import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.js';
+import { BackupWriter, pathsOfBackup } from '../../storage/snapshot/backup-file.js';
+import { attempt, storageFailure } from '../../storage/storage-error.js';
+import { onAbort } from '../../time/call-deadline.js';
+
+/** The file that was written. */
+export interface ExportedSnapshot {
+  /** The last log entry that is in the file. */
+  readonly index: number;
+  /** Bytes of the state. */
+  readonly byteLength: number;
+}
+
+/** An export that a node has begun. */
+export interface ExportSource {
+  readonly description: BackupDescription;
+  /** Resolves to the next part. It rejects when the signal aborts. */
+  read(): Promise<ExportPart>;
+  readonly signal: AbortSignal;
+}
+
+const exporting = 'exporting a snapshot';
+
+/**
+ * Rejects with `RAFT_STORAGE_FAILED`, as `read` does, and with the reason of the signal unless the
+ * file has its name already. No partial file remains.
+ */
+export async function writeExport(path: string, source: ExportSource): Promise<ExportedSnapshot> {
+  const { description, signal } = source;
+  const paths = pathsOfBackup(path);
+  const disk = new QueuedFileSystem();
+  const hasPart = (): boolean => nodeFileSystem.exists(paths.partPath);
+  const removePart = (): void => {
+    if (hasPart()) attempt(exporting, path, () => nodeFileSystem.remove(paths.partPath));
+  };
+  let writer: BackupWriter | undefined;
+  using _exit = atExit('stop', removePart);
+  using _abort = onAbort(signal, () => hasPart() && disk.drop());
+  try {
+    for (;;) {
+      const { name, bytes, isLast } = await source.read();
+      signal.throwIfAborted();
+      try {
+        writer ??= new BackupWriter(disk, paths, name, description);
+        writer.write(bytes);
+        if (isLast) writer.finish();
+        await disk.flush();
+      } catch (error) {
+        signal.throwIfAborted();
+        throw storageFailure(error, exporting, path);
+      }
+      if (isLast) return { index: name.index, byteLength: writer.byteLength };
+    }
+  } finally {
+    writer?.[Symbol.dispose]();
+    await disk.settled();
+    removePart();
+  }
+}

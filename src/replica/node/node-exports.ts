@@ -1,0 +1,82 @@
+/** The exports that a node runs. Whoever has begun one fetches its parts, and writes the file. */
+import type { ActorContext } from '../../actor/behavior.js';
+import { RaftError } from '../../errors.js';
+import { systemClock, type Timer } from '../../time/clock.js';
+import type { ReplicaRecord } from '../boot.js';
+import { notRecordable } from '../input-log/logged-boot.js';
+import type { Replica } from '../replica.js';
+import { type ExportOptions, type ExportPart, ExportStream } from '../snapshots/export-stream.js';
+
+type Context = ActorContext<ReplicaRecord & { readonly recordTo?: unknown }>;
+
+/** Each export may come to hold a copy of the state. */
+const exportsMax = 2;
+/** An export ends if nobody has asked for a part for so long. */
+const idleMsMax = 60_000;
+const messageBytesMax = 2 ** 18;
+/** Room in a message for all but the bytes of a part. */
+const headBytes = 512;
+
+export class NodeExports {
+  readonly #context: Context;
+  readonly #replica: Replica;
+  readonly #exports = new Map<string, { readonly stream: ExportStream; idle: Timer }>();
+
+  constructor(context: Context, replica: Replica) {
+    this.#context = context;
+    this.#replica = replica;
+  }
+
+  /** Ends all exports, because the node stops. */
+  close(): void {
+    for (const id of [...this.#exports.keys()]) this.end(id);
+  }
+
+  begin(options: ExportOptions, partBytesMax?: number): void {
+    const { recordTo, limits, self } = this.#context.data;
+    const { id } = options;
+    if (recordTo !== undefined) throw notRecordable();
+    this.end(id);
+    if (this.#exports.size >= exportsMax) {
+      throw new RaftError('RAFT_OVERLOADED', `${self.id} runs ${exportsMax} exports already`);
+    }
+    // Every link carries an entry.
+    const fitting = Math.min(messageBytesMax, limits.entryBytesMax) - headBytes;
+    const stream = new ExportStream(options, partBytesMax ?? fitting);
+    this.#exports.set(id, { stream, idle: this.#endLater(id) });
+    this.#replica.queueExport(stream);
+    this.#context.wake();
+  }
+
+  read(id: string): Promise<ExportPart> {
+    const running = this.#exports.get(id);
+    if (running === undefined) throw this.#ended();
+    running.idle[Symbol.dispose]();
+    running.idle = this.#endLater(id);
+    // The snapshot may have paused for this reader.
+    this.#context.wake();
+    return new Promise((answer, fail) => running.stream.read({ answer, fail }));
+  }
+
+  end(id: string): void {
+    const running = this.#exports.get(id);
+    if (running === undefined) return;
+    this.#exports.delete(id);
+    running.idle[Symbol.dispose]();
+    running.stream.fail(this.#ended());
+    this.#replica.cancelExport(id, this.#ended());
+    this.#context.wake();
+  }
+
+  #endLater(id: string): Timer {
+    return systemClock.setTimer(idleMsMax, () => this.end(id), { keepsAlive: false });
+  }
+
+  #ended(): RaftError {
+    const nodeId = this.#context.data.self.id;
+    const why = `it has stopped, or nobody has read for ${idleMsMax / 1_000} s`;
+    return new RaftError('RAFT_NODE_DOWN', `${nodeId} has ended the export: ${why}`, {
+      details: { nodeId },
+    });
+  }
+}

@@ -1,0 +1,54 @@
+/** The file of an export is whole, or it is not there. */
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { writeExport } from '../../../src/cluster/backups/export-file.js';
+import { createCluster } from '../../../src/index.js';
+import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
+import { BackupReader } from '../../../src/storage/snapshot/backup-file.js';
+import { directoryOf } from '../../directory.js';
+
+/** Three parts. `beforeLast` may throw. */
+function sourceOf(fill: number, beforeLast: (aborter: AbortController) => void = () => {}) {
+  const aborter = new AbortController();
+  let left = 3;
+  const read = async () => {
+    left -= 1;
+    if (left === 0) beforeLast(aborter);
+    const bytes = new Uint8Array(2 ** 19).fill(fill);
+    return { name: { index: fill, term: 1 }, bytes, isLast: left === 0 };
+  };
+  return { description: { machines: {} }, read, signal: aborter.signal };
+}
+
+const enough = new Error('enough');
+
+for (const [how, end] of Object.entries({
+  'whose node fails': () => {
+    throw enough;
+  },
+  'that is aborted': (aborter: AbortController) => aborter.abort(enough),
+})) {
+  test(`an export ${how} leaves nothing behind, and what was there before`, async (t) => {
+    const directory = directoryOf(t);
+    const path = join(directory, 'backup');
+    t.deepEqual(await writeExport(path, sourceOf(7)), { index: 7, byteLength: 3 * 2 ** 19 });
+
+    await t.throwsAsync(writeExport(path, sourceOf(9, end)), { is: enough });
+
+    t.deepEqual(readdirSync(directory), ['backup']);
+    using reader = new BackupReader(nodeFileSystem, path);
+    t.true(reader.read().equals(Buffer.alloc(3 * 2 ** 19, 7)));
+  });
+}
+
+test.serial('more exports than a node runs at once wait for their turn', async (t) => {
+  const directory = directoryOf(t);
+  await using cluster = await createCluster({ size: 1, threads: 0 });
+  await cluster.set('k', 1);
+  const names = ['a', 'b', 'c', 'd', 'e'];
+
+  await Promise.all(names.map((name) => cluster.exportSnapshot(join(directory, name))));
+
+  t.deepEqual(readdirSync(directory).sort(), names);
+});
