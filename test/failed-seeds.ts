@@ -14,7 +14,7 @@ export const failedSeeds = {
     ...[800_913, 802_248, 605_677_477_268, 3_079_452_597_200, 3_510_115_642_015],
   ],
   'swarm with changes': [],
-  'swarm with the coordinator': [],
+  'swarm with the coordinator': [2_314, 5_207, 8_216],
   'shared stores': [],
   'changing turmoil': [],
   'store histories': [],

@@ -44,6 +44,8 @@ export class Orderer {
       if (this.#isCalling) world.reach('change killed');
       this.#isCalling = false;
       this.#unknown = [];
+      // Nobody can abort the call of a process that is gone.
+      this.#abort = new AbortController();
       this.goOn();
     };
   }
@@ -58,7 +60,9 @@ export class Orderer {
       this.#isWaiting = false;
       if (run === undefined || this.#isHealed) return;
       this.#plan.shift();
-      for (const id of this.#nodesOf(planned.damages ?? [])) this.#process.damage(id);
+      // An open change has checked the files already, and cannot know of later damage.
+      const damaged = run.list.isSettled ? this.#nodesOf(planned.damages ?? []) : [];
+      for (const id of damaged) this.#process.damage(id);
       this.#aimed = planned.faults;
       this.#steps = 0;
       this.#call(run, planned);
