@@ -256,3 +256,12 @@ function describe(thrown: unknown): string {
 function isErrorCode(code: unknown): code is ErrorCode {
   return knownCodes.has(code);
 }
+
+/** What `read` returns, or `undefined` if it throws. */
+export function orNothing<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}

@@ -22,6 +22,7 @@ export const failedSeeds = {
   'simulated programs': [],
   'lease reads': [],
   'failing disks': [],
+  'damaged directories': [],
   'torn tails': [],
   ownership: [],
   /** Of fast-check, for the properties of storage/power.both.test.ts. */

@@ -1,8 +1,11 @@
 /** Opens a cluster on disk for a command that does not know the program behind it. */
+
 import { Cluster } from '../cluster/cluster.js';
+import { type StoredCluster, storedClusterIn } from '../cluster/directories/stored-cluster.js';
 import { recordedLimits } from '../cluster/directories/stored-limits.js';
 import { onCopy, resolveStored } from '../cluster/directories/stored-nodes.js';
 import type { ClusterOptions, ResolvedOptions } from '../cluster/options.js';
+import { invalidOption } from '../options/options.js';
 import { copyDirectories } from '../storage/directory/directory-copy.js';
 
 /**
@@ -15,7 +18,7 @@ export function openRaw(options: ClusterOptions): Promise<Cluster> {
 }
 
 function rawOptionsOf(options: ClusterOptions): ResolvedOptions {
-  const limits = recordedLimits(Object.values(resolveStored(options).dataDir ?? {}));
+  const limits = recordedLimits(resolveStored(options).layout?.known ?? []);
   return { ...resolveStored({ ...limits, ...options }), codec: 'bytes', isRaw: true };
 }
 
@@ -44,4 +47,12 @@ export async function openCopy(
 export async function openInPlace(options: ClusterOptions): Promise<OpenedCluster> {
   const cluster = await openRaw(options);
   return { cluster, [Symbol.asyncDispose]: () => cluster.close() };
+}
+
+/** Throws as `storedClusterIn` does, and if the directory does not lead to all nodes. */
+export function closedClusterIn(dataDir: string): StoredCluster {
+  const stored = storedClusterIn(dataDir);
+  if (!stored.isPartial) return stored;
+  const found = `names ${dataDir}, which is the directory of one node`;
+  throw invalidOption('dataDir', found, 'the dataDir of a cluster');
 }

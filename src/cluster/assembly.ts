@@ -241,6 +241,8 @@ export class Assembly implements AsyncDisposable {
       inheritance,
       capacity: this.#capacity,
       corruption: this.corruption,
+      isOpening: () =>
+        dataDir !== undefined && this.options.autostart && !this.#elections.wasCalled,
     };
     const connecting = nodes.flatMap((node, at) =>
       nodes.slice(at + 1).map((peer) => this.supervisor.connect(node.actor, peer.actor)),
@@ -254,6 +256,7 @@ export class Assembly implements AsyncDisposable {
     const isNeeded = this.#gateway?.isNeededAtOnce;
     await Promise.all([...connecting, ...starting, isNeeded && listen()]);
     if (autostart) await this.#catchUp();
+    await this.#data?.showPaths();
     if (!isNeeded) listen()?.catch(() => undefined);
   }
 

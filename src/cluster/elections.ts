@@ -19,6 +19,7 @@ interface ElectionParts {
 }
 
 export class Elections {
+  wasCalled = false;
   readonly #assembly: ElectionParts;
   /** The nodes that have said that they lead, each in its own term. */
   readonly #leading = new Set<NodeId>();
@@ -59,6 +60,7 @@ export class Elections {
    */
   call(endedTerm: number): void {
     const { supervisor, members, failures } = this.#assembly;
+    this.wasCalled = true;
     const living = members.nodes.filter(({ id, actor }) => {
       const isReady = supervisor.child(id).state === 'ready' && !failures.has(id);
       return isReady && !supervisor.space.isPaused(actor);

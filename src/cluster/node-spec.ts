@@ -95,6 +95,8 @@ export interface SharedParts {
   readonly inheritance?: Inheritance;
   /** Default: that of the options. */
   readonly capacity?: LogCapacity;
+  /** Whether the cluster is still starting its nodes, and has called no election. */
+  isOpening?(): boolean;
   /** Default: digests are not compared. */
   readonly corruption?: Pick<CorruptionMonitor, 'schedule' | 'refusalOf'>;
 }
@@ -105,6 +107,7 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
   const corruptionCheck = isIncomplete ? undefined : shared.corruption?.schedule;
   const host = hosts[node.slot % hosts.length];
   const { recordTo, newClusterId } = options;
+  const startTicks = Math.ceil(options.startTimeoutMs / options.tickMs);
   const record: Omit<NodeRecord, 'storage' | 'startedAtMs'> = {
     self: { id: node.id, actor: node.actor },
     founders: members.list.founders,
@@ -152,6 +155,8 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
     // Somebody may repair the directory of a node that is down before its next start.
     data: (): NodeRecord => ({
       ...record,
+      // A node that is ready first may be an old copy. The newest log must get the first election.
+      ...(shared.isOpening?.() && { raft: { ...record.raft, startTicks } }),
       storage: storageOf(node, shared, options),
       startedAtMs: calendarMs(),
     }),

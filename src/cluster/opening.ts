@@ -6,12 +6,10 @@ import { isRaftError } from '../errors.js';
 import type { Access } from '../sharing/gateway/record.js';
 import { publishEvent } from '../status/event.js';
 import { copyDirectories } from '../storage/directory/directory-copy.js';
-import { readIdentity } from '../storage/directory/identity.js';
 import { refuseNewerFiles } from '../storage/directory/newer-files.js';
 import { readOnlyFileSystem } from '../storage/file-system/file-system.js';
 import { dataFormat } from '../storage/format.js';
 import { Assembly } from './assembly.js';
-import { orNothing } from './directories/stored-codec.js';
 import { onCopy, resolveStored } from './directories/stored-nodes.js';
 import { LiveHost } from './membership/live-host.js';
 import { MemberChanges } from './membership/member-changes.js';
@@ -45,7 +43,7 @@ export async function openWith<T extends Pick<ClusterObserver, 'status'>>(
     cluster = await open(options);
   } catch (error) {
     // Another process may have changed the members before this one had the locks.
-    const versionOf = ({ layout }: ResolvedOptions): number => layout?.stored?.version ?? 0;
+    const versionOf = ({ layout }: ResolvedOptions): number => layout?.version ?? 0;
     const isLocked = isRaftError(error, 'RAFT_STORAGE_LOCKED');
     if (!isLocked || versionOf(resolveStored(given)) === versionOf(options)) throw error;
     return await openWith(given, open);
@@ -94,12 +92,10 @@ export async function startParts(
  * An upgrade cannot be taken back, and only running nodes can tell whether the program's own
  * modules load and fit the data.
  */
-function needsTrial({ dataDir = {}, machines, worker, restoreFrom }: ResolvedOptions): boolean {
+function needsTrial({ layout, machines, worker, restoreFrom }: ResolvedOptions): boolean {
   const hasModules = Object.keys(machines).length > 0 || worker !== undefined;
   if (!hasModules || restoreFrom !== undefined) return false;
-  const formats = Object.values(dataDir).flatMap((directory) => {
-    return orNothing(() => readIdentity(readOnlyFileSystem, directory))?.format ?? [];
-  });
+  const formats = (layout?.known ?? []).map(({ identity }) => identity.format);
   return formats.length > 0 && formats.every((format) => format < dataFormat);
 }
 

@@ -100,6 +100,12 @@ export interface RaftOptions {
    */
   readonly mayHavePromised?: boolean;
   /**
+   * For so long the node does not campaign by itself, unless it has heard a leader. A caller that
+   * starts all nodes can so choose the first candidate with `leaderEnded`, which leaves at most
+   * three election timeouts of this wait. Default 0.
+   */
+  readonly startTicks?: number;
+  /**
    * Differs between two runs of one node, so that the ids of reads do, too: a late answer to the
    * previous run must not be taken for one to this. From 0 to 1,000,000; default 0.
    */
@@ -136,6 +142,7 @@ export function resolveOptions(options: RaftOptions): ResolvedRaftOptions {
     readsMax: options.readsMax ?? 65_536,
     leaseDriftTicks: options.leaseDriftTicks ?? 2,
     mayHavePromised: options.mayHavePromised ?? (options.hardState?.currentTerm ?? 0) > 0,
+    startTicks: options.startTicks ?? 0,
     incarnation: options.incarnation ?? 0,
   };
   if (typeof resolved.id !== 'string' || resolved.id === '') {
@@ -168,6 +175,7 @@ function checkTimes(options: ResolvedRaftOptions): void {
   checkWhole('heartbeatTicks', heartbeatTicks, 1);
   checkWhole('electionTicksMin', electionTicksMin, heartbeatTicks + 1);
   checkWhole('electionTicksMax', electionTicksMax, electionTicksMin);
+  checkWhole('startTicks', options.startTicks, 0);
   checkWhole('leaseDriftTicks', leaseDriftTicks, 0, electionTicksMin);
 }
 

@@ -36,7 +36,7 @@ export function dueTicks(state: RaftState): number {
   }
   const dueAt =
     leadership === undefined
-      ? electionResetAt + electionTicks
+      ? Math.max(electionResetAt + electionTicks, timers.electionNotBefore)
       : heartbeatSentAt + options.heartbeatTicks;
   return Math.min(Math.max(1, dueAt - now), options.heartbeatTicks);
 }

@@ -139,6 +139,9 @@ export class Raft {
    */
   leaderEnded(term: number, { campaigns = false }: { readonly campaigns?: boolean } = {}): void {
     const state = this.#state;
+    const { timers, options } = state;
+    const latest = timers.now + 3 * options.electionTicksMax;
+    timers.electionNotBefore = Math.min(timers.electionNotBefore, latest);
     if (state.currentTerm > term) return;
     becomeFollower(state, term);
     state.timers.leaderHeardAt = undefined;

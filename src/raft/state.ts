@@ -104,6 +104,8 @@ interface Timers {
   /** When the election timer was last reset, and when it fires after that. */
   electionResetAt: number;
   electionTicks: number;
+  /** It does not fire before this (`startTicks`). */
+  electionNotBefore: number;
   heartbeatSentAt: number;
   /**
    * When a leader was last heard; absent: never. A voter's promise to that leader runs from here.
@@ -202,6 +204,7 @@ export function createState(options: ResolvedRaftOptions): RaftState {
       tickedAt: 0,
       electionResetAt: 0,
       electionTicks: options.drawElectionTicks(electionTicksMin, electionTicksMax),
+      electionNotBefore: options.startTicks,
       heartbeatSentAt: 0,
       // A node that ran before may have promised a leader just before it crashed to depose nobody.
       leaderHeardAt: options.mayHavePromised ? 0 : undefined,

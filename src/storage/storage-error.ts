@@ -44,11 +44,14 @@ export function withRepair(error: unknown, directory: string): unknown {
   return new RaftError(code, `${message}. ${repairOf(directory)}`, { cause: error, details });
 }
 
+/** Unlike a full disk or a missing right, these may never pass. */
+function isLoss(code: unknown): boolean {
+  return /^(?:RAFT_STORAGE_(?:LOST|CORRUPT)|EIO|ENOTDIR|EEXIST|ENODEV|ENXIO)$/.test(String(code));
+}
+
 /** The error of one node, for a cluster without a majority. That can replace no node. */
 export function withRecovery(error: unknown): unknown {
-  if (!isRaftError(error, 'RAFT_STORAGE_LOST') && !isRaftError(error, 'RAFT_STORAGE_CORRUPT')) {
-    return error;
-  }
+  if (!isRaftError(error) || ![error.code, error.details['code']].some(isLoss)) return error;
   const { code, message, details } = error;
   const advice =
     'No majority can start. If the disks are lost for good, run `balsa member recover`';

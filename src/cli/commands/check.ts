@@ -2,8 +2,7 @@
 
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
-import { orNothing } from '../../cluster/directories/stored-codec.js';
-import { RaftError } from '../../errors.js';
+import { orNothing, RaftError } from '../../errors.js';
 import { readHistory } from '../../lab/check/history.js';
 import { checkHistory } from '../../lab/check/history-check.js';
 import { withInitialValue } from '../../lab/check/initial-value.js';

@@ -1,13 +1,15 @@
 /** `balsa snapshot`: the state of a cluster on disk as a file, and back. */
 
-import { existsSync } from 'node:fs';
-import { resolve } from 'node:path';
 import { checkBackupPath } from '../../cluster/backups/backup-path.js';
 import { foundFrom, openBackup, replaceFrom } from '../../cluster/backups/restore.js';
-import { assertUnchanged } from '../../cluster/directories/changed-cluster.js';
 import { inSteps } from '../../cluster/directories/in-steps.js';
 import type { Layout } from '../../cluster/directories/layout.js';
-import { storedClusterIn } from '../../cluster/directories/stored-cluster.js';
+import { assertUnchanged, surveyAt } from '../../cluster/directories/lookup.js';
+import {
+  clusterIn,
+  type StoredCluster,
+  storedClusterIn,
+} from '../../cluster/directories/stored-cluster.js';
 import { resolveStored } from '../../cluster/directories/stored-nodes.js';
 import { clusterSize } from '../../cluster/options.js';
 import { type ErrorCode, isRaftError, RaftError } from '../../errors.js';
@@ -16,22 +18,12 @@ import { setting, type ValuesOf } from '../../options/setting.js';
 import { copyAtRest } from '../../storage/directory/directory-copy.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { actAsOwner, hasOtherOwner } from '../../storage/directory/directory-owner.js';
-import {
-  checkCodec,
-  checkMachines,
-  identityPath,
-  isFounded,
-  readIdentity,
-} from '../../storage/directory/identity.js';
+import { checkCodec, checkMachines } from '../../storage/directory/identity.js';
 import { hasData } from '../../storage/directory/restore.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { dataFormat } from '../../storage/format.js';
-import {
-  exportStoredSnapshot,
-  type KnownDirectory,
-  pathsOfBackup,
-} from '../../storage/snapshot/backup-file.js';
-import { openCopy } from '../closed-cluster.js';
+import { exportStoredSnapshot, pathsOfBackup } from '../../storage/snapshot/backup-file.js';
+import { closedClusterIn, openCopy } from '../closed-cluster.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
 import { openAsReader } from '../host-process.js';
@@ -41,7 +33,6 @@ import { joinRunning, type Limit } from '../running-cluster.js';
 import { exportRunning } from '../running-export.js';
 import { incomplete, refuseOlder, type Shortfall } from '../stale-export.js';
 import { printable } from '../terminal/printable.js';
-import { directoriesIn } from './log/log.js';
 
 /** The largest limit, because the limit that the cluster had is not known. */
 export const snapshotBytesMax: number = 2 ** 31;
@@ -88,9 +79,9 @@ const importCommand = define({
     ),
   },
   run: async ({ dataDir, nodes, replace }, { stdout }, file: string) => {
-    const [known] = existsSync(dataDir) ? nodesIn(dataDir) : [];
-    if (known && !replace) throw hasData(known.directory);
-    const done = known ? replaceIn(dataDir, file, known) : importInto(dataDir, file, nodes);
+    const stored = clusterIn(dataDir);
+    if (stored && (!replace || stored.isPartial)) throw hasData(stored.directory);
+    const done = stored ? replaceIn(dataDir, file, stored) : importInto(dataDir, file, nodes);
     stdout.write(`${await done}\n`);
   },
 });
@@ -116,8 +107,8 @@ async function exportFrom(plan: ExportPlan, limit: Limit): Promise<string> {
   const { dataDir, file, allowStale } = plan;
   await refuseOther('the backup', file);
   checkBackupPath('the backup', file);
-  // The directory of one node may lead to a cluster that runs.
-  if (!existsSync(identityPath(dataDir)) && nodesIn(dataDir).length === 0) {
+  const stored = clusterIn(dataDir);
+  if (stored === undefined) {
     throw invalid(`${dataDir} contains no cluster; expected the directories of its nodes`);
   }
   const shortfall = await exportWhole(plan, limit);
@@ -127,7 +118,7 @@ async function exportFrom(plan: ExportPlan, limit: Limit): Promise<string> {
   try {
     const check = (index: number): void => refuseOlder(file, index);
     const index =
-      shortfall.index ?? exportStoredSnapshot(nodesIn(dataDir), pathsOfBackup(file), check).index;
+      shortfall.index ?? exportStoredSnapshot(stored.nodes, pathsOfBackup(file), check).index;
     return `${file} has the state after entry ${index}, and nothing later: ${reason}`;
   } catch (error) {
     throw isRaftError(error, 'RAFT_INVALID_OPTION')
@@ -181,8 +172,7 @@ const unable: typeof unreachable = {
 const passing: readonly ErrorCode[] = ['RAFT_NODE_DOWN', 'RAFT_STOPPED', 'RAFT_STORAGE_LOCKED'];
 
 async function exportClosed(plan: ExportPlan, limit: Limit): Promise<Shortfall | undefined> {
-  const known = nodesIn(plan.dataDir);
-  const { options, hasMachines, codec } = storedClusterIn(plan.dataDir);
+  const { options, hasMachines, nodes, format, codec } = closedClusterIn(plan.dataDir);
   const modules = modulesFor(options, plan);
   if (modules === undefined) {
     const advice = `Start its program, or give the code with ${flagsFor(options)}`;
@@ -190,8 +180,8 @@ async function exportClosed(plan: ExportPlan, limit: Limit): Promise<Shortfall |
   }
   // A backup before an upgrade must leave the directories to the earlier release. Root may be unable
   // to act as their owner. And a wrong module must not save its state there.
-  const isForeign = known.some(({ directory }) => hasOtherOwner(directory));
-  if (!isOld(known) && !isForeign && !hasMachines) {
+  const isForeign = nodes.some(({ directory }) => hasOtherOwner(directory));
+  if (format === dataFormat && !isForeign && !hasMachines) {
     await using operator = await openAsReader(plan.dataDir, limit);
     await exportRunning(operator, { file: plan.file, codec }, limit);
     return undefined;
@@ -201,9 +191,9 @@ async function exportClosed(plan: ExportPlan, limit: Limit): Promise<Shortfall |
   return undefined;
 }
 
-async function replaceIn(dataDir: string, file: string, known: KnownDirectory): Promise<string> {
+async function replaceIn(dataDir: string, file: string, stored: StoredCluster): Promise<string> {
   using backup = await openBackup(file);
-  const { nodes, machines = {}, codec } = known.identity;
+  const { machines = {}, codec } = stored.nodes[0]?.identity ?? {};
   // The programs of this cluster must be able to open it afterwards.
   checkCodec(backup.description.codec, codec, file);
   const own = Object.entries(machines).map(([place, name]) => {
@@ -219,10 +209,10 @@ async function replaceIn(dataDir: string, file: string, known: KnownDirectory): 
     dataDir: directories = {},
     newClusterId: clusterId,
     layout,
-  } = resolveStored({ dataDir, nodes });
-  using _owner = actAsOwner(known.directory, []);
+  } = resolveStored(stored.options);
+  using _owner = actAsOwner(stored.directory, []);
   using _locks = await lockDirectories(Object.values(directories));
-  assertUnchanged(readOnlyFileSystem, layout as Layout, directories);
+  assertUnchanged(surveyAt(readOnlyFileSystem, layout as Layout, directories), layout as Layout);
   const description = {
     machines: Object.fromEntries(own),
     codec: backup.description.codec ?? codec,
@@ -244,61 +234,6 @@ async function importInto(dataDir: string, file: string, size: number): Promise<
   });
   await foundFrom(backup, { clusterId: newClusterId, directories });
   return `${dataDir} has the state of ${file}: ${backup.byteLength} bytes, ${size} nodes`;
-}
-
-/**
- * The nodes of the cluster in a directory, without those whose identity cannot be read. Throws if
- * no identity can be read, if the nodes belong to several clusters, and if opening the directory
- * would miss them.
- */
-export function nodesIn(dataDir: string): KnownDirectory[] {
-  if (existsSync(identityPath(dataDir))) {
-    throw invalid(`${dataDir} is the directory of one node; expected the dataDir of a cluster`);
-  }
-  const known: KnownDirectory[] = [];
-  let damage: unknown;
-  for (const directory of directoriesIn(dataDir)) {
-    try {
-      const identity = readIdentity(readOnlyFileSystem, directory);
-      if (identity !== undefined && isFounded(identity)) known.push({ directory, identity });
-    } catch (error) {
-      damage ??= error;
-    }
-  }
-  if (known.length === 0 && damage !== undefined) throw damage;
-  // An interrupted upgrade or import leaves nodes with the former id. Opening the cluster ends it.
-  const formerIds = known.map(({ identity }) => identity.formerClusterId);
-  const present = known.filter(({ identity }) => !formerIds.includes(identity.clusterId));
-  const clusters = new Set(present.map(({ identity }) => identity.clusterId));
-  if (clusters.size <= 1) return inTheirPlaces(dataDir, present);
-  const found = known.map(({ directory, identity }) => `${directory} is of ${identity.clusterId}`);
-  throw invalid(`${dataDir} holds nodes of ${clusters.size} clusters: ${found.join(', ')}`);
-}
-
-/**
- * Opening looks for each node under its name, and founds an empty cluster if it finds none. A
- * minority may be elsewhere, such as a damaged node that was set aside.
- */
-function inTheirPlaces(dataDir: string, known: KnownDirectory[]): KnownDirectory[] {
-  const nodes = known[0]?.identity.nodes;
-  if (nodes === undefined) return known;
-  const places = Object.entries(resolveStored({ dataDir, nodes }).dataDir ?? {});
-  const misplaced = places.flatMap(([nodeId, place]) => {
-    const own = known.filter(({ identity }) => identity.nodeId === nodeId);
-    const isThere = own.some(({ directory }) => resolve(directory) === place);
-    return own[0] && !isThere ? [`${nodeId} in ${own[0].directory}`] : [];
-  });
-  if (misplaced.length < Math.min(known.length, places.length / 2)) return known;
-  throw invalid(
-    `${dataDir} has ${misplaced.join(', ')}; expected each node under its name. ` +
-      'Give a directory that has a symbolic link of that name to each node. To export a cluster ' +
-      'that runs, give the directory of its first node',
-  );
-}
-
-/** Whether opening these nodes would upgrade them. */
-export function isOld(nodes: readonly KnownDirectory[]): boolean {
-  return nodes.every(({ identity }) => identity.format < dataFormat);
 }
 
 function invalid(message: string): RaftError {

@@ -4,8 +4,7 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { orNothing } from '../../cluster/directories/stored-codec.js';
-import { RaftError } from '../../errors.js';
+import { orNothing, RaftError } from '../../errors.js';
 import { callEvents, loadEvents } from '../../lab/recording/events.js';
 import type { RecordedEvent } from '../../lab/recording/recording.js';
 import { systemClock } from '../../time/clock.js';

@@ -1,9 +1,9 @@
 /** What an export must never replace. It gets its name by a rename, which removes what is there. */
 import { existsSync, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
+import { orNothing } from '../../errors.js';
 import { invalidOption } from '../../options/options.js';
 import { identityPath } from '../../storage/directory/identity.js';
-import { orNothing } from '../directories/stored-codec.js';
 
 const nodeFile = /^(?:identity\.json|members\.json|[\d-]+\.(?:wal|snapshot))(?:\.staged)?$/;
 

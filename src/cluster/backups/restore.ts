@@ -1,4 +1,5 @@
 /** A new cluster that begins with the state of a backup. */
+
 import { isRaftError, RaftError } from '../../errors.js';
 import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
 import { invalidOption } from '../../options/options.js';
@@ -22,11 +23,12 @@ import { type MemoryStorageBuffers, openMemoryStorage } from '../../storage/inde
 import { BackupReader, type BackupState } from '../../storage/snapshot/backup-file.js';
 import { snapshotBytesFor } from '../../store/capacity.js';
 import { withoutMembership } from '../../store/snapshot/snapshot-header.js';
-import { type Candidate, isKnown, look, resume } from '../directories/given-directory.js';
 import { inSteps } from '../directories/in-steps.js';
 import type { Layout } from '../directories/layout.js';
+import { isKnown } from '../directories/logged-members.js';
 import { refound } from '../directories/refounding.js';
-import { replaceNodes } from '../directories/upgrade.js';
+import { findingIn, surveyOf } from '../directories/survey.js';
+import { finishReplacement, replaceNodes } from '../directories/upgrade.js';
 import type { Roster } from '../membership/roster.js';
 import type { ResolvedOptions } from '../options.js';
 
@@ -84,10 +86,12 @@ export function* replaceFrom(
   { clusterId, directories, layout, segmentBytes }: ReplacedCluster,
 ): Generator<void> {
   refuseNewerFiles(fs, Object.values(directories));
-  const lookAtAll = (): Candidate[] =>
-    Object.entries(directories).map(([nodeId, directory]) => look(fs, { nodeId, directory }));
-  for (const node of lookAtAll()) yield* resume(fs, node, lookAtAll());
-  const nodes = lookAtAll();
+  for (const directory of Object.values(directories)) fs.makeDirectory(directory);
+  yield* finishReplacement(fs, directories);
+  const survey = surveyOf(fs, directories);
+  const nodes = Object.entries(directories).map(([nodeId, directory]) => {
+    return { ...findingIn(survey, directory), nodeId };
+  });
   const [known] = leadingNodes(nodes.filter(isKnown));
   const cluster = {
     format: dataFormat,

@@ -2,28 +2,45 @@
  * Where the files of a cluster are, apart from the directories of its present nodes.
  *
  * The options of a program name the directories of the founders for ever. So the folder of sockets
- * follows from those. If no node is left where the options point, a copy of the roster there leads
- * to the others: a signpost.
+ * follows from those. A copy of the roster on each path that the options name leads to the present
+ * nodes: a signpost. It also keeps a start from founding a new cluster there.
  */
+
 import { dirname, join, relative, sep } from 'node:path';
 import type { NodeId } from '../../raft/index.js';
 import { socketFolderOf } from '../../sharing/socket/socket-folder.js';
 import { type RosterRecord, rosterPath } from '../../storage/directory/roster-file.js';
+import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 
 /** The absolute path of a directory, by the name of its node. */
 export type Directories = Readonly<Record<NodeId, string>>;
 
-export interface Layout {
+/** Where the nodes of a cluster are. */
+export interface Places {
   /** The directories of the founders, also of those that are gone. */
   readonly founders: Directories;
+  /** Those of the present nodes. */
+  readonly directories: Directories;
+  /** Those of `stored.leaving`. */
+  readonly leaving?: Directories | undefined;
+  /** Absent: the nodes are the founders. */
+  readonly stored?: RosterRecord | undefined;
+}
+
+/** What the options of a cluster keep of the survey that came before them. */
+export interface Layout extends Omit<Places, 'directories'> {
   /** Whether the option `dataDir` has a path for each node. */
   readonly isPerNode: boolean;
-  /** Absent: the members have never changed. */
-  readonly stored?: RosterRecord | undefined;
-  /** The directories of the nodes in `stored.leaving`. */
-  readonly leaving?: Directories;
+  /** The highest version of a roster. If the locked directories have another, it is out of date. */
+  readonly version?: number;
+  /** The identities in the directories of the present nodes. */
+  readonly known?: readonly KnownDirectory[];
   /** Whether the directories are a temporary copy. Their rosters lead to the originals. */
   readonly isTemporary?: boolean;
+}
+
+export function listOf(nodes: readonly NodeId[]): string {
+  return [...nodes].sort().join(', ');
 }
 
 /** The `dataDir` of these founders. With a path for each, the directory of the first. */
@@ -70,16 +87,9 @@ export function isSignpostName(name: string): boolean {
   return /^members(?:-.+)?\.json$/.test(name);
 }
 
-/** The files that lead from the options of the founding to the nodes, and which are needed now. */
-export function signpostsOf(
-  founders: Directories,
-  { nodes, paths, home }: RosterRecord,
-): { readonly path: string; readonly isNeeded: boolean }[] {
-  const ids = Object.keys(founders);
-  if (commonParentOf(founders) !== undefined) {
-    return [{ path: signpostIn(home, ids), isNeeded: Object.keys(paths).length > 0 }];
-  }
-  return Object.entries(founders)
-    .filter(([id]) => !nodes.includes(id))
-    .map(([, directory]) => ({ path: rosterPath(directory), isNeeded: true }));
+/** The files that lead from the options of the founding to the nodes: one on each of their paths. */
+export function signpostsOf(founders: Directories): string[] {
+  const parent = commonParentOf(founders);
+  if (parent !== undefined) return [signpostIn(parent, Object.keys(founders))];
+  return Object.values(founders).map(rosterPath);
 }

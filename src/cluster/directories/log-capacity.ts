@@ -2,11 +2,12 @@
  * What the logs and links of a run must be able to hold. Options may be lower than those under
  * which the stored entries were written, and a node that lags must still get these entries.
  */
-import { readIdentity } from '../../storage/directory/identity.js';
+
+import { orNothing } from '../../errors.js';
+import type { Identity } from '../../storage/descriptions.js';
 import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
 import { recoverWal } from '../../storage/wal/wal-recovery.js';
 import type { ResolvedOptions } from '../options.js';
-import { orNothing } from './stored-codec.js';
 
 export type LogCapacity = Pick<ResolvedOptions, 'entryBytesMax' | 'logBytesMax'>;
 
@@ -19,7 +20,10 @@ const entriesMin = 16;
 export function logCapacityOf(options: ResolvedOptions): LogCapacity {
   const directories = Object.values(options.dataDir ?? {});
   let { entryBytesMax, logBytesMax } = options;
-  if (directories.every((one) => hadCapacity(one, options))) return { entryBytesMax, logBytesMax };
+  const known = options.layout?.known ?? [];
+  if (known.every(({ identity }) => hadCapacity(identity, options))) {
+    return { entryBytesMax, logBytesMax };
+  }
   for (const directory of directories) {
     const wal = orNothing(() => recoverWal(fs, directory));
     if (wal === undefined) continue;
@@ -34,8 +38,8 @@ export function logCapacityOf(options: ResolvedOptions): LogCapacity {
   return { entryBytesMax, logBytesMax };
 }
 
-function hadCapacity(directory: string, { entryBytesMax, logBytesMax }: LogCapacity): boolean {
-  const { capacity, limits } = orNothing(() => readIdentity(fs, directory)) ?? {};
+function hadCapacity(identity: Identity, { entryBytesMax, logBytesMax }: LogCapacity): boolean {
+  const { capacity, limits } = identity;
   const last = { ...standard, ...limits, ...capacity };
   return last.entryBytesMax === entryBytesMax && last.logBytesMax <= logBytesMax;
 }

@@ -1,6 +1,7 @@
 /** The files of a node that joins a cluster, or leaves it. */
 
 import { basename, dirname, join, resolve } from 'node:path';
+import { orNothing } from '../../errors.js';
 import { checkOption, invalidOption, text } from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Identity } from '../../storage/descriptions.js';
@@ -23,7 +24,6 @@ import { type FileStorageOptions, openFileStorage } from '../../storage/index.js
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import { checkFolderName } from '../options.js';
 import { type Directories, homeOf, isSignpostName, type Layout } from './layout.js';
-import { orNothing } from './stored-codec.js';
 
 const logFile = /^(?:(?:\d{10}|next)\.wal|\d{16}-\d{16}\.snapshot|unfinished\.snapshot-part)/;
 /** What follows the name of a draft, and of a staged file. */

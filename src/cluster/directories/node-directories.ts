@@ -6,7 +6,6 @@
 
 import { isRaftError, RaftError } from '../../errors.js';
 import type { NodeId } from '../../raft/index.js';
-import { hasQuorum } from '../../raft/quorum.js';
 import type { Identity, StoredCodec } from '../../storage/descriptions.js';
 import {
   type DirectoryLock,
@@ -19,7 +18,6 @@ import {
   checkCodec,
   checkMachines,
   directoryIdOf,
-  leadingNodes,
   readIdentity,
   writeIdentity,
 } from '../../storage/directory/identity.js';
@@ -30,28 +28,23 @@ import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/f
 import { dataFormat, sharedFormat } from '../../storage/format.js';
 import { type FileStorageOptions, openFileStorage } from '../../storage/index.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
-import { removed, storageFailure, withRecovery } from '../../storage/storage-error.js';
+import { attempt, removed, storageFailure, withRepair } from '../../storage/storage-error.js';
 import type { Roster } from '../membership/roster.js';
-import { allLost, assertUnchanged } from './changed-cluster.js';
-import {
-  type Candidate,
-  isKnown,
-  listOf,
-  look,
-  objectionTo,
-  otherNodes,
-  resume,
-} from './given-directory.js';
+import { type Decision, decide, judge, look, type NodeVerdict, type Verdicts } from './decision.js';
 import { inSteps } from './in-steps.js';
-import { type Directories, type Layout, pathIn } from './layout.js';
+import { commonParentOf, type Directories, type Layout, type Places, pathIn } from './layout.js';
+import { hasChanged, isKnown } from './logged-members.js';
+import { assertUnchanged, surveyAt } from './lookup.js';
 import { assertUnused, newDirectoryOf } from './member-files.js';
 import { RosterKeeper } from './roster-keeper.js';
-import { isCodecOf, orNothing, recordedCodec } from './stored-codec.js';
+import { isCodecOf, recordedCodec } from './stored-codec.js';
 import { initialLimitsOf } from './stored-limits.js';
+import { findingIn, readLogs, type Survey } from './survey.js';
 import {
   catchUp,
   failureOf,
   hasMissedUpgrade,
+  resumeAll,
   type UpgradeOptions,
   upgradeNodes,
 } from './upgrade.js';
@@ -99,7 +92,7 @@ export class NodeDirectories {
   readonly #locks = new Map<NodeId, DirectoryLock>();
   readonly #taking = new Map<NodeId, Promise<void>>();
   /** Why a directory could not be locked, or not be brought up to date. */
-  readonly #failures = new Map<NodeId, unknown>();
+  readonly #failures = new Map<NodeId, RaftError>();
   /** The last change of members. They take turns, and it never rejects. */
   #changing: Promise<unknown> = Promise.resolve();
   #isClosed = false;
@@ -120,6 +113,10 @@ export class NodeDirectories {
 
   get #names(): readonly NodeId[] {
     return Object.keys(this.directories);
+  }
+
+  get #places(): Places {
+    return { ...this.#layout, directories: this.directories };
   }
 
   /** The name of the cluster in the directories, once they are open. */
@@ -154,19 +151,17 @@ export class NodeDirectories {
   async open(): Promise<void> {
     // A lock is a change, too.
     refuseNewerFiles(readOnlyFileSystem, Object.values(this.directories));
-    const found = Object.entries(this.directories).map(([nodeId, directory]): Candidate => {
-      const identity = orNothing(() => readIdentity(readOnlyFileSystem, directory));
-      return { nodeId, directory, identity, refusal: undefined };
-    });
-    const known = found.filter(isKnown);
-    this.#checkNodes(leadingNodes(known));
+    const survey = surveyAt(readOnlyFileSystem, this.#layout, this.directories);
+    const early = decide(survey, this.#places);
+    if (early.kind === 'refuse' && early.error.details.option === 'nodes') throw early.error;
     // A missing directory is made only when nobody else has the others.
-    for (const { nodeId } of [...known, ...found.filter((node) => !isKnown(node))]) {
+    const isMissing = (id: NodeId): number =>
+      Number(!isKnown(findingIn(survey, this.directories[id] ?? '')));
+    for (const nodeId of this.#names.toSorted((a, b) => isMissing(a) - isMissing(b))) {
       await this.#take(nodeId);
       const failure = this.#failures.get(nodeId);
       if (isRaftError(failure, 'RAFT_STORAGE_LOCKED')) throw failure;
     }
-    assertUnchanged(readOnlyFileSystem, this.#layout, this.directories);
     await inSteps((fs) => this.admitAll(fs));
     for (const directory of Object.values(this.#layout.leaving ?? {})) {
       if (!readOnlyFileSystem.exists(directory)) continue;
@@ -174,6 +169,15 @@ export class NodeDirectories {
       (await lockDirectories([directory]).catch(() => undefined))?.[Symbol.dispose]();
       removeIfEmpty(directory);
     }
+  }
+
+  /**
+   * The nodes have started. If they have paths of their own, a roster on each leads to the others,
+   * so a lost disk hides nothing from a command.
+   */
+  async showPaths(): Promise<void> {
+    if (commonParentOf(this.#layout.founders) !== undefined) return;
+    await this.#inTurn(() => inSteps((fs) => this.#keeper.showFounders(fs)));
   }
 
   /** Checks the directory of a node that is down again: somebody may have repaired it. */
@@ -292,68 +296,77 @@ export class NodeDirectories {
     try {
       await this.#lock(nodeId, directory);
     } catch (error) {
-      this.#failures.set(nodeId, error);
+      this.#failures.set(nodeId, storageFailure(error, 'taking it', directory));
     }
   }
 
   /** Does what `open` does, but locks nothing. */
   *admitAll(fs: FileSystem): Generator<unknown> {
     refuseNewerFiles(fs, Object.values(this.directories));
-    for (const nodeId of this.#names) yield* this.#resume(fs, nodeId);
-    let nodes = leadingNodes(this.#lookAtAll(fs).filter(isKnown));
-    const { stored } = this.#layout;
-    if (nodes.length === 0 && stored !== undefined) throw allLost(this.#layout, this.directories);
-    if (nodes.length === 0) {
-      yield* this.#found(fs, this.#lookAtAll(fs));
-      return;
-    }
-    this.#checkOptions(nodes);
+    let survey = this.#survey(fs);
+    assertUnchanged(survey, this.#layout);
+    survey = yield* this.#resume(fs, survey, this.#names);
+    const first = decide(survey, this.#places, this.#failures);
+    if (first.kind === 'bootstrap') return yield* this.#found(fs, first.clusterId);
+    let decision = verdictsOf(first);
+    this.#checkOptions(decision.leading);
     const { upgrade, storage } = this.#options;
-    if (upgrade && nodes.some(({ identity }) => identity.format1Log !== undefined)) {
+    if (upgrade && decision.leading.some(({ identity }) => identity.format1Log !== undefined)) {
       const sizes = { size: this.#names.length, segmentBytes: storage?.segmentBytes };
-      const own = nodes.filter((node) => !objectionTo(node, node.identity.clusterId, this.#names));
+      const own = decision.leading.filter(({ identity, directory }) => {
+        return pathIn(this.directories, identity.nodeId) === directory;
+      });
       yield* upgradeNodes(fs, own, { ...upgrade, ...sizes });
-      nodes = leadingNodes(this.#lookAtAll(fs).filter(isKnown));
+      survey = this.#survey(fs);
+      decision = verdictsOf(decide(survey, this.#places, this.#failures));
     }
-    this.#keeper.clusterId = nodes[0]?.identity.clusterId ?? '';
-    this.initialLimits = initialLimitsOf(nodes.map(({ identity }) => identity));
-    this.#codec = recordedCodec(nodes) ?? this.#provenCodec(fs, nodes);
-    for (const nodeId of this.#names) yield* this.#catchUp(fs, nodeId);
-    const candidates = this.#lookAtAll(fs).map((candidate) => this.#judge(candidate));
-    const refusals = candidates.flatMap(({ refusal }) => refusal ?? []);
-    const serves = (id: NodeId): boolean =>
-      candidates.some(({ nodeId, refusal }) => nodeId === id && refusal === undefined);
-    if (!hasQuorum(stored?.configuration ?? { voters: this.#names, learners: [] }, serves)) {
-      // The nodes of format 1 are refused only because of the others.
-      throw withRecovery(
-        refusals.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? refusals[0],
-      );
+    const { leading, clusterId } = decision;
+    this.#keeper.clusterId = clusterId;
+    this.initialLimits = initialLimitsOf(leading.map(({ identity }) => identity));
+    this.#codec = recordedCodec(leading) ?? this.#provenCodec(fs, leading);
+    survey = yield* this.#catchUp(fs, survey, this.#names);
+    if (hasChanged(this.#layout.stored)) {
+      survey = yield* readLogs(fs, survey, Object.values(this.directories));
     }
-    for (const candidate of candidates) yield* this.#admit(fs, candidate);
+    decision = verdictsOf(decide(survey, this.#places, this.#failures));
+    if (decision.kind === 'recover') throw decision.error;
+    for (const node of decision.nodes) yield* this.#admit(fs, node);
     yield* this.#keeper.refresh(fs);
-    const isUpgrade = nodes.some(({ identity }) => identity.format === sharedFormat);
-    if (isUpgrade) yield* this.#keeper.showFounders(fs);
+    // Release 0.2.0 cannot read the names of the nodes in a later identity. Unless one is `n1`, it
+    // would found an empty cluster beside them. A roster leads it to this one.
+    const isUpgrade = leading.some(({ identity }) => identity.format === sharedFormat);
+    if (isUpgrade && !this.#names.includes('n1')) yield* this.#keeper.showFounders(fs);
   }
 
   *#admitAgain(fs: FileSystem, nodeId: NodeId): Generator<void> {
-    yield* this.#resume(fs, nodeId);
-    yield* this.#catchUp(fs, nodeId);
-    yield* this.#admit(fs, this.#judge(this.#look(fs, nodeId)));
-  }
-
-  #look(fs: FileSystem, nodeId: NodeId): Candidate {
     const directory = this.directories[nodeId] ?? '';
-    return look(fs, { nodeId, directory }, this.#failures.get(nodeId));
+    let survey = yield* this.#resume(fs, this.#survey(fs), [nodeId]);
+    survey = yield* this.#catchUp(fs, survey, [nodeId]);
+    const { clusterId, founders, recorded } = this.#keeper;
+    const present =
+      hasChanged(recorded) && recorded?.isSettled ? recorded.configuration : undefined;
+    // Old copies are a danger together, so those that are still down count, too.
+    const down = this.#names.filter((id) => id === nodeId || this.of(id)?.refusal !== undefined);
+    const paths = down.map((id) => this.directories[id] ?? '');
+    if (present !== undefined) survey = yield* readLogs(fs, survey, paths);
+    const found = down.map((id, at) => look(survey, id, paths[at] ?? '', this.#failures));
+    const nodes = judge(survey, found, { clusterId, founders, present });
+    for (const node of nodes) if (node.directory === directory) yield* this.#admit(fs, node);
   }
 
-  #lookAtAll(fs: FileSystem): Candidate[] {
-    return this.#names.map((nodeId) => this.#look(fs, nodeId));
+  #survey(fs: FileSystem): Survey {
+    return surveyAt(fs, this.#layout, this.directories);
+  }
+
+  /** The directories that could be locked. */
+  #usable(survey: Survey): NodeVerdict[] {
+    const ids = this.#names.filter((id) => !this.#failures.has(id));
+    return ids.map((id) => look(survey, id, this.directories[id] ?? '', this.#failures));
   }
 
   /** Throws unless the options fit the cluster of these nodes. */
   #checkOptions(nodes: readonly KnownDirectory[]): void {
     const { codec, machineSlots = [] } = this.#options;
-    this.#checkNodes(nodes);
     for (const { directory, identity } of nodes) {
       checkCodec(identity.codec, codec, directory);
       if (identity.format1Log === undefined) continue;
@@ -363,53 +376,56 @@ export class NodeDirectories {
     }
   }
 
-  #checkNodes([known]: readonly KnownDirectory[]): void {
-    if (known === undefined || listOf(known.identity.nodes) === listOf(this.#keeper.founders))
-      return;
-    throw otherNodes(this.#names, known.directory, known.identity.nodes);
-  }
-
   #provenCodec(fs: FileSystem, nodes: readonly KnownDirectory[]): StoredCodec | undefined {
     const { codec, isDefaultCodec } = this.#options;
     if (codec === undefined || isDefaultCodec) return undefined;
     return nodes.every((node) => isCodecOf(fs, node, codec)) ? codec : undefined;
   }
 
-  /** Ends a replacement of files that was interrupted. An error concerns this node only. */
-  *#resume(fs: FileSystem, nodeId: NodeId): Generator<void> {
-    if (this.#failures.has(nodeId)) return;
-    const failure = yield* failureOf(resume(fs, this.#look(fs, nodeId), this.#lookAtAll(fs)));
-    if (failure !== undefined) this.#failures.set(nodeId, failure);
+  /** Ends a replacement of files that was interrupted. An error concerns its node only. */
+  *#resume(fs: FileSystem, survey: Survey, ids: readonly NodeId[]): Generator<void, Survey> {
+    const nodes = this.#usable(survey);
+    const chosen = nodes.filter(({ nodeId }) => ids.includes(nodeId));
+    const results = yield* resumeAll(fs, chosen, nodes);
+    for (const { nodeId, directory } of chosen) {
+      const failure = results.get(directory);
+      if (failure !== undefined) this.#failures.set(nodeId, failure as RaftError);
+    }
+    return results.size === 0 ? survey : this.#survey(fs);
   }
 
-  /** Upgrades a node that has missed the upgrade of the others. An error concerns it only. */
-  *#catchUp(fs: FileSystem, nodeId: NodeId): Generator<void> {
-    const node = this.#look(fs, nodeId);
-    if (!isKnown(node) || node.identity.nodeId !== nodeId) return;
-    const upgraded = this.#lookAtAll(fs)
-      .filter(isKnown)
-      .filter(({ identity }) => identity.clusterId === this.clusterId)
-      .filter(({ identity }) => hasMissedUpgrade(node.identity, identity));
-    if (upgraded.length === 0) return;
-    const failure = yield* failureOf(catchUp(fs, node, upgraded, this.#options.storage ?? {}));
-    if (failure !== undefined) this.#failures.set(nodeId, failure);
+  /** Upgrades nodes that have missed the upgrade of the others. An error concerns its node only. */
+  *#catchUp(fs: FileSystem, survey: Survey, ids: readonly NodeId[]): Generator<void, Survey> {
+    const known = this.#usable(survey).filter(isKnown);
+    let hasWritten = false;
+    for (const node of known) {
+      const { nodeId, directory } = node;
+      if (!ids.includes(nodeId) || node.identity.nodeId !== nodeId) continue;
+      const upgraded = known.filter(({ identity }) => {
+        return identity.clusterId === this.clusterId && hasMissedUpgrade(node.identity, identity);
+      });
+      if (upgraded.length === 0) continue;
+      hasWritten = true;
+      const failure = yield* failureOf(catchUp(fs, node, upgraded, this.#options.storage ?? {}));
+      if (failure === undefined) continue;
+      this.#failures.set(
+        nodeId,
+        storageFailure(withRepair(failure, directory), 'opening it', directory),
+      );
+    }
+    return hasWritten ? this.#survey(fs) : survey;
   }
 
   /** Founds a new cluster. Every directory is marked before the first one counts as founded. */
-  *#found(fs: FileSystem, candidates: readonly Candidate[]): Generator<void> {
-    // An unreadable directory may belong to an earlier cluster.
-    for (const { refusal } of candidates) if (refusal !== undefined) throw refusal;
-    const unfinished = candidates.find(({ identity }) => identity?.state === 'restoring');
-    if (unfinished !== undefined) throw interruptedRestore(unfinished.directory);
-    const known = candidates.find(isKnown)?.identity;
-    const clusterId = known?.clusterId ?? this.#options.newClusterId;
+  *#found(fs: FileSystem, clusterId = this.#options.newClusterId): Generator<void> {
     const { codec } = this.#options;
     this.#keeper.clusterId = clusterId;
     this.#codec = codec;
     const identityOf = (nodeId: NodeId, state: Identity['state']): Identity => {
       return { format: dataFormat, clusterId, nodeId, nodes: this.#names, state, codec };
     };
-    for (const { nodeId, directory } of candidates) {
+    for (const [nodeId, directory] of Object.entries(this.directories)) {
+      attempt('opening it', directory, () => fs.makeDirectory(directory));
       writeIdentity(fs, directory, identityOf(nodeId, 'founding'));
       const directoryId = directoryIdOf(clusterId, nodeId);
       const options = { directory, directoryId, logBytesMax: 2 ** 22 };
@@ -417,21 +433,13 @@ export class NodeDirectories {
       yield* untilDurable(directory);
       this.#nodes.set(nodeId, { directory, directoryId, refusal: undefined });
     }
-    for (const { nodeId, directory } of candidates) {
+    for (const [nodeId, directory] of Object.entries(this.directories)) {
       writeIdentity(fs, directory, identityOf(nodeId, 'founded'));
       yield* untilDurable(directory);
     }
   }
 
-  #judge(candidate: Candidate): Candidate {
-    const refusal =
-      candidate.refusal ??
-      objectionTo(candidate, this.clusterId, this.#keeper.founders) ??
-      (candidate.identity?.format1Log && notUpgraded(candidate.directory));
-    return { ...candidate, refusal };
-  }
-
-  *#admit(fs: FileSystem, { nodeId, directory, identity, refusal }: Candidate): Generator<void> {
+  *#admit(fs: FileSystem, { nodeId, directory, identity, refusal }: NodeVerdict): Generator<void> {
     const codec = this.#codec;
     if (refusal === undefined && identity !== undefined) {
       // The node goes on with its old files, so staged ones would fall behind.
@@ -455,24 +463,13 @@ function* untilDurable(directory: string, steps: Iterable<void> = [undefined]): 
   }
 }
 
+/** Throws unless the directories have a cluster. */
+function verdictsOf(decision: Decision): Decision & Verdicts {
+  if ('nodes' in decision) return decision;
+  if (decision.kind === 'refuse') throw decision.error;
+  throw new RaftError('RAFT_STORAGE_LOST', 'the directories were emptied while the cluster opened');
+}
+
 function closed(): RaftError {
   return new RaftError('RAFT_STOPPED', 'the cluster is closed; create another one');
-}
-
-function interruptedRestore(directory: string): RaftError {
-  return new RaftError(
-    'RAFT_INVALID_OPTION',
-    `${directory} has a part of a backup: its restore was interrupted; expected \`restoreFrom\` ` +
-      'once more, or other directories',
-    { details: { option: 'dataDir', directory } },
-  );
-}
-
-function notUpgraded(directory: string): RaftError {
-  return new RaftError(
-    'RAFT_STORAGE_FAILED',
-    `${directory} has a log of data format 1. Open the cluster again, with the directories of a ` +
-      'majority of its nodes, to upgrade it',
-    { details: { directory } },
-  );
 }

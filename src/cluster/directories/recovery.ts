@@ -2,14 +2,12 @@
 import { RaftError } from '../../errors.js';
 import { isLocked, lockDirectories } from '../../storage/directory/directory-lock.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
-import { storageFailure } from '../../storage/storage-error.js';
-import { type Candidate, look, resume } from './given-directory.js';
 import type { RecoveryPlan, Remains } from './recovery-plan.js';
 import { refound } from './refounding.js';
 
 /** Rejects with `RAFT_STORAGE_LOCKED` while a process runs one of the nodes. It changes nothing. */
-export async function assertClosed({ known }: Remains): Promise<void> {
-  for (const { directory } of known) {
+export async function assertClosed({ folders }: Remains): Promise<void> {
+  for (const { directory } of folders) {
     // A directory that cannot be listed is lost.
     if (!(await isLocked(directory).catch(() => false))) continue;
     const message = `${directory} is in use; expected a closed cluster. Stop its program first`;
@@ -20,12 +18,12 @@ export async function assertClosed({ known }: Remains): Promise<void> {
 }
 
 /** Locks the directories that can be locked. Rejects with `RAFT_STORAGE_LOCKED`. */
-export async function lockRemains({ known }: Remains): Promise<Disposable> {
+export async function lockRemains({ folders }: Remains): Promise<Disposable> {
   const locks: Disposable[] = [];
   const unlock = (): void => {
     for (const lock of locks) lock[Symbol.dispose]();
   };
-  for (const { directory } of known) {
+  for (const { directory } of folders) {
     try {
       locks.push(await lockDirectories([directory]));
     } catch (error) {
@@ -37,23 +35,8 @@ export async function lockRemains({ known }: Remains): Promise<Disposable> {
   return { [Symbol.dispose]: unlock };
 }
 
-/** Ends a recovery that was cut off after its first commit. The next start would do the same. */
-export function* finishRecovery(fs: FileSystem, { directories }: Remains): Generator<void> {
-  const lookAtAll = (): Candidate[] =>
-    Object.entries(directories)
-      .filter(([, directory]) => fs.exists(directory))
-      .map(([nodeId, directory]) => look(fs, { nodeId, directory }));
-  for (const node of lookAtAll()) {
-    try {
-      yield* resume(fs, node, lookAtAll());
-    } catch (error) {
-      throw storageFailure(error, 'replacing its files', node.directory);
-    }
-  }
-}
-
 /**
- * Gives all survivors the log of the source. It touches no file of a lost node. The caller holds
+ * Gives all survivors the log of the source. It touches no log of a lost node. The caller holds
  * the locks, and `in-steps.ts` runs it. Throws `RAFT_STORAGE_FAILED`.
  */
 export function* recover(
@@ -72,10 +55,8 @@ export function* recover(
   const nodes = survivors.map(({ directory, identity: former }) => {
     return { directory, former, identity: { ...cluster, nodeId: former.nodeId }, segmentBytes };
   });
-  const currentTerm = Math.max(...survivors.map(({ contents }) => contents.currentTerm));
-  yield* refound(
-    fs,
-    { layout: remains.layout, roster, nodes },
-    { ...source.contents, currentTerm },
+  const currentTerm = Math.max(
+    ...[source, ...survivors].map(({ contents }) => contents.currentTerm),
   );
+  yield* refound(fs, { layout: remains, roster, nodes }, { ...source.contents, currentTerm });
 }

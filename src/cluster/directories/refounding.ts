@@ -50,7 +50,7 @@ export function* refound(
   });
   yield* replaceNodes(fs, replacements, endingWith(contents, roster.configuration));
   // The old signposts lead to the same directories, and the next start writes these again.
-  for (const signpost of signpostsOf(founders, record)) {
+  for (const signpost of signpostsOf(founders)) {
     yield* failureOf(putSignpost(fs, signpost, record));
   }
 }

@@ -9,8 +9,9 @@
  *
  * The caller holds the locks, and `in-steps.ts` runs the generators of this file.
  */
+
 import { dirname } from 'node:path';
-import { RaftError } from '../../errors.js';
+import { orNothing, RaftError } from '../../errors.js';
 import type { NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { Identity } from '../../storage/descriptions.js';
@@ -26,8 +27,8 @@ import type { FileStorageOptions } from '../../storage/index.js';
 import { storageFailure } from '../../storage/storage-error.js';
 import type { Roster } from '../membership/roster.js';
 import { type Directories, type Layout, recordedPlaces, signpostsOf } from './layout.js';
+import { foundingRoster } from './logged-members.js';
 import { deleteNode, foundNode } from './member-files.js';
-import { orNothing } from './stored-codec.js';
 import { rosterOf } from './stored-roster.js';
 import { failureOf } from './upgrade.js';
 
@@ -38,7 +39,6 @@ export class RosterKeeper {
   readonly #storage: Partial<FileStorageOptions> | undefined;
   readonly #nodes: Map<NodeId, string>;
   readonly #leaving: Map<NodeId, string>;
-  /** The last record that a majority has. */
   #record: RosterRecord | undefined;
   /** The highest version that may be in a directory. */
   #version: number;
@@ -51,6 +51,11 @@ export class RosterKeeper {
     this.#leaving = new Map(Object.entries(layout.leaving ?? {}));
     this.#record = layout.stored;
     this.#version = layout.stored?.version ?? 0;
+  }
+
+  /** The last record that a majority has. */
+  get recorded(): RosterRecord | undefined {
+    return this.#record;
   }
 
   get directories(): Directories {
@@ -71,7 +76,7 @@ export class RosterKeeper {
     yield* this.#write(fs, roster);
     // Files may go only when no start can find a roster that has their node.
     if (this.#leaving.size === 0) return;
-    const kept = signpostsOf(this.#layout.founders, this.#recordOf(roster)).map(({ path }) => path);
+    const kept = signpostsOf(this.#layout.founders);
     for (const [nodeId, directory] of this.#leaving) {
       yield* failureOf(deleteNode(fs, directory, { clusterId: this.clusterId, nodeId }, kept));
     }
@@ -79,16 +84,10 @@ export class RosterKeeper {
     yield* failureOf(this.#write(fs, roster));
   }
 
-  /**
-   * Release 0.2.0 cannot read the names of the nodes in a later identity. Unless one is `n1`, it
-   * would found an empty cluster beside them. A roster leads it to this one.
-   */
+  /** Records the founders of a cluster that has no roster yet. A disk that fails is passed over. */
   *showFounders(fs: FileSystem): Generator<void> {
-    const { founders } = this;
-    if (this.#layout.stored || this.#layout.isPerNode || founders.includes('n1')) return;
-    const names = { founders, nodes: founders, tentative: [], former: [] };
-    const configuration = { voters: founders, learners: [] };
-    yield* failureOf(this.#write(fs, { ...names, configuration, isSettled: true }));
+    if (this.#record !== undefined || this.#layout.isTemporary) return;
+    yield* failureOf(this.#write(fs, foundingRoster(this.founders)));
   }
 
   *#write(fs: FileSystem, roster: Roster): Generator<void> {
@@ -99,7 +98,7 @@ export class RosterKeeper {
       const failure = yield* failureOf(this.#writeTo(fs, { nodeId, directory }, record));
       if (failure !== undefined) failures.set(nodeId, storageFailure(failure, writing, directory));
     }
-    for (const signpost of signpostsOf(this.#layout.founders, record)) {
+    for (const signpost of signpostsOf(this.#layout.founders)) {
       yield* failureOf(putSignpost(fs, signpost, record));
     }
     if (!hasQuorum(roster.configuration, (id) => this.#nodes.has(id) && !failures.has(id))) {
@@ -121,7 +120,7 @@ export class RosterKeeper {
       yield* this.record(fs, roster);
       const record = this.#record as RosterRecord;
       // Without its signpost, a `dataDir` would found an empty cluster once its nodes are gone.
-      const signposts = this.#layout.isPerNode ? [] : signpostsOf(this.#layout.founders, record);
+      const signposts = this.#layout.isPerNode ? [] : signpostsOf(this.#layout.founders);
       for (const signpost of signposts) yield* putSignpost(fs, signpost, record);
       yield* foundNode(fs, { directory, identity: { ...model, nodeId } }, record, this.#storage);
     } catch (error) {
@@ -180,23 +179,16 @@ interface Place {
 
 const writing = 'recording the members';
 
-/** Makes the directory if it is gone: the folder of sockets may be there. */
-export function* putSignpost(
-  fs: FileSystem,
-  { path, isNeeded }: { readonly path: string; readonly isNeeded: boolean },
-  record: RosterRecord,
-): Generator<void> {
+/**
+ * Makes its directory if that is gone. A node of another cluster keeps its own roster, unless that
+ * cluster was superseded: then the signpost keeps it from ever serving again.
+ */
+export function* putSignpost(fs: FileSystem, path: string, record: RosterRecord): Generator<void> {
   const directory = dirname(path);
-  const identity = orNothing(() => readIdentity(fs, directory));
-  if (identity !== undefined && identity.clusterId !== record.clusterId) return;
-  if (isNeeded) {
-    if (directory === record.home) fs.makeDirectory(directory);
-    if (fs.exists(directory)) yield* update(fs, path, record);
-  } else if (orNothing(() => readRoster(fs, path)) !== undefined) {
-    fs.remove(path);
-    fs.syncDirectory(directory);
-    yield;
-  }
+  const { clusterId = record.clusterId } = orNothing(() => readIdentity(fs, directory)) ?? {};
+  if (clusterId !== record.clusterId && !record.supersedes.includes(clusterId)) return;
+  if (!fs.exists(directory)) fs.makeDirectory(directory);
+  yield* update(fs, path, record);
 }
 
 function* update(fs: FileSystem, path: string, record: RosterRecord): Generator<void> {

@@ -1,22 +1,23 @@
 /** What a command must know to open a directory without its program. It only looks. */
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import type { CodecName } from '../../api/codec.js';
 import { RaftError } from '../../errors.js';
 import { invalidOption } from '../../options/options.js';
 import { absentMachineUrl } from '../../replica/node/absent-machine.js';
 import { socketFolderOf } from '../../sharing/socket/socket-folder.js';
 import type { MachineNames } from '../../storage/descriptions.js';
-import { identityPath, leadingNodes, readIdentity } from '../../storage/directory/identity.js';
-import { type RosterRecord, readRoster, rosterPath } from '../../storage/directory/roster-file.js';
+import { leadingNodes } from '../../storage/directory/identity.js';
 import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
 import { dataFormat } from '../../storage/format.js';
-import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import type { ClusterOptions } from '../options.js';
-import { allLost, changedClustersIn, knownIn } from './changed-cluster.js';
-import { listOf } from './given-directory.js';
-import { pathIn } from './layout.js';
-import { orNothing, recordedCodec } from './stored-codec.js';
+import { allLost } from './decision.js';
+import { foldersOf } from './found-clusters.js';
+import { type Directories, pathIn } from './layout.js';
+import { isKnown, type Known } from './logged-members.js';
+import { type Lookup, lookUp } from './lookup.js';
+import { recordedCodec } from './stored-codec.js';
 import { recordedLimits } from './stored-limits.js';
+import { type Finding, findingIn, rosterIn, type Survey } from './survey.js';
 
 export interface StoredCluster {
   /** Its founders and limits, and a stand-in for each custom machine (`absent-machine.ts`). */
@@ -28,81 +29,82 @@ export interface StoredCluster {
   readonly hasMachines: boolean;
   /** The directory of one of its nodes. */
   readonly directory: string;
+  /** Its nodes whose identity can be read. */
+  readonly nodes: readonly Known[];
   /** Only that directory is known. So the cluster can be joined while it runs, but not opened. */
   readonly isPartial: boolean;
+}
+
+/** What `--data-dir` leads to. If each node has a path of its own, any of them leads to all. */
+export function lookUpForCommand(path: string): Lookup & { dataDir: string | Directories } {
+  const direct = lookUp(fs, path);
+  const own = findingIn(direct.survey, resolve(path));
+  const { founders = [], paths = {} } = rosterIn(own)?.record ?? {};
+  const isPerNode = founders.every((id) => isAbsolute(pathIn(paths, id) ?? ''));
+  const isHere = (one: string): boolean => findingIn(direct.survey, one).place === own.place;
+  if (!isPerNode || !Object.values(paths).some(isHere)) return { ...direct, dataDir: path };
+  const dataDir = Object.fromEntries(founders.map((id) => [id, paths[id] ?? '']));
+  return { ...lookUp(fs, { ...paths }), dataDir };
 }
 
 /**
  * Throws `RAFT_INVALID_OPTION` if the directory holds no cluster or several, `RAFT_ACCESS_DENIED`,
  * and as `readIdentity` does if no identity can be read.
  */
-export function storedClusterIn(dataDir: string): StoredCluster {
-  const running = runningAt(dataDir);
-  if (running !== undefined) return running;
-  const below = nodesBelow(dataDir);
-  const changed = changedClustersIn(fs, dataDir);
-  const nodes = leadingNodes(changed[0] ? knownIn(fs, changed[0].directories) : below);
-  const [first] = nodes;
-  if (first === undefined && changed[0]) throw allLost(changed[0], changed[0].directories);
-  if (first === undefined) throw noCluster(dataDir, 'holds no cluster');
-  const { nodes: names } = first.identity;
-  // Clusters whose nodes have different names can share a directory.
-  const isOther = ({ identity }: KnownDirectory): boolean =>
-    !names.includes(identity.nodeId) && listOf(identity.nodes) !== listOf(names);
-  if (changed.length > 1 || below.some(isOther)) {
-    throw noCluster(dataDir, 'holds the nodes of several clusters');
+export function storedClusterIn(path: string): StoredCluster {
+  const cluster = clusterIn(path);
+  if (cluster !== undefined) return cluster;
+  throw noCluster(path, fs.exists(path) ? 'holds no cluster' : 'does not exist');
+}
+
+/** The same, but `undefined` if no cluster has left a trace. */
+export function clusterIn(path: string): StoredCluster | undefined {
+  const { survey, clusters, dataDir } = lookUpForCommand(path);
+  const own = findingIn(survey, resolve(path));
+  if (!survey.isPerNode && (own.identity ?? own.error)) return joinedAt(path, own);
+  const founded = clusters.filter(({ clusterId }) => clusterId !== '');
+  const [cluster] = founded;
+  if (cluster === undefined) return assertEmpty(path, survey);
+  if (founded.length > 1) {
+    const found = founded.map(({ names, clusterId }) => `${names.join(' ')} of ${clusterId}`);
+    throw noCluster(path, `holds the nodes of several clusters (${found.join(', ')})`);
   }
+  const found = Object.entries(cluster.directories).flatMap(([id, directory]) => {
+    const node = findingIn(survey, directory);
+    return isKnown(node) && node.identity.nodeId === id ? [node] : [];
+  });
+  const nodes = leadingNodes(found);
+  const [first] = nodes;
+  if (first === undefined) throw damageIn(survey) ?? allLost(cluster);
   // A node that has missed a start may lack a machine, or its name.
   const recorded = nodes.flatMap(({ identity }) => Object.entries(identity.machines ?? {}));
   const machines = Object.fromEntries(recorded.toSorted(([, a], [, b]) => a.length - b.length));
-  const limits = recordedLimits(nodes.map(({ directory }) => directory));
   return {
-    options: { dataDir, nodes: names, ...limits, ...standInsFor(machines) },
+    options: { dataDir, nodes: cluster.names, ...recordedLimits(nodes), ...standInsFor(machines) },
     codec: recordedCodec(nodes),
     format: Math.max(...nodes.map(({ identity }) => identity.format)),
     hasMachines: recorded.length > 0,
     directory: first.directory,
+    nodes,
     isPartial: false,
   };
 }
 
-/** If each node has a path of its own, the directory of the first one leads to the cluster. */
-function runningAt(directory: string): StoredCluster | undefined {
-  const record = orNothing(() => readRoster(fs, rosterPath(directory)));
-  if (record !== undefined) return changedAt(resolve(directory), record);
-  const identity = orNothing(() => readIdentity(fs, directory));
-  if (identity === undefined) return undefined;
-  const { nodeId, nodes, codec, machines = {} } = identity;
-  const paths = nodes.map((id) => [id, id === nodeId ? directory : join(directory, '?', id)]);
-  const dataDir = Object.fromEntries(paths.map(([id, path = '']) => [id, resolve(path)]));
-  const folder = socketFolderOf(dataDir);
-  if (dirname(folder) !== resolve(directory) || !fs.exists(folder)) return undefined;
-  const hasMachines = Object.keys(machines).length > 0;
-  const options = { dataDir, nodes };
-  return { options, codec, format: dataFormat, hasMachines, directory, isPartial: true };
-}
-
-/** The first founder may be gone. Its directory still has the roster, and the sockets. */
-function changedAt(
-  directory: string,
-  { founders, paths }: RosterRecord,
-): StoredCluster | undefined {
-  const [first = ''] = founders.toSorted();
-  if (pathIn(paths, first) !== directory) return undefined;
-  const [changed] = changedClustersIn(fs, { ...paths });
-  const [node] = changed ? leadingNodes(knownIn(fs, changed.directories)) : [];
-  if (!changed || !node || !fs.exists(socketFolderOf(changed.founders))) return undefined;
-  const { codec, machines = {} } = node.identity;
-  const hasMachines = Object.keys(machines).length > 0;
-  const options = { dataDir: changed.founders, nodes: founders };
-  return {
-    options,
-    codec,
-    format: dataFormat,
-    hasMachines,
-    directory: node.directory,
-    isPartial: true,
-  };
+/** An earlier release records no paths, but has its sockets in the directory of the first node. */
+function joinedAt(path: string, node: Finding): StoredCluster {
+  const { directory } = node;
+  if (isKnown(node)) {
+    const { nodeId, nodes, codec, machines = {} } = node.identity;
+    const paths = nodes.map((id) => [id, id === nodeId ? directory : join(directory, '?', id)]);
+    const dataDir = Object.fromEntries(paths);
+    const folder = socketFolderOf(dataDir);
+    if (dirname(folder) === directory && node.names.includes(basename(folder))) {
+      const hasMachines = Object.keys(machines).length > 0;
+      const facts = { codec, format: dataFormat, hasMachines, directory, nodes: [node] };
+      return { options: { dataDir, nodes }, ...facts, isPartial: true };
+    }
+  }
+  throw noCluster(path, 'is the directory of one node');
 }
 
 function standInsFor({ '': unnamed, ...named }: MachineNames): ClusterOptions {
@@ -113,38 +115,29 @@ function standInsFor({ '': unnamed, ...named }: MachineNames): ClusterOptions {
   };
 }
 
-function nodesBelow(dataDir: string): KnownDirectory[] {
-  const nodes: KnownDirectory[] = [];
-  let damage: unknown;
-  for (const name of namesIn(dataDir)) {
-    const directory = join(dataDir, name);
-    try {
-      const identity = readIdentity(fs, directory);
-      if (identity?.nodeId === name) nodes.push({ directory, identity });
-      // To another user, the directory of a node seems to have no identity.
-      else if (identity === undefined) fs.list(directory);
-    } catch (error) {
-      if (error instanceof RaftError) damage = error;
-      else if (isDenied(error)) damage ??= denied(directory, error);
-    }
+/** Throws if something in the directory cannot be read, or is a node under another name. */
+function assertEmpty(path: string, survey: Survey): undefined {
+  const { listError } = findingIn(survey, resolve(path));
+  if (listError?.code === 'EACCES') throw denied(path, listError);
+  if (listError !== undefined && listError.code !== 'ENOENT') {
+    throw noCluster(path, `cannot be listed (${listError.code})`);
   }
-  if (nodes.length === 0 && damage !== undefined) throw damage;
-  return nodes;
+  const damage = damageIn(survey);
+  if (damage !== undefined) throw damage;
+  const strays = leadingNodes(foldersOf(survey).filter(isKnown));
+  if (strays.length === 0) return undefined;
+  const found = strays.map(({ identity, directory }) => `${identity.nodeId} in ${directory}`);
+  const expected =
+    'each node under its name. If each has a path of its own, give the directory of one of them';
+  throw invalidOption('dataDir', `names ${path}, which has ${found.join(', ')}`, expected);
 }
 
-function namesIn(dataDir: string): readonly string[] {
-  if (fs.exists(identityPath(dataDir))) throw noCluster(dataDir, 'is the directory of one node');
-  try {
-    return fs.list(dataDir);
-  } catch (error) {
-    if (isDenied(error)) throw denied(dataDir, error);
-    const { code } = error as NodeJS.ErrnoException;
-    throw noCluster(dataDir, code === 'ENOENT' ? 'does not exist' : `cannot be listed (${code})`);
-  }
-}
-
-function isDenied(error: unknown): boolean {
-  return (error as NodeJS.ErrnoException).code === 'EACCES';
+function damageIn(survey: Survey): RaftError | undefined {
+  const folders = foldersOf(survey);
+  // To another user, the directory of a node seems to have no identity.
+  const closed = folders.find(({ listError }) => listError?.code === 'EACCES');
+  const error = folders.find(({ error }) => error !== undefined)?.error;
+  return error ?? (closed && denied(closed.directory, closed.listError));
 }
 
 function denied(directory: string, cause: unknown): RaftError {

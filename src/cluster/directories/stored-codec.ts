@@ -1,7 +1,9 @@
 /** Which codec the values of a cluster have, as its directories or its backup record it. */
+
 import { type CodecName, codecs } from '../../api/codec.js';
+import { orNothing } from '../../errors.js';
 import { BatchReader, op } from '../../protocol/command.js';
-import { leadingNodes, readIdentity } from '../../storage/directory/identity.js';
+import { leadingNodes } from '../../storage/directory/identity.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { readContents } from '../../storage/node-contents.js';
 import { BackupReader, type KnownDirectory } from '../../storage/snapshot/backup-file.js';
@@ -19,18 +21,14 @@ export function withStoredCodec(options: ResolvedOptions): ResolvedOptions {
 }
 
 /** It only looks. Whoever opens the files reports what is wrong with them. */
-function storedCodecOf({ dataDir = {}, restoreFrom }: ResolvedOptions): CodecName | undefined {
+function storedCodecOf({ layout, restoreFrom }: ResolvedOptions): CodecName | undefined {
   if (restoreFrom !== undefined) {
     return orNothing(() => {
       using backup = new BackupReader(readOnlyFileSystem, restoreFrom);
       return backup.description.codec;
     });
   }
-  const nodes = Object.values(dataDir).flatMap((directory) => {
-    const identity = orNothing(() => readIdentity(readOnlyFileSystem, directory));
-    return identity === undefined ? [] : [{ directory, identity }];
-  });
-  return recordedCodec(leadingNodes(nodes));
+  return recordedCodec(leadingNodes(layout?.known ?? []));
 }
 
 export function recordedCodec(nodes: readonly KnownDirectory[]): CodecName | undefined {
@@ -67,13 +65,4 @@ function samplesOf(fs: FileSystem, { directory, identity }: KnownDirectory): Buf
     }
   }
   return samples.length === 0 && contents.snapshot !== undefined ? undefined : samples;
-}
-
-/** What `read` returns, or `undefined` if it throws. */
-export function orNothing<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
 }

@@ -2,12 +2,10 @@
 
 import { checkOptions } from '../../options/options.js';
 import type { Identity, InitialLimits, StoredLimits } from '../../storage/descriptions.js';
-import { leadingNodes, readIdentity } from '../../storage/directory/identity.js';
-import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
+import { leadingNodes } from '../../storage/directory/identity.js';
 import { dataFormat } from '../../storage/format.js';
 import { storeBytesDefault } from '../../store/capacity.js';
 import { clusterOptions, type ResolvedOptions } from '../options.js';
-import { orNothing } from './stored-codec.js';
 
 const names: readonly (keyof ResolvedOptions & string)[] = [
   'entryBytesMax',
@@ -29,12 +27,8 @@ export function limitsToRecord(options: ResolvedOptions): StoredLimits | undefin
   return Object.fromEntries(changed.map((name) => [name, own[name] as number]));
 }
 
-/** The options with which a command opens these directories. It only looks, and checks nothing. */
-export function recordedLimits(directories: readonly string[]): StoredLimits {
-  const nodes = directories.flatMap((directory) => {
-    const identity = orNothing(() => readIdentity(readOnlyFileSystem, directory));
-    return identity === undefined ? [] : [{ identity }];
-  });
+/** The options with which a command opens these nodes. */
+export function recordedLimits(nodes: readonly { readonly identity: Identity }[]): StoredLimits {
   const records = leadingNodes(nodes).map(({ identity }) => identity.limits ?? {});
   const limits = Object.entries(mostCommon(records) ?? {});
   // A later release may record more.

@@ -1,15 +1,18 @@
 /** The options of a cluster, with the nodes that its directories record. It only looks. */
-import { join } from 'node:path';
+import { orNothing } from '../../errors.js';
 import { checkOption, whole } from '../../options/options.js';
-import { leadingNodes, readIdentity } from '../../storage/directory/identity.js';
 import { hasData } from '../../storage/directory/restore.js';
+import type { RosterRecord } from '../../storage/directory/roster-file.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { type ClusterOptions, type ResolvedOptions, resolveOptions } from '../options.js';
 import { withinAddressSpace } from '../reservation.js';
-import { type ChangedCluster, changedClustersIn } from './changed-cluster.js';
-import { listOf, otherNodes } from './given-directory.js';
-import { type Directories, homeOf } from './layout.js';
-import { orNothing } from './stored-codec.js';
+import { otherNodes } from './decision.js';
+import type { FoundCluster } from './found-clusters.js';
+import { type Directories, homeOf, listOf } from './layout.js';
+import { lookUp } from './lookup.js';
+import { findingIn } from './survey.js';
+
+type ChangedCluster = FoundCluster & { readonly stored: RosterRecord };
 
 /** A cluster has no more nodes. A program may state the threads of a size that it once had. */
 const threadsMax = 16;
@@ -18,11 +21,25 @@ const threadsMax = 16;
  * Does what `resolveOptions` does. If the members of the cluster in `dataDir` have changed, the
  * result has its present nodes. The options may name these, or the founders.
  *
- * Throws `RAFT_INVALID_OPTION` for other nodes, and as `changedClustersIn` does.
+ * Throws `RAFT_INVALID_OPTION` for other nodes, and as `lookUp` does.
  */
 export function resolveStored(given: ClusterOptions = {}): ResolvedOptions {
-  const changed = changedClusterOf(given);
-  if (changed === undefined) return resolveOptions(withStoredNodes(given));
+  const dataDir = orNothing(() => given.dataDir);
+  if (!dataDir) return resolveOptions(given);
+  const { survey, clusters } = lookUp(readOnlyFileSystem, dataDir);
+  const changed = changedClusterOf(given, clusters);
+  const options = changed
+    ? withPresentNodes(given, changed)
+    : resolveOptions(withStoredNodes(given, clusters));
+  const known = Object.values(options.dataDir ?? {}).flatMap((directory) => {
+    const { identity } = findingIn(survey, directory);
+    return identity === undefined ? [] : [{ directory, identity }];
+  });
+  const version = changed?.version ?? 0;
+  return { ...options, layout: options.layout && { ...options.layout, known, version } };
+}
+
+function withPresentNodes(given: ClusterOptions, changed: ChangedCluster): ResolvedOptions {
   const { stored, founders, directories, leaving } = changed;
   if (given.restoreFrom != null) throw hasData(homeOf(founders));
   const { nodes } = stored;
@@ -43,21 +60,20 @@ export function resolveStored(given: ClusterOptions = {}): ResolvedOptions {
 
 /** The same options for a temporary copy of the directories. Nothing leads to the originals. */
 export function onCopy(options: ResolvedOptions, dataDir: Directories): ResolvedOptions {
-  const { stored } = options.layout ?? {};
-  const layout = { founders: dataDir, isPerNode: true, stored, isTemporary: true };
-  return { ...options, dataDir, layout };
+  const layout = { ...options.layout, founders: dataDir, leaving: {}, isPerNode: true };
+  return { ...options, dataDir, layout: { ...layout, isTemporary: true } };
 }
 
 /** The cluster that the options mean, if its members have changed. */
-function changedClusterOf(given: ClusterOptions): ChangedCluster | undefined {
-  const dataDir = orNothing(() => given.dataDir);
-  if (!dataDir) return undefined;
-  const all = changedClustersIn(readOnlyFileSystem, dataDir);
+function changedClusterOf(
+  given: ClusterOptions,
+  clusters: readonly FoundCluster[],
+): ChangedCluster | undefined {
+  const all = clusters.filter((cluster): cluster is ChangedCluster => cluster.stored !== undefined);
   if (all.length === 0) return undefined;
   const { size, nodes } = given;
-  const standard = all.find(({ stored }) => stored.founders.includes('n1'));
-  const hasStandard = orNothing(() => storedNodesOf(dataDir))?.includes('n1') === true;
-  const unnamed = standard ?? (hasStandard ? undefined : all[0]);
+  const standard = clusters.find(({ names }) => names.includes('n1'));
+  const unnamed = standard ? all.find((cluster) => cluster === standard) : all[0];
   if (size == null && nodes == null) return unnamed;
   const isList = Array.isArray(nodes) && (size ?? nodes.length) === nodes.length;
   const present = isList
@@ -88,13 +104,17 @@ function namingsOf({ stored }: ChangedCluster): (readonly string[])[] {
 }
 
 /** The options, with the recorded nodes if they have a `dataDir` and neither `size` nor `nodes`. */
-function withStoredNodes(options: ClusterOptions): ClusterOptions {
-  const nodes = orNothing(() => {
-    const { dataDir, size, nodes: named, restoreFrom } = options;
-    const isOpen = [size, named, restoreFrom].every((given) => given == null);
-    return isOpen && dataDir ? storedNodesOf(dataDir) : undefined;
+function withStoredNodes(
+  options: ClusterOptions,
+  clusters: readonly FoundCluster[],
+): ClusterOptions {
+  const isOpen = orNothing(() => {
+    return [options.size, options.nodes, options.restoreFrom].every((given) => given == null);
   });
-  return nodes === undefined ? options : overlaid(options, { nodes });
+  const founded = clusters.filter(({ folders }) => folders.length > 0);
+  // Clusters whose nodes have different names can share a directory. The default names come first.
+  const meant = founded.find(({ names }) => names.includes('n1')) ?? founded[0];
+  return isOpen && meant ? overlaid(options, { nodes: meant.names }) : options;
 }
 
 /** The options may have getters, and may inherit from others. */
@@ -104,20 +124,4 @@ function overlaid(options: ClusterOptions, changes: object): ClusterOptions {
     ...Object.getOwnPropertyDescriptors(changes),
   };
   return Object.create(Object.getPrototypeOf(options), members) as ClusterOptions;
-}
-
-function storedNodesOf(
-  dataDir: NonNullable<ClusterOptions['dataDir']>,
-): readonly string[] | undefined {
-  const directories =
-    typeof dataDir === 'string'
-      ? readOnlyFileSystem.list(dataDir).map((name) => [name, join(dataDir, name)] as const)
-      : Object.entries(dataDir);
-  const known = directories.flatMap(([name, directory]) => {
-    const identity = orNothing(() => readIdentity(readOnlyFileSystem, directory));
-    return identity?.nodeId === name ? [{ identity }] : [];
-  });
-  // Clusters whose nodes have different names can share a directory. The default names come first.
-  const standard = known.filter(({ identity }) => identity.nodes.includes('n1'));
-  return leadingNodes(standard.length > 0 ? standard : known)[0]?.identity.nodes;
 }

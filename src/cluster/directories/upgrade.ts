@@ -19,6 +19,7 @@ import { checkMachines, writeIdentity } from '../../storage/directory/identity.j
 import {
   commit,
   discardStaged,
+  finish,
   type Replacement,
   stage,
 } from '../../storage/directory/replacement.js';
@@ -27,6 +28,8 @@ import { dataFormat, sharedFormat } from '../../storage/format.js';
 import { mostUpToDate, type NodeContents, readContents } from '../../storage/node-contents.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import { storageFailure, withRepair } from '../../storage/storage-error.js';
+import type { Directories } from './layout.js';
+import { type Finding, findingIn, surveyOf } from './survey.js';
 
 export interface UpgradeOptions extends Omit<ConversionOptions, 'isStore' | 'isMixed'> {
   readonly segmentBytes?: number | undefined;
@@ -53,6 +56,38 @@ export function* replaceNodes(
     }
   }
   for (const { directory } of nodes) yield* at(directory, commit(fs, directory));
+}
+
+/**
+ * Ends the replacements that were cut off after one node had committed. Returns an entry for each
+ * directory that needed it, with its error if it has failed.
+ */
+export function* resumeAll(
+  fs: FileSystem,
+  nodes: readonly Finding[],
+  all: readonly Finding[] = nodes,
+): Generator<void, Map<string, unknown>> {
+  const results = new Map<string, unknown>();
+  for (const node of nodes) {
+    const { directory, identity } = node;
+    if (!isInterrupted(node, all)) continue;
+    const steps = identity?.state === 'replacing' ? finish(fs, directory) : commit(fs, directory);
+    results.set(directory, yield* failureOf(at(directory, steps)));
+  }
+  return results;
+}
+
+export function isInterrupted({ identity, staged }: Finding, all: readonly Finding[]): boolean {
+  if (identity?.state === 'replacing') return true;
+  if (staged === undefined || staged.clusterId === identity?.clusterId) return false;
+  return all.some((other) => other.identity?.clusterId === staged.clusterId);
+}
+
+/** The same for a command, which gives up at the first error. */
+export function* finishReplacement(fs: FileSystem, directories: Directories): Generator<void> {
+  const survey = surveyOf(fs, directories);
+  const nodes = Object.values(directories).map((path) => findingIn(survey, path));
+  for (const failure of (yield* resumeAll(fs, nodes)).values()) if (failure) throw failure;
 }
 
 function* mark(fs: FileSystem, directory: string, identity: Identity): Generator<void> {

@@ -13,8 +13,8 @@ import { loseLeader, resetElectionTimer } from './transition.js';
 
 /** Time passes for a follower, a pre-candidate or a candidate. */
 export function tickElection(state: RaftState): void {
-  const { now, electionResetAt, electionTicks } = state.timers;
-  if (now - electionResetAt < electionTicks) {
+  const { now, electionResetAt, electionTicks, electionNotBefore } = state.timers;
+  if (now - electionResetAt < electionTicks || now < electionNotBefore) {
     repeatOverdue(state);
   } else if (mayCampaign(state)) {
     campaign(state);

@@ -45,6 +45,7 @@ export function followLeader(state: RaftState, leaderId: NodeId): void {
     becomeFollower(state, state.currentTerm, leaderId);
   }
   state.timers.electionResetAt = state.timers.now;
+  state.timers.electionNotBefore = 0;
   state.timers.leaderHeardAt = state.timers.now;
   state.timers.isLeaderQuiescent = false;
 }
@@ -112,6 +113,7 @@ export function loseLeader(state: RaftState): void {
 /** Starts the election timer afresh with a new random timeout (§5.2). */
 export function resetElectionTimer({ timers, options }: RaftState): void {
   timers.electionResetAt = timers.now;
+  timers.electionNotBefore = 0;
   timers.electionTicks = options.drawElectionTicks(
     options.electionTicksMin,
     options.electionTicksMax,

@@ -4,8 +4,10 @@
  * Only the nodes can tell whether their machines load and fit. By then a new cluster is founded, or
  * restored from a backup. Nobody has used that cluster yet, so its files can go.
  */
+
 import { existsSync, readdirSync, rmdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { orNothing } from '../../errors.js';
 import type { Identity } from '../descriptions.js';
 import { nodeFileSystem } from '../file-system/file-system.js';
 import { identityPath, readIdentity, writeIdentity } from './identity.js';
@@ -91,13 +93,4 @@ function missingAbove(path: string): string[] {
 
 function filesIn(directory: string): string[] {
   return existsSync(directory) ? readdirSync(directory).filter((name) => nodeFile.test(name)) : [];
-}
-
-/** The caller reports why the start was refused. An error here must not hide that. */
-function orNothing<T>(work: () => T): T | undefined {
-  try {
-    return work();
-  } catch {
-    return undefined;
-  }
 }

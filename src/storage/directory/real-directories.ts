@@ -3,9 +3,13 @@ import { type BigIntStats, rmdirSync, statSync } from 'node:fs';
 
 /** A link or a mount may give a directory a second path. */
 export function isSameDirectory(one: string, other: string): boolean {
-  if (one === other) return true;
-  const [a, b] = [statsOf(one), statsOf(other)];
-  return a !== undefined && a.ino === b?.ino && a.dev === b.dev;
+  return one === other || placeOf(one) === placeOf(other);
+}
+
+/** A text that is the same for all paths of one directory. */
+export function placeOf(path: string): string {
+  const stats = statsOf(path);
+  return stats === undefined ? path : `${stats.dev}:${stats.ino}`;
 }
 
 /** Whether something has this path, and is no directory. */

@@ -133,10 +133,9 @@ soak('the members come from the log if no roster is left', async (t) => {
     await cluster.replaceNode('n1');
     await cluster.set('k', 1);
   });
-  rmSync(join(dataDir, 'n2', 'members.json'));
-  await t.throwsAsync(createCluster({ dataDir, size: 1 }), { code: 'RAFT_STORAGE_CORRUPT' });
+  for (const folder of ['.', 'n2']) rmSync(join(dataDir, folder, 'members.json'));
 
-  t.is((await recover(dataDir, accept)).exitCode, 0);
+  t.regex((await recover(dataDir, accept)).stderr, /still has its majority/);
 
   t.is(await contentsOf({ dataDir, size: 1 }), 'n2: 1');
 });

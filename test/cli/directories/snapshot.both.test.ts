@@ -106,11 +106,11 @@ soak('nodes of two clusters in one directory are not taken for one', async (t) =
   }
   cpSync(join(two, 'n2'), join(one, 'm2'), { recursive: true });
 
-  const refused = await balsaHere(['snapshot', 'export', file, '--data-dir', one]);
+  const exported = await balsaHere(['snapshot', 'export', file, '--data-dir', one]);
 
-  t.is(refused.exitCode, 2, refused.stdout);
-  t.regex(refused.stderr, /holds nodes of 2 clusters: .*m2 is of .*n1 is of /);
-  t.false(existsSync(file));
+  t.is(exported.exitCode, 0, exported.stderr);
+  await using restored = await createCluster({ restoreFrom: file, threads: 0 });
+  t.is(await restored.get('whose'), one);
   await using cluster = await createCluster({ dataDir: one });
   t.is(await cluster.get('whose'), one);
 });
@@ -209,12 +209,14 @@ soak('no command founds an empty cluster beside or within a node', async (t) => 
   mkdirSync(links);
   symlinkSync(node, join(links, 'a'));
 
+  for (const flags of [['export'], ['import'], ['import', '--replace']]) {
+    t.like(await run(flags[0], disks, ...flags.slice(1)), { exitCode: 2 });
+  }
   for (const dataDir of [disks, node]) {
-    t.like(await run('export', dataDir), { exitCode: 2 });
-    t.like(await run('import', dataDir), { exitCode: 2 });
-    t.like(await run('import', dataDir, '--replace'), { exitCode: 2 });
     t.like(await balsaHere(['migrate', '--from', file, '--to', dataDir]), { exitCode: 2 });
   }
+  t.like(await run('import', node), { exitCode: 2 });
+  t.like(await run('export', node), { exitCode: 0, stderr: '' });
 
   t.deepEqual(readdirSync(disks, { recursive: true }), before);
   t.like(await run('import', links), { exitCode: 2 });

@@ -1,15 +1,19 @@
 /** The power fails, or the disk, at every write of a change of members and of a recovery. */
+
 import test from 'ava';
-import { changedClustersIn } from '../../../src/cluster/directories/changed-cluster.js';
+import { lookUp } from '../../../src/cluster/directories/lookup.js';
 import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
-import { finishRecovery, recover } from '../../../src/cluster/directories/recovery.js';
+import { recover } from '../../../src/cluster/directories/recovery.js';
 import { planRecovery, remainsIn } from '../../../src/cluster/directories/recovery-plan.js';
 import { RosterKeeper } from '../../../src/cluster/directories/roster-keeper.js';
+import { finishReplacement } from '../../../src/cluster/directories/upgrade.js';
 import type { Roster } from '../../../src/cluster/membership/roster.js';
 import type { RaftError } from '../../../src/errors.js';
 import { SimulatedDisk } from '../../../src/lab/sim/disk/simulated-disk.js';
 import { Prng } from '../../../src/prng.js';
-import { readIdentity } from '../../../src/storage/directory/identity.js';
+import { encodeConfiguration } from '../../../src/protocol/configuration-entry.js';
+import type { Configuration } from '../../../src/raft/index.js';
+import { directoryIdOf, readIdentity } from '../../../src/storage/directory/identity.js';
 import { FaultyFileSystem } from '../../../src/storage/file-system/faulty.js';
 import type { FileSystem } from '../../../src/storage/file-system/file-system.js';
 import { openFileStorage } from '../../../src/storage/index.js';
@@ -29,7 +33,7 @@ function run(steps: Iterable<unknown>): void {
 
 /** What a start does with the directories. */
 function start(disk: FileSystem, ids = three): NodeDirectories {
-  const [changed] = changedClustersIn(disk, inHome(ids));
+  const [changed] = lookUp(disk, inHome(ids)).clusters;
   const { founders = inHome(ids), directories = founders, stored, leaving } = changed ?? {};
   const layout = { founders, isPerNode: false, stored, leaving };
   const found = new NodeDirectories({
@@ -68,8 +72,23 @@ function rosterWith(voters: string[], others: Partial<Roster> = {}): Roster {
   return { ...lists, configuration, isSettled: true, ...others };
 }
 
+/** What Raft does meanwhile: it gives each node a configuration entry. */
+function logAll(disk: FileSystem, index: number, configuration: Configuration): void {
+  const payload = encodeConfiguration(configuration);
+  for (const [id, directory] of Object.entries({ ...inHome(three), n4: '/e' })) {
+    const directoryId = directoryIdOf('old', id);
+    const storage = openFileStorage({ ...onDisk(disk), directory, directoryId });
+    storage.saveHardState({ currentTerm: 1 });
+    storage.append([
+      { index, term: 1, kind: 'configuration', byteLength: payload.length, payload },
+    ]);
+    storage.sync(() => {});
+    storage.close();
+  }
+}
+
 /** Replaces n2 by n4, which has a disk of its own. `note` hears how many steps are complete. */
-function replace(disk: FileSystem, note: (steps: number) => void): void {
+function replace(disk: FileSystem, note: (steps: number) => void, logs = disk): void {
   const layout = { founders: inHome(three), isPerNode: false };
   const keeper = new RosterKeeper(layout, layout.founders, onDisk(disk));
   keeper.clusterId = 'old';
@@ -82,10 +101,12 @@ function replace(disk: FileSystem, note: (steps: number) => void): void {
     keeper.add(
       disk,
       { nodeId: 'n4', directory: '/e' },
-      rosterWith(three, { nodes, tentative: ['n4'] }),
+      rosterWith(three, { nodes, tentative: ['n4'], isSettled: false }),
     ),
   );
   note(1);
+  logAll(logs, 1, { voters, outgoing: three, learners: [] });
+  logAll(logs, 2, { voters, learners: [] });
   run(keeper.record(disk, rosterWith(voters, { nodes, isSettled: false })));
   note(2);
   run(keeper.remove(disk, 'n2', rosterWith(voters, { former: ['n2'] })));
@@ -140,9 +161,13 @@ sized('a replacement on a failing disk has a code, and keeps the steps that it c
     faulty.faults = { seed, errorChance: 0.02 };
     let steps = 0;
     try {
-      replace(faulty, (done) => {
-        steps = done;
-      });
+      replace(
+        faulty,
+        (done) => {
+          steps = done;
+        },
+        disk,
+      );
       codes.add('replaced');
     } catch (error) {
       codes.add((error as RaftError).code);
@@ -167,7 +192,7 @@ sized('power lost while the last founder leaves its own path: that still leads o
   const remove = (): void => run(keeper.remove(disk, 'a', rosterWith(['b'], { founders: ['a'] })));
 
   for (const { left } of cutsDuring(disk, remove)) {
-    t.is(changedClustersIn(left, founders)[0]?.directories['b'], '/2');
+    t.is(lookUp(left, founders).clusters[0]?.directories['b'], '/2');
   }
   t.deepEqual(disk.list('/1'), ['members.json']);
 });
@@ -197,8 +222,8 @@ function withoutMajority(): SimulatedDisk {
 }
 
 function recoverAs(disk: SimulatedDisk, clusterId: string): void {
-  run(finishRecovery(disk, remainsIn(disk, inHome(five))));
-  const plan = planRecovery(disk, remainsIn(disk, inHome(five)));
+  run(finishReplacement(disk, remainsIn(disk, inHome(five)).directories));
+  const plan = planRecovery(remainsIn(disk, inHome(five)));
   if (!plan.hasMajority) run(recover(disk, plan, { clusterId, segmentBytes: 2 ** 14 }));
 }
 
@@ -241,5 +266,5 @@ test('a roster with a flipped bit does not count', (t) => {
 
   t.is(nodesOf(disk.clone()), 'n1 n3 n4');
   for (const file of files.slice(2)) disk.damage(file, 70, 1);
-  t.throws(() => start(disk), { code: 'RAFT_STORAGE_CORRUPT', message: /member recover/ });
+  t.is(nodesOf(disk), 'n1 n3 n4?', 'the logs name the nodes, but nothing leads to n4');
 });

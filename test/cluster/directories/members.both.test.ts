@@ -25,7 +25,7 @@ test.serial(
 
     await withCluster({ dataDir, size: 3 }, (cluster) => cluster.removeNode('n1'));
 
-    t.deepEqual(readdirSync(dataDir).sort(), ['n2', 'n3']);
+    t.deepEqual(readdirSync(dataDir).sort(), ['members.json', 'n2', 'n3']);
     for (const named of [{ size: 3, threads: 3 }, { size: 2 }, { nodes: ['n3', 'n2'] }, {}]) {
       t.is(await contentsOf({ dataDir, ...named }), 'n2 n3: 1');
     }
@@ -45,7 +45,7 @@ soak('a cluster opens when no founder is left, and old directories disturb nothi
     await cluster.replaceNode('n1');
     await cluster.set('k', 'new');
   });
-  t.deepEqual(readdirSync(dataDir), ['n3']);
+  t.deepEqual(readdirSync(dataDir).sort(), ['members.json', 'n3']);
   t.is(await contentsOf({ dataDir, size: 2 }), 'n3: new');
 
   cpSync(backup, dataDir, { recursive: true });
@@ -162,7 +162,7 @@ soak('a removal deletes only the files of its node, and needs none of them', asy
     for (const id of ['n1', 'n2', 'n3', 'n4']) await cluster.removeNode(id);
   });
 
-  t.deepEqual(readdirSync(dataDir).sort(), ['n2', 'n3', 'n4', 'n5', 'n6', 'n7']);
+  t.deepEqual(readdirSync(dataDir).sort(), ['members.json', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7']);
   t.deepEqual(filesBelow(join(dataDir, 'n3')), foreign);
   t.deepEqual(readdirSync(join(dataDir, 'n4')).sort(), ['mine.wal', 'notes']);
   t.is(await contentsOf({ dataDir }), 'n5 n6 n7: 1');

@@ -325,3 +325,17 @@ test('a restarted voter protects the leader that it may have heard just before (
 
   t.is(only(answers, 'pre-vote-response')[0]?.granted, false);
 });
+
+test('with startTicks nobody campaigns first, and the wait ends soon after a call', (t) => {
+  const net = new TestNetwork({ size: 3, seed: 1, startTicks: 10_000 });
+  net.tick(200);
+  t.is(net.leader, undefined);
+
+  for (const { raft } of net.nodes.values()) raft.leaderEnded(0);
+  net.tick(20);
+  t.is(net.leader, undefined, 'a candidate that was called would have its time');
+
+  const first = leaderOf(net, 200);
+  net.isolate(first);
+  net.until(() => net.leader !== undefined && net.leader.id !== first, 60);
+});

@@ -1,6 +1,6 @@
 /** `balsa log`: looks into the directories of nodes, checks them, and rebuilds a lost one. */
 
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isRaftError, RaftError } from '../../../errors.js';
 import { flag } from '../../../options/options.js';
@@ -8,9 +8,6 @@ import { setting } from '../../../options/setting.js';
 import { configurationText } from '../../../protocol/configuration-entry.js';
 import type { Configuration } from '../../../raft/index.js';
 import { actAsOwner } from '../../../storage/directory/directory-owner.js';
-import { readIdentity } from '../../../storage/directory/identity.js';
-import { refuseNewerFiles } from '../../../storage/directory/newer-files.js';
-import { readOnlyFileSystem } from '../../../storage/file-system/file-system.js';
 import { dataFormat } from '../../../storage/format.js';
 import {
   inspectLog,
@@ -19,14 +16,12 @@ import {
   rebuildDirectory,
   verifyLog,
 } from '../../../storage/index.js';
-import type { KnownDirectory } from '../../../storage/snapshot/backup-file.js';
-import { repairOf } from '../../../storage/storage-error.js';
+import { lost, repairOf } from '../../../storage/storage-error.js';
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
 import { define } from '../../define-command.js';
 import { printable } from '../../terminal/printable.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { membershipProblems } from './log-members.js';
-import { NodePlaces } from './node-places.js';
+import { type StoredNodes, storedNodesIn } from './stored-nodes.js';
 
 const inspectCommand = define({
   name: 'inspect',
@@ -35,7 +30,9 @@ const inspectCommand = define({
   words: { '<directory>': 'the directory of a node, or of a cluster with all its nodes' },
   options: { json: setting('print one JSON object on each line', flag(false)) },
   run: async ({ json }, terminal, directory: string) => {
-    for (const node of nodesIn(directory)) inspect(node, json, terminal);
+    const nodes = nodesIn(directory).nodes.map((node) => node.directory);
+    for (const node of nodes.length > 1 ? nodes.filter(isNode) : nodes)
+      inspect(node, json, terminal);
   },
 });
 
@@ -80,24 +77,12 @@ export const logCommand: CommandMaker = define({
   commands: [inspectCommand, verifyCommand, rebuildCommand],
 });
 
-/** The directory itself if it is a node's, or else those in it that are. */
-function nodesIn(directory: string): string[] {
-  const nodes = isNode(directory) ? [] : directoriesIn(directory);
-  return nodes.length > 0 ? nodes : [directory];
-}
-
-/**
- * The directories of the nodes in that of a cluster. Those of removed nodes do not count. Throws
- * `RAFT_INVALID_OPTION`, and as `changedClustersIn` does.
- */
-export function directoriesIn(dataDir: string): string[] {
-  if (statSync(dataDir, { throwIfNoEntry: false })?.isDirectory() !== true) throw unusable(dataDir);
-  const paths = readdirSync(dataDir).map((name) => join(dataDir, name));
-  refuseNewerFiles(readOnlyFileSystem, paths);
-  const places = new NodePlaces(dataDir);
-  refuseNewerFiles(readOnlyFileSystem, places.directories);
-  const all = [...new Set([...paths, ...places.directories])];
-  return all.filter((path) => isNode(path) && !places.isLeftOver(path)).sort();
+/** The directory itself if it is a node's, or else those to which it leads. */
+function nodesIn(directory: string): StoredNodes {
+  const found = isNode(directory) ? undefined : storedNodesIn(directory);
+  if (found !== undefined && found.nodes.length + found.problems.length > 0) return found;
+  if (!existsSync(directory)) throw unusable(directory);
+  return { nodes: [{ id: '', directory, problem: undefined }], problems: [] };
 }
 
 function isNode(directory: string): boolean {
@@ -105,24 +90,21 @@ function isNode(directory: string): boolean {
 }
 
 function verify(directory: string, { stdout, stderr }: Terminal): number {
-  const nodes = nodesIn(directory);
-  const isCluster = !nodes.includes(directory);
-  const identified: KnownDirectory[] = [];
+  const found = nodesIn(directory);
   const problems: unknown[] = [];
-  for (const node of nodes) {
+  for (const { id, directory: node, problem } of found.nodes) {
     try {
-      const identity = readIdentity(readOnlyFileSystem, node);
-      if (identity !== undefined) identified.push({ directory: node, identity });
-      const summary = known(verifyLog(node), node);
-      if (identity === undefined) throw withoutIdentity(node);
+      if (problem !== undefined) throw problem;
+      const summary = verifyLog(node);
+      if (summary === undefined) throw id === '' ? unusable(node) : lost(node);
+      if (!isNode(node)) throw withoutIdentity(node);
       stdout.write(`${sentence(summary)}\n`);
     } catch (error) {
-      if (!isCluster || !isRaftError(error)) throw error;
+      if (id === '' || !isRaftError(error)) throw error;
       problems.push(error);
     }
   }
-  const unread = nodes.filter((node) => !identified.some((one) => one.directory === node));
-  if (isCluster) problems.push(...membershipProblems(directory, identified, unread));
+  problems.push(...found.problems);
   for (const problem of problems) {
     stderr.write(`${stderr.colours.red(failureOf(problem).text ?? '')}\n`);
   }

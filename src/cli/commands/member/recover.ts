@@ -1,17 +1,14 @@
 /** `balsa member recover`: a new cluster of the survivors, when the majority is lost for good. */
+
 import { inSteps } from '../../../cluster/directories/in-steps.js';
 import type { Directories } from '../../../cluster/directories/layout.js';
-import {
-  assertClosed,
-  finishRecovery,
-  lockRemains,
-  recover,
-} from '../../../cluster/directories/recovery.js';
+import { assertClosed, lockRemains, recover } from '../../../cluster/directories/recovery.js';
 import {
   planRecovery,
   type RecoveryPlan,
   remainsIn,
 } from '../../../cluster/directories/recovery-plan.js';
+import { finishReplacement } from '../../../cluster/directories/upgrade.js';
 import { resolveOptions } from '../../../cluster/options.js';
 import { flag, invalidOption, invalidValue } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
@@ -73,20 +70,20 @@ async function explain(dataDir: string | Directories): Promise<string[]> {
   await assertClosed(remains);
   if (remains.isUnfinished)
     return ['A recovery or an import was cut off, and would be finished.', unchanged];
-  const plan = planRecovery(files, remains);
+  const plan = planRecovery(remains);
   if (plan.hasMajority) throw notNeeded(plan);
   return [...linesOf(plan, 'would have'), '', unchanged];
 }
 
 async function carryOut(dataDir: string | Directories): Promise<string[]> {
-  const found = remainsIn(files, dataDir);
+  const found = remainsIn(files, dataDir, { withLogs: false });
   await assertClosed(found);
-  const [first] = found.known;
+  const [first] = found.folders;
   using _owner = first && actAsOwner(first.directory, []);
   using _locks = await lockRemains(found);
-  if (found.isUnfinished) await inSteps((fs) => finishRecovery(fs, found));
+  if (found.isUnfinished) await inSteps((fs) => finishReplacement(fs, found.directories));
   // A program may have run before the locks were taken.
-  const plan = planRecovery(files, remainsIn(files, dataDir));
+  const plan = planRecovery(remainsIn(files, dataDir));
   if (plan.hasMajority && found.isUnfinished) {
     return [
       `Finished what was cut off. The cluster has ${configurationText(plan.roster.configuration)}.`,
@@ -100,23 +97,18 @@ async function carryOut(dataDir: string | Directories): Promise<string[]> {
   return [...linesOf(plan, 'has'), '', next];
 }
 
-function linesOf(
-  { survivors, source, lost, roster, remains }: RecoveryPlan,
-  has: string,
-): string[] {
+function linesOf({ survivors, source, lost, roster }: RecoveryPlan, has: string): string[] {
   const { index } = source.contents.last;
   const members = configurationText(roster.configuration);
+  const owner = survivors.includes(source) ? source.identity.nodeId : source.directory;
   return [
     ...survivors.map(({ identity, directory, contents: { last } }) => {
       const end = `entry ${last.index} of term ${last.term}`;
       return `${identity.nodeId} survives: ${directory} ends with ${end}`;
     }),
     ...Array.from(lost, ([id, why]) => `${id} is lost: ${why}`),
-    ...(remains.isRosterLost
-      ? ['No members.json can be read, so the members are those of the log.']
-      : []),
     '',
-    `The new cluster ${has} ${members}, with the log of ${source.identity.nodeId}.`,
+    `The new cluster ${has} ${members}, with the log of ${owner}.`,
     `Acknowledged writes after entry ${index} may be lost: only the lost nodes had them.`,
     'Their revisions and fencing tokens may be given out again, and their locks may be free.',
     'Writes whose outcome was unknown may take effect. The lost nodes can never come back.',

@@ -1,9 +1,14 @@
 /** `balsa migrate`: copies a store to another place, such as a real etcd, and verifies the copy. */
 
-import { existsSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import type { CodecName } from '../../../api/codec.js';
 import type { LeaseId, Store } from '../../../api/store.js';
-import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
+import {
+  clusterIn,
+  type StoredCluster,
+  storedClusterIn,
+} from '../../../cluster/directories/stored-cluster.js';
+import type { ClusterOptions } from '../../../cluster/options.js';
 import { type Operator, openAsOperator } from '../../../cluster/shared/operator.js';
 import { isRaftError } from '../../../errors.js';
 import { openEtcdStore } from '../../../etcd/store.js';
@@ -11,14 +16,14 @@ import { count, counted } from '../../../format/figures.js';
 import { flag, invalidOption, optional, text } from '../../../options/options.js';
 import { setting, type ValuesOf } from '../../../options/setting.js';
 import { hasOtherOwner, otherOwner } from '../../../storage/directory/directory-owner.js';
-import { sharedFormat } from '../../../storage/format.js';
-import { type OpenedCluster, openCopy, openInPlace, openRaw } from '../../closed-cluster.js';
+import { dataFormat, sharedFormat } from '../../../storage/format.js';
+import { closedClusterIn, openCopy, openInPlace, openRaw } from '../../closed-cluster.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { readOptionsFile } from '../../options-file.js';
 import { createProgress } from '../../terminal/progress.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { isOld, nodesIn, snapshotBytesMax } from '../snapshot.js';
+import { snapshotBytesMax } from '../snapshot.js';
 import {
   type CopyOptions,
   type CopyResult,
@@ -152,23 +157,22 @@ async function openSource(flags: Flags, given: object, signal: AbortSignal): Pro
   }
   const found = statSync(from, { throwIfNoEntry: false });
   if (found === undefined) throw invalidOption('--from', `names ${from}`, 'something that exists');
-  const known = found.isDirectory() ? nodesIn(from) : [];
-  const hasSocket = known.some(({ identity }) => identity.format >= sharedFormat);
-  const running = hasSocket ? await joinSource(from, signal) : undefined;
-  if (running !== undefined) return running;
-  // The earlier release, or the owner, must still be able to open the source.
-  const mustStay =
-    dryRun || isOld(known) || known.some(({ directory }) => hasOtherOwner(directory));
-  const opened = found.isDirectory()
-    ? await openDirectory(
-        from,
-        { ...(known.length > 0 && storedClusterIn(from).options), ...given },
-        mustStay ? openCopy : openInPlace,
-      )
-    : await openInPlace({ size: 1, snapshotBytesMax, ...given, restoreFrom: from });
-  if (opened === undefined) {
+  const stored = found.isDirectory() ? clusterIn(from) : undefined;
+  if (found.isDirectory() && stored === undefined) {
     throw invalidOption('--from', `names ${from}`, 'a directory that has a cluster');
   }
+  const running =
+    stored && stored.format >= sharedFormat ? await joinSource(from, signal) : undefined;
+  if (running !== undefined) return running;
+  // The earlier release, or the owner, must still be able to open the source.
+  const mustStay = stored && (dryRun || stored.format < dataFormat || isForeign(stored));
+  const source = stored ? closedClusterIn(from).options : { size: 1 };
+  const opened = await (mustStay ? openCopy : openInPlace)({
+    snapshotBytesMax,
+    ...source,
+    ...given,
+    ...(stored ? placeOf(stored) : { restoreFrom: from }),
+  });
   const { cluster } = opened;
   let leases: Promise<ReadonlyMap<LeaseId, number>> | undefined;
   const timeLeftOf = async (leaseId: LeaseId): Promise<number> => {
@@ -218,19 +222,28 @@ async function openTarget(flags: Flags, given: object): Promise<OpenedStore | un
     // A lost member shall not end a long copy.
     return closing(await openEtcdStore(to, { exactlyOnce: true, ...given, ...asTheyAre }));
   }
-  const known = existsSync(to) ? nodesIn(to) : [];
-  if (known.length === 0) {
+  if (clusterIn(to) === undefined) {
     return dryRun ? undefined : closing(await openRaw({ ...given, dataDir: to }));
   }
-  const foreign = known.find(({ directory }) => hasOtherOwner(directory));
-  if (foreign !== undefined && !dryRun) throw otherOwner(foreign.directory);
-  if (!dryRun && !replace && isOld(known)) {
+  const stored = closedClusterIn(to);
+  if (isForeign(stored) && !dryRun) throw otherOwner(stored.directory);
+  const options = { snapshotBytesMax, ...given, ...placeOf(stored) };
+  if (!dryRun && !replace && stored.format < dataFormat) {
     // A target that is refused must not be upgraded.
-    await using copy = await openDirectory(to, given, openCopy);
-    await refuseKeys(copy?.cluster);
+    await using copy = await openCopy(options);
+    await refuseKeys(copy.cluster);
   }
-  const opened = await openDirectory(to, given, dryRun ? openCopy : openInPlace);
-  return opened && closing(opened.cluster, opened);
+  const opened = await (dryRun ? openCopy : openInPlace)(options);
+  return closing(opened.cluster, opened);
+}
+
+function isForeign({ nodes }: StoredCluster): boolean {
+  return nodes.some(({ directory }) => hasOtherOwner(directory));
+}
+
+/** The options that a file of options cannot change. */
+function placeOf({ options: { dataDir = '', nodes = [] } }: StoredCluster): ClusterOptions {
+  return { dataDir, nodes };
 }
 
 async function refuseKeys(target: Store | undefined): Promise<void> {
@@ -238,14 +251,4 @@ async function refuseKeys(target: Store | undefined): Promise<void> {
   if (keys === 0) return;
   const expected = 'an empty one, or --replace, which makes it equal to the source';
   throw invalidOption('--to', `has ${counted(keys, 'key')}`, expected);
-}
-
-/** The cluster in a directory, if there is one. */
-async function openDirectory(
-  dataDir: string,
-  given: object,
-  open: typeof openCopy,
-): Promise<OpenedCluster | undefined> {
-  const [{ identity } = {}] = nodesIn(dataDir);
-  return identity && (await open({ snapshotBytesMax, ...given, dataDir, nodes: identity.nodes }));
 }

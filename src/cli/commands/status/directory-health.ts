@@ -15,7 +15,7 @@ import {
   type Problem,
   problemOf,
 } from './health.js';
-import { closedNodes, lossOf } from './stored-health.js';
+import { closedHealth, lossesIn } from './stored-health.js';
 
 /** A store that refuses writes is a little below 1, because the last one did not fit. */
 const fullRatio = 0.98;
@@ -23,7 +23,7 @@ const fullRatio = 0.98;
 export async function directoryHealth(dataDir: string, limit: Limit): Promise<Health> {
   try {
     await using operator = await joinRunning(dataDir, limit);
-    if (operator === undefined) return healthOf('closed', closedNodes(dataDir));
+    if (operator === undefined) return closedHealth(dataDir);
     return healthOf('running', await runningNodes(operator, dataDir, limit));
   } catch (error) {
     const codes = [
@@ -43,10 +43,11 @@ async function runningNodes(
   limit: Limit,
 ): Promise<NodeHealth[]> {
   const before = await callGateway(operator, ['members'], limit);
+  const lossOf = lossesIn(dataDir);
   const problems = await Promise.all(
     before.nodes.map(async (node) => {
       if (standingOf(before.configuration, node.id) === 'outside') return undefined;
-      const problem = node.failure ?? lossOf(dataDir, node.id) ?? absenceOf(node);
+      const problem = node.failure ?? lossOf(node.id) ?? absenceOf(node);
       if (problem !== undefined) return problem;
       // Without a majority no read is served, and nobody needs to wait to learn that.
       if (hasMajority(before)) return await probe(operator, node.id, limit);

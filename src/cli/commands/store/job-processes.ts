@@ -6,7 +6,7 @@
  * program, its mark in their environment, or a parent that belongs to the job.
  */
 import { readdirSync, readFileSync } from 'node:fs';
-import { orNothing } from '../../../cluster/directories/stored-codec.js';
+import { orNothing } from '../../../errors.js';
 
 export const hasGroups: boolean = process.platform !== 'win32';
 

@@ -1,5 +1,5 @@
 /** Reads the marks of `value-json.ts` back, so that `set` stores what `get` has printed. */
-import { orNothing } from '../../../cluster/directories/stored-codec.js';
+import { orNothing } from '../../../errors.js';
 import { invalidOption } from '../../../options/options.js';
 import { jsonOfValue, mark } from './value-json.js';
 

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { type CodecName, checkValue, codecs } from '../../../api/codec.js';
-import { orNothing } from '../../../cluster/directories/stored-codec.js';
+import { orNothing } from '../../../errors.js';
 import { splitAtStrings } from '../../../lab/text/scanning.js';
 import { invalidOption, invalidValue } from '../../../options/options.js';
 import { checkValueSize } from '../../../protocol/encoding/refusal.js';

@@ -8,7 +8,7 @@
  */
 import { types } from 'node:util';
 import { type CodecName, codecs } from '../../../api/codec.js';
-import { orNothing } from '../../../cluster/directories/stored-codec.js';
+import { orNothing } from '../../../errors.js';
 import { mapOutsideStrings } from '../../../lab/text/scanning.js';
 import { bufferOf } from '../../../protocol/bytes.js';
 import { isValueTag } from '../../../protocol/value.js';

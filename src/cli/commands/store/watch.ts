@@ -3,7 +3,7 @@
 import type { CodecName } from '../../../api/codec.js';
 import type { Change } from '../../../api/store.js';
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
-import { orNothing } from '../../../cluster/directories/stored-codec.js';
+import { orNothing } from '../../../errors.js';
 import { optional, whole } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
 import { dataFormat, sharedFormat } from '../../../storage/format.js';

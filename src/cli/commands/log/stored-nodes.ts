@@ -1,0 +1,99 @@
+/** The nodes that a start would find in a directory, for the commands that report on them. */
+import { basename, dirname, join, resolve } from 'node:path';
+import { decide, type NodeVerdict, type Verdicts } from '../../../cluster/directories/decision.js';
+import { foldersOf } from '../../../cluster/directories/found-clusters.js';
+import type { Places } from '../../../cluster/directories/layout.js';
+import { hasChanged, isKnown } from '../../../cluster/directories/logged-members.js';
+import { lookUp } from '../../../cluster/directories/lookup.js';
+import { lookUpForCommand } from '../../../cluster/directories/stored-cluster.js';
+import { findingIn, type Survey } from '../../../cluster/directories/survey.js';
+import { hasMissedUpgrade, isInterrupted } from '../../../cluster/directories/upgrade.js';
+import type { RaftError } from '../../../errors.js';
+import { leadingNodes } from '../../../storage/directory/identity.js';
+import { refuseNewerFiles } from '../../../storage/directory/newer-files.js';
+import { readOnlyFileSystem as fs } from '../../../storage/file-system/file-system.js';
+
+export interface StoredNode {
+  readonly id: string;
+  /** It begins as the path was given, if it is in there. */
+  readonly directory: string;
+  /** Why the node may not use it. Damage in its log is left to `verifyLog`. */
+  readonly problem: RaftError | undefined;
+}
+
+export interface StoredNodes {
+  readonly nodes: readonly StoredNode[];
+  /** Why a whole cluster does not open. */
+  readonly problems: readonly RaftError[];
+}
+
+/** Throws `RAFT_STORAGE_NEWER`. */
+export function storedNodesIn(path: string): StoredNodes {
+  const first = lookUpForCommand(path);
+  const withLogs = first.clusters.some(({ stored }) => hasChanged(stored));
+  const { survey, clusters } = withLogs ? lookUp(fs, first.dataDir, { withLogs }) : first;
+  const all: readonly Places[] = clusters.length > 0 ? clusters : elsewhere(survey);
+  const named = foldersOf(survey).map(({ directory }) => directory);
+  refuseNewerFiles(
+    fs,
+    new Set([...named, ...all.flatMap((one) => Object.values(one.directories))]),
+  );
+  const shown = (directory: string): string =>
+    dirname(directory) === resolve(path) ? join(path, basename(directory)) : directory;
+  const reports = all.map((places) => reportOn(survey, places));
+  const nodes = reports.flatMap((report) => report.nodes);
+  return {
+    nodes: nodes
+      .map((node) => ({ ...node, directory: shown(node.directory) }))
+      .sort((a, b) => (a.id < b.id ? -1 : 1)),
+    problems: reports.flatMap((report) => report.problems),
+  };
+}
+
+function reportOn(survey: Survey, places: Places): StoredNodes {
+  const decision = decide(survey, places);
+  if (decision.kind === 'bootstrap') return { nodes: [], problems: [] };
+  if (decision.kind === 'refuse') {
+    const nodes = Object.entries(places.directories).flatMap(([id, directory]) => {
+      const problem = findingIn(survey, directory).error;
+      return problem === undefined ? [] : { id, directory, problem };
+    });
+    return { nodes, problems: nodes.length > 0 ? [] : [decision.error] };
+  }
+  // A start removes the tentative ones.
+  const members = decision.nodes.filter(({ nodeId }) => !places.stored?.tentative.includes(nodeId));
+  const nodes = members.map((node) => {
+    const isLeft = node.refusal === undefined || node.logError || isMendedAtStart(node, decision);
+    return {
+      id: node.nodeId,
+      directory: node.directory,
+      problem: isLeft ? undefined : node.refusal,
+    };
+  });
+  const isClosed =
+    decision.kind === 'recover' && !members.some((one) => isMendedAtStart(one, decision));
+  return { nodes, problems: isClosed ? [decision.error] : [] };
+}
+
+/** A start upgrades old nodes, and ends a replacement of files that was cut off. */
+function isMendedAtStart(node: NodeVerdict, { nodes, leading, clusterId }: Verdicts): boolean {
+  const { identity, nodeId } = node;
+  if (isInterrupted(node, nodes)) return true;
+  if (identity?.nodeId !== nodeId) return false;
+  if (identity.clusterId === clusterId) return identity.format1Log !== undefined;
+  return leading.some((other) => hasMissedUpgrade(identity, other.identity));
+}
+
+/** No node is under its name. Those under a broker have numbered directories (`node-directory.ts`). */
+function elsewhere(survey: Survey): Places[] {
+  const folders = foldersOf(survey);
+  const nodes = leadingNodes(folders.filter(isKnown));
+  const numbered = nodes.filter(({ directory }) => /^\d+-/.test(basename(directory)));
+  const damaged = folders.filter(({ error }) => error).map(({ directory }) => basename(directory));
+  const paths = (nodes[0]?.identity.nodes ?? damaged).map((id) => {
+    const own = numbered.find(({ identity }) => identity.nodeId === id);
+    return [id, own?.directory ?? join(survey.root ?? '', id)];
+  });
+  const founders = Object.fromEntries(paths);
+  return paths.length === 0 ? [] : [{ founders, directories: founders }];
+}

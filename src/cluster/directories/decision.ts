@@ -1,0 +1,267 @@
+/**
+ * What becomes of the directories of a cluster. One function decides it from a survey, for every
+ * start and every command. It uses no disk.
+ *
+ * Where the evidence is unclear, it refuses: it never guesses, and never starts empty.
+ */
+import { basename } from 'node:path';
+import { RaftError } from '../../errors.js';
+import type { Configuration, NodeId } from '../../raft/index.js';
+import { hasQuorum } from '../../raft/quorum.js';
+import { leadingNodes } from '../../storage/directory/identity.js';
+import { mostUpToDate } from '../../storage/node-contents.js';
+import { repairOf, withRecovery, withRepair } from '../../storage/storage-error.js';
+import type { Roster } from '../membership/roster.js';
+import { foldersOf } from './found-clusters.js';
+import { commonParentOf, homeOf, listOf, type Places, signpostIn } from './layout.js';
+import {
+  contradicts,
+  foundingRoster,
+  isKnown,
+  type Known,
+  oldCopiesAmong,
+  type Readable,
+  readableAmong,
+  votersOf,
+} from './logged-members.js';
+import { type Finding, findingIn, rosterIn, type Survey } from './survey.js';
+
+/** The directory that a node is given, and why the node may not use it, if so. */
+export interface NodeVerdict extends Finding {
+  readonly nodeId: NodeId;
+  readonly refusal: RaftError | undefined;
+}
+
+export type Decision =
+  /** No cluster has left a trace. `clusterId` is that of a founding that was cut off. */
+  | { readonly kind: 'bootstrap'; readonly clusterId: string | undefined }
+  /** A majority can serve. */
+  | ({ readonly kind: 'open' } & Verdicts)
+  /** Some nodes are left, and `balsa member recover` can make a cluster of them. */
+  | ({ readonly kind: 'recover'; readonly error: RaftError } & Verdicts)
+  | { readonly kind: 'refuse'; readonly error: RaftError };
+
+export interface Verdicts {
+  readonly clusterId: string;
+  /** The directories that have this id. */
+  readonly leading: readonly Known[];
+  readonly nodes: readonly NodeVerdict[];
+}
+
+/** Why a directory could not be locked or changed, by the name of its node. */
+export type Failures = ReadonlyMap<NodeId, RaftError>;
+
+/** It judges the logs that the survey has. A node checks its own log when it starts. */
+export function decide(survey: Survey, places: Places, failures: Failures = new Map()): Decision {
+  const { stored, directories } = places;
+  const found = Object.entries(directories).map(([id, path]) => look(survey, id, path, failures));
+  const current = found.filter(isKnown).filter(({ identity }) => {
+    return !stored?.supersedes.includes(identity.clusterId);
+  });
+  const leading = leadingNodes(current);
+  const [first] = leading;
+  if (first === undefined) return withoutNodes(survey, places, found);
+  const { clusterId, nodes: founders } = first.identity;
+  const roster = stored ?? foundingRoster(Object.keys(directories));
+  if (listOf(founders) !== listOf(roster.founders)) {
+    return refuse(otherNodes(Object.keys(directories), first.directory, founders));
+  }
+  const logs = readableAmong(leading);
+  const best = logs.length > 0 ? mostUpToDate(logs) : undefined;
+  const present = best?.configuration ?? roster.configuration;
+  const nodes = judge(survey, found, { clusterId, founders, present });
+  const serves = (id: NodeId): boolean => nodes.some((one) => one.nodeId === id && !one.refusal);
+  const hasMajority = [roster.configuration, present].every((one) => hasQuorum(one, serves));
+  if (hasMajority && !(best && contradicts(roster, best))) {
+    return { kind: 'open', clusterId, leading, nodes };
+  }
+  const refusals = hasMajority ? [] : nodes.flatMap(({ refusal }) => refusal ?? []);
+  // The nodes of format 1 are refused only because of the others.
+  const cause = refusals.find(({ code }) => code !== 'RAFT_STORAGE_FAILED') ?? refusals[0];
+  const error = cause ? (withRecovery(cause) as RaftError) : atOdds(roster, best ?? first);
+  return { kind: 'recover', error, clusterId, leading, nodes };
+}
+
+/** What a cluster that is known expects of its directories. */
+export interface Expectation {
+  readonly clusterId: string;
+  readonly founders: readonly NodeId[];
+  /** Absent: it is not known for certain. */
+  readonly present: Configuration | undefined;
+}
+
+export function look(
+  survey: Survey,
+  nodeId: NodeId,
+  directory: string,
+  failures: Failures,
+): NodeVerdict {
+  const finding = findingIn(survey, directory);
+  const error = finding.error && (withRepair(finding.error, directory) as RaftError);
+  const refusal = failures.get(nodeId) ?? error;
+  return { ...finding, nodeId, refusal, ...(refusal && { identity: undefined }) };
+}
+
+export function judge(
+  survey: Survey,
+  found: readonly NodeVerdict[],
+  expected: Expectation,
+): NodeVerdict[] {
+  const nodes = found.map((node) => {
+    return { ...node, refusal: node.refusal ?? objectionTo(survey, node, expected) };
+  });
+  const { present } = expected;
+  const sound = readableAmong(nodes.filter(isKnown).filter(({ refusal }) => !refusal));
+  const copies = present === undefined ? [] : oldCopiesAmong(sound, present);
+  return nodes.map((node) => {
+    const copy = copies.find(({ directory }) => directory === node.directory);
+    return copy === undefined ? node : { ...node, refusal: oldCopy(copy) };
+  });
+}
+
+const strangerAdvice = 'Put the right directory there, or replace the node';
+
+function objectionTo(
+  survey: Survey,
+  { nodeId, directory, identity, logError }: NodeVerdict,
+  { clusterId, founders }: Expectation,
+): RaftError | undefined {
+  const details = { nodeId, directory };
+  if (identity === undefined) {
+    const moved = foldersOf(survey).find(({ identity: other }) => {
+      return other?.clusterId === clusterId && other.nodeId === nodeId;
+    });
+    const hint = moved ? `${moved.directory} has this node; if that is no old copy, move it. ` : '';
+    const message =
+      `${directory} is empty, or has no identity.json; expected ${nodeId} of cluster ` +
+      `${clusterId}, which has run: what it voted for and stored is gone. ${hint}`;
+    return new RaftError('RAFT_STORAGE_LOST', message + repairOf(directory), { details });
+  }
+  const name = (id: string, cluster: string, nodes: readonly NodeId[]): string =>
+    `${id} of cluster ${cluster} (${listOf(nodes)})`;
+  const expected = name(nodeId, clusterId, founders);
+  const other = name(identity.nodeId, identity.clusterId, identity.nodes);
+  if (other !== expected) {
+    const message = `${directory} belongs to ${other}; expected ${expected}. ${strangerAdvice}`;
+    return new RaftError('RAFT_STORAGE_CORRUPT', message, { details });
+  }
+  if (identity.format1Log !== undefined) return notUpgraded(directory);
+  return logError && (withRepair(logError, directory) as RaftError);
+}
+
+/** No directory has a node of a cluster that has run. */
+function withoutNodes(survey: Survey, places: Places, found: readonly NodeVerdict[]): Decision {
+  if (places.stored !== undefined) return refuse(allLost(places));
+  // An unreadable directory may belong to an earlier cluster.
+  for (const { refusal } of found) if (refusal !== undefined) return refuse(refusal);
+  const unfinished = found.find(({ identity }) => identity?.state === 'restoring');
+  if (unfinished !== undefined) return refuse(interruptedRestore(unfinished.directory));
+  const trace = traceOf(survey, places, found);
+  if (trace !== undefined) return refuse(trace);
+  return { kind: 'bootstrap', clusterId: found.find(isKnown)?.identity.clusterId };
+}
+
+const dataFile = /^(?:\d{10}\.wal|\d{16}-\d{16}\.snapshot|members\.json)$/;
+
+/** A founding writes the identity first. So data without one is that of a cluster that has run. */
+function traceOf(
+  survey: Survey,
+  { founders }: Places,
+  found: readonly NodeVerdict[],
+): RaftError | undefined {
+  for (const { directory, identity, names } of found) {
+    const name = identity ? undefined : names.find((one) => dataFile.test(one));
+    if (name !== undefined) return traceIn(directory, `${name}, but no identity.json`);
+  }
+  const root = commonParentOf(founders);
+  if (root === undefined) return undefined;
+  const home = findingIn(survey, root);
+  const ids = Object.keys(founders);
+  const signpost = home.rosters.find(({ path }) => path === signpostIn(root, ids));
+  if (signpost?.error !== undefined) return traceIn(root, `a damaged ${basename(signpost.path)}`);
+  if (survey.isPerNode) return undefined;
+  if (home.identity !== undefined) return traceIn(root, `the files of ${home.identity.nodeId}`);
+  // Clusters whose nodes have different names can share a directory.
+  const stray = leadingNodes(foldersOf(survey).filter(isKnown).filter(hasOneOf(ids)))[0];
+  return stray && traceIn(root, `${stray.identity.nodeId} in ${stray.directory}`);
+}
+
+function hasOneOf(ids: readonly NodeId[]): (folder: Known) => boolean {
+  return (folder) => {
+    const { identity, directory } = folder;
+    // A cluster that is at home elsewhere may have put a node here.
+    const isGuest = Object.values(rosterIn(folder)?.record?.paths ?? {}).includes(directory);
+    return !isGuest && identity.nodes.some((id) => ids.includes(id));
+  };
+}
+
+function refuse(error: RaftError): Decision {
+  return { kind: 'refuse', error };
+}
+
+function traceIn(directory: string, found: string): RaftError {
+  const message =
+    `${directory} has ${found}, so a cluster has run there; expected each of its nodes under ` +
+    'its name. Bring them back, or restore a backup into a new directory. For an empty store, ' +
+    'name a new directory';
+  return new RaftError('RAFT_STORAGE_LOST', message, { details: { directory } });
+}
+
+/** Only signposts are left of a cluster. */
+export function allLost({ founders, directories }: Places): RaftError {
+  const directory = homeOf(founders);
+  const places = Object.entries(directories).map(([id, path]) => `${id} in ${path}`);
+  const message =
+    `the cluster in ${directory} has ${places.join(', ')}, and none of them has its files. ` +
+    'Bring their disks back, or restore a backup into a new directory';
+  return new RaftError('RAFT_STORAGE_LOST', message, { details: { directory } });
+}
+
+function atOdds(roster: Roster, { directory, log }: Known): RaftError {
+  const logged = listOf(votersOf(log?.configuration ?? roster.configuration));
+  const message =
+    `the newest log, in ${directory}, has the voters ${logged}, but members.json has the nodes ` +
+    `${listOf(roster.nodes)}; one of the two is an old copy. Bring the newer directories back. ` +
+    'If they are lost for good, run `balsa member recover`';
+  return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { directory } });
+}
+
+function oldCopy({ directory, identity: { nodeId }, configuration }: Readable): RaftError {
+  const message =
+    `${directory} is an old copy: its log still has the voters ` +
+    `${listOf(votersOf(configuration))}, who have agreed to a change since. ${repairOf(directory)}`;
+  return new RaftError('RAFT_STORAGE_CORRUPT', message, { details: { nodeId, directory } });
+}
+
+function interruptedRestore(directory: string): RaftError {
+  return new RaftError(
+    'RAFT_INVALID_OPTION',
+    `${directory} has a part of a backup: its restore was interrupted; expected \`restoreFrom\` ` +
+      'once more, or other directories',
+    { details: { option: 'dataDir', directory } },
+  );
+}
+
+function notUpgraded(directory: string): RaftError {
+  return new RaftError(
+    'RAFT_STORAGE_FAILED',
+    `${directory} has a log of data format 1. Open the cluster again, with the directories of a ` +
+      'majority of its nodes, to upgrade it',
+    { details: { directory } },
+  );
+}
+
+/** The options name other nodes than the cluster in `where` has. */
+export function otherNodes(
+  named: readonly NodeId[],
+  where: string,
+  present: readonly NodeId[],
+): RaftError {
+  return new RaftError(
+    'RAFT_INVALID_OPTION',
+    `nodes is ${named.join(', ')}; the cluster in ${where} has ${listOf(present)}. ` +
+      'Leave `size` and `nodes` out to open it. ' +
+      `Then \`cluster.resize(${named.length})\` changes its size, and \`replaceNode\` a node`,
+    { details: { option: 'nodes' } },
+  );
+}
