@@ -90,7 +90,8 @@ class FileStorage implements Storage {
   /** Whether term, vote or members wait for the disk. They must reach it under every policy. */
   #mustSync = false;
   #syncedAtMs: number;
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  /** Apart, because a question can cause upkeep just before the first write after quiescence. */
+  readonly #lookedAtMs = { sync: Number.NEGATIVE_INFINITY, upkeep: Number.NEGATIVE_INFINITY };
   /** The identity, if the directory has one. */
   readonly #identityPaths: readonly string[];
   #failure: RaftError | undefined;
@@ -253,7 +254,7 @@ class FileStorage implements Storage {
     this.#attempt(what, () => {
       if (this.#isSyncDue()) this.#syncNow();
       else this.#wal.write();
-      this.#lookIfDue();
+      this.#lookIfDue('sync');
     });
     whenDone((error) => {
       this.#isSyncing = false;
@@ -271,7 +272,7 @@ class FileStorage implements Storage {
     if (this.#isClosed) return false;
     this.#assertUsable();
     return this.#attempt('preparing its log', () => {
-      this.#lookIfDue();
+      this.#lookIfDue('upkeep');
       const isInterval = this.#options.syncPolicy === 'interval';
       if (this.disk.maintain()) this.#hasGarbage = true;
       const hasNoFallback = this.#fallbackIndex === this.log.snapshotIndex;
@@ -382,10 +383,10 @@ class FileStorage implements Storage {
     if (this.#hasGarbage) this.#removeGarbage();
   }
 
-  #lookIfDue(): void {
+  #lookIfDue(occasion: 'sync' | 'upkeep'): void {
     const nowMs = this.#options.nowMs?.() ?? 0;
-    if (nowMs - this.#lookedAtMs < lookEveryMs) return;
-    this.#lookedAtMs = nowMs;
+    if (nowMs - this.#lookedAtMs[occasion] < lookEveryMs) return;
+    this.#lookedAtMs[occasion] = nowMs;
     this.#assertInPlace();
   }
 

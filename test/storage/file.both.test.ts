@@ -52,6 +52,17 @@ testConformance('file', (limits) => {
   };
 });
 
+test('a sync notices removed files, also right after the upkeep has looked', (t) => {
+  const directory = join(root, 'removed');
+  const storage = openFileStorage({ directory, directoryId: 7, nowMs: () => 1_000 });
+  t.teardown(() => storage.abandon());
+  storage.maintain();
+
+  rmSync(directory, { recursive: true });
+
+  t.throws(() => storage.sync(() => {}), { code: 'RAFT_STORAGE_LOST' });
+});
+
 test('snapshots do not pile up while nobody syncs the log', (t) => {
   const directory = join(root, 'snapshots');
   const storage = openFileStorage({ directory, directoryId: 7 });
