@@ -31,10 +31,11 @@ async function grpcProxy(t: ExecutionContext): Promise<string> {
 
 withEtcd('behind etcd grpc-proxy a lock outlives its time, and a watch goes on', async (t) => {
   await using store = await openEtcdStore(await grpcProxy(t), patient);
-  await using lock = await store.lock('job', { ttlMs: 2_000 });
+  // The proxy answers a renewal only after its own next one: a third of the time and 500 ms later.
+  await using lock = await store.lock('job', { ttlMs: 12_000 });
   const watch = store.watch('alarm');
 
-  await store.set('alarm', 1, { ttlMs: 3_000 });
+  await store.set('alarm', 1, { ttlMs: 13_000 });
   await until(watch, 'alarm');
   await until(watch, 'alarm');
 

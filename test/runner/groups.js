@@ -27,6 +27,9 @@ const alone = [
   // They change their process for good.
   /^reference\./,
   /^cli\/directories\/node-directory\./,
+  // They measure the memory of their process, which the rests of other tests would move.
+  /^client\/removed-nodes\./,
+  /^cluster\/limits\/(?:resident|writable-memory)\./,
   // They work, or keep an etcd, until their process ends.
   /^store\/virtual-store\./,
   /^etcd\/.*\.soak\./,

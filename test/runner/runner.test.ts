@@ -1,5 +1,5 @@
 /** A mistake in the choice of files or seeds would drop tests without a word. */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -38,6 +38,17 @@ test('the files of a folder share a process, unless they need their own', (t) =>
 
   t.deepEqual(groups(), ['raft', 'cli', 'lab/sim', 'modules', 'modules', 'reference']);
   t.deepEqual(groups('1'), ['raft', 'cli/chi', 'lab/sim', 'legacy', 'modules', 'reference']);
+});
+
+test('a file that says it needs a process of its own gets one', (t) => {
+  const folder = join(root, 'test');
+  const all = readdirSync(folder, { recursive: true, encoding: 'utf8' });
+  const asking = filesOf(all, { mode: 'short' }).filter((path) => {
+    return /A file of its own[,:]/.test(readFileSync(join(folder, path), 'utf8'));
+  });
+
+  t.true(asking.length > 0);
+  for (const path of asking) t.is(`${groupOf(path, '1')}.test.ts`, path);
 });
 
 test('a rotation has a fifth of the seeds, new ones, and those that have failed', (t) => {

@@ -59,7 +59,8 @@ soak(
   async (t) => {
     await using cluster = await createCluster({ dataDir: directoryOf(t) });
     const stalled = await cluster.waitForLeader();
-    const { currentTerm } = cluster.status();
+    // Its own term: the winner of a second election of the start may be in the next one already.
+    const { currentTerm } = cluster.status().nodes.find(({ id }) => id === stalled) ?? {};
 
     await cluster.disk(stalled, { stallChance: 1, stallMs: 60_000 });
     const write = cluster.set('k', 1);
