@@ -60,6 +60,7 @@ export class Elections {
    */
   call(endedTerm: number): void {
     const { supervisor, members, failures } = this.#assembly;
+    const isFirst = !this.wasCalled;
     this.wasCalled = true;
     const living = members.nodes.filter(({ id, actor }) => {
       const isReady = supervisor.child(id).state === 'ready' && !failures.has(id);
@@ -67,8 +68,10 @@ export class Elections {
     });
     const voters = living.filter(({ id }) => isVoter(members.table.configuration, id));
     const successor = failoverCandidate(voters.map(({ id, gauges }) => ({ id, ...gauges() })));
+    // Only at a start can a majority be old copies, which must not elect one of themselves later.
+    const committed = isFirst ? Math.max(0, ...voters.map((one) => one.gauges().commitIndex)) : 0;
     for (const { id } of living) {
-      const news = [endedTerm, id === successor];
+      const news = [endedTerm, id === successor, committed];
       // A node that dies or does not answer does not need the news.
       void supervisor
         .child(id)

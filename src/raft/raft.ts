@@ -136,11 +136,19 @@ export class Raft {
    * it from an election. It no longer protects earlier leaders either: that ended when this one was
    * elected. A report that comes after the next election is ignored, so it never harms the
    * successor. If `campaigns` is true, this node campaigns at once.
+   *
+   * `committed` is an index that another node knows to be committed. This node does not campaign
+   * until its log is that long. It could only win if a majority had lost entries, as old copies have.
    */
-  leaderEnded(term: number, { campaigns = false }: { readonly campaigns?: boolean } = {}): void {
+  leaderEnded(
+    term: number,
+    options: { readonly campaigns?: boolean; readonly committed?: number } = {},
+  ): void {
     const state = this.#state;
-    const { timers, options } = state;
-    const latest = timers.now + 3 * options.electionTicksMax;
+    const { campaigns = false, committed = 0 } = options;
+    state.committedElsewhere = Math.max(state.committedElsewhere, committed);
+    const { timers } = state;
+    const latest = timers.now + 3 * state.options.electionTicksMax;
     timers.electionNotBefore = Math.min(timers.electionNotBefore, latest);
     if (state.currentTerm > term) return;
     becomeFollower(state, term);

@@ -30,6 +30,8 @@ export interface RaftState {
   /** Invariant: lastApplied <= commitIndex <= last index; neither decreases. */
   commitIndex: number;
   lastApplied: number;
+  /** With a shorter log it does not campaign (`Raft.leaderEnded`). */
+  committedElsewhere: number;
   /** Follower: last index that the leader of this term has shown to equal its own log. */
   verifiedIndex: number;
   /** Every member has stored the log up to here. */
@@ -190,6 +192,7 @@ export function createState(options: ResolvedRaftOptions): RaftState {
     leaderId: undefined,
     log,
     commitIndex: applied,
+    committedElsewhere: 0,
     lastApplied: applied,
     verifiedIndex: applied,
     replicatedByAll: 0,

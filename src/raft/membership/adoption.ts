@@ -3,7 +3,7 @@
  * (dissertation 4.1).
  */
 import { isMember, isVoter, membersOf } from '../configuration.js';
-import { membershipAt, newestMembership } from '../log.js';
+import { lastIndex, membershipAt, newestMembership } from '../log.js';
 import type { RaftState } from '../state.js';
 
 /** Call it when the log has gained or lost a configuration: by append, truncation or snapshot. */
@@ -32,7 +32,9 @@ export function learnReplicatedByAll(state: RaftState, index: number): void {
  * Perhaps no other node has the entry that took its vote. Then no other node can win
  * (dissertation 4.2.2). Its own vote does not count.
  */
-export function mayCampaign({ id, log, membership, commitIndex }: RaftState): boolean {
+export function mayCampaign(state: RaftState): boolean {
+  const { id, log, membership, commitIndex } = state;
+  if (lastIndex(log) < state.committedElsewhere) return false;
   if (isVoter(membership.configuration, id)) return true;
   if (membership.index <= commitIndex) return false;
   const before = membershipAt(log, membership.index - 1);

@@ -47,7 +47,12 @@ export type LoggedCall =
   | { readonly kind: 'attach'; readonly peer: ActorId; readonly incarnation: number }
   | { readonly kind: 'detach'; readonly peer: ActorId }
   | { readonly kind: 'transfer'; readonly to: NodeId }
-  | { readonly kind: 'leader-ended'; readonly term: number; readonly campaigns: boolean };
+  | {
+      readonly kind: 'leader-ended';
+      readonly term: number;
+      readonly campaigns: boolean;
+      readonly committed?: number;
+    };
 
 /** A letter for each attempt to send: `.` sent, `f` full, `d` dead, `t` too large, `u` unknown. */
 export type SendAttempts = string;

@@ -26,7 +26,7 @@ export interface NodeCalls {
   leaderView(): LeaderView | undefined;
   proposeChange(steps: readonly MemberChange[], condition: ChangeCondition): ChangeAnswer;
   /** See `Raft.leaderEnded`. */
-  leaderEnded(term: number, campaigns: boolean): void;
+  leaderEnded(term: number, campaigns: boolean, committed?: number): void;
   /** What kept the node busy since the last call. The first call starts the measurement. */
   turns(): TurnReport;
   /** Why the node does not serve, if its storage or its state machine could not be opened. */

@@ -294,9 +294,9 @@ class Node implements Behavior {
       this.#context.wake();
       return this.#booted.replica.changes.propose(steps, condition);
     },
-    leaderEnded: (term: number, campaigns: boolean) => {
-      this.#booted.raft.leaderEnded(term, { campaigns });
-      this.#booted.inputLog?.call({ kind: 'leader-ended', term, campaigns });
+    leaderEnded: (term: number, campaigns: boolean, committed = 0) => {
+      this.#booted.raft.leaderEnded(term, { campaigns, committed });
+      this.#booted.inputLog?.call({ kind: 'leader-ended', term, campaigns, committed });
       this.#context.wake();
     },
   };

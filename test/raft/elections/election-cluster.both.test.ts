@@ -326,6 +326,15 @@ test('a restarted voter protects the leader that it may have heard just before (
   t.is(only(answers, 'pre-vote-response')[0]?.granted, false);
 });
 
+test('nodes that lack a committed entry elect none of themselves', (t) => {
+  const net = new TestNetwork({ size: 3, seed: 1 });
+
+  for (const { raft } of net.nodes.values()) raft.leaderEnded(0, { committed: 5 });
+  net.tick(200);
+
+  t.is(net.leader, undefined);
+});
+
 test('with startTicks nobody campaigns first, and the wait ends soon after a call', (t) => {
   const net = new TestNetwork({ size: 3, seed: 1, startTicks: 10_000 });
   net.tick(200);
