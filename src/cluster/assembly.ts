@@ -38,6 +38,7 @@ import { storedRoster } from './directories/stored-roster.js';
 import { Elections } from './elections.js';
 import { NetworkFaults } from './faults/network-faults.js';
 import { GatewayThread } from './gateway-thread.js';
+import { deposeNode } from './lost-claim.js';
 import { ClusterMembers, type MemberNode } from './members.js';
 import type { ReportedMembership } from './membership/member-list.js';
 import { inheritanceOf } from './node-preloads.js';
@@ -281,13 +282,7 @@ export class Assembly implements AsyncDisposable {
     assertSyncAllowed(Object.values(dataDir).join(', '));
     this.#data = new NodeDirectories(directoryOptionsOf(this.options, dataDir));
     this.#data.noteFootprint();
-    // An idle node does not look at its disk, but its memory answers reads.
-    this.#data.onLost = (nodeId, error) => {
-      const isUp = this.supervisor.children.some(
-        ({ id, state }) => id === nodeId && state === 'ready',
-      );
-      if (isUp && this.members.table.withId(nodeId) !== undefined) this.fail(nodeId, error);
-    };
+    this.#data.onLost = (nodeId, error) => deposeNode(this, nodeId, error);
     const { supervisor, members, options } = this;
     const access = this.#access;
     this.#gateway = access && new GatewayThread({ supervisor, members, options, access });

@@ -137,6 +137,11 @@ export function publishPromise({ words }: MemoryView, term: number): void {
   if (before === 0 || ((word - before) | 0) > 0) Atomics.exchange(words, promiseWord, word);
 }
 
+/** Another process may vote with the files of this node. No leader can count it in this term. */
+export function forfeitPromise({ words }: MemoryView): void {
+  Atomics.add(words, promiseWord, 1);
+}
+
 /** Gives a new memory the promised term and the newest revision of one that nobody writes. */
 export function inheritPromises(heir: MemoryView, former: MemoryView): void {
   heir.floats[revisionFloat] = newestRevision(former);
