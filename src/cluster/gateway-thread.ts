@@ -17,7 +17,7 @@ import type {
   GatewayRecord,
 } from '../sharing/gateway/record.js';
 import type { Settings } from '../sharing/socket/notices.js';
-import { hostName, SocketFolder, socketFolderOf } from '../sharing/socket/socket-folder.js';
+import { hostName, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.js';
 import type { ClusterEvent } from '../status/event.js';
 import type { EndedRun } from '../store/state.js';
 import type { ClusterMembers, MemberNode } from './members.js';
@@ -45,7 +45,7 @@ export class GatewayThread {
   constructor(parts: GatewayParts) {
     const { supervisor, members, options } = parts;
     this.#parts = parts;
-    this.#folder = new SocketFolder(socketFolderOf(options.layout?.founders ?? {}));
+    this.#folder = new SocketFolder(socketPlacesOf(options.layout?.founders ?? {}));
     this.actor = supervisor.allocateActor();
     for (const node of members.nodes) this.#note(node);
     // Nobody runs yet, so the links are there at once.
@@ -132,7 +132,7 @@ export class GatewayThread {
   async start(clusterId: string, inheritance: Inheritance): Promise<void> {
     const { supervisor, members, options, access } = this.#parts;
     const data = (): GatewayRecord => ({
-      folder: this.#folder.path,
+      places: this.#folder.places,
       access,
       clusterId,
       settings: settingsOf(options),

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { isRaftError, RaftError } from '../errors.js';
 import { invalidOption } from '../options/options.js';
 import { sleepWhileBusy } from '../sharing/peer/busy-signal.js';
-import { askToYield, SocketFolder, socketFolderOf } from '../sharing/socket/socket-folder.js';
+import { askToYield, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.js';
 import { limitClock, mainProcess, sleep } from '../time/clock.js';
 import type { ResolvedOptions } from './options.js';
 
@@ -29,7 +29,7 @@ export async function openAfterCommands<T>(
       return await open();
     } catch (error) {
       if (layout === undefined || !isRaftError(error, 'RAFT_STORAGE_LOCKED')) throw error;
-      const folder = new SocketFolder(socketFolderOf(layout.founders));
+      const folder = new SocketFolder(socketPlacesOf(layout.founders));
       const { file } = error.details;
       const isGone = (): boolean => typeof file === 'string' && !existsSync(file);
       let mayOpen = false;

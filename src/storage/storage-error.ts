@@ -46,7 +46,8 @@ export function withRepair(error: unknown, directory: string): unknown {
 
 /** Unlike a full disk or a missing right, these may never pass. */
 function isLoss(code: unknown): boolean {
-  return /^(?:RAFT_STORAGE_(?:LOST|CORRUPT)|EIO|ENOTDIR|EEXIST|ENODEV|ENXIO)$/.test(String(code));
+  const losses = ['RAFT_STORAGE_LOST', 'RAFT_STORAGE_CORRUPT', 'EIO', 'ENOTDIR', 'EEXIST'];
+  return [...losses, 'ENODEV', 'ENXIO'].includes(String(code));
 }
 
 /** The error of one node, for a cluster without a majority. That can replace no node. */

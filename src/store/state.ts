@@ -10,7 +10,7 @@ import type { Budget } from './work.js';
 
 /** How an earlier run of the cluster has left the store. */
 export interface EndedRun {
-  /** The time in its last batch, on the monotonic clock of the machine. */
+  /** All changes up to `revision` had begun by then, on the monotonic clock of the machine. */
   readonly endMs: number;
   readonly revision: number;
 }

@@ -2,7 +2,8 @@
 import type { System } from './system.js';
 
 export interface Lasting {
-  readonly path: string;
+  /** Where the last `listen` has made it. */
+  readonly path: () => string;
   /** Makes the socket. The first rejection is passed on. After a later one, it tries again. */
   readonly listen: () => Promise<Disposable>;
   /** Whether the socket still belongs there. If not, it stays away for good. */
@@ -19,9 +20,9 @@ export async function listenLastingly(system: System, lasting: Lasting): Promise
   let listener = await listen();
   if (!system.hasSocketFiles) return listener;
   let isOpen = true;
-  const watch = (): Disposable => system.watch(path, () => void restore());
+  const watch = (): Disposable => system.watch(path(), () => void restore());
   const restore = async (): Promise<void> => {
-    if (system.files.exists(path)) return;
+    if (system.files.exists(path())) return;
     wait[Symbol.dispose]();
     if (!isWanted()) return;
     const next = await listen().catch(() => undefined);

@@ -1,4 +1,4 @@
-/** Notices that a file of this machine has lost its name, without polling. */
+/** Notices that a file of this machine has lost its path. */
 import * as fs from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { systemClock, type Timer } from '../time/clock.js';
@@ -9,8 +9,8 @@ import { orUndefined } from './system.js';
  * of its user's few inotify instances, and `rm -r` of the whole directory can finish.
  */
 const settleMs = 200;
-/** Where the system refuses a watch, the file is looked at so often. */
-const withoutWatchMs = 5_000;
+/** No watch reports that a folder above was moved or mounted over, and the system may refuse one. */
+const lookEveryMs = 5_000;
 
 export function watch(path: string, onChange: () => void): Disposable {
   let watcher: fs.FSWatcher | undefined;
@@ -21,8 +21,8 @@ export function watch(path: string, onChange: () => void): Disposable {
   };
   const notice = (): void => renewIn(settleMs);
   const renew = (): void => {
+    renewIn(lookEveryMs);
     watcher = orUndefined(() => begin(path, notice)?.on('error', notice));
-    if (watcher === undefined) renewIn(withoutWatchMs);
     onChange();
   };
   const stop = (): void => {

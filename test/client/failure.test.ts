@@ -61,7 +61,7 @@ test('a call that no majority can ever answer is refused soon, unsent, with the 
   for (const call of calls) {
     t.is(call.summary, 'RAFT_NO_QUORUM rejected');
     t.is(causeCode(call), 'RAFT_STORAGE_FAILED');
-    t.regex(messageOf(call), /^n1, n2 failed .* never sent; n1: ENOSPC/);
+    t.regex(messageOf(call), /^n1, n2 failed, .* never sent; n1: ENOSPC/);
   }
   t.deepEqual(cluster.requests, []);
   t.is(cluster.client.counters.pendingCalls, 0);

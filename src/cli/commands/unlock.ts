@@ -7,7 +7,7 @@ import { identityPath } from '../../storage/directory/identity.js';
 import { nodeFileSystem } from '../../storage/file-system/file-system.js';
 import { claimsIn } from '../../storage/owner/claim.js';
 import { whyLocked } from '../../storage/owner/lock.js';
-import { detachFiles, revokeClaims } from '../../storage/owner/revocation.js';
+import { revokeClaims } from '../../storage/owner/revocation.js';
 import { storageFailure } from '../../storage/storage-error.js';
 import { nodeSystem as system } from '../../system/node-system.js';
 import { orUndefined, type ProcessMark } from '../../system/system.js';
@@ -49,7 +49,7 @@ async function free(directory: string): Promise<ProcessMark[]> {
   const isNode = nodeFileSystem.exists(identityPath(directory));
   using _owner = isNode ? actAsOwner(directory, []) : undefined;
   try {
-    return await revokeClaims(system, directory, () => detachFiles(nodeFileSystem, directory));
+    return await revokeClaims(system, directory, nodeFileSystem);
   } catch (error) {
     throw storageFailure(error, 'freeing it', directory);
   }

@@ -183,7 +183,10 @@ function traceOf(
   if (home.identity !== undefined) return traceIn(root, `the files of ${home.identity.nodeId}`);
   // Clusters whose nodes have different names can share a directory.
   const stray = leadingNodes(foldersOf(survey).filter(isKnown).filter(hasOneOf(ids)))[0];
-  return stray && traceIn(root, `${stray.identity.nodeId} in ${stray.directory}`);
+  if (stray === undefined) return undefined;
+  const { nodeId, nodes } = stray.identity;
+  if (basename(stray.directory) === nodeId) return otherNodes(ids, root, nodes);
+  return traceIn(root, `${nodeId} in ${stray.directory}`);
 }
 
 function hasOneOf(ids: readonly NodeId[]): (folder: Known) => boolean {

@@ -8,7 +8,7 @@
 
 import { dirname, join, relative, sep } from 'node:path';
 import type { NodeId } from '../../raft/index.js';
-import { socketFolderOf } from '../../sharing/socket/socket-folder.js';
+import { socketPlacesOf } from '../../sharing/socket/socket-folder.js';
 import { type RosterRecord, rosterPath } from '../../storage/directory/roster-file.js';
 import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 
@@ -45,7 +45,7 @@ export function listOf(nodes: readonly NodeId[]): string {
 
 /** The `dataDir` of these founders. With a path for each, the directory of the first. */
 export function homeOf(founders: Directories): string {
-  return dirname(socketFolderOf(founders));
+  return dirname(socketPlacesOf(founders)[0]);
 }
 
 /** The directory in which each of these has the name of its node, if there is one. */

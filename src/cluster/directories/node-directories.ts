@@ -177,7 +177,7 @@ export class NodeDirectories {
    */
   async showPaths(): Promise<void> {
     if (commonParentOf(this.#layout.founders) !== undefined) return;
-    await this.#inTurn(() => inSteps((fs) => this.#keeper.showFounders(fs)));
+    await this.#inTurn(() => this.#asOwner((fs) => this.#keeper.showFounders(fs)));
   }
 
   /** Checks the directory of a node that is down again: somebody may have repaired it. */
@@ -205,7 +205,7 @@ export class NodeDirectories {
       try {
         await this.#lock(nodeId, directory);
         assertUnused(directory);
-        await inSteps((fs) => this.#keeper.add(fs, { nodeId, directory }, roster));
+        await this.#asOwner((fs) => this.#keeper.add(fs, { nodeId, directory }, roster));
       } catch (error) {
         this.#forget(nodeId, directory);
         throw error;
@@ -217,7 +217,7 @@ export class NodeDirectories {
 
   /** Rejects with `RAFT_STORAGE_FAILED` unless a majority of the voters has stored the roster. */
   record(roster: Roster): Promise<void> {
-    return this.#inTurn(() => inSteps((fs) => this.#keeper.record(fs, roster)));
+    return this.#inTurn(() => this.#asOwner((fs) => this.#keeper.record(fs, roster)));
   }
 
   /** Records the roster, and deletes the files of a node that has ended. Rejects as `record`. */
@@ -225,7 +225,8 @@ export class NodeDirectories {
     return this.#inTurn(async () => {
       await Promise.allSettled([this.#taking.get(nodeId)]);
       const directory = pathIn(this.directories, nodeId);
-      const remove = (): Promise<void> => inSteps((fs) => this.#keeper.remove(fs, nodeId, roster));
+      const remove = (): Promise<void> =>
+        this.#asOwner((fs) => this.#keeper.remove(fs, nodeId, roster));
       if (directory === undefined) await remove();
       else
         await this.#removal.run(directory, remove).finally(() => this.#forget(nodeId, directory));
@@ -239,13 +240,21 @@ export class NodeDirectories {
       if (identity) writeIdentity(fs, directory, { ...identity, divergedAt });
       yield;
     };
-    return this.#inTurn(() => inSteps((fs) => mark(fs, this.of(nodeId)?.directory)));
+    return this.#inTurn(() => this.#asOwner((fs) => mark(fs, this.of(nodeId)?.directory)));
   }
 
   #forget(nodeId: NodeId, directory: string): void {
     this.#locks.get(nodeId)?.[Symbol.dispose]();
     for (const known of [this.#locks, this.#nodes, this.#failures]) known.delete(nodeId);
     removeIfEmpty(directory);
+  }
+
+  /** Without any of its claims this process may have a successor, whose files it must not change. */
+  #asOwner(work: (fs: FileSystem) => Generator<unknown>): Promise<void> {
+    return inSteps(work, () => {
+      const files = [...this.#nodes.keys()].flatMap((id) => this.claimFileOf(id) ?? []);
+      if (files[0] && !files.some(readOnlyFileSystem.exists)) throw removed(files[0]);
+    });
   }
 
   #inTurn(change: () => Promise<void>): Promise<void> {

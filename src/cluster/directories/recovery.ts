@@ -1,7 +1,8 @@
 /** Makes a new cluster of the survivors of one that has lost its majority for good. */
 import { RaftError } from '../../errors.js';
-import { isLocked, lockDirectories } from '../../storage/directory/directory-lock.js';
+import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
+import { whyLocked } from '../../storage/owner/lock.js';
 import type { RecoveryPlan, Remains } from './recovery-plan.js';
 import { refound } from './refounding.js';
 
@@ -9,7 +10,9 @@ import { refound } from './refounding.js';
 export async function assertClosed({ folders }: Remains): Promise<void> {
   for (const { directory } of folders) {
     // A directory that cannot be listed is lost.
-    if (!(await isLocked(directory).catch(() => false))) continue;
+    const locked = await whyLocked(directory).catch(() => undefined);
+    if (locked === undefined) continue;
+    if (locked.details['isUnproven']) throw locked;
     const message = `${directory} is in use; expected a closed cluster. Stop its program first`;
     throw new RaftError('RAFT_STORAGE_LOCKED', message, {
       details: { outcome: 'rejected', directory },

@@ -4,9 +4,10 @@ import type { CodecName } from '../../api/codec.js';
 import { RaftError } from '../../errors.js';
 import { invalidOption } from '../../options/options.js';
 import { absentMachineUrl } from '../../replica/node/absent-machine.js';
-import { socketFolderOf } from '../../sharing/socket/socket-folder.js';
+import { socketPlacesOf } from '../../sharing/socket/socket-folder.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import { leadingNodes } from '../../storage/directory/identity.js';
+import { refuseNewerFiles } from '../../storage/directory/newer-files.js';
 import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
 import { dataFormat } from '../../storage/format.js';
 import type { ClusterOptions } from '../options.js';
@@ -69,6 +70,7 @@ export function clusterIn(path: string): StoredCluster | undefined {
     const found = founded.map(({ names, clusterId }) => `${names.join(' ')} of ${clusterId}`);
     throw noCluster(path, `holds the nodes of several clusters (${found.join(', ')})`);
   }
+  refuseNewerFiles(fs, Object.values(cluster.directories));
   const found = Object.entries(cluster.directories).flatMap(([id, directory]) => {
     const node = findingIn(survey, directory);
     return isKnown(node) && node.identity.nodeId === id ? [node] : [];
@@ -97,7 +99,7 @@ function joinedAt(path: string, node: Finding): StoredCluster {
     const { nodeId, nodes, codec, machines = {} } = node.identity;
     const paths = nodes.map((id) => [id, id === nodeId ? directory : join(directory, '?', id)]);
     const dataDir = Object.fromEntries(paths);
-    const folder = socketFolderOf(dataDir);
+    const [folder] = socketPlacesOf(dataDir);
     if (dirname(folder) === directory && node.names.includes(basename(folder))) {
       const hasMachines = Object.keys(machines).length > 0;
       const facts = { codec, format: dataFormat, hasMachines, directory, nodes: [node] };

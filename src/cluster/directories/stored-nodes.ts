@@ -3,7 +3,7 @@ import { orNothing } from '../../errors.js';
 import { checkOption, whole } from '../../options/options.js';
 import { hasData } from '../../storage/directory/restore.js';
 import type { RosterRecord } from '../../storage/directory/roster-file.js';
-import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
+import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { type ClusterOptions, type ResolvedOptions, resolveOptions } from '../options.js';
 import { withinAddressSpace } from '../reservation.js';
 import { otherNodes } from './decision.js';
@@ -23,10 +23,13 @@ const threadsMax = 16;
  *
  * Throws `RAFT_INVALID_OPTION` for other nodes, and as `lookUp` does.
  */
-export function resolveStored(given: ClusterOptions = {}): ResolvedOptions {
+export function resolveStored(
+  given: ClusterOptions = {},
+  fs: FileSystem = readOnlyFileSystem,
+): ResolvedOptions {
   const dataDir = orNothing(() => given.dataDir);
   if (!dataDir) return resolveOptions(given);
-  const { survey, clusters } = lookUp(readOnlyFileSystem, dataDir);
+  const { survey, clusters } = lookUp(fs, dataDir);
   const changed = changedClusterOf(given, clusters);
   const options = changed
     ? withPresentNodes(given, changed)

@@ -7,6 +7,7 @@
 import { isRaftError, RaftError } from '../../errors.js';
 import type { NodeId } from '../../raft/index.js';
 import { majorityOf } from '../../raft/quorum.js';
+import { isStorageFailure } from '../../replica/node/node-storage.js';
 import { sleep } from '../../time/clock.js';
 import type { ChangeHost } from './host.js';
 import { isAwake } from './majority.js';
@@ -74,8 +75,7 @@ export class CopyCheck {
       .then(
         () => void this.#found.set(id, 'sound'),
         async (error: unknown) => {
-          if (isRaftError(error) && error.code.startsWith('RAFT_STORAGE_'))
-            this.#found.set(id, error);
+          if (isRaftError(error) && isStorageFailure(error)) this.#found.set(id, error);
           // The node has died, or has not started yet.
           else await sleep(host.clock, lookMs, { signal });
         },

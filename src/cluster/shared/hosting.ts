@@ -4,8 +4,8 @@ import { type FeedRecord, MemoryFeed } from '../../client/reads/memory-feed.js';
 import { FailureBoard } from '../../client/routing/failure-board.js';
 import { MemberTable } from '../../memory/member-table.js';
 import type { Hosted, SharedDirectory } from '../../sharing/peer/hosted.js';
-import { SocketFolder, socketFolderOf } from '../../sharing/socket/socket-folder.js';
-import { isLocked, lockDirectory } from '../../storage/directory/directory-lock.js';
+import { SocketFolder, socketPlacesOf } from '../../sharing/socket/socket-folder.js';
+import { isLocked } from '../../storage/directory/directory-lock.js';
 import { readIdentity } from '../../storage/directory/identity.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import type { Cluster } from '../cluster.js';
@@ -20,10 +20,9 @@ export function sharedDirectoryOf(
   founders: Directories,
   present: () => Directories,
 ): SharedDirectory {
-  const folder = new SocketFolder(socketFolderOf(founders));
+  const folder = new SocketFolder(socketPlacesOf(founders));
   return {
     folder,
-    lockFolder: () => lockDirectory(folder.path),
     isInUse: async () => {
       for (const directory of Object.values(present())) if (await isLocked(directory)) return true;
       return false;

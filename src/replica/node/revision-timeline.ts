@@ -12,8 +12,9 @@
  * A row says: at this time, the node had read its mail and had not applied it, and had this
  * revision. So the next revision consists of changes that had begun by then. Only the node writes.
  */
-import type { StateMachine } from '../../store/state-machine.js';
+
 import type { EndedRun } from '../../store/state.js';
+import type { StateMachine } from '../../store/state-machine.js';
 
 const rowsMax = 2 ** 12;
 /** Rows that the node may write over while a reader looks at the others. */

@@ -70,7 +70,7 @@ export async function startGateway(
   context: ActorContext<GatewayRecord>,
   system: System,
 ): Promise<Behavior> {
-  const folder = new SocketFolder(context.data.folder, system);
+  const folder = new SocketFolder(context.data.places, system);
   const gateway = new Gateway(context, folder);
   try {
     await folder.listen(hostName, (socket) => gateway.accept(socket));

@@ -2,6 +2,7 @@
 import type { MemberRow } from '../../memory/member-table.js';
 import type { EndedRun } from '../../store/state.js';
 import type { Settings, Welcome } from '../socket/notices.js';
+import type { SocketPlaces } from '../socket/socket-folder.js';
 
 /**
  * Who may connect. Operators always may, and programs only if the store is `shared`. A `command`
@@ -10,8 +11,8 @@ import type { Settings, Welcome } from '../socket/notices.js';
 export type Access = 'private' | 'shared' | 'command';
 
 export interface GatewayRecord {
-  /** The path of its `SocketFolder`. */
-  readonly folder: string;
+  /** Of its `SocketFolder`. */
+  readonly places: SocketPlaces;
   readonly access: Access;
   readonly clusterId: string;
   readonly settings: Settings;

@@ -8,12 +8,15 @@ export class RevisionFinder {
   readonly #nodes: NodeMemories;
   readonly #clock: Clock;
   readonly #tickMs: number;
+  /** The last run had ended by then. */
+  readonly #startedAtMs: number;
   #caughtUp: Promise<void> | undefined;
 
   constructor(nodes: NodeMemories, clock: Clock, tickMs: number) {
     this.#clock = clock;
     this.#nodes = nodes;
     this.#tickMs = tickMs;
+    this.#startedAtMs = clock.nowMs();
   }
 
   /** The newest revision that surely has no change which began after `atMs`. */
@@ -22,7 +25,8 @@ export class RevisionFinder {
     await this.#caughtUp;
     const { all, lastRun } = this.#nodes;
     // The time in a batch may be a tick behind.
-    const isLater = lastRun !== undefined && lastRun.endMs + this.#tickMs < atMs;
+    const isLater =
+      lastRun !== undefined && Math.min(lastRun.endMs + this.#tickMs, this.#startedAtMs) < atMs;
     let revision = isLater ? lastRun.revision : 0;
     for (const { timeline, store } of all) {
       revision = Math.max(revision, timeline.revisionAt(atMs, store.newestRevision));

@@ -11,6 +11,7 @@
 
 import { dirname } from 'node:path';
 import { isRaftError, RaftError } from '../../errors.js';
+import { lockDirectory } from '../../storage/owner/lock.js';
 import { storageFailure } from '../../storage/storage-error.js';
 import type { Connection } from '../../system/system.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
@@ -170,7 +171,7 @@ export class HostSearch {
       if (clusterId !== undefined && !directory.mayHold(clusterId)) throw storeReplaced();
     };
     try {
-      this.#lock = await directory.lockFolder();
+      this.#lock = await lockDirectory(folder.path, folder.system);
     } catch (error) {
       if (!isRaftError(error, 'RAFT_STORAGE_LOCKED') || error.details['isUnproven']) {
         checkCluster();

@@ -29,8 +29,6 @@ export interface LocalClient {
 /** The data directory, as far as a search for its host needs it. */
 export interface SharedDirectory {
   readonly folder: SocketFolder;
-  /** Takes the lock of the folder. Rejects with `RAFT_STORAGE_LOCKED`. */
-  lockFolder(): Promise<Disposable>;
   /** Whether a process has locked the directory of a node. */
   isInUse(): Promise<boolean>;
   /** False if no node of this cluster is there. */

@@ -56,7 +56,9 @@ export async function showSign(folder: SocketFolder): Promise<Sign> {
     for (const path of made) orUndefined(() => files.removeFolder(path));
   };
   try {
-    files.makeFolders(directory);
+    // Another place may do.
+    if (folder.places.length > 1) orUndefined(() => files.makeFolders(directory));
+    else files.makeFolders(directory);
     listener = await folder.listen(owner, keep);
     return { owner, renew, nextVisit, remove, withdraw };
   } catch (error) {

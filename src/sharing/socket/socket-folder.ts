@@ -7,32 +7,52 @@
  *     busy          a process that opens or closes the directory; the others sleep there
  *     yield         a command that has the directory gives it up when somebody connects here
  *
+ * If each node has a path of its own, the folder has a place in the directory of each founder. A
+ * socket is in the first place that works, and moves on if that disk is lost. Readers look in all.
+ *
  * Windows has no sockets in folders. There they are named pipes, whose names follow from the path.
  */
 import { dirname, join } from 'node:path';
 import { isPeerOwner } from '../../protocol/frames.js';
 import { listenLastingly } from '../../system/lasting-listener.js';
 import { nodeSystem } from '../../system/node-system.js';
-import { type Connection, orUndefined, type Reading, type System } from '../../system/system.js';
+import {
+  type Connection,
+  codeOf,
+  orUndefined,
+  type Reading,
+  type System,
+} from '../../system/system.js';
+
+export type SocketPlaces = readonly [string, ...string[]];
 
 export const hostName = 'host';
 export const yieldName = 'yield';
 
 /** Somebody who leaves may remove the folder between its making and its first socket. */
 const triesMax = 20;
+/** What a failed connection says, the weakest first. Any other error leaves open who listens. */
+const absences: readonly unknown[] = [
+  'EIO',
+  'ESTALE',
+  'EACCES',
+  'ENOTDIR',
+  'ENOENT',
+  'ECONNREFUSED',
+];
 
 /**
- * The folder for the nodes with these directories: beside them if they are the folders of one
- * `dataDir`, else in that of the first node.
+ * The places of the folder for the founders with these directories: beside them if they are the
+ * folders of one `dataDir`, else in each. Release 0.2.0 knows only the first.
  */
-export function socketFolderOf(directories: Readonly<Record<string, string>>): string {
-  const [first = ''] = Object.keys(directories).sort();
-  const own = directories[first] ?? '';
-  const parent = dirname(own);
+export function socketPlacesOf(directories: Readonly<Record<string, string>>): SocketPlaces {
+  const [first = '', ...others] = Object.keys(directories).sort();
+  const parent = dirname(directories[first] ?? '');
   const isOne = Object.entries(directories).every(([id, path]) => path === join(parent, id));
-  if (!isOne) return join(own, '.sockets');
+  const inside = (id: string): string => join(directories[id] ?? '', '.sockets');
+  if (!isOne) return [inside(first), ...others.map(inside)];
   // Clusters whose nodes have different names can share a directory.
-  return join(parent, first === 'n1' ? '.sockets' : `.sockets-${first}`);
+  return [join(parent, first === 'n1' ? '.sockets' : `.sockets-${first}`)];
 }
 
 /** A name for a peer and its sign. No other one has had it. */
@@ -41,12 +61,15 @@ export function newOwner(system: System = nodeSystem): string {
 }
 
 export class SocketFolder {
-  readonly path: string;
+  readonly places: SocketPlaces;
   readonly system: System;
+  /** The place in which this process has last made a socket. */
+  path: string;
 
-  constructor(path: string, system: System = nodeSystem) {
-    this.path = path;
+  constructor(places: SocketPlaces, system: System = nodeSystem) {
+    this.places = places;
     this.system = system;
+    [this.path] = places;
   }
 
   /** The names of the signs of life. Their processes may have died. */
@@ -56,47 +79,75 @@ export class SocketFolder {
 
   /** As `System.listen`. It makes the folder. If either is removed, it makes them again. */
   async listen(name: string, onConnection: (socket: Connection) => void): Promise<Disposable> {
-    const { system } = this;
-    const home = (): string | undefined => orUndefined(() => system.files.idOf(dirname(this.path)));
-    const first = home();
-    return await listenLastingly(system, {
-      path: join(this.path, name),
-      listen: () => this.#listen(name, onConnection),
-      // Another directory at this path has another store.
-      isWanted: () => home() === first,
-    });
+    const { system, places } = this;
+    const homeOf = (place: string): string | undefined =>
+      orUndefined(() => system.files.idOf(dirname(place)));
+    const homes = places.map(homeOf);
+    // Another directory at one of these paths has another store.
+    const own = (): string[] =>
+      places.filter((place, at) => {
+        const home = homeOf(place);
+        return home !== undefined && home === (homes[at] ?? home);
+      });
+    let path = '';
+    const listen = async (): Promise<Disposable> => {
+      let failure: unknown;
+      for (const place of path === '' ? places : own()) {
+        try {
+          const listener = await this.#listen(join(place, name), onConnection);
+          [this.path, path] = [place, join(place, name)];
+          return listener;
+        } catch (error) {
+          failure ??= error;
+        }
+      }
+      throw failure;
+    };
+    const isWanted = (): boolean => own().length > 0;
+    return await listenLastingly(system, { path: () => path, listen, isWanted });
   }
 
-  async #listen(name: string, onConnection: (socket: Connection) => void): Promise<Disposable> {
+  async #listen(path: string, onConnection: (socket: Connection) => void): Promise<Disposable> {
     const { system } = this;
     for (let tries = 1; ; tries += 1) {
       try {
-        system.files.makePrivateFolder(this.path);
-        return await system.listen(join(this.path, name), onConnection);
+        system.files.makePrivateFolder(dirname(path));
+        return await system.listen(path, onConnection);
       } catch (error) {
-        if (tries === triesMax || !system.files.exists(dirname(this.path))) throw error;
+        if (tries === triesMax || !system.files.exists(dirname(dirname(path)))) throw error;
       }
     }
   }
 
   /** As `System.connect`. */
-  connect(name: string, reading?: Reading): Promise<Connection> {
-    return this.system.connect(join(this.path, name), reading);
+  async connect(name: string, reading?: Reading): Promise<Connection> {
+    const weightOf = (error: unknown): number => absences.indexOf(codeOf(error));
+    let failure: unknown;
+    for (const place of this.places) {
+      try {
+        return await this.system.connect(join(place, name), reading);
+      } catch (error) {
+        if (weightOf(error) < 0) throw error;
+        if (weightOf(error) > weightOf(failure)) failure = error;
+      }
+    }
+    throw failure;
   }
 
   has(name: string): boolean {
-    return !this.system.hasSocketFiles || this.system.files.exists(join(this.path, name));
+    return !this.system.hasSocketFiles || this.#pathsOf(name).some(this.system.files.exists);
   }
 
   /** Puts an empty file in the place of a socket. It refuses connections, and can be copied. */
   markEnded(name: string): void {
-    const draft = join(this.path, `${name}.ended`);
-    this.system.files.create(draft);
-    this.system.files.rename(draft, join(this.path, name));
+    const { files } = this.system;
+    const path = this.#pathsOf(name).find(files.exists) ?? join(this.path, name);
+    files.create(`${path}.ended`);
+    files.rename(`${path}.ended`, path);
   }
 
   remove(name: string): void {
-    orUndefined(() => this.system.files.remove(join(this.path, name)));
+    for (const path of this.#pathsOf(name)) orUndefined(() => this.system.files.remove(path));
   }
 
   /** Removes what a listener of this name has left, also one that was ended while it began. */
@@ -105,11 +156,17 @@ export class SocketFolder {
   }
 
   removeIfEmpty(): void {
-    orUndefined(() => this.system.files.removeFolder(this.path));
+    for (const place of this.places) orUndefined(() => this.system.files.removeFolder(place));
+  }
+
+  #pathsOf(name: string): string[] {
+    return this.places.map((place) => join(place, name));
   }
 
   get #names(): string[] {
-    return orUndefined(() => this.system.files.list(this.path))?.map(({ name }) => name) ?? [];
+    const { files } = this.system;
+    const entries = this.places.flatMap((place) => orUndefined(() => files.list(place)) ?? []);
+    return [...new Set(entries.map(({ name }) => name))];
   }
 }
 

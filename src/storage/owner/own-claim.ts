@@ -27,11 +27,9 @@ export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
     claim = newClaim(place, { hasSocket: false });
   }
   const withdraw = (): void => {
-    try {
-      removeClaim(place, claim);
-    } finally {
-      for (const part of held.splice(0)) part[Symbol.dispose]();
-    }
+    // On a disk that has failed it stays, like that of a process that was killed.
+    orUndefined(() => removeClaim(place, claim));
+    for (const part of held.splice(0)) part[Symbol.dispose]();
   };
   try {
     const file = join(directory, claim.name);
@@ -50,14 +48,15 @@ function listen(place: Place, claim: Claim): Promise<Disposable> {
   const [path, file] = [join(disk.path, claim.socket ?? ''), join(disk.path, claim.name)];
   // The owner of the directory must be able to ask a socket that root has left there.
   const options = { isPublic: true, keepsAlive: false };
-  // An earlier release knows only the socket. It may have taken the directory while that was gone.
+  // On a usual disk, an earlier release knows only the socket. It may have taken the directory
+  // while that was gone. Elsewhere it has seen the file.
   const yieldToEarlier = (): void => {
     const isEarlier = ({ kind, id }: Claim): boolean =>
       kind === 'socket' && id.slice(0, 6) !== place.scopeId;
-    if (claimsIn(place).some(isEarlier)) removeClaim(place, claim);
+    if (disk.isUsual && claimsIn(place).some(isEarlier)) removeClaim(place, claim);
   };
   return listenLastingly(system, {
-    path,
+    path: () => path,
     listen: () => system.listen(path, (connection) => connection.destroy(), options),
     isWanted: () => system.files.exists(file),
     onReturn: () => orUndefined(yieldToEarlier),

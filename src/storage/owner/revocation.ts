@@ -12,6 +12,7 @@ import { draftNames } from '../disk-space.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import { listSegments, preparedName, segmentPath } from '../wal/wal-segment.js';
 import { type Claim, type Place, placeOf, removeClaim } from './claim.js';
+import { Fence } from './fence.js';
 import { lockedBy, rivalsIn } from './lock.js';
 import { showClaim } from './own-claim.js';
 
@@ -19,12 +20,12 @@ const revokedSuffix = '~revoked';
 
 /**
  * Removes all claims, and resolves to the processes that were not proven dead. Rejects with
- * `RAFT_STORAGE_LOCKED` if one surely lives. It calls `detach` while nobody can take the directory.
+ * `RAFT_STORAGE_LOCKED` if one surely lives. `disk` has the files of the node.
  */
 export async function revokeClaims(
   system: System,
   directory: string,
-  detach: () => void,
+  disk: FileSystem,
 ): Promise<ProcessMark[]> {
   const place = placeOf(system, directory);
   // Without a claim of its own, a program could start beside a second, slower revocation.
@@ -36,7 +37,8 @@ export async function revokeClaims(
   if (first === undefined) return [];
   if (first.verdict === 'alive') throw lockedBy(place, first);
   const revoked = rivals.map(({ claim }) => revoke(place, claim));
-  detach();
+  // A second revocation may end this one's claim while it stands still, and let a program in.
+  detachFiles(new Fence(join(directory, own.claim.name), disk).disk, directory);
   for (const claim of revoked) {
     if (claim.kind !== 'format-1') removeClaim(place, claim);
     const earlier = claim.kind === 'format-1' && readFormat1Lock(system.files, directory);
@@ -58,7 +60,7 @@ function revoke({ system, directory }: Place, claim: Claim): Claim {
 }
 
 /** Makes sure that no file of a node is one that another process has open for writing. */
-export function detachFiles(fs: FileSystem, directory: string): void {
+function detachFiles(fs: FileSystem, directory: string): void {
   const drafts = fs.list(directory).filter((name) => draftNames.includes(name.split('~')[0] ?? ''));
   for (const name of drafts) fs.remove(join(directory, name));
   // While a log goes on in its next segment, it writes to both.

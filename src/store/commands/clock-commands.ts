@@ -31,7 +31,10 @@ function* beginRun(state: State, command: BatchReader): Work {
   const { contents, time, budget } = state;
   const run = command.key();
   const { run: lastRun, nowMs: lastMs } = time;
-  state.lastRun = { endMs: lastMs - time.shiftMs, revision: contents.records.revision };
+  const { revision } = contents.records;
+  // After a run without a change the earlier time holds too, and it serves more watches.
+  const earlierMs = state.lastRun?.revision === revision ? state.lastRun.endMs : Infinity;
+  state.lastRun = { endMs: Math.min(earlierMs, lastMs - time.shiftMs), revision };
   time.beginRun({ run, clockMs: command.argument(0), offsetMs: command.argument(1) });
   // Data format 2 has promised each lease and key its whole time after a start.
   if (lastRun === undefined) yield* contents.leases.renewAll(time.nowMs, budget);

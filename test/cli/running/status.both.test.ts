@@ -1,5 +1,5 @@
 /** `balsa status` on a directory. Threads: the clusters are real ones. */
-import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isRaftError } from '../../../src/errors.js';
 import { lockDirectories } from '../../../src/storage/directory/directory-lock.js';
@@ -121,14 +121,13 @@ soak('damage in a closed directory is named, and its text stays text', async (t)
   await cluster.close();
   damageLog(join(dataDir, 'n3'));
   writeFileSync(join(dataDir, 'n1', 'identity.json'), '\u001b[2J\u009b');
-  const odd = join(dataDir, '\u001b[2J');
-  mkdirSync(odd);
-  writeFileSync(join(odd, 'identity.json'), '{');
+  const odd = `${dataDir}\u001b[2J`;
+  renameSync(dataDir, odd);
 
-  const { exitCode, stdout } = await balsaHere(['status', '--data-dir', dataDir]);
+  const { exitCode, stdout } = await balsaHere(['status', '--data-dir', odd]);
 
   t.is(exitCode, 1);
-  t.regex(stdout, /is closed, and not healthy: 1 of 4 nodes can start/);
+  t.regex(stdout, /is closed, and not healthy: 1 of 3 nodes can start/);
   t.regex(stdout, /\nn3 +closed +RAFT_STORAGE_CORRUPT\n/);
   t.true(stdout.includes('\\u001b[2J'));
   t.notRegex(stdout.replaceAll('\n', ''), /\p{Cc}/u);

@@ -42,6 +42,35 @@ for (const [how, end] of Object.entries({
   });
 }
 
+test.serial('a full disk leaves nothing behind, and what was there before', async (t) => {
+  const directory = directoryOf(t);
+  const path = join(directory, 'backup');
+  await writeExport(path, sourceOf(7));
+  const { open } = nodeFileSystem;
+  let isFull = false;
+  const openFilling: typeof open = (...words) => {
+    const file = open(...words);
+    const write = file.write.bind(file);
+    file.write = (bytes, at) => {
+      if (isFull) throw Object.assign(new Error('ENOSPC: no space left'), { code: 'ENOSPC' });
+      write(bytes, at);
+    };
+    return file;
+  };
+  Object.assign(nodeFileSystem, { open: openFilling });
+  t.teardown(() => void Object.assign(nodeFileSystem, { open }));
+  const fill = (): void => {
+    isFull = true;
+  };
+
+  const exported = writeExport(path, sourceOf(9, fill));
+
+  await t.throwsAsync(exported, { code: 'RAFT_STORAGE_FAILED', message: /ENOSPC/ });
+  t.deepEqual(readdirSync(directory), ['backup']);
+  using reader = new BackupReader(nodeFileSystem, path);
+  t.true(reader.read().equals(Buffer.alloc(3 * 2 ** 19, 7)));
+});
+
 test.serial('more exports than a node runs at once wait for their turn', async (t) => {
   const directory = directoryOf(t);
   await using cluster = await createCluster({ size: 1, threads: 0 });

@@ -45,6 +45,20 @@ for (const [what, leave] of Object.entries(traces)) {
   });
 }
 
+test.serial('a start with another size beside a lost node is told the right size', async (t) => {
+  const dataDir = directoryOf(t);
+  await writeAll({ dataDir, threads: 0 }, 1);
+  lose(join(dataDir, 'n1'));
+
+  const opening = createCluster({ dataDir, size: 1, threads: 0 });
+
+  await t.throwsAsync(opening, {
+    code: 'RAFT_INVALID_OPTION',
+    message: /Leave `size` and `nodes`/,
+  });
+  t.is(await contentsOf({ dataDir, threads: 0 }), 'n1 n2 n3, n1 is down: 1');
+});
+
 test.serial('every command and every start sees the same nodes beside a copy', async (t) => {
   const dataDir = directoryOf(t);
   await writeAll({ dataDir, threads: 0 }, 1);
@@ -117,7 +131,7 @@ soak('old copies of a majority do not outvote the one node that has everything',
   cpSync(dataDir, copy, { recursive: true });
   // A long log makes its node the last one to start.
   await withCluster({ dataDir }, async (cluster) => {
-    await Promise.all(Array.from({ length: 80 }, (_, at) => cluster.set(`${at}`, 'x'.repeat(5e5))));
+    for (let at = 0; at < 80; at += 1) await cluster.set(`${at}`, 'x'.repeat(5e5));
   });
   await writeAll({ dataDir }, 'new');
   for (const id of ['n1', 'n2']) {

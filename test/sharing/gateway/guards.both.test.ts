@@ -32,7 +32,7 @@ interface Raw {
 }
 
 async function dial(t: ExecutionContext, { dataDir }: Machine): Promise<Raw> {
-  const socket = await new SocketFolder(join(dataDir, '.sockets')).connect('host');
+  const socket = await new SocketFolder([join(dataDir, '.sockets')]).connect('host');
   t.teardown(() => socket.destroy());
   const reader = new FrameReader(2 ** 25);
   const closed = new Promise((resolve) => socket.once('close', resolve));
@@ -129,7 +129,7 @@ soak(
 soak('a client refuses a host that speaks another protocol', async (t) => {
   const machine = machineOf(t, { size: 1 });
   await (await machine.open()).close();
-  const folder = new SocketFolder(join(machine.dataDir, '.sockets'));
+  const folder = new SocketFolder([join(machine.dataDir, '.sockets')]);
   const answers = [
     (socket: Socket) => {
       const writer = new FrameWriter(socket, () => {});

@@ -1,10 +1,12 @@
 /** A shared store shows its health in every process, and heals itself. */
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { openAsOperator } from '../../../src/cluster/shared/operator.js';
+import { openStore } from '../../../src/open-store.js';
+import { directoryOf } from '../../directory.js';
 import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 import { machineOf } from './puppet.js';
@@ -112,3 +114,29 @@ soak('200 short processes, 16 at a time, count exactly 200', async (t) => {
     Array.from({ length: 200 }, (_, at) => at + 1),
   );
 });
+
+for (const [what, spoil] of [
+  ['is lost', (path: string) => renameSync(path, `${path}-gone`)],
+  [
+    'can no longer be written',
+    (path: string) => {
+      renameSync(path, `${path}-gone`);
+      writeFileSync(path, '');
+    },
+  ],
+] as const) {
+  test.serial(`processes join and take over when the first node's disk ${what}`, async (t) => {
+    const root = directoryOf(t);
+    const dataDir = { n1: join(root, 'a'), n2: join(root, 'b'), n3: join(root, 'c') };
+    const options = { dataDir, shared: true, threads: 0, requestTimeoutMs: 60_000 } as const;
+    await using host = await openStore(options);
+    const { token } = await host.lock('job');
+
+    spoil(dataDir.n1);
+    await using guest = await openStore(options);
+
+    t.deepEqual(await guest.locks(), [{ name: 'job', token, waiters: 0 }]);
+    await host.close();
+    t.is(await guest.increment('n'), 1);
+  });
+}

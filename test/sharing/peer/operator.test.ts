@@ -27,16 +27,17 @@ test('an operator opens a closed directory, gives it up to a program, and keeps 
   t.deepEqual(readdirSync(dataDir), ['n1']);
 });
 
-test.serial('an operator reaches nodes on several disks through the first one', async (t) => {
+test.serial('an operator reaches nodes on several disks through any of them', async (t) => {
   const root = directoryOf(t);
   const dataDir = { n1: join(root, 'one'), n2: join(root, 'other') };
   const store = await openStore({ dataDir, size: 2, shared: true, requestTimeoutMs: 60_000 });
   await store.set('a', 1);
 
-  const operator = await openAsOperator(dataDir.n1, { timeoutMs: 60_000 });
+  const operator = await openAsOperator(dataDir.n2, { timeoutMs: 60_000 });
 
   t.is(await operator.store.get('a'), 1);
   await operator.close();
   await store.close();
-  await t.throwsAsync(openAsOperator(dataDir.n1), { message: /directory of one node/ });
+  await using later = await openAsOperator(dataDir.n1, { timeoutMs: 60_000 });
+  t.is(await later.store.get('a'), 1);
 });

@@ -1,6 +1,8 @@
 /** A cluster that loses its sockets or its claims, and the command that frees a directory. */
 import * as fs from 'node:fs';
 import { basename, join } from 'node:path';
+import { foundingRoster } from '../../../src/cluster/directories/logged-members.js';
+import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
 import { createCluster, openStore } from '../../../src/index.js';
 import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
 import { Fence } from '../../../src/storage/owner/fence.js';
@@ -94,6 +96,34 @@ for (const threads of [0, 3]) {
   });
 }
 
+test.serial('a process without its claims records no members, and deletes no node', async (t) => {
+  const dataDir = directoryOf(t);
+  const directories = Object.fromEntries(nodes.map((id) => [id, join(dataDir, id)]));
+  const data = new NodeDirectories({ directories, newClusterId: 'c' });
+  t.teardown(() => data.close());
+  await data.open();
+  const roster = { ...foundingRoster(['n1', 'n2']), founders: nodes, former: ['n3'] };
+
+  for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
+
+  await t.throwsAsync(data.remove('n3', roster), { code: 'RAFT_STORAGE_LOST' });
+  t.true(fs.existsSync(join(dataDir, 'n3', 'identity.json')));
+  t.false(fs.existsSync(join(dataDir, 'n1', 'members.json')));
+});
+
+test.serial('balsa member recover names the command that frees a directory', async (t) => {
+  const dataDir = directoryOf(t);
+  await (await createCluster({ dataDir, threads: 0 })).close();
+  fs.writeFileSync(join(dataDir, 'n1', elsewhere), '');
+  for (const id of ['n2', 'n3']) fs.rmSync(join(dataDir, id), { recursive: true });
+  const words = ['member', 'recover', '--data-dir', dataDir, '--accept-data-loss'];
+
+  const { stderr } = await balsaHere(words);
+  await balsaHere(/run: balsa (unlock .*)$/m.exec(stderr)[1].split(' '));
+
+  t.like(await balsaHere(words), { exitCode: 0 });
+});
+
 soak('an idle cluster without its claims stops answering reads', async (t) => {
   const dataDir = directoryOf(t);
   await using cluster = await createCluster({ dataDir, threads: 0 });
@@ -105,7 +135,6 @@ soak('an idle cluster without its claims stops answering reads', async (t) => {
   for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
   await until(() => failures === 3);
 
-  await until(async () => (await cluster.get('k').catch(() => 'refused')) === 'refused');
   await t.throwsAsync(cluster.get('k'), { code: 'RAFT_NO_QUORUM' });
 });
 
