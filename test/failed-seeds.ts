@@ -15,7 +15,7 @@ export const failedSeeds = {
   ],
   'swarm with changes': [],
   'swarm with the coordinator': [2_314, 5_207, 8_216],
-  'shared stores': [],
+  'shared stores': [224, 299, 930, 1_582, 1_690, 1_931],
   'changing turmoil': [],
   'store histories': [],
   'silent holders': [],
@@ -23,8 +23,9 @@ export const failedSeeds = {
   'lease reads': [],
   'failing disks': [],
   'damaged directories': [],
+  'harmed disks': [],
   'torn tails': [],
-  ownership: [],
+  ownership: [885, 1_343, 3_877],
   /** Of fast-check, for the properties of storage/power.both.test.ts. */
   'power cuts': [532_465_235],
 } satisfies Record<string, readonly number[]>;

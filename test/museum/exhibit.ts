@@ -28,6 +28,8 @@ export interface Exhibit {
   readonly sharing?: true;
   /** The seeds of `lab/sim/ownership/` look for it. */
   readonly ownership?: true;
+  /** The seeds of `lab/sim/directories/` look for it. */
+  readonly directories?: true;
   /** Why neither a seed nor a scenario may show it: another safeguard makes up for it. */
   readonly safeguard?: string;
   /** Shows the bug where random search takes long to reach it. */

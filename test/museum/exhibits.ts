@@ -2,6 +2,7 @@
 
 import { clients } from './bugs/clients.js';
 import { coordinator } from './bugs/coordinator.js';
+import { directories } from './bugs/directories.js';
 import { disks } from './bugs/disks.js';
 import { elections } from './bugs/elections.js';
 import { everyday } from './bugs/everyday.js';
@@ -25,6 +26,7 @@ export const exhibits: readonly Exhibit[] = [
   ...members,
   ...coordinator,
   ...ownership,
+  ...directories,
   ...clients,
   ...store,
   ...outcomes,

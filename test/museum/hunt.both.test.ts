@@ -7,13 +7,14 @@ import { runScenario } from '../../src/lab/sim/simulation.js';
 import { inTurn } from '../seeds.js';
 import { soak, test, times } from '../soak.js';
 import { coordinator } from './bugs/coordinator.js';
+import { directories } from './bugs/directories.js';
 import { members } from './bugs/members.js';
 import { ownership } from './bugs/ownership.js';
 import { sharing } from './bugs/sharing.js';
 import { differencesOf } from './differences.js';
 import type { Exhibit } from './exhibit.js';
 import { exhibits } from './exhibits.js';
-import { hunt, runPinned, runSeed } from './hunt.js';
+import { hunt, runPinned, runSeed, seedsFor } from './hunt.js';
 
 /** Found by one of the first seeds. `npm run museum` looks for all bugs. */
 const early = [
@@ -41,7 +42,8 @@ function poolOf(t: ExecutionContext): Piscina {
 async function find(t: ExecutionContext, exhibit: Exhibit, seedsMax: number) {
   const pool = poolOf(t);
   const seed = readScore().bugs.find(({ id }) => id === exhibit.id)?.swarm?.seed ?? Infinity;
-  const invariant = seed <= seedsMax ? await runSeed(pool, exhibit, seed) : undefined;
+  const isInReach = seed <= seedsFor(exhibit, seedsMax);
+  const invariant = isInReach ? await runSeed(pool, exhibit, seed) : undefined;
   return invariant === undefined ? await hunt(pool, exhibit, seedsMax) : { seed, invariant };
 }
 
@@ -72,7 +74,7 @@ for (const id of inTurn(early)) {
   });
 }
 
-for (const exhibit of inTurn([...members, ...coordinator, ...ownership])) {
+for (const exhibit of inTurn([...members, ...coordinator, ...ownership, ...directories])) {
   soak(`the swarm with changes finds ${exhibit.id} within ${changingSeedsMax} seeds`, async (t) => {
     t.timeout(180_000);
     const { seed, invariant } = await find(t, exhibit, changingSeedsMax);

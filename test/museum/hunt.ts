@@ -20,12 +20,19 @@ function kindOf({ changes, coordinator }: Exhibit): SwarmKind {
 
 /** The module whose `runSeeds` looks for a bug. */
 function seedsFileOf(exhibit: Exhibit, root: URL): string {
-  const folder = (['sharing', 'ownership'] as const).find((kind) => exhibit[kind]) ?? '.';
+  const folder =
+    (['sharing', 'ownership', 'directories'] as const).find((kind) => exhibit[kind]) ?? '.';
   return new URL(`lab/sim/${folder}/simulation.js`, root).href;
 }
 
-/** Runs seeds 1, 2, … up to `seedsMax` until one breaks something. */
-export async function hunt(pool: Piscina, exhibit: Exhibit, seedsMax: number): Promise<Hunt> {
+/** A seed of harmed disks costs a tenth of the others, so ten times as many run. */
+export function seedsFor(exhibit: Exhibit, seeds: number): number {
+  return exhibit.directories ? 10 * seeds : seeds;
+}
+
+/** Runs seeds 1, 2, … until one breaks something. */
+export async function hunt(pool: Piscina, exhibit: Exhibit, wanted: number): Promise<Hunt> {
+  const seedsMax = seedsFor(exhibit, wanted);
   await using copy = await copyWith(exhibit);
   const filename = seedsFileOf(exhibit, copy.root);
   let simulatedMs = 0;

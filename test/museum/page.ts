@@ -27,15 +27,17 @@ export function pageOf(score: MuseumScore): string {
     'to reach also has a pinned scenario, which plays its exact sequence. Without the bug, the',
     'scenario breaks nothing. "(changes)" marks a seed of `balsa sim --changes`, and',
     '"(coordinator)" one of `balsa sim --coordinator`. "(sharing)" marks a seed of',
-    '[a shared store](lab/simulator.md#shared-stores), and "(ownership)" one of',
-    '[the simulated kernel](internals/directories.md#who-owns-a-directory).',
+    '[a shared store](lab/simulator.md#shared-stores), "(ownership)" one of',
+    '[the simulated kernel](internals/directories.md#who-owns-a-directory), and "(directories)" one of',
+    '[harmed disks](internals/directories.md#how-it-is-opened).',
     '',
     '`npm run museum` writes this page and its figures, [museum.json](museum.json); do not edit',
     'them. `npm run museum -- --check` runs only the recorded seed and scenario of each bug, and',
     'fails if one of them no longer breaks the same invariant. `--renew --only ID,…` measures some',
     'bugs again.',
     '',
-    `Of ${bugs.length} bugs the swarm found ${found} within ${seedsMax} seeds each, in ` +
+    `Of ${bugs.length} bugs the swarm found ${found} within ${seedsMax} seeds each ` +
+      `(${10 * seedsMax} of the short seeds of harmed disks), in ` +
       `${simulatedHours.toFixed(1)} simulated hours in all. A pinned scenario shows ${shown} more` +
       `${missed === 0 ? '' : `; neither shows ${missed}`}.`,
     '',
@@ -61,7 +63,9 @@ export function pageOf(score: MuseumScore): string {
 
 function rowOf(bug: ScoredBug): string {
   const { pitfall, title, seen, swarm, simulatedMinutes, pinned, safeguard } = bug;
-  const kind = (['changes', 'coordinator', 'sharing', 'ownership'] as const).find((one) => bug[one]);
+  const kind = (['changes', 'coordinator', 'sharing', 'ownership', 'directories'] as const).find(
+    (one) => bug[one],
+  );
   const cells = [
     pitfall ?? '',
     title,

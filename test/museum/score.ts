@@ -116,6 +116,7 @@ async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {
     ...(exhibit.changes && { changes: true }),
     ...(exhibit.coordinator && { coordinator: true }),
     ...(exhibit.sharing && { sharing: true }),
+    ...(exhibit.directories && { directories: true }),
     ...(exhibit.ownership && { ownership: true }),
     simulatedMinutes: rounded(60 * simulatedHours),
     pinned: pinned === undefined ? null : { invariant: pinned.invariant ?? null },

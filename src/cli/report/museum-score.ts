@@ -37,6 +37,8 @@ export interface ScoredBug {
   readonly sharing?: true;
   /** The seeds are those of `lab/sim/ownership/`. */
   readonly ownership?: true;
+  /** The seeds are those of `lab/sim/directories/`. */
+  readonly directories?: true;
   /** Until that seed, or else of all seeds. */
   readonly simulatedMinutes: number;
   /** What the scenario of this bug broke, if anything. `null`: it has no scenario. */

@@ -63,8 +63,13 @@ ${figureOf(markup`<pre>${swarmText(swarm, quiet.colours).trim()}</pre>`, origin,
 }
 
 function finderOf(bug: ScoredBug): Markup {
-  const part = bug.ownership ? ' of ownership' : bug.changes ? ' with changes' : '';
-  const kind = bug.coordinator ? ' with the coordinator' : part;
+  const kind =
+    (bug.changes && ' with changes') ??
+    (bug.coordinator && ' with the coordinator') ??
+    (bug.sharing && ' of a shared store') ??
+    (bug.ownership && ' of ownership') ??
+    (bug.directories && ' of harmed disks') ??
+    '';
   if (bug.swarm !== null) return verdictMarkup('good', `seed ${bug.swarm.seed}${kind}`);
   if (isCaught(bug)) return verdictMarkup('good', 'a scenario');
   return verdictMarkup('open', bug.safeguard === null ? 'nothing' : 'nothing: a safeguard helps');

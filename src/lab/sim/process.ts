@@ -27,7 +27,14 @@ export class HistoryWriter {
   #time = -1;
 
   /** If nobody watches all keys, revisions are left out: then each key is judged by itself. */
-  constructor(world: World, { isObserved = false, settleAfterMs, safetyMs }: Pick<Scenario, 'isObserved' | 'settleAfterMs' | 'safetyMs'>) {
+  constructor(
+    world: World,
+    {
+      isObserved = false,
+      settleAfterMs,
+      safetyMs,
+    }: Pick<Scenario, 'isObserved' | 'settleAfterMs' | 'safetyMs'>,
+  ) {
     this.world = world;
     this.unsettled = new UnsettledCalls(world, { afterMs: settleAfterMs, untilMs: safetyMs });
     this.#isObserved = isObserved;

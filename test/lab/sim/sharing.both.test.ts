@@ -1,6 +1,6 @@
 /** Seeds run the real peers, gateway and takeover of a shared store. */
 import test from 'ava';
-import { runSharingSeed } from '../../../src/lab/sim/sharing/simulation.js';
+import { runSeeds, runSharingSeed } from '../../../src/lab/sim/sharing/simulation.js';
 import { seedsOf } from '../../seeds.js';
 
 test('a shared store keeps its promises under seeds', async (t) => {
@@ -20,7 +20,7 @@ test('a shared store keeps its promises under seeds', async (t) => {
 });
 
 test('a seed of a shared store runs the same way each time', async (t) => {
-  const [one, other] = [await runSharingSeed(2), await runSharingSeed(2)];
+  const task = { firstSeed: 2, count: 1 };
 
-  t.deepEqual(one, other);
+  t.deepEqual(await runSeeds(task), await runSeeds(task));
 });

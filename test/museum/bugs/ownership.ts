@@ -47,7 +47,13 @@ const bugs: readonly Exhibit[] = [
     id: 'revoked-shares-files',
     title: 'the successor of a revoked owner writes to the file that the other has open',
     seen: 'gastownhall/beads #2933, for a removed lock file',
-    edits: [{ file: 'storage/owner/revocation.js', find: '    detach();', replace: '' }],
+    edits: [
+      {
+        file: 'storage/owner/revocation.js',
+        find: '    detachFiles(new',
+        replace: '    void (new',
+      },
+    ],
   },
 ];
 

@@ -2,23 +2,21 @@
  * The `dataDir` of a simulated cluster: identities and rosters, which the real `RosterKeeper`
  * writes. The logs are on the disks of the nodes.
  */
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import { clustersIn } from '../../../cluster/directories/found-clusters.js';
 import type { Directories } from '../../../cluster/directories/layout.js';
 import { RosterKeeper } from '../../../cluster/directories/roster-keeper.js';
+import { surveyOf } from '../../../cluster/directories/survey.js';
 import type { MemberDirectories } from '../../../cluster/membership/host.js';
 import { invalidOption } from '../../../options/options.js';
 import { identityPath, readIdentity, writeIdentity } from '../../../storage/directory/identity.js';
-import {
-  type RosterRecord,
-  readRoster,
-  rosterPath,
-} from '../../../storage/directory/roster-file.js';
+import type { RosterRecord } from '../../../storage/directory/roster-file.js';
 import { FaultyFileSystem } from '../../../storage/file-system/faulty.js';
 import { dataFormat } from '../../../storage/format.js';
 import { SimulatedDisk } from '../disk/simulated-disk.js';
 import type { ProgramThread } from './program-thread.js';
 
-const home = join('/data');
+const home = resolve('/simulated');
 const clusterId = 'simulated';
 /** The log that a new directory gets is never used. */
 const storage = { segmentBytes: 1_024, entryBytesMax: 256 };
@@ -28,14 +26,11 @@ export class RosterDisk {
   readonly fileSystem: FaultyFileSystem;
   readonly #disk = new SimulatedDisk();
   readonly #founders: readonly string[];
-  /** The nodes that have had a directory. */
-  readonly #names: Set<string>;
   /** Undefined after a change of the disk. */
   #newest: { readonly record: RosterRecord | undefined } | undefined;
 
   constructor(founders: readonly string[]) {
     this.#founders = founders;
-    this.#names = new Set(founders);
     this.fileSystem = new FaultyFileSystem(this.#disk, () => {});
     this.#disk.onChange = () => {
       this.#newest = undefined;
@@ -47,13 +42,9 @@ export class RosterDisk {
     }
   }
 
-  /** The roster with the highest version. Undefined if the members have never changed. */
+  /** The roster that a start would find. Undefined if the members have never changed. */
   get stored(): RosterRecord | undefined {
-    const read = (id: string): RosterRecord | [] =>
-      readRoster(this.#disk, rosterPath(join(home, id))) ?? [];
-    this.#newest ??= {
-      record: [...this.#names].flatMap(read).sort((a, b) => b.version - a.version)[0],
-    };
+    this.#newest ??= { record: clustersIn(surveyOf(this.#disk, home))[0]?.stored };
     return this.#newest.record;
   }
 
@@ -96,7 +87,6 @@ export class RosterDisk {
       },
       add: (nodeId, _dataDir, roster) => {
         const directory = join(home, nodeId);
-        this.#names.add(nodeId);
         this.#disk.makeDirectory(directory);
         return inTurn(keeper.add(fs, { nodeId, directory }, roster));
       },

@@ -8,7 +8,7 @@
  * are journaled, so some first part of their changes is there.
  */
 
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
 import type { Prng } from '../../../prng.js';
 import type { FileSystem, OpenFile } from '../../../storage/file-system/file-system.js';
 
@@ -73,8 +73,13 @@ export class SimulatedDisk implements FileSystem {
     if (!this.#state.directories.has(directory)) {
       throw failure('ENOENT', `no such directory, scandir '${directory}'`);
     }
-    const paths = [...this.#state.cached.keys()].filter((path) => dirname(path) === directory);
-    return paths.map((path) => path.slice(directory.length + 1));
+    const all = [...this.#state.cached.keys(), ...this.#state.directories];
+    return all.filter((path) => dirname(path) === directory).map((path) => basename(path));
+  }
+
+  /** Of all files. */
+  get paths(): string[] {
+    return [...this.#state.cached.keys()];
   }
 
   makeDirectory(path: string): void {

@@ -3,7 +3,7 @@ import { isRaftError } from '../../../errors.js';
 import { hostName, SocketFolder } from '../../../sharing/socket/socket-folder.js';
 import { Fence } from '../../../storage/owner/fence.js';
 import { type DirectoryLock, lockDirectory } from '../../../storage/owner/lock.js';
-import { detachFiles, revokeClaims } from '../../../storage/owner/revocation.js';
+import { revokeClaims } from '../../../storage/owner/revocation.js';
 import { sleep } from '../../../time/clock.js';
 import type { SimulatedKernel } from '../system/kernel.js';
 import type { SimulatedProcess } from '../system/process.js';
@@ -59,7 +59,7 @@ export class Owners {
       this.counts.taken += 1;
       this.#locks.set(process, lock);
       try {
-        const folder = new SocketFolder(socketFolder, process);
+        const folder = new SocketFolder([socketFolder], process);
         using _host = await folder.listen(hostName, (socket) => socket.destroy());
         await this.#write(process, lock, goesOn);
       } finally {
@@ -70,14 +70,15 @@ export class Owners {
 
   /** `balsa unlock`, by an operator who does not know whether the owner lives. Never rejects. */
   async unlock(process: SimulatedProcess): Promise<string> {
-    const disk = this.#log.fileSystem(process.files.exists, (write) => write());
-    const detach = (): void => {
+    const files = this.#log.fileSystem(process.files.exists, (write) => write());
+    const list: typeof files.list = (path) => {
       // The command may be killed here too.
-      process.files.list(directory);
-      detachFiles(disk, directory);
+      process.files.list(path);
+      return files.list(path);
     };
+    const disk = { ...files, list };
     return await this.#guarded(process, async () => {
-      this.counts.revoked += (await revokeClaims(process, directory, detach)).length;
+      this.counts.revoked += (await revokeClaims(process, directory, disk)).length;
     });
   }
 

@@ -12,6 +12,8 @@ import type { Member, Role, SharingMachine } from './machine.js';
 
 export const counterKey = 'n';
 export const registerKey = 'k';
+/** From a call to the nodes and back, if nobody is frozen. */
+const wayMsMax = 50;
 
 /** What all applications of a run share. */
 export interface Stage {
@@ -115,7 +117,8 @@ export class Application implements Member {
   async #leave(): Promise<void> {
     this.#lock = undefined;
     await this.store?.close();
-    if (this.#stage.machine.hostIn(this.process)) this.#report('a close ends the nodes', 'they run');
+    if (this.#stage.machine.hostIn(this.process))
+      this.#report('a close ends the nodes', 'they run');
     this.kill();
   }
 
@@ -160,6 +163,8 @@ export class Application implements Member {
   }
 
   async #watch(store: EmbeddedClient): Promise<void> {
+    const { time } = this.#stage.machine.world;
+    const calledAtMs = time.nowMs();
     this.watched = 0;
     try {
       for await (const { changes } of store.watch<number>(counterKey)) {
@@ -168,7 +173,10 @@ export class Application implements Member {
     } catch (error) {
       const isExcused = !this.isActive || this.wasLost || this.#wasCutOff;
       const isOfNodes = isRaftError(error, 'RAFT_NO_QUORUM');
-      if (!isExcused && !isOfNodes) this.#report('a watch goes on', `${error}`);
+      // A store without history may forget a revision while the call is on its way.
+      const wasOnItsWay = this.watched === 0 && time.nowMs() - calledAtMs < wayMsMax;
+      const isOutrun = isRaftError(error, 'RAFT_COMPACTED') && wasOnItsWay;
+      if (!isExcused && !isOfNodes && !isOutrun) this.#report('a watch goes on', `${error}`);
     }
     this.watched = undefined;
   }

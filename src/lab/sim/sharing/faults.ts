@@ -1,7 +1,7 @@
 /** What a seed does to the processes that share a store. */
 import type { Prng } from '../../../prng.js';
 import type { Application, Stage } from './application.js';
-import { type Role, socketFolder } from './machine.js';
+import { firstDisk, type Role } from './machine.js';
 
 export interface FaultStage extends Stage {
   readonly prng: Prng;
@@ -63,7 +63,12 @@ export const sharingFaults: Readonly<Record<string, SharingFault>> = {
     if (machine.host?.isEnded === false) machine.host.crashGateway(prng.pick([10, 10, undefined]));
   },
   cleaner: ({ machine, prng, applications }) => {
-    const sockets = machine.kernel.sockets.filter((path) => path.startsWith(socketFolder));
+    if (machine.places.length > 1 && prng.chance(0.5)) {
+      machine.world.reach('first disk lost');
+      for (const one of applications) one.wasLost = true;
+      return machine.remove(firstDisk);
+    }
+    const sockets = machine.kernel.sockets.filter((path) => path.includes('/.sockets/'));
     for (const path of sockets.filter(() => prng.chance(0.5))) {
       // The name of a sign is not known before its store is open.
       for (const one of applications) one.wasLost ||= path.endsWith(one.store?.owner ?? '');

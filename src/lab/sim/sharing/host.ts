@@ -68,7 +68,7 @@ export class SimulatedHost implements Hosted {
     this.members = world.members;
     this.failures = new FailureBoard(failures, world.members);
     this.#record = {
-      ...{ folder: folder.path, access, clusterId, settings, pid: process.pid },
+      ...{ places: folder.places, access, clusterId, settings, pid: process.pid },
       ...{ machineVersions: undefined, members: world.members.memory, failures, nodes },
     };
     const timelines = all.map(({ timeline }) => new RevisionTimeline(timeline));

@@ -3,7 +3,11 @@ import { EmbeddedClient } from '../../../client/embedded-client.js';
 import type { Hosted, SharedDirectory } from '../../../sharing/peer/hosted.js';
 import { Peer } from '../../../sharing/peer/peer.js';
 import type { Settings } from '../../../sharing/socket/notices.js';
-import { hostName, SocketFolder } from '../../../sharing/socket/socket-folder.js';
+import {
+  hostName,
+  SocketFolder,
+  type SocketPlaces,
+} from '../../../sharing/socket/socket-folder.js';
 import { lockDirectory, whyLocked } from '../../../storage/owner/lock.js';
 import { sleep } from '../../../time/clock.js';
 import { SimulatedKernel } from '../system/kernel.js';
@@ -11,7 +15,9 @@ import type { SimulatedProcess } from '../system/process.js';
 import type { World } from '../world.js';
 import { cannotOpenFiles, hostActors, SimulatedHost } from './host.js';
 
-export const socketFolder = '/data/.sockets';
+const socketFolder = '/data/.sockets';
+/** Of a first founder that has a path of its own. */
+export const firstDisk = '/first';
 /** It stands for the directories of all nodes. */
 const nodeDirectory = '/data/n1';
 /** How often a process may try the socket of the gateway while another one opens the directory. */
@@ -34,6 +40,7 @@ export interface Member {
 export class SharingMachine {
   readonly world: World;
   readonly kernel: SimulatedKernel;
+  readonly places: SocketPlaces;
   /** The last one. It may have ended. */
   host: SimulatedHost | undefined;
   /** Called before each call of a process to the kernel. */
@@ -45,11 +52,13 @@ export class SharingMachine {
   #removals = 0;
 
   constructor(world: World) {
+    const hasOwnPaths = world.prng.fork('places').chance(0.25);
     this.world = world;
+    this.places = hasOwnPaths ? [`${firstDisk}/.sockets`, socketFolder] : [socketFolder];
     this.kernel = new SimulatedKernel({ time: world.time, prng: world.prng.fork('kernel') });
     this.kernel.spawn().files.makeFolders(nodeDirectory);
     this.kernel.beforeCall = (process, call, path) => {
-      const isAttempt = call === 'connect' && path === `${socketFolder}/${hostName}`;
+      const isAttempt = call === 'connect' && path === `${this.places[0]}/${hostName}`;
       if (isAttempt) this.#attempts?.set(process, (this.#attempts.get(process) ?? 0) + 1);
       this.beforeCall(process);
     };
@@ -86,11 +95,10 @@ export class SharingMachine {
     const { world } = this;
     const { requestTimeoutMs } = world.setup.options;
     this.#processes.add(process);
-    const folder = new SocketFolder(socketFolder, process);
+    const folder = new SocketFolder(this.places, process);
     const isOperator = role === 'command' || role === 'reader';
     const directory: SharedDirectory = {
       folder,
-      lockFolder: () => lockDirectory(socketFolder, process),
       isInUse: async () => (await whyLocked(nodeDirectory, process)) !== undefined,
       mayHold: () => true,
     };
