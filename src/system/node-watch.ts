@@ -15,14 +15,16 @@ const lookEveryMs = 5_000;
 export function watch(path: string, onChange: () => void): Disposable {
   let watcher: fs.FSWatcher | undefined;
   let timer: Timer | undefined;
-  const renewIn = (delayMs: number): void => {
-    stop();
-    timer = systemClock.setTimer(delayMs, renew, { keepsAlive: false });
+  const lookIn = (delayMs: number): void => {
+    timer = systemClock.setTimer(delayMs, look, { keepsAlive: false });
   };
-  const notice = (): void => renewIn(settleMs);
-  const renew = (): void => {
-    renewIn(lookEveryMs);
-    watcher = orUndefined(() => begin(path, notice)?.on('error', notice));
+  const notice = (): void => {
+    stop();
+    lookIn(settleMs);
+  };
+  const look = (): void => {
+    lookIn(lookEveryMs);
+    watcher ??= orUndefined(() => begin(path, notice)?.on('error', notice));
     onChange();
   };
   const stop = (): void => {
