@@ -23,7 +23,7 @@ export const failedSeeds = {
   'lease reads': [],
   'failing disks': [],
   'damaged directories': [],
-  'harmed disks': [],
+  'harmed disks': [3_737_500_234],
   'torn tails': [],
   ownership: [885, 1_343, 3_877],
   /** Of fast-check, for the properties of storage/power.both.test.ts. */

@@ -24,6 +24,7 @@ import {
   readableAmong,
   votersOf,
 } from './logged-members.js';
+import { rivalRecoveries } from './rival-recoveries.js';
 import { type Finding, findingIn, rosterIn, type Survey } from './survey.js';
 
 /** The directory that a node is given, and why the node may not use it, if so. */
@@ -54,6 +55,8 @@ export type Failures = ReadonlyMap<NodeId, RaftError>;
 /** It judges the logs that the survey has. A node checks its own log when it starts. */
 export function decide(survey: Survey, places: Places, failures: Failures = new Map()): Decision {
   const { stored, directories } = places;
+  const rivalry = rivalRecoveries(survey, Object.keys(places.founders));
+  if (rivalry !== undefined) return refuse(rivalry);
   const found = Object.entries(directories).map(([id, path]) => look(survey, id, path, failures));
   const current = found.filter(isKnown).filter(({ identity }) => {
     return !stored?.supersedes.includes(identity.clusterId);

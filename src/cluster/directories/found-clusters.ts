@@ -58,7 +58,7 @@ export function foldersOf(survey: Survey): Finding[] {
 }
 
 /** The nodes and signposts to which the options lead. Each has one roster at most. */
-function seedsOf(survey: Survey): Finding[] {
+export function seedsOf(survey: Survey): Finding[] {
   const { root, given } = survey;
   const folders = foldersOf(survey).filter((folder) => {
     if (root === undefined) return true;

@@ -12,6 +12,7 @@ import { type FoundCluster, foldersOf } from './found-clusters.js';
 import { type Directories, pathIn } from './layout.js';
 import { type Known, type Readable, readableAmong, votersOf } from './logged-members.js';
 import { lookUp } from './lookup.js';
+import { rivalRecoveries } from './rival-recoveries.js';
 import { type Finding, findingIn, type Survey } from './survey.js';
 import { isInterrupted } from './upgrade.js';
 
@@ -63,11 +64,13 @@ export function remainsIn(
   return { ...cluster, survey, isUnfinished: nodes.some((node) => isInterrupted(node, nodes)) };
 }
 
-/** It uses no disk. Throws `RAFT_STORAGE_LOST` if no node has a log. */
+/** It uses no disk. Throws `RAFT_STORAGE_LOST` if no node has a log, and as `rivalRecoveries`. */
 export function planRecovery(remains: Remains): RecoveryPlan {
   const { survey, names: founders, directories, folders, stored } = remains;
   const old = folders.find(({ identity }) => identity.format1Log !== undefined);
   if (old !== undefined) throw notUpgraded(old.directory);
+  const rivalry = rivalRecoveries(survey, founders);
+  if (rivalry !== undefined) throw rivalry;
   const readable = readableAmong(folders);
   const inPlace = readable.filter((node) => pathIn(directories, idOf(node)) === node.directory);
   if (readable.length === 0) throw noSurvivor(directories);

@@ -108,6 +108,31 @@ soak('nodes that a recovery gave up never serve again, once a start has seen the
   await t.throwsAsync(createCluster(options), { code: 'RAFT_STORAGE_LOST' });
 });
 
+soak('two recoveries of one cluster are refused until one is moved away', async (t) => {
+  const root = directoryOf(t);
+  const { on, options } = spread(root);
+  const paths = Object.entries(options.dataDir).map((pair) => pair.join('='));
+  const recover = () => balsaHere(['member', 'recover', ...paths, '--accept-data-loss']);
+  await writeAll(options, 'old');
+  for (const disk of [1, 2]) renameSync(on(disk), join(root, `away${disk}`));
+  for (const disk of [1, 2]) {
+    for (const any of [1, 2, 3]) lose(on(any));
+    renameSync(join(root, `away${disk}`), on(disk));
+    await recover();
+    await writeAll(options, `from ${disk}`);
+    if (disk === 1) renameSync(on(1), join(root, 'away1'));
+  }
+  lose(on(1));
+  renameSync(join(root, 'away1'), on(1));
+
+  const { details } = await t.throwsAsync(createCluster(options), { message: /more than once/ });
+  t.regex((await recover()).stderr, /more than once/);
+
+  t.deepEqual(Object.values(details.rivals), [[on(1)], [on(2), on(3)]]);
+  lose(on(1));
+  t.is(await contentsOf(options), 'b: from 2');
+});
+
 soak('an old copy of the only founder stays down, at a start and at a restart', async (t) => {
   const [dataDir, copy] = [directoryOf(t), directoryOf(t)];
   await writeAll({ dataDir, size: 1 }, 'old');

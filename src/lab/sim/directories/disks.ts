@@ -1,5 +1,5 @@
 /** The disks of a simulated machine, and what happens to a folder while its cluster is closed. */
-import { join, sep } from 'node:path';
+import { dirname, join, sep } from 'node:path';
 import type { Prng } from '../../../prng.js';
 import { SimulatedDisk } from '../disk/simulated-disk.js';
 
@@ -39,6 +39,15 @@ export class Disks {
     this.#harmed.add(folder);
     this.fs.losePower('all', prng);
     return `${folder} ${kind}`;
+  }
+
+  /** Of a folder or a file. */
+  moveAway(path: string): void {
+    for (const file of this.#filesIn(path).keys()) {
+      this.fs.remove(file);
+      this.fs.syncDirectory(dirname(file));
+    }
+    this.#harmed.add(path);
   }
 
   #put(path: string, bytes: Uint8Array): void {

@@ -102,11 +102,19 @@ class Life {
     } catch (error) {
       if (!isRaftError(error)) throw error;
       this.#story.push(`refused: ${error.message}`);
+      if (error.details['rivals'] !== undefined) return this.#keepOne(error.details['rivals']);
       if (error.message.includes('balsa member recover')) return this.#recover();
       this.#counts.refused += 1;
       this.#require(!this.#hasWitness, 'a whole voter is never given up');
       return undefined;
     }
+  }
+
+  #keepOne(rivals: unknown): OpenCluster | undefined {
+    const all = Object.entries(rivals as Record<string, string[]>);
+    const kept = all.find(([id]) => id === this.#last?.clusterId) ?? all[0];
+    for (const one of all) if (one !== kept) for (const path of one[1]) this.#disks.moveAway(path);
+    return this.#start();
   }
 
   #recover(): OpenCluster | undefined {
