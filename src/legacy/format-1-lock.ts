@@ -5,7 +5,8 @@
  * An upgrade must not replace files that such a process writes to, or begins to write to.
  */
 import { join } from 'node:path';
-import { codeOf, type Files, orUndefined } from '../system/system.js';
+import { orNothing } from '../errors.js';
+import { codeOf, type Files } from '../system/system.js';
 
 /** A process as that release describes it. What the system does not tell is absent. */
 export interface Format1Holder {
@@ -35,7 +36,7 @@ export function readFormat1Lock(
   const number = numbers.reduce((max, found) => Math.max(max, Number(found ?? 0)), 0);
   if (number === 0) return undefined;
   const name = nameOf(number);
-  const holder = orUndefined(() => JSON.parse(files.read(join(directory, name))) as Format1Holder);
+  const holder = orNothing(() => JSON.parse(files.read(join(directory, name))) as Format1Holder);
   return { number, name, holder: holder && holder.pid > 0 ? holder : undefined };
 }
 

@@ -1,7 +1,8 @@
 /** Names in the folders of this machine. */
 import * as fs from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { codeOf, type Files, orUndefined } from './system.js';
+import { orNothing } from '../errors.js';
+import { codeOf, type Files } from './system.js';
 
 /** systemd-tmpfiles leaves a file with this bit alone, however old it is. */
 export const stickyBit: number = process.platform === 'linux' ? 0o1000 : 0;
@@ -47,7 +48,7 @@ function makeFolders(path: string): void {
   if (parent !== path && !fs.existsSync(parent)) makeFolders(parent);
   try {
     fs.mkdirSync(path, { mode: 0o700 });
-    orUndefined(() => giveToOwnerOfFolder(path));
+    orNothing(() => giveToOwnerOfFolder(path));
   } catch (error) {
     if (codeOf(error) !== 'EEXIST' || !fs.existsSync(`${path}/.`)) throw error;
   }
@@ -69,7 +70,7 @@ function makePrivateFolder(path: string): void {
     if ((fs.statSync(path).mode & 0o077) !== 0) fs.chmodSync(path, 0o700);
     return;
   }
-  orUndefined(() => giveToOwnerOfFolder(path));
+  orNothing(() => giveToOwnerOfFolder(path));
 }
 
 /** What a command of the administrator makes must not lock the owner of the data out. */

@@ -1,11 +1,12 @@
 /** What this machine tells of its processes and disks. */
 import * as fs from 'node:fs';
 import { hostname } from 'node:os';
-import { codeOf, type Disk, orUndefined, type ProcessMark } from './system.js';
+import { orNothing } from '../errors.js';
+import { codeOf, type Disk, type ProcessMark } from './system.js';
 
 export function markOf(pid: number = process.pid): ProcessMark {
   const host = hostname();
-  const pidSpace = orUndefined(() => fs.readlinkSync('/proc/self/ns/pid').replace(/\D/g, ''));
+  const pidSpace = orNothing(() => fs.readlinkSync('/proc/self/ns/pid').replace(/\D/g, ''));
   return { pid, started: startOf(pid), pidSpace, boot: bootId(), host };
 }
 
@@ -19,12 +20,12 @@ export function isRunning(pid: number): boolean {
 }
 
 function bootId(): string | undefined {
-  return orUndefined(() => fs.readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').slice(0, 8));
+  return orNothing(() => fs.readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').slice(0, 8));
 }
 
 /** The start time in ticks: field 22 of `/proc/PID/stat`. The second field may contain anything. */
 function startOf(pid: number): string | undefined {
-  const line = orUndefined(() => fs.readFileSync(`/proc/${pid}/stat`, 'utf8'));
+  const line = orNothing(() => fs.readFileSync(`/proc/${pid}/stat`, 'utf8'));
   return line?.slice(line.lastIndexOf(')') + 2).split(' ')[19];
 }
 

@@ -4,6 +4,8 @@ import * as fs from 'node:fs';
 import { connect as connectTo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
+import { isMainThread } from 'node:worker_threads';
+import { orNothing } from '../errors.js';
 import { afterInput, systemClock } from '../time/clock.js';
 import { giveToOwnerOfFolder, stickyBit } from './node-files.js';
 import {
@@ -51,6 +53,26 @@ export async function listen(
     throw error;
   }
   return { [Symbol.dispose]: () => void server.close() };
+}
+
+/**
+ * No JavaScript runs in a worker that is terminated, or whose process exits. But Node.js closes its
+ * sockets, and removes whatever file has their name by then.
+ */
+export function removeWithThread(path: string): Disposable | undefined {
+  if (isMainThread || process.platform !== 'linux') return undefined;
+  const name = basename(path);
+  const shortcut = shortcutTo(dirname(path), addressBytesMax - 1 - name.length);
+  const address = `${shortcut.path}/${name}`;
+  const server = createServer().on('error', () => {});
+  const unbind = (): void => {
+    server.close();
+    shortcut[Symbol.dispose]();
+  };
+  const fits = Buffer.byteLength(address) <= addressBytesMax;
+  if (fits) server.unref().listen({ path: address, exclusive: true });
+  if (server.listening) orNothing(() => fs.unlinkSync(path));
+  return { [Symbol.dispose]: unbind };
 }
 
 /** `NAME.RANDOM`. */

@@ -4,7 +4,7 @@ import { atExit } from '../runtime/exit.js';
 import { limitClock } from '../time/clock.js';
 import { nodeFiles } from './node-files.js';
 import { diskOf, isRunning, lockFile, markOf } from './node-machine.js';
-import { connect, hasPipes, listen } from './node-sockets.js';
+import { connect, hasPipes, listen, removeWithThread } from './node-sockets.js';
 import { watch } from './node-watch.js';
 import type { System } from './system.js';
 
@@ -16,6 +16,7 @@ export const nodeSystem: System = {
   connect,
   watch,
   atExit,
+  removeWithThread,
   markOf,
   isRunning,
   diskOf,

@@ -1,8 +1,8 @@
 /** Notices that a file of this machine has lost its path. */
 import * as fs from 'node:fs';
 import { basename, dirname } from 'node:path';
+import { orNothing } from '../errors.js';
 import { systemClock, type Timer } from '../time/clock.js';
-import { orUndefined } from './system.js';
 
 /**
  * A watch begins, and a notice is passed on, after this time. A short process then never takes one
@@ -24,7 +24,7 @@ export function watch(path: string, onChange: () => void): Disposable {
   };
   const look = (): void => {
     lookIn(lookEveryMs);
-    watcher ??= orUndefined(() => begin(path, notice)?.on('error', notice));
+    watcher ??= orNothing(() => begin(path, notice)?.on('error', notice));
     onChange();
   };
   const stop = (): void => {

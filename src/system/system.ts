@@ -40,6 +40,12 @@ export interface System {
   /** As `atExit` of `runtime/exit.ts`. A process that is killed calls nothing. */
   atExit(step: 'stop' | 'unlock' | 'last', action: () => void): Disposable;
 
+  /**
+   * Call it before a file of this path is made. That is removed when this is disposed, or when the
+   * worker thread ends without `atExit`. `undefined` or absent where it cannot be, or need not be.
+   */
+  removeWithThread?(path: string): Disposable | undefined;
+
   /** Twice so many hexadecimal digits, which nobody can guess. */
   randomHex(byteCount: number): string;
 
@@ -140,13 +146,4 @@ export function codeOf(error: unknown): string | undefined {
 /** An error as the system makes them. */
 export function systemError(code: string, path: string): NodeJS.ErrnoException {
   return Object.assign(new Error(`${code}: '${path}'`), { code, path });
-}
-
-/** The result of a call, or `undefined` if it fails. */
-export function orUndefined<T>(call: () => T): T | undefined {
-  try {
-    return call();
-  } catch {
-    return undefined;
-  }
 }

@@ -12,7 +12,7 @@ export const importTable: ImportTable = {
   options: ['errors'],
   time: ['errors', 'options'],
   runtime: ['options', 'time'],
-  system: ['runtime', 'time'],
+  system: ['errors', 'runtime', 'time'],
   memory: ['raft (types)', 'actor (types)', 'errors', 'time'],
   raft: [],
   actor: ['errors', 'memory', 'options', 'runtime', 'time'],

@@ -1,6 +1,7 @@
 /** `balsa unlock`: frees directories whose process has ended where nothing can prove that. */
 import { statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { orNothing } from '../../errors.js';
 import { invalidValue } from '../../options/options.js';
 import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import { identityPath } from '../../storage/directory/identity.js';
@@ -10,7 +11,7 @@ import { whyLocked } from '../../storage/owner/lock.js';
 import { revokeClaims } from '../../storage/owner/revocation.js';
 import { storageFailure } from '../../storage/storage-error.js';
 import { nodeSystem as system } from '../../system/node-system.js';
-import { orUndefined, type ProcessMark } from '../../system/system.js';
+import type { ProcessMark } from '../../system/system.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
 import { printable } from '../terminal/printable.js';
@@ -58,7 +59,7 @@ async function free(directory: string): Promise<ProcessMark[]> {
 /** An error names one directory of a cluster, and one command must free them all. */
 function claimedAround(given: string): string[] {
   const path = resolve(given);
-  if (orUndefined(() => statSync(path).isDirectory()) !== true) {
+  if (orNothing(() => statSync(path).isDirectory()) !== true) {
     throw invalidValue('paths', given, 'a directory');
   }
   const own = marksIn(path);
@@ -72,11 +73,11 @@ function claimedAround(given: string): string[] {
 
 /** A node's directory may be a link. */
 function foldersIn(directory: string): string[] {
-  const entries = orUndefined(() => system.files.list(directory)) ?? [];
+  const entries = orNothing(() => system.files.list(directory)) ?? [];
   return entries.map(({ name }) => join(directory, name)).sort();
 }
 
 function marksIn(directory: string): string[] {
-  const claims = orUndefined(() => claimsIn({ system, directory })) ?? [];
+  const claims = orNothing(() => claimsIn({ system, directory })) ?? [];
   return claims.map(({ mark }) => [mark.pid, mark.started, mark.pidSpace, mark.boot].join());
 }

@@ -4,7 +4,7 @@
  */
 import { dirname } from 'node:path';
 import { runTrial } from '../../actor/supervisor/trial-import.js';
-import { RaftError } from '../../errors.js';
+import { orNothing, RaftError } from '../../errors.js';
 import { describe } from '../../options/options.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { checkMachine, loadMachine, machineMethods } from '../../replica/node/machine-module.js';
@@ -15,7 +15,6 @@ import { assertSyncAllowed } from '../../storage/directory/directory-lock.js';
 import { checkMachines, readIdentity } from '../../storage/directory/identity.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
 import { MachineHost } from '../../store/machine-host.js';
-import { orUndefined } from '../../system/system.js';
 import { inheritanceOf } from '../node-preloads.js';
 import type { ResolvedOptions } from '../options.js';
 
@@ -54,7 +53,7 @@ export async function machineVersionsOf(options: ResolvedOptions): Promise<Recor
 function checkNames({ dataDir = {} }: ResolvedOptions, machines: Map<string, MachineHost>): void {
   const names = Object.fromEntries([...machines].map(([slot, { name }]) => [slot, name]));
   for (const path of Object.values(dataDir)) {
-    checkMachines(orUndefined(() => readIdentity(readOnlyFileSystem, path))?.machines, names, path);
+    checkMachines(orNothing(() => readIdentity(readOnlyFileSystem, path))?.machines, names, path);
   }
 }
 

@@ -1,8 +1,9 @@
 /** The sign of life of a peer: a socket that listens as long as its leases shall last. */
 
 import { dirname } from 'node:path';
+import { orNothing } from '../../errors.js';
 import { storageFailure } from '../../storage/storage-error.js';
-import { type Connection, orUndefined } from '../../system/system.js';
+import type { Connection } from '../../system/system.js';
 import { newOwner, type SocketFolder } from '../socket/socket-folder.js';
 
 export interface Sign {
@@ -53,11 +54,11 @@ export async function showSign(folder: SocketFolder): Promise<Sign> {
   };
   const withdraw = (): void => {
     remove();
-    for (const path of made) orUndefined(() => files.removeFolder(path));
+    for (const path of made) orNothing(() => files.removeFolder(path));
   };
   try {
     // Another place may do.
-    if (folder.places.length > 1) orUndefined(() => files.makeFolders(directory));
+    if (folder.places.length > 1) orNothing(() => files.makeFolders(directory));
     else files.makeFolders(directory);
     listener = await folder.listen(owner, keep);
     return { owner, renew, nextVisit, remove, withdraw };

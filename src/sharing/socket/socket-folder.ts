@@ -13,16 +13,11 @@
  * Windows has no sockets in folders. There they are named pipes, whose names follow from the path.
  */
 import { dirname, join } from 'node:path';
+import { orNothing } from '../../errors.js';
 import { isPeerOwner } from '../../protocol/frames.js';
 import { listenLastingly } from '../../system/lasting-listener.js';
 import { nodeSystem } from '../../system/node-system.js';
-import {
-  type Connection,
-  codeOf,
-  orUndefined,
-  type Reading,
-  type System,
-} from '../../system/system.js';
+import { type Connection, codeOf, type Reading, type System } from '../../system/system.js';
 
 export type SocketPlaces = readonly [string, ...string[]];
 
@@ -81,7 +76,7 @@ export class SocketFolder {
   async listen(name: string, onConnection: (socket: Connection) => void): Promise<Disposable> {
     const { system, places } = this;
     const homeOf = (place: string): string | undefined =>
-      orUndefined(() => system.files.idOf(dirname(place)));
+      orNothing(() => system.files.idOf(dirname(place)));
     const homes = places.map(homeOf);
     // Another directory at one of these paths has another store.
     const own = (): string[] =>
@@ -147,7 +142,7 @@ export class SocketFolder {
   }
 
   remove(name: string): void {
-    for (const path of this.#pathsOf(name)) orUndefined(() => this.system.files.remove(path));
+    for (const path of this.#pathsOf(name)) orNothing(() => this.system.files.remove(path));
   }
 
   /** Removes what a listener of this name has left, also one that was ended while it began. */
@@ -156,7 +151,7 @@ export class SocketFolder {
   }
 
   removeIfEmpty(): void {
-    for (const place of this.places) orUndefined(() => this.system.files.removeFolder(place));
+    for (const place of this.places) orNothing(() => this.system.files.removeFolder(place));
   }
 
   #pathsOf(name: string): string[] {
@@ -165,7 +160,7 @@ export class SocketFolder {
 
   get #names(): string[] {
     const { files } = this.system;
-    const entries = this.places.flatMap((place) => orUndefined(() => files.list(place)) ?? []);
+    const entries = this.places.flatMap((place) => orNothing(() => files.list(place)) ?? []);
     return [...new Set(entries.map(({ name }) => name))];
   }
 }

@@ -8,7 +8,7 @@
 
 import * as fs from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { orUndefined } from '../../system/system.js';
+import { orNothing } from '../../errors.js';
 import { removed } from '../storage-error.js';
 
 /** A file that is open for reading and writing, until it is disposed. */
@@ -144,7 +144,7 @@ export function makeDirectory(disk: FileSystem, directory: string): void {
   for (const made of missing.toReversed()) {
     fs.mkdirSync(made, { mode: 0o700 });
     const owner = ownerToInherit(made);
-    if (owner) orUndefined(() => fs.lchownSync(made, owner.uid, owner.gid));
+    if (owner) orNothing(() => fs.lchownSync(made, owner.uid, owner.gid));
   }
   // The name of each new directory is an entry of its parent.
   for (const made of missing) disk.syncDirectory(dirname(made));
@@ -156,7 +156,7 @@ export function makeDirectory(disk: FileSystem, directory: string): void {
  */
 function ownerToInherit(path: string): fs.Stats | undefined {
   if (process.geteuid?.() !== 0) return undefined;
-  const folder = orUndefined(() => fs.statSync(dirname(path)));
+  const folder = orNothing(() => fs.statSync(dirname(path)));
   return folder?.uid === 0 ? undefined : folder;
 }
 
@@ -183,7 +183,7 @@ class NodeFile implements OpenFile {
     this.#stats = fs.fstatSync(this.#descriptor, { bigint: true });
     const owner = flags & O_EXCL && ownerToInherit(path);
     if (owner && isOfStore(path))
-      orUndefined(() => fs.fchownSync(this.#descriptor, owner.uid, owner.gid));
+      orNothing(() => fs.fchownSync(this.#descriptor, owner.uid, owner.gid));
     if (this.#stats.isFile()) return;
     this[Symbol.dispose]();
     throw Object.assign(new Error(`EINVAL: no regular file, open '${path}'`), { code: 'EINVAL' });

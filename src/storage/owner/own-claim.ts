@@ -1,7 +1,8 @@
 /** The claim of this process, from its making to its end. */
 import { join } from 'node:path';
+import { orNothing } from '../../errors.js';
 import { listenLastingly } from '../../system/lasting-listener.js';
-import { codeOf, orUndefined } from '../../system/system.js';
+import { codeOf } from '../../system/system.js';
 import { type Claim, claimsIn, newClaim, type Place, removeClaim } from './claim.js';
 import { isShortage } from './verdict.js';
 
@@ -28,11 +29,14 @@ export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
   }
   const withdraw = (): void => {
     // On a disk that has failed it stays, like that of a process that was killed.
-    orUndefined(() => removeClaim(place, claim));
+    orNothing(() => removeClaim(place, claim));
     for (const part of held.splice(0)) part[Symbol.dispose]();
   };
   try {
     const file = join(directory, claim.name);
+    // Another machine cannot ask the socket.
+    const removal = place.disk.isUsual ? undefined : system.removeWithThread?.(file);
+    if (removal !== undefined) held.push(removal);
     system.files.create(file);
     const lock = system.lockFile(file, 'exclusive');
     if (lock !== undefined) held.push(lock);
@@ -59,6 +63,6 @@ function listen(place: Place, claim: Claim): Promise<Disposable> {
     path: () => path,
     listen: () => system.listen(path, (connection) => connection.destroy(), options),
     isWanted: () => system.files.exists(file),
-    onReturn: () => orUndefined(yieldToEarlier),
+    onReturn: () => orNothing(yieldToEarlier),
   });
 }

@@ -1,8 +1,8 @@
 /** `balsa log`: looks into the directories of nodes, checks them, and rebuilds a lost one. */
 
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { isRaftError, RaftError } from '../../../errors.js';
+import { isRaftError, orNothing, RaftError } from '../../../errors.js';
 import { flag } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
 import { configurationText } from '../../../protocol/configuration-entry.js';
@@ -79,6 +79,7 @@ export const logCommand: CommandMaker = define({
 
 /** The directory itself if it is a node's, or else those to which it leads. */
 function nodesIn(directory: string): StoredNodes {
+  if (orNothing(() => statSync(directory).isDirectory()) === false) throw unusable(directory);
   const found = isNode(directory) ? undefined : storedNodesIn(directory);
   if (found !== undefined && found.nodes.length + found.problems.length > 0) return found;
   if (!existsSync(directory)) throw unusable(directory);
