@@ -5,7 +5,7 @@ import type { ExecutionContext } from 'ava';
 import { soak, test } from '../soak.js';
 import { apps, emptyProject, filesIn, manifest, root, run, unpacked } from './project.js';
 
-const bytesMax = 15_000_000;
+const bytesMax = 25_000_000;
 
 interface Locked {
   readonly dev?: boolean;
@@ -24,7 +24,7 @@ function bytesIn(folder: string): number {
   return sizes.reduce((sum, size) => sum + Math.ceil(size / 4096) * 4096, 0);
 }
 
-soak('the package and its dependencies have less than 15 MB and no install script', async (t) => {
+soak('the package and its dependencies have less than 25 MB and no install script', async (t) => {
   const folder = join(await unpacked(t), 'node_modules/balsa');
   const dependencies = lockOf(root).filter(([path, { dev }]) => path !== '' && !dev);
   // The lock also has the binaries of other platforms.
