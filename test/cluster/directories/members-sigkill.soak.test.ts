@@ -57,7 +57,8 @@ for (const [change, founders, after] of [
         nodes.some(({ failure }) => failure !== undefined),
         `step ${step}`,
       );
-      const withFiles = readdirSync(dataDir).filter((name) => {
+      const folders = readdirSync(dataDir).filter((name) => name !== 'members.json');
+      const withFiles = folders.filter((name) => {
         return readdirSync(join(dataDir, name)).some((file) => /\.(?:wal|json)$/.test(file));
       });
       t.deepEqual(withFiles.sort(), ids, `step ${step}`);

@@ -209,6 +209,7 @@ soak('500 stores work at once, leave nothing behind, and beyond 1,024 are refuse
   while (others.length < 523) others.push(await greet(t, machine));
   await t.throwsAsync(machine.open(), { code: 'RAFT_OVERLOADED' });
   await Promise.all(stores.map((store) => store.close()));
-  t.is(readdirSync(join(machine.dataDir, '.sockets')).length, 3);
+  // The gateway, the sign of life of the host, and the file and the socket of its claim.
+  t.is(readdirSync(join(machine.dataDir, '.sockets')).length, 4);
   t.is(await (await machine.open()).get('n'), 500);
 });

@@ -63,7 +63,8 @@ soak('the locks of a dead process end at once, though its child lives', async (t
   await guest.kill();
 
   t.is((await host.lock('a', { timeoutMs: 60_000 })).name, 'a');
-  await until(() => readdirSync(join(machine.dataDir, '.sockets')).length === 3);
+  const names = () => readdirSync(join(machine.dataDir, '.sockets'));
+  await until(() => names().filter((name) => name.startsWith('@')).length === 1);
 });
 
 soak('after all processes have died, the first read finds none of their leases', async (t) => {
