@@ -45,7 +45,7 @@ export class Application implements Member {
   /** It has failed to reach a host, so its watch may end with that reason. */
   #wasCutOff = false;
   /** The first value that its watch has told, and the first that it has counted to itself. */
-  readonly #first: { watched?: number; counted?: number } = {};
+  readonly #first: { watched?: number; counted?: number; countedAtMs?: number } = {};
 
   constructor(stage: Stage, role: Role) {
     this.#stage = stage;
@@ -137,6 +137,7 @@ export class Application implements Member {
   async #count(): Promise<void> {
     const { type, value } = await this.call({ op: 'increment', key: counterKey, value: 1 });
     if (type === 'ok') this.#first.counted ??= Number(value);
+    if (type === 'ok') this.#first.countedAtMs ??= this.#stage.machine.world.time.nowMs();
     this.#checkBeginning();
   }
 
@@ -163,8 +164,8 @@ export class Application implements Member {
   }
 
   async #watch(store: EmbeddedClient): Promise<void> {
-    const { time } = this.#stage.machine.world;
-    const calledAtMs = time.nowMs();
+    const { world, host } = this.#stage.machine;
+    const calledAtMs = world.time.nowMs();
     this.watched = 0;
     try {
       for await (const { changes } of store.watch<number>(counterKey)) {
@@ -173,8 +174,12 @@ export class Application implements Member {
     } catch (error) {
       const isExcused = !this.isActive || this.wasLost || this.#wasCutOff;
       const isOfNodes = isRaftError(error, 'RAFT_NO_QUORUM');
-      // A store without history may forget a revision while the call is on its way.
-      const wasOnItsWay = this.watched === 0 && time.nowMs() - calledAtMs < wayMsMax;
+      // The revision may be forgotten while the call is on its way, or end with a host that is silent.
+      const { countedAtMs = world.time.nowMs() } = this.#first;
+      const { endedAtMs = Number.NaN } = host ?? {};
+      const wasUnanswered = endedAtMs > calledAtMs - wayMsMax && endedAtMs < countedAtMs;
+      const isSoon = world.time.nowMs() - calledAtMs < wayMsMax;
+      const wasOnItsWay = this.watched === 0 && (isSoon || wasUnanswered);
       const isOutrun = isRaftError(error, 'RAFT_COMPACTED') && wasOnItsWay;
       if (!isExcused && !isOfNodes && !isOutrun) this.#report('a watch goes on', `${error}`);
     }

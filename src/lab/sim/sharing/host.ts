@@ -50,6 +50,7 @@ export class SimulatedHost implements Hosted {
   readonly members: MemberTable;
   readonly failures: FailureBoard;
   readonly parts: HostParts;
+  endedAtMs: number = Number.POSITIVE_INFINITY;
   isEnded = false;
   readonly #events = new EventHub<ClusterEvent>(eventKinds);
   readonly #record: GatewayRecord;
@@ -207,6 +208,7 @@ export class SimulatedHost implements Hosted {
     for (const node of world.nodes) node.crash();
     for (const actor of hostActors) world.wiring.space.setIncarnation(actor, 0);
     world.host.end();
+    this.endedAtMs = world.time.nowMs();
   }
 
   /** Gives an actor its mailbox. `turn` runs in its thread when it is woken. */
