@@ -156,7 +156,10 @@ function objectionTo(
 function withoutNodes(survey: Survey, places: Places, found: readonly NodeVerdict[]): Decision {
   if (places.stored !== undefined) return refuse(allLost(places));
   // An unreadable directory may belong to an earlier cluster.
-  for (const { refusal } of found) if (refusal !== undefined) return refuse(refusal);
+  for (const { refusal, error } of found) {
+    if (error?.code === 'RAFT_STORAGE_CORRUPT') return refuse(withoutOthers(error));
+    if (refusal !== undefined) return refuse(refusal);
+  }
   const unfinished = found.find(({ identity }) => identity?.state === 'restoring');
   if (unfinished !== undefined) return refuse(interruptedRestore(unfinished.directory));
   const trace = traceOf(survey, places, found);
@@ -211,6 +214,14 @@ function traceIn(directory: string, found: string): RaftError {
     'its name. Bring them back, or restore a backup into a new directory. For an empty store, ' +
     'name a new directory';
   return new RaftError('RAFT_STORAGE_LOST', message, { details: { directory } });
+}
+
+/** No node is left from which this one could be replaced or rebuilt. */
+function withoutOthers(error: RaftError): RaftError {
+  const message =
+    `${error.message}. No other node has its files. Bring their disks back, or restore a backup ` +
+    'into a new directory';
+  return new RaftError(error.code, message, { cause: error, details: error.details });
 }
 
 /** Only signposts are left of a cluster. */
