@@ -119,9 +119,10 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
   for (const [actor, incarnation] of own.clients) {
     replica.attachClient(actor, incarnation);
     const isClient = members.withActor(actor) === undefined;
-    const mayRead = actor === gateway?.actor && gateway.hasPeers;
-    if (isClient && (mayRead || isLate)) replica.watches.askForHolds(actor);
+    if (isClient && isLate) replica.watches.askForHolds(actor);
   }
+  // Its peers wait even while it is down.
+  if (gateway?.hasPeers) replica.watches.askForHolds(gateway.actor);
   return { raft, machine, replica, startedAtMs };
 }
 

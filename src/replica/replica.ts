@@ -162,7 +162,9 @@ export class Replica {
     this.#clients.delete(actor);
     this.#replies.forget(actor);
     this.#requests.forget(actor);
-    this.watches.forget(actor);
+    // The processes behind the gateway outlive it, and its successor tells what they need.
+    if (actor === this.#options.gateway) this.watches.endChannels(actor, 0);
+    else this.watches.forget(actor);
     this.#leases.clientLeft(actor);
   }
 
