@@ -45,14 +45,14 @@ export function withRepair(error: unknown, directory: string): unknown {
 }
 
 /** Unlike a full disk or a missing right, these may never pass. */
-function isLoss(code: unknown): boolean {
+export function isLoss({ code, details }: RaftError): boolean {
   const losses = ['RAFT_STORAGE_LOST', 'RAFT_STORAGE_CORRUPT', 'EIO', 'ENOTDIR', 'EEXIST'];
-  return [...losses, 'ENODEV', 'ENXIO'].includes(String(code));
+  return [...losses, 'ENODEV', 'ENXIO'].some((loss) => loss === code || loss === details['code']);
 }
 
 /** The error of one node, for a cluster without a majority. That can replace no node. */
 export function withRecovery(error: unknown): unknown {
-  if (!isRaftError(error) || ![error.code, error.details['code']].some(isLoss)) return error;
+  if (!isRaftError(error) || !isLoss(error)) return error;
   const { code, message, details } = error;
   const advice =
     'No majority can start. If the disks are lost for good, run `balsa member recover`';

@@ -10,7 +10,7 @@ import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import { leadingNodes } from '../../storage/directory/identity.js';
 import { mostUpToDate } from '../../storage/node-contents.js';
-import { repairOf, withRecovery, withRepair } from '../../storage/storage-error.js';
+import { isLoss, repairOf, withRecovery, withRepair } from '../../storage/storage-error.js';
 import type { Roster } from '../membership/roster.js';
 import { foldersOf } from './found-clusters.js';
 import { commonParentOf, homeOf, listOf, type Places, signpostIn } from './layout.js';
@@ -157,8 +157,9 @@ function withoutNodes(survey: Survey, places: Places, found: readonly NodeVerdic
   if (places.stored !== undefined) return refuse(allLost(places));
   // An unreadable directory may belong to an earlier cluster.
   for (const { refusal, error } of found) {
-    if (error?.code === 'RAFT_STORAGE_CORRUPT') return refuse(withoutOthers(error));
-    if (refusal !== undefined) return refuse(refusal);
+    if (refusal === undefined) continue;
+    const cause = error?.code === 'RAFT_STORAGE_CORRUPT' ? error : refusal;
+    return refuse(isLoss(cause) ? withoutOthers(cause) : cause);
   }
   const unfinished = found.find(({ identity }) => identity?.state === 'restoring');
   if (unfinished !== undefined) return refuse(interruptedRestore(unfinished.directory));
@@ -219,8 +220,8 @@ function traceIn(directory: string, found: string): RaftError {
 /** No node is left from which this one could be replaced or rebuilt. */
 function withoutOthers(error: RaftError): RaftError {
   const message =
-    `${error.message}. No other node has its files. Bring their disks back, or restore a backup ` +
-    'into a new directory';
+    `${error.message}. No node has its files. If a cluster has run there, bring its disks back, ` +
+    'or restore a backup into a new directory';
   return new RaftError(error.code, message, { cause: error, details: error.details });
 }
 

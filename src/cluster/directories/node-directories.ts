@@ -334,7 +334,9 @@ export class NodeDirectories {
     this.initialLimits = initialLimitsOf(leading.map(({ identity }) => identity));
     this.#codec = recordedCodec(leading) ?? this.#provenCodec(fs, leading);
     survey = yield* this.#catchUp(fs, survey, this.#names);
-    if (hasChanged(this.#layout.stored)) {
+    // A founder may lack its files because it was removed, and all rosters may be lost since.
+    const known = Object.values(this.directories).map((path) => isKnown(findingIn(survey, path)));
+    if (hasChanged(this.#layout.stored) || known.includes(false)) {
       survey = yield* readLogs(fs, survey, Object.values(this.directories));
     }
     decision = verdictsOf(decide(survey, this.#places, this.#failures));
