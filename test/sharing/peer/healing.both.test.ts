@@ -26,14 +26,17 @@ test.serial('a process that is not the host has status, metrics and events', asy
   t.like(await removed, { nodeId: 'n1' });
   await t.throwsAsync(guest.replaceNode('n1'), { code: 'RAFT_UNKNOWN_NODE' });
 
-  const found = guest.once('host-found');
+  // It may reach the closing host once more.
+  const found = new Promise((resolve) =>
+    guest.on('host-found', (one) => one.isHost && resolve(one)),
+  );
   await host.close();
   t.deepEqual((await guest.status()).configuration.voters, ['n2']);
-  t.like(await found, { isHost: true, hostPid: process.pid });
+  t.like(await found, { hostPid: process.pid });
   t.is(await guest.get('a'), 1);
   await guest.close();
   const own = kinds.filter((kind) => /^host|closed/.test(kind));
-  t.deepEqual(own, ['host-lost', 'host-found', 'closed']);
+  t.regex(own.join(' '), /^(?:host-lost host-found )+closed$/);
   await t.throwsAsync(guest.status(), { code: 'RAFT_STOPPED' });
 });
 
