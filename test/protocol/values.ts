@@ -26,7 +26,7 @@ const wellFormed = fc.oneof(
 );
 const text = fc.oneof(wellFormed, fc.string({ unit }));
 const usualKey = fc.oneof(
-  wellFormed,
+  wellFormed.filter((name) => name !== '__proto__'),
   fc.constantFrom('constructor', 'toJSON', 'toString', '0', '7', '01', '-0', '4294967295'),
 );
 const key = fc.oneof(usualKey, text, fc.constant('__proto__'));
