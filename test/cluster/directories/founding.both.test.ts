@@ -16,7 +16,9 @@ import type { FileSystem, OpenFile } from '../../../src/storage/file-system/file
 import { openFileStorage } from '../../../src/storage/index.js';
 import { BackupReader, BackupWriter } from '../../../src/storage/snapshot/backup-file.js';
 import { loadSnapshot, saveSnapshot } from '../../../src/storage/storage.js';
+import { StateMachine } from '../../../src/store/state-machine.js';
 import { directoryOf } from '../../directory.js';
+import { snapshotOf } from '../../protocol/snapshots.js';
 import { seedsOf } from '../../seeds.js';
 import { sized, soak, test } from '../../soak.js';
 import { onDisk } from '../../storage/fixtures/simulated-disks.js';
@@ -187,7 +189,7 @@ function ranCluster(): SimulatedDisk {
     const storage = openFileStorage({ ...onDisk(disk), directory, directoryId });
     storage.saveHardState({ currentTerm: node === 'n2' ? 4 : 3, votedFor: 'n1' });
     for (let index = 1; index <= 60; index += 1) storage.append([makeEntry(index, 3, 64)]);
-    saveSnapshot(storage, { index: 40, term: 3, bytes: new Uint8Array(100).fill(7) });
+    saveSnapshot(storage, { index: 40, term: 3, bytes: snapshotOf(new StateMachine()) });
     storage.sync(() => {});
     storage.close();
   }
