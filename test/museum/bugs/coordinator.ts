@@ -15,7 +15,7 @@ const bugs: readonly Exhibit[] = [
   },
   {
     id: 'shrink-onto-damaged-copy',
-    title: 'a change removes sound copies, and keeps one that cannot be read',
+    title: 'a membership change removes the sound nodes, and leaves only a damaged one',
     seen: 'balsa, release 059256b',
     edits: [{ file: 'storage/file-storage.js', find: 'yield* readBack(', replace: 'readBack(' }],
   },
