@@ -226,11 +226,11 @@ class Gateway implements Behavior, ConnectionOwner {
     const { kind, actor, incarnation, correlationId } = frame;
     const { owner } = connection;
     if (owner === undefined) throw notUnderstood('no hello');
-    if (!this.#toldActors.has(actor)) throw notUnderstood('a frame for no node');
     if (kind === clientFrame.hold) {
       this.#holds.receive(owner, frame);
       return true;
     }
+    if (!this.#toldActors.has(actor)) throw notUnderstood('a frame for no node');
     if (kind !== clientFrame.write && kind !== clientFrame.read && kind !== clientFrame.watch) {
       throw notUnderstood(`a frame of kind ${kind}`);
     }

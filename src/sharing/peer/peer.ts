@@ -58,9 +58,6 @@ export interface PeerOptions<Store> extends Omit<SearchPlan, 'silenceMsMax'> {
 /** What a store may show of its peer. */
 export type PeerView = Pick<Peer<EmbeddedClient>, 'calls' | 'events' | 'hostPid' | 'isHost'>;
 
-/** So long the gateway keeps the history for a process that has become the host. */
-const handOverMs = 100;
-
 type PeerPlan<Store> = PeerOptions<Store> & SearchPlan;
 
 /** A host gets at least so long for its welcome, however short the time limit of calls is. */
@@ -233,10 +230,7 @@ export class Peer<Store extends EmbeddedClient> {
     connection.onActivity = this.#turn;
     this.#haveNodesChanged = true;
     this.#turn();
-    const tellReady = (): void => void connection.tell({ kind: 'ready' });
-    // The holds of a host reach the nodes on other links than the gateway's end of its own.
-    if (isHost) this.#clock.setTimer(handOverMs, tellReady, { keepsAlive: false });
-    else tellReady();
+    connection.tell({ kind: 'ready' });
     if (welcome.wasGivenUp) void this.store.endHoldings();
   }
 

@@ -108,6 +108,7 @@ export class RoamingActor implements ClientActor {
   connect(connection: HostConnection | undefined, state?: NodesNotice): void {
     this.#connection = connection;
     if (this.#local === undefined) this.#begin({ hasNodes: state !== undefined });
+    else if (connection !== undefined) this.#areHoldsDue = true;
     if (state !== undefined) this.noteNodes(state);
   }
 
@@ -176,6 +177,11 @@ export class RoamingActor implements ClientActor {
       send: (lane: Lane, kind: number, body: Uint8Array, correlationId: number): boolean => {
         const ring = this.#local?.link(actor);
         if (ring !== undefined) {
+          // The gateway has kept the history for this process, and hears of its holds before
+          // `ready`. So the nodes have no gap, in whichever order they read the two rings.
+          if (kind === clientFrame.hold) {
+            this.#connection?.send({ kind, actor, correlationId, incarnation: 0 }, body);
+          }
           const isSent = ring.send(lane, kind, body, correlationId);
           link.destinationIncarnation = this.#epoch + ring.destinationIncarnation;
           link.isDetoured = ring.isDetoured;
