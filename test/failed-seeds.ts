@@ -22,7 +22,7 @@ export const failedSeeds = {
   'simulated programs': [],
   'lease reads': [],
   'failing disks': [],
-  'damaged directories': [2_149_400_027, 2_938_800_005, 2_938_800_010],
+  'damaged directories': [700_141, 700_156, 2_149_400_027, 2_938_800_005, 2_938_800_010],
   'harmed disks': [3_737_500_234],
   'torn tails': [],
   ownership: [885, 1_343, 3_877],

@@ -168,7 +168,7 @@ function withoutNodes(survey: Survey, places: Places, found: readonly NodeVerdic
   return { kind: 'bootstrap', clusterId: found.find(isKnown)?.identity.clusterId };
 }
 
-const dataFile = /^(?:\d{10}\.wal|\d{16}-\d{16}\.snapshot|members\.json)$/;
+const dataFile = /^(?:\d{10}\.wal|\d{16}-\d{16}\.snapshot)$/;
 
 /** A founding writes the identity first. So data without one is that of a cluster that has run. */
 function traceOf(
@@ -177,7 +177,7 @@ function traceOf(
   found: readonly NodeVerdict[],
 ): RaftError | undefined {
   for (const { directory, identity, names } of found) {
-    const name = identity ? undefined : names.find((one) => dataFile.test(one));
+    const name = identity ? undefined : names.find(isOfNode);
     if (name !== undefined) return traceIn(directory, `${name}, but no identity.json`);
   }
   const root = commonParentOf(founders);
@@ -188,12 +188,22 @@ function traceOf(
   if (signpost?.error !== undefined) return traceIn(root, `a damaged ${basename(signpost.path)}`);
   if (survey.isPerNode) return undefined;
   if (home.identity !== undefined) return traceIn(root, `the files of ${home.identity.nodeId}`);
+  // It may be a successor of the founders, if nothing says whose it is.
+  const nameless = foldersOf(survey).find((folder) => {
+    const isNamed = folder.identity ?? rosterIn(folder)?.record;
+    return !isNamed && folder.names.some((name) => dataFile.test(name));
+  });
+  if (nameless) return traceIn(root, `a log without a sound identity in ${nameless.directory}`);
   // Clusters whose nodes have different names can share a directory.
   const stray = leadingNodes(foldersOf(survey).filter(isKnown).filter(hasOneOf(ids)))[0];
   if (stray === undefined) return undefined;
   const { nodeId, nodes } = stray.identity;
   if (basename(stray.directory) === nodeId) return otherNodes(ids, root, nodes);
   return traceIn(root, `${nodeId} in ${stray.directory}`);
+}
+
+function isOfNode(name: string): boolean {
+  return name === 'members.json' || dataFile.test(name);
 }
 
 function hasOneOf(ids: readonly NodeId[]): (folder: Known) => boolean {

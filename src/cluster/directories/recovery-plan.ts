@@ -76,6 +76,8 @@ export function planRecovery(remains: Remains): RecoveryPlan {
   if (readable.length === 0) throw noSurvivor(directories);
   const source = mostUpToDate([...inPlace, ...readable]);
   const survivors = inPlace.length > 0 ? inPlace : [source];
+  const expected = pathIn(remains.founders, idOf(source)) ?? source.directory;
+  if (inPlace.length === 0 && expected !== source.directory) throw misplaced(source, expected);
   const ids = survivors.map(idOf);
   const absent = Object.entries(directories).filter(([id]) => !ids.includes(id));
   const lost = new Map(absent.map(([id, path]) => [id, absenceOf(findingIn(survey, path))]));
@@ -129,6 +131,15 @@ function noSurvivor(directories: Directories): RaftError {
     `no node in ${Object.values(directories).join(', ')} has a log that can be read; ` +
     'expected at least one. Restore a backup: balsa snapshot import';
   return new RaftError('RAFT_STORAGE_LOST', message, { details: { outcome: 'rejected' } });
+}
+
+/** A start looks for a founder only where the options put it. */
+function misplaced({ directory, identity: { nodeId } }: Known, expected: string): RaftError {
+  const message =
+    `the only log that can be read is in ${directory}, where no start looks for ${nodeId}. ` +
+    `Move that folder to ${expected}, in place of what is there, and run this again`;
+  const details = { outcome: 'rejected', directory, expected } as const;
+  return new RaftError('RAFT_STORAGE_LOST', message, { details });
 }
 
 function notUpgraded(directory: string): RaftError {

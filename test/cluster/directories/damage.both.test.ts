@@ -2,6 +2,7 @@
  * Parts of a directory are lost, old, copied or unreadable, at any step of a change of members.
  * It opens with every acknowledged write, or is refused with advice, and the advice works.
  */
+import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { type Cluster, createCluster, type RaftError } from '../../../src/index.js';
@@ -49,6 +50,13 @@ async function openAnyway(history: History, story: string[]): Promise<Cluster | 
   if (/restore a backup/i.test(refusal.message)) return undefined;
   if (!refusal.message.includes('balsa member recover')) throw new Error('there is no advice');
   const { exitCode, stdout, stderr } = await recover(history);
+  const [, from, to] = /is in (\S+), where.* Move that folder to (\S+),/s.exec(stderr) ?? [];
+  if (to !== undefined) {
+    story.push(`recovered after a move: ${stderr}`);
+    rmSync(to, { recursive: true, force: true });
+    renameSync(from, to);
+    return await openAnyway(history, story);
+  }
   story.push(`recovered: ${stdout}${stderr}`);
   if (exitCode === 0) return await createCluster(history.options);
   if (/restore a backup/i.test(stderr)) return undefined;
